@@ -1,4 +1,5 @@
-//! Backpressure: a publisher waits while its own packets queue, and while most of its peers report an overload.
+//! Backpressure: messages stay in a publisher's send buffer while its own packets queue, and while most of its
+//! peers report an overload.
 
 use core::time::Duration;
 
@@ -6,16 +7,17 @@ use smallvec::SmallVec;
 
 use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
-use super::{Load, MILLISECOND, Micros, micros_between};
+use super::window::INITIAL_WINDOW;
+use super::{Load, MILLISECOND, Micros, micros, micros_between};
 use crate::Instant;
 
-/// Bytes of own small messages that may wait for one peer, like the send buffer of a socket.
-const SEND_BUFFER: u64 = 32 << 10;
+/// Bytes of own small messages that may wait for one peer.
+const MAX_OWN_QUEUED: u64 = 32 << 10;
 
 /// Time for which a burst may fill it. A standing queue only adds delay, and gets a quarter.
 const BURST_TIME: Micros = 10 * MILLISECOND;
 
-/// Number of peers with a full send buffer that block a publisher, unless fewer are a majority.
+/// Number of peers with a full queue that block a publisher, unless fewer are a majority.
 const MAX_FULL_PEERS: usize = 3;
 
 /// Time for which a computed backlog is cached.
@@ -30,7 +32,7 @@ impl<P, T: Copy> Sender<P, T> {
 
     /// Returns whether a publisher with some `peers` may add a small message, or a `burst` that can share datagrams.
     pub(crate) fn has_room_for_small(&self, now: Instant, peers: usize, burst: bool) -> bool {
-        let limit = SEND_BUFFER >> u8::from(burst);
+        let limit = MAX_OWN_QUEUED >> u8::from(burst);
         let is_full = |path: &Path<T>| {
             let is_standing =
                 path.queue.peek(false).is_some_and(|it| micros_between(it.since, now) > BURST_TIME);
@@ -40,6 +42,15 @@ impl<P, T: Copy> Sender<P, T> {
         let is_blocked =
             self.own_queued[0] >= limit / 4 && full.count() >= MAX_FULL_PEERS.min(peers / 2 + 1);
         !is_blocked && self.has_capacity()
+    }
+
+    /// Returns whether the queued own fragments and some more `bytes` would leave within a time, at the measured rate.
+    pub(crate) fn can_send_within(&self, bytes: usize, time: Duration) -> bool {
+        let window = &self.uplink.window;
+        let bytes = self.own_queued[1] + bytes as u64;
+        window.largest_acked > INITIAL_WINDOW
+            && bytes * window.rtt <= window.in_flight * micros(time)
+            && self.has_capacity()
     }
 
     fn has_capacity(&self) -> bool {

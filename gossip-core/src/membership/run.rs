@@ -89,6 +89,7 @@ impl<A: Address> Membership<A> {
             Effect::Annotated { id, annotation } => {
                 protocols.notify(self, Notice::Annotated { id, annotation });
             }
+            Effect::RestartLeaveTimeout => self.claim.restart_leave_timeout(&self.state),
             Effect::Stop => self.stop(protocols, false),
             Effect::Leave => {
                 self.drain_effects(protocols);

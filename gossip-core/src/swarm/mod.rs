@@ -83,8 +83,8 @@ pub use event::{ContactEvent, Event, Message, Parting, Ticket};
 use messages::announce::Announcements;
 use messages::delegate::{PinnedPeers, Route};
 use messages::limits::PeerRates;
+use messages::publish::Flow;
 pub use messages::publish::PublishError;
-use messages::publish::Publisher;
 pub use messages::verdict::Verdict;
 use output::{Draft, Outgoing};
 use peers::attempts::Attempts;
@@ -100,6 +100,7 @@ use subtree::Name;
 
 use crate::congestion::{RecentAcks, Sender};
 use crate::journal::author::Author;
+use crate::journal::publisher::Publisher;
 use crate::journal::{Format, Journal};
 use crate::seal::Seal;
 use crate::signed::Proofs;
@@ -134,6 +135,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     bans: Bans,
     journal: Journal<Name>,
     publisher: Publisher,
+    flow: Flow,
     sender: Sender<Name, Route>,
     pinned_peers: PinnedPeers,
     acks: RecentAcks<Name>,
@@ -204,6 +206,7 @@ impl<A: Address> Swarm<A> {
             rng,
             journal: Journal::new(now, name, format, config.broadcast.window, table_key),
             publisher: Publisher::default(),
+            flow: Flow::default(),
             sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, table_key),
             pinned_peers: PinnedPeers::new(),
             acks: RecentAcks::new(),
@@ -298,7 +301,7 @@ impl<A: Address> Swarm<A> {
             self.stops_at(),
             Some(self.maintenance.next_round),
             self.attempts.next_timeout(),
-            self.publisher.next_timeout,
+            self.flow.next_timeout,
             self.sender.next_timeout(),
             self.announcements.next(),
             self.journal.wants.next(),

@@ -3,7 +3,8 @@
 //!
 //! Each stage ends once three members that are staying have acked it. The first stage also waits until all members have
 //! the node's messages and its shared keys are handed over. If another member is leaving too, the second stage lasts at
-//! least one `rumors.interval`. Both stages together are bounded by `leave_timeout`.
+//! least one `rumors.interval`. Both stages together are bounded by `leave_timeout`, which restarts while the send
+//! buffer drains.
 
 use alloc::vec::Vec;
 
@@ -32,7 +33,7 @@ const LEFT_SALT: u8 = 2;
 pub(super) struct LeaveStage {
     /// Members that acknowledged this stage.
     acked_by: Vec<NodeId>,
-    /// When this node began to leave.
+    /// When `leave_timeout` started.
     begun: Instant,
     /// When this stage ends at the latest, unless it is draining.
     end: Instant,
@@ -77,6 +78,13 @@ impl<A: Address> OwnClaim<A> {
         if let Some(leave_stage) = self.leave_stage.as_mut().filter(|_| !has_left) {
             leave_stage.is_draining = is_draining;
             self.advance_leave(state);
+        }
+    }
+
+    pub(crate) fn restart_leave_timeout(&mut self, state: &State<A>) {
+        if let Some(leave_stage) = self.leave_stage.as_mut().filter(|stage| stage.is_draining) {
+            leave_stage.begun = state.now;
+            leave_stage.drain_end = state.now + state.config.leave_timeout * DRAIN_PERCENT / 100;
         }
     }
 

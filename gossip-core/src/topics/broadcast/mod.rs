@@ -17,12 +17,13 @@
 mod copy_acks;
 mod delegate;
 pub(crate) mod encode;
+mod flow;
 pub(crate) mod handle;
 pub(crate) mod legacy;
-mod payload;
 mod publish;
 mod recheck;
 mod repair;
+mod retention;
 mod ring;
 pub(crate) mod signatures;
 mod stability;
@@ -32,9 +33,10 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use delegate::Route;
+use flow::Flow;
 use legacy::has_old_member;
-use publish::Publisher;
 use recheck::Recheck;
+use retention::Retention;
 use stability::Checks;
 
 use crate::congestion::{Load, Sender};
@@ -44,11 +46,13 @@ use crate::journal::author::{Author, AuthorRef, Generation};
 use crate::journal::kept::Duty;
 use crate::journal::message::{CopyAck, MessageCopy, OriginName, Part};
 use crate::journal::origin::CompleteMessage;
+use crate::journal::publisher::Publisher;
 use crate::journal::topic::Topic;
 use crate::journal::{Arrival, Format, Host, Journal};
 use crate::member::Table;
 use crate::membership::context::Context;
 use crate::membership::dormant::Timer;
+use crate::membership::effect::Effect;
 use crate::stats::broadcast::BroadcastStats;
 use crate::util::hash::HashKey;
 use crate::wire::kind::{ASK, HEADS};
@@ -76,6 +80,8 @@ pub(crate) struct Broadcast {
     pub(crate) journal: Journal<NodeId>,
     pub(crate) sender: Sender<NodeId, Route>,
     publisher: Publisher,
+    flow: Flow,
+    retention: Retention,
     checks: Checks,
     recheck: Option<Recheck>,
     copy_acks: copy_acks::DelayedAcks,
@@ -94,6 +100,8 @@ impl Broadcast {
             ),
             sender: Sender::new(config.datagram_budget, config.broadcast.window_bytes, secret),
             publisher: Publisher::default(),
+            flow: Flow::default(),
+            retention: Retention::default(),
             checks: Checks::new(secret),
             recheck: None,
             copy_acks: copy_acks::DelayedAcks::new(),
@@ -175,7 +183,10 @@ impl Broadcast {
         if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), |_| ()) {
             timeout::on_rtt(cx, &from, rtt);
         }
-        self.publisher.on_response(from);
+        self.retention.on_response(from);
+        if self.retention.is_leaving && self.publisher.has_queue() {
+            cx.push(Effect::RestartLeaveTimeout);
+        }
         // The first ping may be lost.
         if self.sender.needs_ping(cx.now, from) {
             cx.ping_once(from, None);
@@ -192,7 +203,7 @@ impl Broadcast {
     /// Sends what the congestion windows have space for, and lets the application fill the rest.
     fn fill_windows<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.transmit(cx);
-        self.send_fragments(cx);
+        self.send_buffered(cx);
         self.report_ready(cx);
     }
 
@@ -221,7 +232,7 @@ impl Broadcast {
         self.send_copy_acks(cx);
         self.sender.sweep(cx.now, cx.config.broadcast.window);
         self.retransmit(cx);
-        self.send_fragments(cx);
+        self.send_buffered(cx);
         self.advance_due_checks(cx);
         self.send_requests(cx);
         if let Some(recheck) = self.recheck.filter(|recheck| recheck.due <= cx.now) {
@@ -243,7 +254,7 @@ impl Timer for Broadcast {
     fn next_timeout(&self) -> Option<Instant> {
         time::earliest([
             self.sender.next_timeout(),
-            self.publisher.next_timeout(),
+            self.publisher.large().map(|_| self.flow.next_tick),
             self.own_timeout(),
             self.checks.next(),
             self.recheck.map(|recheck| recheck.due),

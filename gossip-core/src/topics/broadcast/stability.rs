@@ -204,10 +204,10 @@ impl Broadcast {
             return;
         }
         if let Some(high) = self.last_unconfirmed() {
-            if self.publisher.exempt_until <= cx.now {
-                (self.publisher.late, self.publisher.silent) = Default::default();
+            if self.retention.exempt_until <= cx.now {
+                (self.retention.late, self.retention.silent) = Default::default();
             }
-            let exempt = self.publisher.late.clone();
+            let exempt = self.retention.late.clone();
             let range = Range::all_but(cx.table.local().short);
             let check = Check::new(cx, (high, range), max_wait(cx), exempt);
             self.checks.set(own, check.end, Check { has_all: true, ..check });
@@ -249,7 +249,7 @@ impl Broadcast {
         from: NodeId,
         answer: StabilityAnswer<'_>,
     ) {
-        self.publisher.on_response(from);
+        self.retention.on_response(from);
         let origin = answer.origin;
         let ack_timeout = timeout::for_any_member(cx);
         let open = self
@@ -316,7 +316,7 @@ impl Broadcast {
             check.ask(
                 cx,
                 origin,
-                if check.parent.is_none() { &self.publisher.silent } else { &[] },
+                if check.parent.is_none() { &self.retention.silent } else { &[] },
             );
             has_ended = check.has_ended(cx.now, cx.table.local().short);
         }
@@ -325,11 +325,11 @@ impl Broadcast {
         }
         let (high, parent) = (check.high, check.parent);
         if has_ended && parent.is_none() {
-            self.publisher.late = check.late.clone();
-            self.publisher.exempt_until = cx.now + cx.config.broadcast.window;
-            let before = core::mem::take(&mut self.publisher.silent);
+            self.retention.late = check.late.clone();
+            self.retention.exempt_until = cx.now + cx.config.broadcast.window;
+            let before = core::mem::take(&mut self.retention.silent);
             let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
-            self.publisher.silent.extend(check.branches.iter().filter(is_silent).map(|it| it.to));
+            self.retention.silent.extend(check.branches.iter().filter(is_silent).map(|it| it.to));
         }
         let next = if check.is_open() { check.next_timeout() } else { check.end };
         self.checks.set(origin, next, check);

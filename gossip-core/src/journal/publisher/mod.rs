@@ -1,0 +1,282 @@
+//! The publisher of nodes and swarms, and its send buffer.
+//!
+//! As in TCP, the buffer admits messages, and congestion control only paces them. A message gets its sequence numbers
+//! and starts to age when it leaves the buffer, so it cannot expire there.
+//!
+//! The buffer is for bursts. A standing queue would only add latency, so a publisher that has filled the buffer may add
+//! only what can leave immediately, until it slows down.
+//!
+//! Messages start in the order in which they were accepted, because the application already knows their numbers. One
+//! payload is fragmented at a time, and small messages on other topics leave between its fragments.
+
+mod numbering;
+#[cfg(test)]
+mod tests;
+
+use alloc::boxed::Box;
+use alloc::collections::VecDeque;
+use core::time::Duration;
+
+use numbering::Numbering;
+
+use super::message::Fragment;
+use super::payload::Shared;
+use super::topic::{Order, Topic};
+use crate::Instant;
+use crate::util::queue;
+
+/// Number of pieces at which the buffer is full. Applications rely on a burst of 512 fragments and 256 small messages.
+const CAPACITY: usize = 768;
+
+/// Time without backpressure after which a publisher that is never idle may fill the buffer again.
+const BURST_INTERVAL: Duration = Duration::from_millis(100);
+
+/// A message that the application wants to publish.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Offer<'a> {
+    pub(crate) topic: Topic,
+    pub(crate) order: Order,
+    pub(crate) payload: &'a [u8],
+    pub(crate) fragment_size: usize,
+    /// Whether all members forward the [surplus](Numbering::surplus).
+    pub(crate) has_surplus: bool,
+    /// The bytes per second at which it may leave. The buffer holds about a second of that at most.
+    pub(crate) rate_limit: Option<u32>,
+}
+
+impl Offer<'_> {
+    pub(crate) fn pieces(&self) -> usize {
+        self.payload.len().div_ceil(self.fragment_size).max(1)
+    }
+}
+
+/// What congestion control, flow control and rate limits let leave now.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Room {
+    pub(crate) small: bool,
+    pub(crate) first_fragment: bool,
+    pub(crate) next_fragment: bool,
+}
+
+/// A message of one datagram, or a fragment. Its host must [number](Numbering::number) it before it polls again.
+#[derive(Debug)]
+pub(crate) struct Piece {
+    topic: Topic,
+    order: Order,
+    /// The last sequence number of the message before on this topic, or zero.
+    predecessor: u64,
+    pub(crate) fragment: Option<Fragment>,
+    pub(crate) payload: Shared,
+}
+
+/// A message in the buffer.
+#[derive(Clone, Debug)]
+struct Buffered {
+    topic: Topic,
+    order: Order,
+    payload: Shared,
+    fragment_size: usize,
+    pieces: u32,
+    number: u64,
+    has_surplus: bool,
+    /// Whether it is small, and waits only for payloads on other topics.
+    is_urgent: bool,
+}
+
+/// The payload that is being fragmented.
+#[derive(Clone, Debug)]
+pub(crate) struct LargePayload {
+    message: Buffered,
+    predecessor: u64,
+    /// The sequence number of the first fragment.
+    pub(crate) base: u64,
+    /// The number of fragments sent, and when the last one left.
+    sent: u32,
+    sent_at: Instant,
+}
+
+impl LargePayload {
+    pub(crate) fn len(&self) -> usize {
+        self.message.payload.len()
+    }
+
+    /// Returns when the next fragment has to leave whatever the load. Members drop a payload that has stopped growing
+    /// for half of a `window`, and the fragment may be in flight for long.
+    pub(crate) fn deadline(&self, window: Duration) -> Instant {
+        self.sent_at + window / 8
+    }
+
+    fn next_fragment(&mut self, now: Instant, sequence: u64) -> Piece {
+        let Buffered { topic, order, ref payload, fragment_size, pieces, .. } = self.message;
+        let fragment = Fragment { distance: sequence - self.base, index: self.sent, count: pieces };
+        let from = self.sent as usize * fragment_size;
+        let payload = payload[from..payload.len().min(from + fragment_size)].into();
+        self.sent += 1;
+        self.sent_at = now;
+        Piece { topic, order, predecessor: self.predecessor, fragment: Some(fragment), payload }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Publisher {
+    pub(crate) numbering: Numbering,
+    large: Option<Box<LargePayload>>,
+    /// The messages of which nothing has left.
+    queue: VecDeque<Buffered>,
+    /// The pieces and the payload bytes that have yet to leave.
+    pub(crate) pieces: usize,
+    pub(crate) bytes: usize,
+    /// The number of urgent messages.
+    urgent: usize,
+    /// Whether the application was refused, and has yet to learn that it may retry.
+    pub(crate) is_blocked: bool,
+    next_burst: Instant,
+}
+
+impl Publisher {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.pieces == 0
+    }
+
+    /// Returns whether messages wait of which nothing has left.
+    pub(crate) fn has_queue(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
+    pub(crate) fn large(&self) -> Option<&LargePayload> {
+        self.large.as_deref()
+    }
+
+    /// Returns the most bytes that must leave before the small messages on other topics can, if any wait.
+    pub(crate) fn bytes_before_urgent(&self) -> Option<usize> {
+        let next = self.queue.front().filter(|next| self.urgent > 0 && !next.is_urgent)?;
+        Some(self.bytes.min(CAPACITY * next.fragment_size))
+    }
+
+    /// Accepts a message and returns its number, or blocks the application. `is_idle` says that no earlier message is
+    /// in flight.
+    pub(crate) fn push(
+        &mut self,
+        now: Instant,
+        offer: Offer<'_>,
+        room: Room,
+        is_idle: bool,
+    ) -> Option<u64> {
+        if is_idle {
+            self.next_burst = now;
+        }
+        let Offer { topic, order, payload, fragment_size, rate_limit, .. } = offer;
+        let pieces = offer.pieces();
+        let starts_now = self.queue.is_empty() && self.may_start(topic, pieces, room);
+        let is_urgent = !starts_now && pieces == 1 && room.small && self.may_overtake(topic);
+        let capacity = rate_limit.map_or(CAPACITY, |rate| rate as usize / fragment_size);
+        let fits = self.pieces < capacity.min(CAPACITY);
+        let is_burst = !self.is_blocked && self.next_burst <= now;
+        if !(starts_now || is_urgent || is_burst && fits) {
+            self.is_blocked = true;
+            return None;
+        }
+        let number = if starts_now { self.numbering.next_message() } else { self.next_number() };
+        let had_surplus = self.queue.back().map_or(self.numbering.has_surplus, |it| it.has_surplus);
+        self.pieces += pieces;
+        self.bytes += payload.len();
+        self.urgent += usize::from(is_urgent);
+        self.queue.push_back(Buffered {
+            topic,
+            order,
+            payload: payload.into(),
+            fragment_size,
+            pieces: pieces as u32,
+            number,
+            has_surplus: had_surplus || pieces > 1 && offer.has_surplus,
+            is_urgent,
+        });
+        Some(number)
+    }
+
+    fn may_start(&self, topic: Topic, pieces: usize, room: Room) -> bool {
+        match pieces {
+            1 => room.small && self.large().is_none_or(|large| large.message.topic != topic),
+            _ => room.first_fragment && self.large.is_none(),
+        }
+    }
+
+    /// Returns whether the buffer holds payloads, but none on a topic, which they must then not block.
+    fn may_overtake(&self, topic: Topic) -> bool {
+        let buffered = self.large().map(|large| &large.message).into_iter().chain(&self.queue);
+        let mut payloads = buffered.filter(|message| message.pieces > 1);
+        self.pieces > self.queue.len()
+            && self.urgent < 2 * CAPACITY
+            && payloads.all(|message| message.topic != topic)
+    }
+
+    /// Returns the number of a message that follows all in the buffer. Without a surplus, each fragment takes one.
+    fn next_number(&self) -> u64 {
+        match self.queue.back() {
+            Some(last) if last.has_surplus => last.number + 1,
+            Some(last) => last.number + u64::from(last.pieces),
+            None if self.numbering.has_surplus => self.numbering.next_message(),
+            None => self.numbering.next_message() + self.pieces as u64,
+        }
+    }
+
+    /// Returns the next piece for which there is room.
+    pub(crate) fn poll(&mut self, now: Instant, room: Room) -> Option<Piece> {
+        let may_start = self.queue.front().is_some_and(|next| {
+            let has_turn = self.large.is_none() || next.number <= self.numbering.next_message();
+            has_turn && self.may_start(next.topic, next.pieces as usize, room)
+        });
+        let piece = if may_start {
+            self.start_next(now)?
+        } else {
+            room.next_fragment.then(|| self.next_fragment(now))??
+        };
+        self.pieces -= 1;
+        self.bytes -= piece.payload.len();
+        Some(piece)
+    }
+
+    fn start_next(&mut self, now: Instant) -> Option<Piece> {
+        let message = queue::pop(&mut self.queue)?;
+        let predecessor = self.numbering.last_on(message.topic);
+        self.urgent -= usize::from(message.is_urgent);
+        if let Buffered { pieces: 1, topic, order, payload, .. } = message {
+            return Some(Piece { topic, order, predecessor, fragment: None, payload });
+        }
+        self.numbering.has_surplus |= message.has_surplus;
+        let base = self.numbering.last + 1;
+        self.large =
+            Some(Box::new(LargePayload { message, predecessor, base, sent: 0, sent_at: now }));
+        self.next_fragment(now)
+    }
+
+    fn next_fragment(&mut self, now: Instant) -> Option<Piece> {
+        let piece = self.large.as_mut()?.next_fragment(now, self.numbering.last + 1);
+        self.large.take_if(|large| large.sent == large.message.pieces);
+        Some(piece)
+    }
+
+    /// Returns whether the application should retry as soon as there is room.
+    pub(crate) fn awaits_room(&self) -> bool {
+        self.is_blocked && self.is_empty()
+    }
+
+    /// Notes that the application was told to retry.
+    pub(crate) fn on_ready(&mut self, now: Instant) {
+        self.is_blocked = false;
+        self.next_burst = now + BURST_INTERVAL;
+    }
+
+    /// Counts from 1 again, for a new generation. The buffered messages get new numbers, and are sent whole.
+    pub(crate) fn restart(&mut self) {
+        let begun = self.large.take().map(|large| large.message);
+        let waiting = core::mem::take(&mut self.queue);
+        *self = Self { is_blocked: self.is_blocked, urgent: self.urgent, ..Self::default() };
+        for message in begun.into_iter().chain(waiting) {
+            let number = self.next_number();
+            self.pieces += message.pieces as usize;
+            self.bytes += message.payload.len();
+            self.queue.push_back(Buffered { number, ..message });
+        }
+    }
+}

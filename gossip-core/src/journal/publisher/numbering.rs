@@ -1,0 +1,86 @@
+//! The sequence numbers of a member's own messages.
+
+use alloc::vec::Vec;
+
+use super::Piece;
+use crate::Instant;
+use crate::journal::kept::{Duty, KeptMessage, published_at};
+use crate::journal::message::{Fragment, Surplus};
+use crate::journal::origin::Origin;
+use crate::journal::seen::SequenceInfo;
+use crate::journal::topic::Topic;
+
+/// Number of topics of which a member remembers the last message, for the order.
+const MAX_TOPICS: usize = 1_024;
+
+/// The sequence numbers that one generation of a member has used.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Numbering {
+    pub(crate) last: u64,
+    /// The numbers up to it that continue a payload, and whether they are counted: from the first payload on for which
+    /// all members forward the count.
+    pub(crate) surplus: u64,
+    pub(super) has_surplus: bool,
+    /// The last sequence number on each topic, in ascending order.
+    topics: Vec<(Topic, u64)>,
+    /// The last sequence number on all topics that are no longer among them.
+    forgotten: u64,
+}
+
+impl Numbering {
+    /// Returns the number that the application sees of the next message.
+    pub(super) fn next_message(&self) -> u64 {
+        self.last + 1 - self.surplus
+    }
+
+    /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin. The messages
+    /// published `since` then count as recent: members request these.
+    pub(crate) fn number(
+        &mut self,
+        (since, now): (Instant, Instant),
+        ours: &mut Origin,
+        Piece { topic, order, predecessor, fragment, payload }: Piece,
+    ) -> KeptMessage {
+        ours.last_active = now;
+        let continues = fragment.is_some_and(Fragment::continues);
+        self.last += 1;
+        self.surplus += u64::from(self.has_surplus && continues);
+        self.note_last_on(topic);
+        let (sequence, total) = (self.last, self.surplus);
+        let info = SequenceInfo { sequence, surplus: total, continues };
+        ours.seen.insert(now, info);
+        let old = ours.kept.partition_point(|kept| kept.received < since);
+        let first = ours.kept.get(old).map_or(info, KeptMessage::info);
+        KeptMessage {
+            sequence,
+            predecessor,
+            recent: sequence - first.sequence,
+            surplus: Surplus { total, recent: total - first.surplus_before() },
+            published: published_at(now, 0),
+            received: now,
+            topic,
+            order,
+            fragment,
+            hops: 0,
+            duty: Duty::Open,
+            payload,
+            signature: None,
+        }
+    }
+
+    /// Returns the last sequence number on a topic, or zero. That of a forgotten topic may be too high.
+    pub(super) fn last_on(&self, topic: Topic) -> u64 {
+        let known = self.topics.iter().rfind(|(known, _)| *known == topic);
+        known.map_or(self.forgotten, |(_, sequence)| *sequence)
+    }
+
+    /// Notes the topic of the last number, and forgets the least recently used topic if there are too many.
+    fn note_last_on(&mut self, topic: Topic) {
+        if let Some(index) = self.topics.iter().rposition(|(known, _)| *known == topic) {
+            self.topics.remove(index);
+        } else if self.topics.len() == MAX_TOPICS {
+            (_, self.forgotten) = self.topics.remove(0);
+        }
+        self.topics.push((topic, self.last));
+    }
+}

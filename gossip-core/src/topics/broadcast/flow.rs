@@ -1,0 +1,138 @@
+//! Flow control: when pieces may leave this node's send buffer.
+//!
+//! Fragments are limited by flow control and congestion control, but one leaves at least every eighth of
+//! `broadcast.window`, because members drop a payload that has stopped growing. They are also limited to
+//! `repair.bytes_per_second` if that is below 1 MiB/s, or if a member of minor version 0 is live.
+
+use core::time::Duration;
+
+use super::{Broadcast, timeout};
+use crate::congestion::Pacer;
+use crate::journal::message::{Fragment, MAX_FRAGMENTS, MessageCopy};
+use crate::journal::publisher::Room;
+use crate::member::Group;
+use crate::membership::context::Context;
+use crate::signed::Signature;
+use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::{Address, Config, Instant};
+
+/// Time between two checks of whether fragments may leave.
+const TICK: Duration = Duration::from_millis(5);
+
+/// Anti-entropy rate limit, in bytes per second, below which it also limits payloads: the link has little bandwidth.
+const SLOW_LINK_RATE: u32 = 1 << 20;
+
+/// Payload size above which the first fragment is sent ahead of the others: members learn from it that this node sends
+/// much, and those that do the same leave it its share.
+const EARLY_FRAGMENT_THRESHOLD: usize = 64 << 10;
+
+/// Time since its last fragment for which an origin counts as one that sends payloads.
+const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// Time for which this node yields to another origin that has stopped sending.
+const STALL_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The limits on the fragments that leave.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Flow {
+    /// In bytes per second.
+    pub(super) rate_limit: Option<u32>,
+    pacer: Pacer,
+    /// Bytes that may be in flight, and when to compute that again.
+    pub(super) in_flight_limit: usize,
+    pub(super) next_tick: Instant,
+    /// When the last fragment left.
+    sent_at: Option<Instant>,
+}
+
+/// Returns the bytes of a payload that fit into a datagram.
+pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
+    let signature = if cx.table.proofs.is_some() { size_of::<Signature>() } else { 0 };
+    cx.config.datagram_budget - SEAL - ENVELOPE - HEADER - MessageCopy::OVERHEAD - signature
+}
+
+/// Returns the rate limit of fragments in bytes per second, if anything but acks bounds their rate: a slow link, or old
+/// members.
+pub(super) fn rate_limit<A>(cx: &Context<'_, A>, has_legacy_member: bool) -> Option<u32> {
+    let rate = cx.config.repair.bytes_per_second;
+    (rate < SLOW_LINK_RATE || has_legacy_member).then_some(rate)
+}
+
+/// Returns the largest payload: members take a bounded number of fragments, and wait for the last one for a
+/// bounded time.
+pub(super) fn max_payload<A>(cx: &Context<'_, A>, rate_limit: Option<u32>) -> usize {
+    let Config { broadcast, .. } = cx.config;
+    let in_time = rate_limit.map_or(u64::MAX, |rate| u64::from(rate) * broadcast.window.as_secs());
+    let in_time = usize::try_from(in_time).unwrap_or(usize::MAX);
+    broadcast.max_payload.min(fragment_size(cx) * MAX_FRAGMENTS as usize).min(in_time)
+}
+
+impl Broadcast {
+    /// Returns what may leave now. At its deadline, a fragment passes both flow control and congestion control.
+    pub(super) fn room<A: Address>(&self, cx: &Context<'_, A>) -> Room {
+        let window = cx.config.broadcast.window;
+        // Small messages overtake fragments only in the sender's queues. Payloads that are in their way move there
+        // early, unless they would age for too long.
+        let ahead = self.publisher.bytes_before_urgent();
+        let has_room = self.sender.has_room_for_bulk()
+            || ahead.is_some_and(|bytes| self.sender.can_send_within(bytes, window / 4));
+        let has_credit = self.retention.unconfirmed_bytes < self.flow.in_flight_limit;
+        let is_due = self.publisher.large().is_some_and(|large| large.deadline(window) <= cx.now);
+        let is_within_rate = self.flow.pacer.ready_at(Duration::ZERO) <= cx.now;
+        Room {
+            small: self.sender.has_room_for_small(
+                cx.now,
+                cx.table.peer_count(Group::Topics),
+                false,
+            ),
+            first_fragment: has_room,
+            next_fragment: (has_room && has_credit || is_due) && is_within_rate,
+        }
+    }
+
+    pub(super) fn update_flow_control<A: Address>(&mut self, cx: &Context<'_, A>) {
+        if self.publisher.large().is_some() && self.flow.next_tick <= cx.now {
+            self.flow.in_flight_limit = self.in_flight_limit(cx);
+            self.flow.next_tick = cx.now + TICK;
+        }
+    }
+
+    /// Counts a fragment that leaves. If it is the first of many after a pause, the others leave a moment later.
+    pub(super) fn on_fragment<A: Address>(&mut self, cx: &Context<'_, A>, fragment: Fragment) {
+        let flow = &mut self.flow;
+        if let Some(large) = self.publisher.large().filter(|_| fragment.index == 0) {
+            let is_known = flow.sent_at.is_some_and(|at| at + STREAM_IDLE_TIMEOUT > cx.now);
+            let is_early = !is_known && large.len() > EARLY_FRAGMENT_THRESHOLD;
+            flow.next_tick = if is_early { cx.now + timeout::for_any_member(cx) } else { cx.now };
+            flow.in_flight_limit = 0;
+        }
+        if let Some(rate) = flow.rate_limit {
+            // What became due between two ticks is not forfeited.
+            flow.pacer.spend(cx.now.saturating_sub(TICK), fragment_size(cx) as u64, rate.into());
+        }
+        flow.sent_at = Some(cx.now);
+    }
+
+    /// Returns the bytes that may be in flight from this node: its share of half of the window of others. A payload may
+    /// exceed that when it has its turn, so each gets through.
+    fn in_flight_limit<A: Address>(&self, cx: &Context<'_, A>) -> usize {
+        let Some(large) = self.publisher.large() else { return 0 };
+        let own = cx.table.local().member.id;
+        let (mut streams, mut before) = (1, 0);
+        for other in self.journal.window.origins().iter().filter(|origin| origin.author.id != own) {
+            let Some(last_fragment_at) = other.last_fragment_at else { continue };
+            streams += usize::from(last_fragment_at + STREAM_IDLE_TIMEOUT > cx.now);
+            let is_before = other.queue_position().is_some_and(|place| place < (large.base, own));
+            before += u32::from(is_before && last_fragment_at + STALL_TIMEOUT > cx.now);
+        }
+        // Where nothing moves, the waiting origins proceed one after the other.
+        let since = cx.now.saturating_duration_since(self.flow.sent_at.unwrap_or(cx.now));
+        let has_turn = since >= STALL_TIMEOUT * before;
+        if has_turn && self.last_unconfirmed().is_none() {
+            // All that is in flight waits for this payload: it has to leave regardless of other traffic.
+            return usize::MAX;
+        }
+        let share = cx.config.broadcast.window_bytes / 2 / streams;
+        share + if has_turn { large.len() * 2 } else { 0 }
+    }
+}

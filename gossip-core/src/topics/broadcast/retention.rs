@@ -1,0 +1,172 @@
+//! The retransmit buffer for this node's own messages.
+//!
+//! The node retains them for `broadcast.window`, and stops publishing when the buffer is full. Only a
+//! [stability check](super::stability) that shows that all members have them frees space earlier. Delivery therefore
+//! depends on no other node's buffer.
+
+use alloc::vec::Vec;
+
+use super::Broadcast;
+use super::legacy::has_old_member;
+use super::stability::Check;
+use crate::id::ShortIds;
+use crate::journal::kept::{KEPT_OVERHEAD, KeptMessage};
+use crate::membership::context::Context;
+use crate::{Address, Instant, NodeId, time};
+
+/// Number of own messages that not all members have. A `Have` on the wire counts at most 65,535.
+const MAX_UNCONFIRMED: usize = 60_000;
+
+/// Which own messages the members may lack, and for which members this node waits.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Retention {
+    /// The number up to which all members have everything, as far as this node waits for them.
+    confirmed: u64,
+    /// Bytes of the messages above it.
+    pub(super) unconfirmed_bytes: usize,
+    /// The members that lacked some at the end of the last stability check, and until when checks do not wait for them.
+    pub(super) late: ShortIds,
+    pub(super) exempt_until: Instant,
+    /// The members that ignored a stability check of this node, and have not responded since.
+    pub(super) silent: Vec<NodeId>,
+    /// The number up to which no member without heads needs a stability check to notice a loss.
+    legacy_checked: u64,
+    /// Whether this node is about to leave.
+    pub(super) is_leaving: bool,
+}
+
+impl Retention {
+    /// Notes that a member responds, so stability checks wait for it.
+    pub(super) fn on_response(&mut self, member: NodeId) {
+        self.silent.retain(|silent| *silent != member);
+    }
+
+    /// Forgets the messages of the former generation.
+    pub(super) fn restart(&mut self) {
+        *self = Self { is_leaving: self.is_leaving, ..Self::default() };
+    }
+}
+
+impl Broadcast {
+    /// Returns whether there is space for the send buffer and a message of some `pieces`. A quarter of the space is for
+    /// messages of one datagram.
+    pub(super) fn can_retain<A>(&self, cx: &Context<'_, A>, pieces: usize) -> bool {
+        let window = cx.config.broadcast.window_bytes;
+        let most = if pieces > 1 { window / 4 * 3 } else { window };
+        let buffered = self.publisher.bytes + self.publisher.pieces * KEPT_OVERHEAD;
+        // A payload in progress must not keep small messages out.
+        let buffered = if self.publisher.has_queue() || pieces > 1 { buffered } else { 0 };
+        self.pending().len() + self.publisher.pieces + pieces <= MAX_UNCONFIRMED
+            && self.retention.unconfirmed_bytes + buffered < most
+    }
+
+    /// Returns the own messages that some members may lack.
+    fn pending(&self) -> impl DoubleEndedIterator<Item = &KeptMessage> + ExactSizeIterator {
+        self.own_above(self.retention.confirmed)
+    }
+
+    fn own_above(
+        &self,
+        number: u64,
+    ) -> impl DoubleEndedIterator<Item = &KeptMessage> + ExactSizeIterator {
+        let own = self.journal.window.own();
+        let places = own.map_or(0..0, |own| own.count_below(number + 1)..own.kept.len());
+        places.map(move |place| &own.expect("it has places").kept[place])
+    }
+
+    /// Notes that all members have everything up to a number, or are not waited for.
+    pub(super) fn confirm<A: Address>(&mut self, cx: &mut Context<'_, A>, high: u64) {
+        self.advance_confirmed(high);
+        self.drop_own(cx);
+        self.send_buffered(cx);
+        self.start_check(cx);
+        self.report_ready(cx);
+    }
+
+    /// Waits no longer for members that lack messages up to a number.
+    fn advance_confirmed(&mut self, high: u64) {
+        let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
+        self.retention.unconfirmed_bytes -= confirmed.map(KeptMessage::memory_size).sum::<usize>();
+        self.retention.confirmed = high;
+    }
+
+    /// Drops the own messages that all members have, as far as there is no space or time for them. Those that
+    /// have had a whole window need no stability check.
+    pub(super) fn drop_own<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let own = self.journal.window.own;
+        let (window, max) = (cx.config.broadcast.window, cx.config.broadcast.window_bytes);
+        let high = self.last_unconfirmed().filter(|_| !self.has_open_check()).unwrap_or(0);
+        let is_old =
+            |kept: &&KeptMessage| kept.received + window <= cx.now && kept.sequence <= high;
+        if let Some(last) = self.pending().take_while(is_old).last().map(|kept| kept.sequence) {
+            self.advance_confirmed(last);
+        }
+        while let Some(origin) = self.journal.window.get(&own)
+            && let Some(first) = origin.kept.front()
+            && first.sequence <= self.retention.confirmed
+            && (origin.bytes > max || first.received + window <= cx.now)
+        {
+            let sequence = first.sequence;
+            self.journal.window.drop(&own, sequence);
+        }
+    }
+
+    /// Returns the number up to which others can have everything, if they may lack something: fragments of a
+    /// payload that is leaving do not count.
+    pub(super) fn last_unconfirmed(&self) -> Option<u64> {
+        let last = self.pending().next_back()?.sequence;
+        let high = self.publisher.large().map_or(last, |large| last.min(large.base - 1));
+        (high > self.retention.confirmed).then_some(high)
+    }
+
+    /// Returns whether a stability check is due: this node needs the space, it leaves, or they are old and a member
+    /// knows no heads.
+    pub(super) fn needs_stability_check<A: Address>(&mut self, cx: &Context<'_, A>) -> bool {
+        let Retention { unconfirmed_bytes, is_leaving, .. } = self.retention;
+        let in_flight = self.publisher.large().map_or(usize::MAX, |_| self.flow.in_flight_limit);
+        let room = cx.config.broadcast.window_bytes.min(in_flight);
+        let is_old = self.stability_check_at().is_some_and(|at| at <= cx.now);
+        if is_old {
+            self.retention.legacy_checked = self.publisher.numbering.last;
+        }
+        is_leaving
+            || unconfirmed_bytes > room / 8
+            || self.pending().len() > MAX_UNCONFIRMED / 8
+            || is_old && has_old_member(cx.table)
+    }
+
+    /// Returns when own messages are old: after half of the time for which members keep them.
+    fn stability_check_at(&self) -> Option<Instant> {
+        let first =
+            self.own_above(self.retention.legacy_checked.max(self.retention.confirmed)).next()?;
+        Some(first.received + self.journal.window.time / 2)
+    }
+
+    /// Returns whether a stability check of this node is open.
+    pub(super) fn has_open_check(&self) -> bool {
+        self.checks.get(&self.journal.window.own).is_some_and(Check::is_open)
+    }
+
+    /// Returns when to look at the own messages again: when some are to be dropped, or checked.
+    pub(super) fn own_timeout(&self) -> Option<Instant> {
+        let first = self.journal.window.own()?.kept.front()?;
+        let has_open_check = self.has_open_check();
+        let high =
+            self.last_unconfirmed().filter(|_| !has_open_check).unwrap_or(self.retention.confirmed);
+        time::earliest([
+            (first.sequence <= high).then_some(first.received + self.journal.window.time),
+            self.stability_check_at().filter(|_| !has_open_check),
+        ])
+    }
+
+    /// Starts a stability check immediately, because this node is about to leave.
+    pub(crate) fn leave<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        self.retention.is_leaving = true;
+        self.start_check(cx);
+    }
+
+    /// Returns whether all members have the messages of this node, as far as it waits for them.
+    pub(crate) fn is_all_confirmed(&self) -> bool {
+        self.publisher.is_empty() && self.pending().len() == 0
+    }
+}
