@@ -4,7 +4,7 @@ use gossip_core::swarm::{Event, Verdict};
 
 use super::machine::Suspension;
 use super::{SwarmSim, member_at};
-use crate::network::micros;
+use crate::network::{UDP_HEADERS, micros};
 
 pub(super) enum Entry {
     Timer(usize),
@@ -15,6 +15,7 @@ pub(super) enum Entry {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stage {
     Network,
+    SharedLinks,
     Downlink,
     /// The lag of a slow machine.
     Lag,
@@ -51,6 +52,16 @@ impl SwarmSim {
             Entry::Datagram { from, to, mut bytes, passed } => {
                 let member = member_at(to);
                 if passed == Stage::Network {
+                    let size = bytes.len() + UDP_HEADERS;
+                    let at = self.links.shared.transmit(self.now, member_at(from), member, size)?;
+                    if at > self.now {
+                        let queued =
+                            Entry::Datagram { from, to, bytes, passed: Stage::SharedLinks };
+                        self.timeline.push(at, queued);
+                        return None;
+                    }
+                }
+                if matches!(passed, Stage::Network | Stage::SharedLinks) {
                     self.interfaces
                         .get(member)?
                         .address_for(self.now, from)

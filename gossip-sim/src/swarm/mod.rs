@@ -43,7 +43,9 @@ use nat::Interface;
 pub use nat::{Nat, member_at};
 pub use random_deliveries::random_deliveries;
 
-use crate::network::{Access, AccessStats, Links, Network, micros};
+use crate::network::{
+    Access, AccessStats, Link, Links, Network, SharedLink, SharedLinkStats, micros,
+};
 use crate::random::Random;
 use crate::timeline::Timeline;
 
@@ -224,6 +226,17 @@ impl SwarmSim {
     #[must_use]
     pub fn access_stats(&self, member: usize) -> AccessStats {
         self.links.accesses.stats(self.now, member)
+    }
+
+    /// Limits a link that several members share, or lifts the limit with `None`.
+    pub fn set_shared_link(&mut self, place: &SharedLink, link: Option<Link>) {
+        self.links.shared.set(self.now, place, link);
+    }
+
+    /// Returns a shared link's counters, which start at the first [`set_shared_link`](Self::set_shared_link) for it.
+    #[must_use]
+    pub fn shared_link_stats(&self, place: &SharedLink) -> SharedLinkStats {
+        self.links.shared.stats(self.now, place)
     }
 
     /// Sets a listener that is called with the member's index and the event, for every event from now on.
