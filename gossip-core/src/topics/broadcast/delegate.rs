@@ -7,8 +7,8 @@
 //! # Choice of the delegate
 //!
 //! A node leaves itself out, and splits the rest of its range into five parts of about equal size. In a part of n
-//! members it picks the live member nearest to index n × r / 16. For a fragment, r is the sequence number modulo 16,
-//! and otherwise the sequence number divided by 4,096, modulo 16. A member that reports less load is preferred. The
+//! members it picks the live member nearest to index n × r / 16. Here r is the sequence number divided by 16 for a
+//! fragment, and otherwise by 4,096, modulo 16. A member that reports less load is preferred. The
 //! origin treats the whole ring as one part for a fragment, and whenever its uplink is congested.
 //!
 //! A node accepts one range per fragment, and two per other message. At most five copies or two fragments are in flight
