@@ -44,6 +44,7 @@
 //! | `path` | one peer's window and loss detection |
 //! | `queue`, `sent_packets` | one peer's queued and in-flight packets |
 //! | `rtt` | one peer's RTT and timeouts |
+//! | `lateness` | the extra wait after spurious timeouts |
 //! | `black_hole` | detection of a small path MTU |
 //! | `load` | the load that a relay reports |
 //! | `acks` | the acks that a receiver repeats |
@@ -54,6 +55,7 @@ mod acks;
 mod background;
 mod backpressure;
 mod black_hole;
+mod lateness;
 mod load;
 mod pacer;
 mod path;
@@ -68,6 +70,7 @@ use core::time::Duration;
 
 pub(crate) use acks::RecentAcks;
 pub(crate) use background::Background;
+pub(crate) use lateness::Lateness;
 pub(crate) use load::{Cost, Load};
 pub(crate) use pacer::Pacer;
 pub(crate) use sender::Sender;
@@ -84,6 +87,9 @@ const SECOND: Micros = 1_000_000;
 
 /// Bytes that a packet counts besides its payload.
 const HEADER_BYTES: usize = 48;
+
+/// Time for which first transmissions overtake a repair. Without a bound, a busy publisher would starve repair.
+const REPAIR_DELAY: Micros = 250 * MILLISECOND;
 
 /// Identifies a packet among those for one peer, as its ack does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -110,6 +116,8 @@ pub(crate) struct Packet<T> {
     pub(crate) is_own: bool,
     /// Whether another peer could take it, because it is for a group of members.
     pub(crate) has_duty: bool,
+    /// Whether the peer has requested it.
+    is_repair: bool,
     bytes: u32,
     /// A hash of its payload's origin and first sequence number, which is the same on all members.
     payload_hash: u32,
@@ -127,10 +135,16 @@ impl<T> Packet<T> {
             is_bulk: base.is_some(),
             is_own: false,
             has_duty: false,
+            is_repair: false,
             bytes: (len + HEADER_BYTES) as u32,
             payload_hash: base
                 .map_or(0, |base| HashKey::new(id.origin.0.into(), base).hash(&[]) as u32),
         }
+    }
+
+    /// Returns its place in the order in which packets leave.
+    fn priority(&self) -> Instant {
+        if self.is_repair { after(self.since, REPAIR_DELAY) } else { self.since }
     }
 
     fn bytes(&self) -> u64 {

@@ -58,6 +58,10 @@ const RAISE_MIN_RTT_AFTER: Micros = 5 * SECOND;
 const MAX_ANSWER_BYTES: u64 = 96 << 10;
 const ANSWER_WINDOWS: u64 = 8;
 
+/// Time, beyond an RTT for each of these windows, after which a queued repair is dropped. On a congested path, repair
+/// therefore pauses until the peer requests more.
+const REPAIR_LIFETIME: Micros = SECOND;
+
 /// The burst of the rate limit of answers.
 const ANSWER_BURST: Duration = Duration::from_secs(2);
 
@@ -65,8 +69,8 @@ const ANSWER_BURST: Duration = Duration::from_secs(2);
 pub(super) struct Path<T> {
     pub(super) window: CongestionWindow,
     pub(super) queue: Queue<T>,
-    /// Whether it is in the sender's ready queue for a small packet, and for a fragment.
-    pub(super) is_scheduled: [bool; 2],
+    /// Its priority in the sender's ready queue for a small packet, and for a fragment.
+    pub(super) scheduled: [Option<Instant>; 2],
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
     pub(super) load: ReportedLoad,
@@ -84,6 +88,8 @@ pub(super) struct Path<T> {
     backoff: u8,
     /// When the last timeout was, and the first packet that left after it. Those before it share that timeout.
     last_timeout: (Instant, u64),
+    /// When the last packet that was declared lost had left.
+    pub(super) last_lost: Option<Instant>,
     /// Since when the queueing delay has been long despite the minimum window.
     starved_since: Option<Instant>,
 }
@@ -93,7 +99,8 @@ impl<T: Copy> Path<T> {
         Self {
             window: CongestionWindow::new(datagram_size),
             queue: Queue::new(),
-            is_scheduled: [false; 2],
+            scheduled: [None; 2],
+            last_lost: None,
             is_verified: false,
             pinged_at: None,
             load: ReportedLoad::default(),
@@ -165,6 +172,12 @@ impl<T: Copy> Path<T> {
     pub(super) fn admit_answer(&mut self, now: Instant, bytes: u64, rate: u32) -> bool {
         let is_loaded = self.queue.bytes > MAX_ANSWER_BYTES + ANSWER_WINDOWS * self.window.size;
         !is_loaded && self.answer_pacer.admit(now, bytes, rate.into(), ANSWER_BURST)
+    }
+
+    /// Returns whether a packet is a repair that has waited for so long that its peer may have turned elsewhere.
+    pub(super) fn is_stale(&self, now: Instant, packet: &Packet<T>) -> bool {
+        let lifetime = REPAIR_LIFETIME + ANSWER_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
+        packet.is_repair && micros_between(packet.since, now) > lifetime
     }
 
     /// Returns the cost of giving the peer a duty.
@@ -298,6 +311,7 @@ impl<T: Copy> Path<T> {
         });
         let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF);
         let wait = timeout.max(backed_off) + if is_bulk && is_cold { COLD_START_GRACE } else { 0 };
+        let wait = wait.max(micros(uplink.lateness.get(at)));
         Some(after(at.max(progress_at[0]).max(progress_at[1]), wait))
     }
 
@@ -308,6 +322,7 @@ impl<T: Copy> Path<T> {
         uplink: &mut Uplink,
     ) -> Option<(Packet<T>, Loss)> {
         let Sent { packet, number, at } = self.remove(self.sent_packets.oldest()?.0, uplink)?;
+        self.last_lost = Some(at);
         if packet.bytes() > self.window.datagram_size / 2 {
             self.black_hole.on_large_loss(packet.bytes());
         }

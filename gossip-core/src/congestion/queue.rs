@@ -40,12 +40,19 @@ impl<T: Copy> Queue<T> {
             || heads.any(|head| micros_between(head.since, newest_served) > LATE_AFTER / 2)
     }
 
-    /// Adds a packet. A retransmission goes first.
+    /// Adds a packet. A retransmission goes first, and a repair last.
     pub(super) fn push(&mut self, packet: Packet<T>) {
         self.bytes += packet.bytes();
         self.own[usize::from(packet.is_bulk)] += packet.own_bytes();
         let queue = if packet.is_bulk { &mut self.bulk } else { &mut self.small };
-        if packet.tries > 0 { queue.push_front(packet) } else { queue.push_back(packet) }
+        let yields = |other: &Packet<T>| other.priority() > packet.priority();
+        if packet.tries > 0 {
+            queue.push_front(packet);
+        } else if queue.back().is_some_and(|last| last.is_repair && yields(last)) {
+            queue.insert(queue.partition_point(|other| !yields(other)), packet);
+        } else {
+            queue.push_back(packet);
+        }
     }
 
     /// Returns the next small packet, or the next fragment.

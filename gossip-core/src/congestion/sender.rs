@@ -139,10 +139,12 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     fn schedule(&mut self, index: usize) {
         let (peer, path) = &mut self.paths[index];
         for is_bulk in [false, true] {
-            if let Some(head) = path.queue.peek(is_bulk)
-                && !core::mem::replace(&mut path.is_scheduled[usize::from(is_bulk)], true)
+            let scheduled = &mut path.scheduled[usize::from(is_bulk)];
+            if let Some(priority) = path.queue.peek(is_bulk).map(Packet::priority)
+                && scheduled.is_none_or(|scheduled| priority < scheduled)
             {
-                self.ready.push(Reverse((is_bulk, head.since, *peer)));
+                *scheduled = Some(priority);
+                self.ready.push(Reverse((is_bulk, priority, *peer)));
             }
         }
     }
@@ -156,8 +158,11 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         mut is_wanted: impl FnMut(P, &Packet<T>) -> bool,
     ) -> Option<(P, Packet<T>)> {
         self.uplink.paced_until = None;
-        while let Some(&Reverse((is_bulk, _, peer))) = self.ready.peek() {
-            let Ok(index) = self.find(peer) else {
+        while let Some(&Reverse((is_bulk, priority, peer))) = self.ready.peek() {
+            let is_current = |index: &usize| {
+                self.paths[*index].1.scheduled[usize::from(is_bulk)] == Some(priority)
+            };
+            let Some(index) = self.find(peer).ok().filter(is_current) else {
                 self.ready.pop();
                 continue;
             };
@@ -168,7 +173,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             }
             // A path that is limited by its own window is scheduled again on an ack or a loss.
             self.ready.pop();
-            path.is_scheduled[usize::from(is_bulk)] = false;
+            path.scheduled[usize::from(is_bulk)] = None;
             let Some(mut packet) =
                 is_ready.then(|| path.queue.pop(is_bulk, self.newest_served)).flatten()
             else {
@@ -178,7 +183,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             if is_bulk || self.ready.is_empty() {
                 self.newest_served = self.newest_served.max(packet.since);
             }
-            let is_sent = is_wanted(peer, &packet) && self.send(now, index, &mut packet);
+            let is_sent = !path.is_stale(now, &packet)
+                && is_wanted(peer, &packet)
+                && self.send(now, index, &mut packet);
             self.schedule(index);
             if is_sent {
                 return Some((peer, packet));
@@ -258,6 +265,12 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             let slot = self.remove_outstanding(peer, id);
             let path = &mut self.paths[index].1;
             let Some(sent) = slot.and_then(|it| path.remove(it, &mut self.uplink)) else {
+                // The other acks may be repetitions.
+                if let Some(sent_at) = path.last_lost.take_if(|_| index_in_message == 0) {
+                    self.uplink
+                        .lateness
+                        .observe(now, rtt.unwrap_or(now.saturating_duration_since(sent_at)));
+                }
                 continue;
             };
             on_acked(&sent.packet);
@@ -449,7 +462,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.paths[index].1.black_hole.on_request();
         self.is_outstanding(peer, packet.id)
             || self.paths[index].1.admit_answer(now, packet.bytes(), rate)
-                && self.push(now, peer, packet, estimate)
+                && self.push(now, peer, Packet { is_repair: true, ..packet }, estimate)
     }
 
     /// Counts `bytes` that a peer has asked for against its `rate`. Returns whether it may have them.

@@ -5,7 +5,7 @@
 use core::time::Duration;
 
 use super::window::{CongestionWindow, INITIAL_WINDOW, Sample};
-use super::{MILLISECOND, Micros, Pacer, SECOND, after, micros_between};
+use super::{Lateness, MILLISECOND, Micros, Pacer, SECOND, after, micros_between};
 use crate::Instant;
 
 /// The queueing delay at which the window aims.
@@ -41,6 +41,8 @@ pub(super) struct Uplink {
     pub(super) window: CongestionWindow,
     /// Packet numbers count from 1, over all peers.
     pub(super) next_number: u64,
+    /// The shortest timeout on any path. Paths with little traffic would each learn of a shared queue too late.
+    pub(super) lateness: Lateness,
     pacer: Pacer,
     /// When the pacer lets the next packet go, if one waits for that.
     pub(super) paced_until: Option<Instant>,
@@ -57,6 +59,7 @@ impl Uplink {
         Self {
             window: CongestionWindow::new(datagram_size),
             next_number: 1,
+            lateness: Lateness::default(),
             pacer: Pacer::default(),
             paced_until: None,
             probe_rtt: ProbeRtt::Idle,

@@ -257,8 +257,9 @@ impl<P: Copy + Eq> Journal<P> {
             (true, false) => host.reorder_delay(),
         };
         let has_more = last.sequence > top.max(old.sequence);
-        if let Some(want) = self.wants.get_mut(&name).filter(|_| !has_more) {
-            want.source.take_if(|source| Some(*source) == from.peer);
+        let floor = self.window.get(&name)?.seen.floor();
+        if let Some(want) = self.wants.get_mut(&name) {
+            want.on_head(from.peer, has_more, old.sequence > floor);
         }
         self.request_missing(host, name, from.peer.filter(|_| has_more), wait)
     }

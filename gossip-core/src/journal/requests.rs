@@ -1,12 +1,11 @@
-//! Requests for missing messages, and their responses.
+//! Requests for missing messages.
 //!
 //! A request lists whole holes, and is padded to a third of a full datagram plus a ping. It goes first to the member
 //! that revealed a later message, and then in turn to the origin and to other members. Its maximum age is the
 //! requester's uptime plus 1/48 of `broadcast.hold` (at least two timeouts), capped at `broadcast.window`.
 //!
-//! The response carries the first 64 kB retained in these holes, the head if their start is missing, and the number at
-//! which the next request continues immediately. Expired numbers therefore block nothing. A node responds at no more
-//! than `repair.bytes_per_second`, and pings a source whose address is unverified.
+//! A hole is not requested, and a request is not repeated, while copies [arrive that late](crate::congestion::Lateness).
+//! So repair backs off as soon as it delays first transmissions.
 //!
 //! The maximum age of a delayed request is stale, so the requester may still need a head's old number unless the head
 //! marks it as dropped.
@@ -14,14 +13,13 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::age_report::AgeReport;
 use super::draft::JournalDraft;
-use super::kept::{KeptMessage, age_of};
-use super::message::{Ask, Asks, Have, OriginName as Name};
+use super::kept::age_of;
+use super::message::{Ask, Have, OriginName as Name};
 use super::origin::Origin;
 use super::seen::Span;
+use super::want::Want;
 use super::{Host, Journal};
-use crate::Instant;
 
 /// Number of holes in a request, if a datagram has space for them.
 pub(super) const MAX_SPANS: usize = 48;
@@ -39,60 +37,6 @@ const UNKNOWN_ORIGIN_TRIES: u8 = 6;
 /// take a sixteenth of that.
 const MAX_WANTS: usize = 1_024;
 
-/// The state of the requests for what is missing of an origin.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Want<P> {
-    /// The last peer that announced or sent a later message, unless it has turned out to lack the same.
-    pub(crate) source: Option<P>,
-    /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
-    tries: u8,
-    pub(super) turn: u16,
-    /// In a swarm: the subtrees from this level on probably lack the same.
-    pub(crate) level: u8,
-    /// The numbers that the last request covered, and when its answer is overdue.
-    requested: Span,
-    answer_deadline: Instant,
-    /// The number at which the next request begins. Where one cannot name all holes, they take turns.
-    next: u64,
-    /// The number that was announced, if the origin is unknown. It is unsigned, so it stays out of the window.
-    announced: u64,
-    /// A peer's age report that a second peer has yet to confirm.
-    pub(super) unconfirmed_report: Option<(P, AgeReport)>,
-}
-
-impl<P: Copy> Want<P> {
-    const NEW: Self = Self {
-        source: None,
-        tries: 0,
-        turn: 0,
-        level: u8::MAX,
-        requested: Span { first: 0, last: 0 },
-        answer_deadline: Instant::ORIGIN,
-        next: 0,
-        announced: 0,
-        unconfirmed_report: None,
-    };
-
-    /// Returns the peer to ask: the source at first and while it brings anything, a `preferred` every other time, and
-    /// else all `peers` in turn, from an offset that follows from a `salt`. So the requests find even a single holder.
-    pub(crate) fn choose(
-        &self,
-        preferred: Option<P>,
-        salt: u32,
-        mut peers: impl ExactSizeIterator<Item = P>,
-    ) -> Option<P> {
-        let is_odd = self.turn % 2 == 1;
-        let chosen = if is_odd { preferred } else { self.source.filter(|_| self.tries == 0) };
-        let turn = usize::from(self.turn >> u8::from(preferred.is_some()));
-        chosen.or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(peers.len())?))
-    }
-
-    /// Returns whether an age report waits for a second peer to confirm it.
-    pub(crate) fn is_age_unconfirmed(&self) -> bool {
-        self.unconfirmed_report.is_some()
-    }
-}
-
 impl<P: Copy + Eq> Journal<P> {
     /// Returns the age in milliseconds from which on this member needs no message. It allows for an unmeasured RTT.
     pub(super) fn max_age(&self, host: &impl Host) -> u32 {
@@ -103,6 +47,20 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns the longest time between two requests.
     pub(super) fn max_request_interval(&self, host: &impl Host) -> Duration {
         (host.hold() / TRIES_PER_HOLD).max(2 * host.timeout())
+    }
+
+    /// Returns the extra time for which copies may be in flight.
+    fn lateness(&self, host: &impl Host) -> Duration {
+        self.lateness.get(host.now()).min(host.hold() / 8)
+    }
+
+    fn answer_timeout(&self, host: &impl Host) -> Duration {
+        self.lateness(host).max(2 * host.timeout())
+    }
+
+    /// Returns the time within which a member sends at least two requests.
+    pub(crate) fn request_round(&self, host: &impl Host) -> Duration {
+        2 * self.max_request_interval(host).max(self.lateness(host))
     }
 
     /// Schedules a request for what is missing of an origin, after `wait` at the latest.
@@ -118,7 +76,7 @@ impl<P: Copy + Eq> Journal<P> {
             return None;
         };
         let known = self.wants.entry(&name).map(|(at, want)| (at, *want));
-        let (at, want) = known.unwrap_or((noticed + host.hold(), Want::NEW));
+        let (at, want) = known.unwrap_or((noticed + host.hold(), Want::new(host.now())));
         let due = want.answer_deadline.max(host.now() + wait);
         let at = if want.tries < EAGER_TRIES { at.min(due) } else { at };
         self.wants.set(name, at, Want { source: source.or(want.source), ..want });
@@ -142,10 +100,10 @@ impl<P: Copy + Eq> Journal<P> {
         } else {
             host.reorder_delay()
         };
+        let answer_deadline = host.now() + self.answer_timeout(host);
         let Some(want) = self.schedule_request(host, name, from, wait) else { return };
         want.announced = 0;
         if sequence <= want.requested.last {
-            let answer_deadline = host.now() + 2 * host.timeout();
             let want = Want { tries: 0, answer_deadline, ..*want };
             self.wants.set(name, answer_deadline, want);
         }
@@ -166,6 +124,7 @@ impl<P: Copy + Eq> Journal<P> {
         let is_due = wait.is_zero()
             && from.is_some()
             && want.answer_deadline <= host.now()
+            && want.responder.is_none()
             && !is_unconfirmed;
         is_due.then(|| self.build_request(host, name))?
     }
@@ -190,7 +149,7 @@ impl<P: Copy + Eq> Journal<P> {
         let share = || self.wants.values().filter(|want| want.source == source).count();
         let has_room = || self.wants.len() < MAX_WANTS && share() < MAX_WANTS / 16;
         let known = self.wants.entry(&name).map(|(at, want)| (at, *want));
-        match known.or_else(|| has_room().then_some((now + wait, Want::NEW))) {
+        match known.or_else(|| has_room().then_some((now + wait, Want::new(now)))) {
             Some((at, want)) => self.wants.set(name, at, Want { source, announced, ..want }),
             None => host.stats().unknown_origin += 1,
         }
@@ -218,14 +177,16 @@ impl<P: Copy + Eq> Journal<P> {
         while let Some((name, want)) = self.wants.pop(now) {
             self.give_up_overdue(host, name);
             let backoff = 2 * host.timeout() * (1 << want.tries.saturating_sub(1).min(6));
-            let mut due = now + backoff.min(self.max_request_interval(host));
+            let is_early = now < want.answer_deadline;
+            let interval = backoff.min(self.max_request_interval(host));
+            let mut due = if is_early { want.answer_deadline } else { now + interval };
             match self.window.get(&name).map(Origin::first_noticed) {
                 Some(Some(noticed)) => due = due.min(noticed + host.hold()),
                 None if want.announced > 0 && want.tries < UNKNOWN_ORIGIN_TRIES => {}
                 _ => continue,
             }
             self.wants.set(name, due, want);
-            if let Some(request) = self.build_request(host, name) {
+            if !is_early && let Some(request) = self.build_request(host, name) {
                 let next = self.wants.get_mut(&name)?;
                 (next.tries, next.turn) = (want.tries.saturating_add(1), want.turn.wrapping_add(1));
                 if let Some(origin) = self.window.get_mut(&name) {
@@ -239,7 +200,9 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Returns the request for the next holes of an origin, if there is space for their messages.
     fn build_request(&mut self, host: &impl Host, name: Name) -> Option<JournalDraft> {
-        let (mut max_age, lag) = (self.max_age(host), self.lag.get(host.now()));
+        let mut max_age = self.max_age(host);
+        let lag = self.lag.get(host.now()).max(self.lateness(host));
+        let answer_deadline = host.now() + self.answer_timeout(host);
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
         let mut spans = Vec::new();
@@ -261,53 +224,7 @@ impl<P: Copy + Eq> Journal<P> {
             Some(_) => {}
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
-        want.answer_deadline = host.now() + 2 * host.timeout();
+        want.answer_deadline = answer_deadline;
         Some(JournalDraft::Request { origin: name, spans, max_age })
-    }
-
-    /// Returns the answer to a request, and takes its bytes from a budget: for each copy the payload and an overhead.
-    /// `include` sees each message, and returns whether it travels in the answer.
-    pub(crate) fn answer(
-        &self,
-        now: Instant,
-        asks: Asks<'_>,
-        (budget, overhead): (&mut usize, usize),
-        mut include: impl FnMut(&KeptMessage) -> bool,
-    ) -> Option<JournalDraft> {
-        let front = asks.iter().next().filter(|_| *budget > 0)?;
-        let (name, origin) = (front.origin, self.window.get(&front.origin)?);
-        // Nobody is to keep for another window what has expired.
-        let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
-        let (mut spans, mut next, mut has_front) = (Vec::<Span>::new(), 0, false);
-        let mut position = origin.count_too_old(now, max_age);
-        'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
-            let is_open = ask.is_open() && asks.max_age.is_some();
-            let end = if is_open { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
-            position = position.max(origin.count_below(ask.first));
-            for kept in origin.kept.tail(position).take_while(|kept| kept.sequence < end) {
-                let (sequence, cost) = (kept.sequence, kept.payload.len() + overhead);
-                if cost > *budget && (*budget == 0 || !spans.is_empty()) {
-                    next = sequence;
-                    break 'asks;
-                }
-                position += 1;
-                *budget = budget.saturating_sub(cost);
-                let is_served = kept.age(now) < max_age && !kept.is_held();
-                has_front |= is_served && sequence == front.first;
-                match spans.last_mut() {
-                    _ if !is_served || !include(kept) => {}
-                    Some(span) if span.last + 1 == sequence => span.last = sequence,
-                    _ => spans.push(Span { first: sequence, last: sequence }),
-                }
-            }
-            // The request may have had no space for further holes.
-            next = if index + 1 == MAX_SPANS { end } else { 0 };
-        }
-        *budget = budget.saturating_sub(overhead);
-        spans.reverse();
-        let head = asks.max_age.filter(|_| !has_front).map(|_| max_age);
-        let next = if asks.max_age.is_some() { next } else { 0 };
-        let is_empty = spans.is_empty() && head.is_none() && next == 0;
-        (!is_empty).then_some(JournalDraft::Answer { origin: name, spans, head, next })
     }
 }

@@ -17,8 +17,8 @@ use alloc::boxed::Box;
 use smallvec::SmallVec;
 
 use super::context::Context;
-use crate::member::Group;
 use crate::member::zone::label::Zone;
+use crate::member::{Group, Table};
 use crate::{Address, Instant, NodeId};
 
 /// Number of members that a node tries as its gateway.
@@ -30,6 +30,13 @@ const MAX_POLLS: u8 = 4;
 /// Request timeouts between two bypasses: per rank of a candidate, and for other members.
 const CANDIDATE_TIMEOUTS: u32 = 3;
 const MEMBER_TIMEOUTS: u32 = 30;
+
+/// Returns the members that import a group's data into this node's zone, in the order in which they try.
+pub(crate) fn candidates<A: Address>(table: &Table<A>, group: Group) -> SmallVec<[NodeId; 4]> {
+    let gateways = table.gateways(table.own_zone(), group);
+    let capable = gateways.filter(|member| member.claim.supports_parts());
+    capable.take(CANDIDATES).map(|member| member.id).collect()
+}
 
 /// How to get the data of a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,10 +99,7 @@ impl Gateway {
                 has_bypassed: false,
             })
         });
-        let gateways = cx.table.gateways(cx.table.own_zone(), group);
-        let capable = gateways.filter(|member| member.claim.supports_parts());
-        let candidates: SmallVec<[NodeId; 4]> =
-            capable.take(CANDIDATES).map(|member| member.id).collect();
+        let candidates = candidates(cx.table, group);
         if wait.candidates != candidates {
             wait.candidates.clone_from(&candidates);
             wait.restart_at(0);

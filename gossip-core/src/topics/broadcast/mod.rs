@@ -26,6 +26,7 @@ mod repair;
 mod retention;
 mod ring;
 pub(crate) mod signatures;
+mod source;
 mod stability;
 mod timeout;
 

@@ -1,7 +1,7 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and who is trusted.
 
 use super::delegate::{estimate, packet};
-use super::{Broadcast, Outcome, find_origin, timeout};
+use super::{Broadcast, Outcome, timeout};
 use crate::journal::author::Author;
 use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::Head;
@@ -57,7 +57,8 @@ impl Broadcast {
         }
         let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
         let wait = if is_late { Default::default() } else { cx.reorder_delay() };
-        (Outcome::Accepted, self.journal.on_have(cx, have, from, wait))
+        let request = self.journal.on_have(cx, have, from, wait);
+        (Outcome::Accepted, request.filter(|_| self.may_ask(cx, have.origin, from)))
     }
 
     /// Handles a head, which has been verified if it is new. Also returns the request to send to its sender.
@@ -77,21 +78,13 @@ impl Broadcast {
         let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
         let request = self.journal.on_head(cx, name, head, sender(cx.table, from, head.author.id));
         self.advance_check_if_caught_up(cx, name);
-        (Outcome::Accepted, request)
+        (Outcome::Accepted, request.filter(|_| from.is_some_and(|it| self.may_ask(cx, name, it))))
     }
 
-    /// Sends the requests that are due. Every other one goes to the origin, which surely has its messages.
+    /// Sends the requests that are due.
     pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
-            let origin =
-                find_origin(cx.table, name).filter(|origin| origin.record_status().is_live());
-            let (origin, salt) =
-                (origin.map(|it| it.id), name.generation_tag ^ cx.table.local_tag());
-            let Some(to) =
-                want.choose(origin, salt, cx.table.peers(Group::Topics).map(|slot| slot.member.id))
-            else {
-                continue;
-            };
+            let Some(to) = self.choose_source(cx, name, want) else { continue };
             // A signed member behind a NAT is known by its answer to a ping.
             if cx.table.proofs.is_some() && !cx.table.is_verified(&to) {
                 cx.ping_once(to, None);
@@ -116,6 +109,9 @@ impl Broadcast {
             cx.stats.broadcast.unknown_origin += 1;
             return None;
         };
+        if let Some(from) = from {
+            self.import(cx, asks, from);
+        }
         let overhead = COPY_BYTES + cx.table.proofs.as_ref().map_or(0, |_| size_of::<Signature>());
         let (sender, rate) = (&mut self.sender, cx.config.repair.bytes_per_second);
         let (is_silent, mut has_room) = (from.is_none_or(|from| sender.is_silent(from)), true);

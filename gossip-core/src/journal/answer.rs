@@ -1,0 +1,63 @@
+//! Responses to requests for missing messages.
+//!
+//! The response carries the first 64 kB retained in these holes, the head if their start is missing, and the number at
+//! which the next request continues immediately. Expired numbers therefore block nothing. A node responds at no more
+//! than `repair.bytes_per_second`, and pings a source whose address is unverified.
+
+use alloc::vec::Vec;
+
+use super::Journal;
+use super::draft::JournalDraft;
+use super::kept::KeptMessage;
+use super::message::Asks;
+use super::requests::MAX_SPANS;
+use super::seen::Span;
+use crate::Instant;
+
+impl<P: Copy + Eq> Journal<P> {
+    /// Returns the answer to a request, and takes its bytes from a budget: for each copy the payload and an overhead.
+    /// `include` sees each message, and returns whether it travels in the answer.
+    pub(crate) fn answer(
+        &self,
+        now: Instant,
+        asks: Asks<'_>,
+        (budget, overhead): (&mut usize, usize),
+        mut include: impl FnMut(&KeptMessage) -> bool,
+    ) -> Option<JournalDraft> {
+        let front = asks.iter().next().filter(|_| *budget > 0)?;
+        let (name, origin) = (front.origin, self.window.get(&front.origin)?);
+        // Nobody is to keep for another window what has expired.
+        let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
+        let (mut spans, mut next, mut has_front) = (Vec::<Span>::new(), 0, false);
+        let mut position = origin.count_too_old(now, max_age);
+        'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
+            let is_open = ask.is_open() && asks.max_age.is_some();
+            let end = if is_open { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
+            position = position.max(origin.count_below(ask.first));
+            for kept in origin.kept.tail(position).take_while(|kept| kept.sequence < end) {
+                let (sequence, cost) = (kept.sequence, kept.payload.len() + overhead);
+                if cost > *budget && (*budget == 0 || !spans.is_empty()) {
+                    next = sequence;
+                    break 'asks;
+                }
+                position += 1;
+                *budget = budget.saturating_sub(cost);
+                let is_served = kept.age(now) < max_age && !kept.is_held();
+                has_front |= is_served && sequence == front.first;
+                match spans.last_mut() {
+                    _ if !is_served || !include(kept) => {}
+                    Some(span) if span.last + 1 == sequence => span.last = sequence,
+                    _ => spans.push(Span { first: sequence, last: sequence }),
+                }
+            }
+            // The request may have had no space for further holes.
+            next = if index + 1 == MAX_SPANS { end } else { 0 };
+        }
+        *budget = budget.saturating_sub(overhead);
+        spans.reverse();
+        let head = asks.max_age.filter(|_| !has_front).map(|_| max_age);
+        let next = if asks.max_age.is_some() { next } else { 0 };
+        let is_empty = spans.is_empty() && head.is_none() && next == 0;
+        (!is_empty).then_some(JournalDraft::Answer { origin: name, spans, head, next })
+    }
+}

@@ -1,0 +1,97 @@
+//! The state of a member's requests for one origin, and whom it asks next.
+
+use super::age_report::AgeReport;
+use super::seen::Span;
+use crate::Instant;
+
+/// Number of unanswered requests for which a member stays with its responder. The answer is probably queued there, and
+/// another peer would send the same again.
+const RESPONDER_TRIES: u8 = 2;
+
+/// The state of the requests for what is missing of an origin.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Want<P> {
+    /// The last peer that announced or sent a later message, unless it has turned out to lack the same.
+    pub(crate) source: Option<P>,
+    /// The peer that last sent the first missing message on request, unless it lacks the next one.
+    pub(crate) responder: Option<P>,
+    /// When the first missing message last arrived, or the requests began.
+    pub(crate) progress_at: Instant,
+    /// The number of consecutive heads whose senders no longer retain that message.
+    pub(crate) evictions: u8,
+    /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
+    pub(super) tries: u8,
+    pub(crate) turn: u16,
+    /// In a swarm: the subtrees from this level on probably lack the same.
+    pub(crate) level: u8,
+    /// The numbers that the last request covered, and when its answer is overdue.
+    pub(super) requested: Span,
+    pub(super) answer_deadline: Instant,
+    /// The number at which the next request begins. Where one cannot name all holes, they take turns.
+    pub(super) next: u64,
+    /// The number that was announced, if the origin is unknown. It is unsigned, so it stays out of the window.
+    pub(super) announced: u64,
+    /// A peer's age report that a second peer has yet to confirm.
+    pub(super) unconfirmed_report: Option<(P, AgeReport)>,
+}
+
+impl<P: Copy + Eq> Want<P> {
+    pub(super) const fn new(now: Instant) -> Self {
+        Self {
+            responder: None,
+            progress_at: now,
+            evictions: 0,
+            source: None,
+            tries: 0,
+            turn: 0,
+            level: u8::MAX,
+            requested: Span { first: 0, last: 0 },
+            answer_deadline: Instant::ORIGIN,
+            next: 0,
+            announced: 0,
+            unconfirmed_report: None,
+        }
+    }
+
+    /// Notes that the first missing message has arrived, perhaps from a `responder`.
+    pub(super) fn on_progress(&mut self, now: Instant, responder: Option<P>) {
+        self.progress_at = now;
+        self.responder = responder.or(self.responder);
+    }
+
+    /// Notes a peer's head, which it sends if it cannot serve the first missing message.
+    pub(super) fn on_head(&mut self, from: Option<P>, has_more: bool, has_evicted: bool) {
+        self.source.take_if(|source| !has_more && Some(*source) == from);
+        self.responder.take_if(|responder| Some(*responder) == from);
+        self.evictions = if has_evicted { self.evictions.saturating_add(1) } else { 0 };
+    }
+
+    /// Returns the state without the peers that must not be asked.
+    pub(crate) fn among(self, is_allowed: impl Fn(&P) -> bool) -> Self {
+        Self {
+            source: self.source.filter(&is_allowed),
+            responder: self.responder.filter(&is_allowed),
+            ..self
+        }
+    }
+
+    /// Returns the peer to ask: the responder, or the source at first, a `preferred` every other time, and else all
+    /// `count` `peers` in turn, from an offset that follows from a `salt`. So the requests find even a single holder.
+    pub(crate) fn choose(
+        &self,
+        preferred: Option<P>,
+        salt: u32,
+        (mut peers, count): (impl Iterator<Item = P>, usize),
+    ) -> Option<P> {
+        let is_odd = self.turn % 2 == 1;
+        let chosen = if is_odd { preferred } else { self.source.filter(|_| self.tries == 0) };
+        let turn = usize::from(self.turn >> u8::from(preferred.is_some()));
+        let responder = self.responder.filter(|_| self.tries < RESPONDER_TRIES);
+        responder.or(chosen).or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(count)?))
+    }
+
+    /// Returns whether an age report waits for a second peer to confirm it.
+    pub(crate) fn is_age_unconfirmed(&self) -> bool {
+        self.unconfirmed_report.is_some()
+    }
+}

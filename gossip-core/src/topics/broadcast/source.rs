@@ -1,0 +1,103 @@
+//! Whom a node asks for missing messages.
+//!
+//! A repair enters a zone once. Only the zone's [gateway] asks members of other zones, and all other nodes ask within
+//! their zone. Their requests also tell the gateway what to import.
+//!
+//! Messages soon expire, so nodes judge a gateway by their own progress. The second candidate bypasses it after one
+//! [round](crate::journal::Journal::request_round) of requests without any, and the third after two. The other nodes
+//! then take turns. A node also looks outside its zone if its neighbours have evicted a message.
+
+use super::{Broadcast, find_origin};
+use crate::journal::message::{Asks, Have, OriginName};
+use crate::journal::want::Want;
+use crate::member::Group;
+use crate::member::zone::label::Zone;
+use crate::membership::context::Context;
+use crate::membership::gateway;
+use crate::{Address, NodeId};
+
+/// A stalled node that is no candidate bypasses the gateway in one of this many rounds.
+const BYPASS_ROUNDS: u64 = 8;
+
+impl Broadcast {
+    /// Returns the member that gets the next request. Every other one goes to the origin, which surely has its
+    /// messages, or to a candidate that imports them.
+    pub(super) fn choose_source<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        name: OriginName,
+        want: Want<NodeId>,
+    ) -> Option<NodeId> {
+        let table = cx.table;
+        let origin = find_origin(table, name).filter(|origin| origin.record_status().is_live());
+        let origin = origin.map(|origin| origin.id);
+        let salt = name.generation_tag ^ table.local_tag();
+        if self.may_leave_zone(cx, &want) {
+            let peers = table.peers(Group::Topics).map(|slot| slot.member.id);
+            return want.choose(origin, salt, (peers, table.peer_count(Group::Topics)));
+        }
+        let own = table.local().member.id;
+        let is_near = |id: &NodeId| !table.is_remote(id);
+        let candidates = gateway::candidates(table, Group::Topics);
+        let importer = candidates[usize::from(want.turn / 2) % rank(&candidates, own)];
+        let neighbours = || {
+            let members = table.gateways(table.own_zone(), Group::Topics);
+            members.map(|member| member.id).filter(|id| *id != own)
+        };
+        let preferred = origin.filter(is_near).unwrap_or(importer);
+        want.among(is_near).choose(Some(preferred), salt, (neighbours(), neighbours().count()))
+    }
+
+    /// Returns whether this node may request an origin's messages from a member that has announced them.
+    pub(super) fn may_ask<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        name: OriginName,
+        member: NodeId,
+    ) -> bool {
+        let want = self.journal.wants.get(&name);
+        !cx.table.is_remote(&member) || want.is_some_and(|want| self.may_leave_zone(cx, want))
+    }
+
+    fn may_leave_zone<A: Address>(&self, cx: &Context<'_, A>, want: &Want<NodeId>) -> bool {
+        let table = cx.table;
+        if table.own_zone() == Zone::NONE || !table.zones.is_multi_zone() {
+            return true;
+        }
+        let candidates = gateway::candidates(table, Group::Topics);
+        let rank = rank(&candidates, table.local().member.id);
+        let stalled = cx.now.saturating_duration_since(want.progress_at).as_micros() as u64;
+        let rounds = stalled / (self.journal.request_round(cx).as_micros() as u64).max(1);
+        let has_turn = rank < candidates.len()
+            || (rounds + u64::from(table.local().short.0)).is_multiple_of(BYPASS_ROUNDS);
+        rounds >= rank as u64 && has_turn
+            || usize::from(want.evictions) >= rank
+            || want.is_age_unconfirmed()
+    }
+
+    /// Takes a neighbour's request as an announcement, if this node imports for it. Requests only move up the ranks, so
+    /// a false number cannot circulate.
+    pub(super) fn import<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        asks: Asks<'_>,
+        from: NodeId,
+    ) {
+        let table = cx.table;
+        let Some(last) = asks.iter().last() else { return };
+        let origin = self.publisher_of(table, last.origin);
+        if table.is_remote(&from) || !origin.is_some_and(|origin| table.is_remote(&origin)) {
+            return;
+        }
+        let candidates = gateway::candidates(table, Group::Topics);
+        if rank(&candidates, table.local().member.id) < rank(&candidates, from) {
+            let high = last.first.saturating_add(last.count.into()).saturating_sub(1);
+            self.on_have(cx, Have { origin: last.origin, high, count: 1, age: 0 }, from);
+        }
+    }
+}
+
+/// Returns the number of candidates that precede a member.
+fn rank(candidates: &[NodeId], member: NodeId) -> usize {
+    candidates.iter().take_while(|candidate| **candidate != member).count()
+}
