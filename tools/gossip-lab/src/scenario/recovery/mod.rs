@@ -1,6 +1,9 @@
 //! A search for metastable failures: incidents after which a cluster does not return to its idle state.
 
-mod keys;
+mod bottleneck;
+mod cluster;
+mod load;
+mod monitor;
 mod plan;
 mod run;
 
@@ -13,7 +16,7 @@ use super::parallel::{CallOnDrop, in_parallel};
 use super::soak::Failure;
 use super::statistics::quantile;
 use super::{Curve, Error, Outcome};
-pub use plan::Load;
+pub use load::Load;
 use plan::Plan;
 use run::Measured;
 

@@ -2,13 +2,13 @@
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
-use clap::ValueEnum;
 use gossip_sim::raw::Random;
 use gossip_sim::{Link, SharedLink};
 
-use super::keys::Workload;
+use super::load::{Crossing, Load, Workload};
 use crate::scenario::statistics::log_uniform;
 
 /// A random stream that no node uses.
@@ -20,14 +20,6 @@ const MIN_RATE: f64 = 8_000.0;
 /// The shortest queue in bytes: four full datagrams with their headers.
 const MIN_QUEUE_BYTES: f64 = 4.0 * 1_228.0;
 const MAX_QUEUE_SECONDS: f64 = 2.0;
-
-/// What the application does during a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
-pub enum Load {
-    /// Steady writes, a batch with large values, and in some runs a site that joins.
-    Keys,
-}
 
 /// What happens to the cluster.
 #[derive(Clone, Debug)]
@@ -76,7 +68,7 @@ pub(super) struct Plan {
     /// The length of the queues on a logarithmic scale, from 0 for the shortest to 1 for the longest.
     queue: f64,
     pub(super) incident: Incident,
-    pub(super) keys: Option<Workload>,
+    pub(super) workloads: Vec<Arc<dyn Workload>>,
 }
 
 impl Plan {
@@ -91,7 +83,7 @@ impl Plan {
             utilization: (2 + random.below(29)) as f64 / 100.0,
             queue: random.below(101) as f64 / 100.0,
             incident: draw_incident(random, members),
-            keys: load.map(|Load::Keys| Workload::draw(random)),
+            workloads: load.map_or_else(Vec::new, |load| load.draw(random)),
         };
         if load.is_some() && random.below(4) == 0 {
             plan.incident = Incident::SiteJoin(match &plan.sites[..] {
@@ -129,20 +121,21 @@ impl Plan {
         if self.has_several_zones() { 1 } else { ends.near.len().max(ends.far.len()) }
     }
 
-    /// Returns the bytes per second that the steady writes should need on a link. A measurement would reward a wasteful
+    /// Returns the bytes per second that the workloads should need on a link. A measurement would reward a wasteful
     /// protocol with a faster link.
-    pub(super) fn write_budget(&self, ends: &Ends) -> f64 {
-        match &self.keys {
-            None => 0.0,
-            Some(keys) if self.has_several_zones() => keys.zone_budget(),
-            Some(keys) => keys.member_budget(self.members) * self.copies(ends) as f64,
-        }
+    pub(super) fn budget(&self, ends: &Ends) -> f64 {
+        let crossing = Crossing {
+            members: self.members,
+            is_between_zones: self.has_several_zones(),
+            copies: self.copies(ends),
+        };
+        self.workloads.iter().map(|workload| workload.budget(crossing)).sum()
     }
 
     /// Returns the rate of a link with this steady traffic, both in bytes per second.
     pub(super) fn rate(&self, ends: &Ends, steady: f64) -> f64 {
-        let batch = self.keys.map_or(0.0, |keys| keys.batch_rate() * self.copies(ends) as f64);
-        (steady / self.utilization).max(MIN_RATE).max(batch)
+        let batch: f64 = self.workloads.iter().map(|workload| workload.batch_rate()).sum();
+        (steady / self.utilization).max(MIN_RATE).max(batch * self.copies(ends) as f64)
     }
 
     /// Returns a link of `rate` bytes per second.
@@ -202,8 +195,8 @@ impl Display for Plan {
         let sizes: Vec<_> = self.sites.iter().map(|site| site.len().to_string()).collect();
         let tags = if self.has_zones { " with zone tags" } else { "" };
         write!(f, "{} members{tags}, ", sizes.join("+"))?;
-        if let Some(keys) = &self.keys {
-            write!(f, "{keys}, ")?;
+        for workload in &self.workloads {
+            write!(f, "{workload}, ")?;
         }
         match &self.incident {
             Incident::Outage(duration) => write!(f, "outage of {duration:?}"),

@@ -1,16 +1,17 @@
 //! One run: steady state, an incident, and the recovery.
 
-use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
-use gossip_core::Config;
-use gossip_sim::{Fault, SharedLink, Sim, SimConfig, local};
+use gossip_sim::{Fault, Sim};
 
-use super::keys::Writer;
-use super::plan::{Ends, Incident, Plan};
+use super::bottleneck::{Bottleneck, MAX_TRAFFIC_RATIO, carried};
+use super::cluster::{grow, start};
+use super::load::{Generator, TICK};
+use super::monitor::Monitor;
+use super::plan::{Incident, Plan};
 use crate::scenario::Error;
 
-/// The probe interval of [`Config::lan`].
+/// The probe interval of [`gossip_core::Config::lan`].
 const INTERVAL: Duration = Duration::from_secs(1);
 
 /// The time after an incident by which all lists must be right, if there is no backlog.
@@ -19,12 +20,9 @@ const DEADLINE: Duration = INTERVAL.saturating_mul(120);
 /// The time over which traffic is measured.
 const WINDOW: Duration = INTERVAL.saturating_mul(30);
 
-/// The highest traffic after the deadline, relative to the steady traffic.
-const MAX_TRAFFIC_RATIO: f64 = 1.5;
-
 /// The result of a run.
 pub(super) struct Measured {
-    /// The time from the end of the incident until all lists and keys were right, and stayed so.
+    /// The time from the end of the incident until all lists and workloads were right, and stayed so.
     pub(super) recovered: Duration,
     /// The traffic after the deadline, relative to the steady traffic.
     pub(super) traffic_ratio: f64,
@@ -32,7 +30,7 @@ pub(super) struct Measured {
     pub(super) loads: Vec<f64>,
     /// Lines about the deadline and each link, under load.
     pub(super) details: Vec<String>,
-    /// The first check of the lists, the keys or the links that failed.
+    /// The first check of the lists, the workloads or the links that failed.
     failure: Option<Error>,
 }
 
@@ -51,96 +49,34 @@ impl Measured {
 
 pub(super) fn measure(plan: &Plan, seed: u64) -> Measured {
     let mut run = Run::form(plan, seed);
-    let before_incident = run.measure_window();
-    if plan.keys.is_some() {
-        // A short queue drops part of every write's burst, incident or not. `Bottleneck::check` bounds that cost.
-        run.steady_bytes = run.steady_bytes.max(before_incident);
-    }
+    run.reach_steady_state();
     run.play_incident();
     let end = run.elapsed;
     let deadline = run.begin_recovery();
     run.run_for(deadline);
-    let keys_at_deadline = run.check_keys();
+    let at_deadline = run.check_results(deadline);
     let traffic_ratio = run.measure_window() as f64 / run.steady_bytes as f64;
     let lists = run.lists_right_since.saturating_sub(end);
-    let keys = run.keys_right_since.saturating_sub(end);
-    let check = || {
-        if lists > deadline {
-            return Err(format!("member lists are wrong after {deadline:?}"));
-        }
-        if plan.keys.is_none() {
-            return Ok(());
-        }
-        keys_at_deadline.map_err(|error| format!("after {deadline:?}, {error}"))?;
-        run.check_keys().map_err(|error| format!("after {:?}, {error}", deadline + WINDOW))?;
-        if keys > deadline {
-            return Err(format!("a steady write is late after {keys:?}"));
-        }
-        run.links.iter().try_for_each(Bottleneck::check)
-    };
-    let failure = check().err();
+    let recovered = run.monitors.iter().map(|it| it.recovered(end)).fold(lists, Duration::max);
+    let mut failure =
+        (lists > deadline).then(|| format!("member lists are wrong after {deadline:?}"));
     let mut details = Vec::new();
-    if plan.keys.is_some() {
-        let [lists, keys] = [lists, keys].map(|time| time.as_secs());
-        details.push(format!(
-            "deadline {deadline:?}, lists wrong until {lists}s, keys missing until {keys}s"
-        ));
-        let describe = |link: &Bottleneck| format!("{link}, queue {:.0?}", plan.queue(link.rate));
-        details.extend(run.links.iter().map(describe));
+    if !plan.workloads.is_empty() {
+        failure = failure.or(at_deadline.err()).or_else(|| run.check_load(end, deadline).err());
+        details = run.details(end, deadline);
     }
-    Measured { recovered: lists.max(keys), traffic_ratio, loads: run.loads, details, failure }
-}
-
-/// A shared link. Its loads are shares of the rate, in the busier direction.
-struct Bottleneck {
-    ends: Ends,
-    place: SharedLink,
-    /// In bytes per second.
-    rate: f64,
-    /// The load that the plan expects in the steady state.
-    budget: f64,
-    /// The load with steady writes, before the link was limited.
-    steady: f64,
-    /// The load in the last window.
-    load: f64,
-    /// The seconds that the keys need which were missing at the end of the incident.
-    backlog: f64,
-}
-
-impl Bottleneck {
-    /// Checks that the link is back at its usual load.
-    fn check(&self) -> Result<(), Error> {
-        let limit = MAX_TRAFFIC_RATIO * self.steady.max(self.budget);
-        if limit >= 1.0 {
-            Err(format!("steady writes need {:.0}% of a link", 100.0 * self.steady))
-        } else if self.load > limit {
-            Err(format!("the load of a link stays at {:.0}%", 100.0 * self.load))
-        } else {
-            Ok(())
-        }
-    }
-}
-
-impl Display for Bottleneck {
-    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let Ends { near, far } = &self.ends;
-        let [budget, steady, load] = [self.budget, self.steady, self.load].map(|it| 100.0 * it);
-        write!(f, "link {near:?} to {far:?}: {:.0} kbit/s, ", self.rate * 8.0 / 1e3)?;
-        write!(f, "budget {budget:.1}%, steady {steady:.1}%, final {load:.1}%, ")?;
-        write!(f, "backlog {:.0}s", self.backlog)
-    }
+    Measured { recovered, traffic_ratio, loads: run.loads, details, failure }
 }
 
 struct Run<'a> {
     plan: &'a Plan,
     sim: Sim,
-    writer: Option<Writer>,
+    monitors: Vec<Monitor>,
     links: Vec<Bottleneck>,
     /// What all members send in one window before the incident.
     steady_bytes: u64,
     elapsed: Duration,
     lists_right_since: Duration,
-    keys_right_since: Duration,
     loads: Vec<f64>,
 }
 
@@ -155,40 +91,32 @@ impl<'a> Run<'a> {
         let before = sim.total_traffic();
         sim.run_for(WINDOW);
         let steady_bytes = (sim.total_traffic() - before).bytes();
-        let size = |ends: Ends| {
-            let place = ends.place();
-            let [forward, reverse] = carried(&sim, &place);
-            let steady =
-                forward.max(reverse) as f64 / WINDOW.as_secs_f64() + plan.write_budget(&ends);
-            let rate = plan.rate(&ends, steady);
-            Bottleneck {
-                ends,
-                place,
-                rate,
-                budget: steady / rate,
-                steady: 0.0,
-                load: 0.0,
-                backlog: 0.0,
-            }
-        };
+        let size = |ends| Bottleneck::new(plan, ends, &sim, WINDOW);
         let links = links.into_iter().map(size).collect();
-        let mut run = Self {
+        Self {
             plan,
             sim,
-            writer: plan.keys.map(|keys| Writer::new(keys, seed)),
+            monitors: plan.workloads.iter().map(|it| Monitor::new(it.start(seed))).collect(),
             links,
             steady_bytes,
             elapsed: Duration::ZERO,
             lists_right_since: Duration::ZERO,
-            keys_right_since: Duration::ZERO,
             loads: Vec::new(),
-        };
-        if run.writer.is_some() {
-            run.steady_bytes = run.measure_window();
-            run.links.iter_mut().for_each(|link| link.steady = link.load);
         }
-        run.limit_links(None);
-        run
+    }
+
+    /// Limits the links. Under load, measures the steady traffic before and after that.
+    fn reach_steady_state(&mut self) {
+        if self.monitors.is_empty() {
+            self.limit_links(None);
+            self.run_for(WINDOW);
+            return;
+        }
+        let unlimited = self.measure_window();
+        self.links.iter_mut().for_each(|link| link.steady = link.load);
+        self.limit_links(None);
+        // A short queue drops part of every burst, incident or not. `Bottleneck::check` bounds that cost.
+        self.steady_bytes = unlimited.max(self.measure_window());
     }
 
     /// Sets all links, with a competing flow of this RTT if there is one.
@@ -223,7 +151,7 @@ impl<'a> Run<'a> {
             }
             Incident::MassRestart { members, downtime } => {
                 members.iter().for_each(|&member| self.sim.exit(member));
-                self.forget_lost_keys();
+                self.forget_lost();
                 self.run_for(*downtime);
                 members.iter().for_each(|&member| self.sim.restart(member));
                 self.write_batch();
@@ -231,7 +159,7 @@ impl<'a> Run<'a> {
             Incident::MassCrash { members, loses_power } => {
                 let fault = if *loses_power { Fault::Crash } else { Fault::Exit };
                 members.iter().for_each(|&member| self.sim.apply(&fault(member)));
-                self.forget_lost_keys();
+                self.forget_lost();
                 self.write_batch();
             }
             Incident::SiteJoin(first) => {
@@ -249,35 +177,61 @@ impl<'a> Run<'a> {
     fn replace_cluster(&mut self, members: usize) {
         let seed = self.sim.config().seed;
         self.sim = start(self.plan, seed, members);
-        self.writer = self.plan.keys.map(|keys| Writer::new(keys, seed));
+        for (monitor, workload) in self.monitors.iter_mut().zip(&self.plan.workloads) {
+            monitor.generator = workload.start(seed);
+        }
+    }
+
+    fn generators(&self) -> impl Iterator<Item = &dyn Generator> {
+        self.monitors.iter().map(|monitor| &*monitor.generator)
     }
 
     fn write_batch(&mut self) {
-        if let Some(writer) = &mut self.writer {
-            writer.write_batch(&mut self.sim);
-        }
+        self.monitors.iter_mut().for_each(|it| it.generator.write_batch(&mut self.sim));
     }
 
-    fn forget_lost_keys(&mut self) {
-        if let Some(writer) = &mut self.writer {
-            writer.forget_lost(&self.sim);
-        }
+    fn forget_lost(&mut self) {
+        self.monitors.iter_mut().for_each(|it| it.generator.forget_lost(&self.sim));
     }
 
     /// Notes the backlog of each link. Returns the time that the cluster has to recover.
     fn begin_recovery(&mut self) -> Duration {
-        let Some(writer) = &mut self.writer else { return DEADLINE };
-        writer.begin_recovery(self.sim.now());
+        self.monitors.iter_mut().for_each(|it| it.generator.begin_recovery(self.sim.now()));
         for link in &mut self.links {
-            let backlog = |site| writer.backlog(&self.sim, site, self.plan.copies(&link.ends));
+            let copies = self.plan.copies(&link.ends);
+            let backlog = |site| -> usize {
+                self.monitors.iter().map(|it| it.generator.backlog(&self.sim, site, copies)).sum()
+            };
             link.backlog = backlog(&link.ends.near).max(backlog(&link.ends.far)) as f64 / link.rate;
         }
         let backlog = self.links.iter().map(|link| link.backlog).fold(0.0, f64::max);
         DEADLINE + Duration::from_secs((2.0 * backlog).ceil() as u64)
     }
 
-    fn check_keys(&self) -> Result<(), Error> {
-        self.writer.as_ref().map_or(Ok(()), |writer| writer.check(&self.sim))
+    fn check_results(&self, after: Duration) -> Result<(), Error> {
+        let result = self.generators().try_for_each(|generator| generator.check(&self.sim));
+        result.map_err(|error| format!("after {after:?}, {error}"))
+    }
+
+    /// Checks the workloads and the links after the final window.
+    fn check_load(&self, end: Duration, deadline: Duration) -> Result<(), Error> {
+        self.check_results(deadline + WINDOW)?;
+        self.monitors.iter().try_for_each(|monitor| monitor.check(end, deadline))?;
+        self.links.iter().try_for_each(Bottleneck::check)
+    }
+
+    fn details(&self, end: Duration, deadline: Duration) -> Vec<String> {
+        let lists = self.lists_right_since.saturating_sub(end).as_secs();
+        let mut times = vec![format!("deadline {deadline:?}, lists wrong until {lists}s")];
+        for monitor in &self.monitors {
+            let seconds = monitor.recovered(end).as_secs();
+            times.push(format!("{} until {seconds}s", monitor.generator.label()));
+        }
+        let mut lines = vec![times.join(", ")];
+        for link in &self.links {
+            lines.push(format!("{link}, queue {:.0?}", self.plan.queue(link.rate)));
+        }
+        lines
     }
 
     /// Runs for one window, and notes the load of each link. Returns the bytes that all members sent.
@@ -294,24 +248,27 @@ impl<'a> Run<'a> {
         (self.sim.total_traffic() - traffic).bytes()
     }
 
-    /// Runs for a while, and samples the lists, the keys and the links after each interval.
+    /// Runs for a while, and samples the lists, the workloads and the links after each interval.
     fn run_for(&mut self, duration: Duration) {
         let end = self.elapsed + duration;
         while self.elapsed < end {
             let before = self.busy_seconds();
-            if let Some(writer) = &mut self.writer {
-                writer.tick(&mut self.sim);
-            }
-            self.sim.run_for(INTERVAL);
-            self.elapsed += INTERVAL;
+            self.run_interval();
             if !self.sim.all_know_all() {
                 self.lists_right_since = self.elapsed + INTERVAL;
             }
-            if self.writer.as_mut().is_some_and(|writer| !writer.is_replicated(&self.sim)) {
-                self.keys_right_since = self.elapsed + INTERVAL;
-            }
+            self.monitors.iter_mut().for_each(|it| it.sample(&self.sim, self.elapsed + INTERVAL));
             let busy = self.busy_seconds().into_iter().zip(before).map(|(now, then)| now - then);
             self.loads.push(100.0 * busy.fold(0.0, f64::max) / INTERVAL.as_secs_f64());
+        }
+    }
+
+    fn run_interval(&mut self) {
+        let end = self.elapsed + INTERVAL;
+        while self.elapsed < end {
+            self.monitors.iter_mut().for_each(|it| it.generator.tick(&mut self.sim, self.elapsed));
+            self.sim.run_for(TICK);
+            self.elapsed += TICK;
         }
     }
 
@@ -322,36 +279,4 @@ impl<'a> Run<'a> {
         };
         self.links.iter().flat_map(seconds).collect()
     }
-}
-
-/// Starts a cluster with the first `members` of the plan.
-fn start(plan: &Plan, seed: u64, members: usize) -> Sim {
-    let mut sim = Sim::new(SimConfig::new(seed));
-    sim.forbid_false_deaths();
-    let map = plan.clone();
-    sim.set_distances(move |from, to| {
-        if map.site_of(from) == map.site_of(to) { Duration::ZERO } else { map.distance }
-    });
-    grow(&mut sim, plan, members);
-    sim
-}
-
-/// Starts members until there are this many, all with the same three seeds.
-fn grow(sim: &mut Sim, plan: &Plan, members: usize) {
-    let added = sim.len()..members;
-    for member in added.clone() {
-        let zone = plan.has_zones.then(|| ("zone", format!("site-{}/a", plan.site_of(member))));
-        sim.add(local(member).tags(zone), Config::lan());
-    }
-    let seeds = [0, members / 2, members - 1];
-    for member in added {
-        sim.join(member, seeds);
-        sim.set_seeds(member, seeds);
-    }
-}
-
-/// Returns the bytes that a link has accepted in each direction.
-fn carried(sim: &Sim, place: &SharedLink) -> [u64; 2] {
-    let stats = sim.shared_link_stats(place);
-    [stats.forward.bytes, stats.reverse.bytes]
 }

@@ -8,6 +8,7 @@ use gossip_core::{Instant, Scope};
 use gossip_sim::Sim;
 use gossip_sim::raw::Random;
 
+use super::{Crossing, Generator, Symptom, Workload, draw_member};
 use crate::scenario::Error;
 use crate::scenario::statistics::log_uniform;
 
@@ -25,7 +26,7 @@ const SMALL_CLUSTER: usize = 64;
 
 /// What the members write.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Workload {
+pub(super) struct Keys {
     /// The seconds between two steady writes. It divides the time over which traffic is measured.
     period: u64,
     small_len: usize,
@@ -37,7 +38,7 @@ pub(super) struct Workload {
     batch_seconds: f64,
 }
 
-impl Workload {
+impl Keys {
     pub(super) fn draw(random: &mut Random) -> Self {
         Self {
             period: [2, 3, 5][random.below(3) as usize],
@@ -51,21 +52,16 @@ impl Workload {
 
     /// Returns the budget of the steady writes on a link between zones, in bytes per second: a copy for each of two
     /// gateways.
-    pub(super) fn zone_budget(&self) -> f64 {
+    fn zone_budget(&self) -> f64 {
         (2 * (self.small_len + OVERHEAD)) as f64 / self.period as f64
     }
 
     /// Returns the budget of the steady writes for each member behind any other link, in bytes per second. It covers
     /// pushes and adverts.
-    pub(super) fn member_budget(&self, members: usize) -> f64 {
+    fn member_budget(&self, members: usize) -> f64 {
         let copy = self.small_len + OVERHEAD;
         let bytes = if members <= SMALL_CLUSTER { copy + 400 } else { 3 * copy + 1_500 };
         bytes as f64 / self.period as f64
-    }
-
-    /// Returns the lowest rate for one copy of the batch, in bytes per second.
-    pub(super) fn batch_rate(&self) -> f64 {
-        self.batch().map(|len| len + OVERHEAD).sum::<usize>() as f64 / self.batch_seconds
     }
 
     fn batch(self) -> impl Iterator<Item = usize> {
@@ -74,7 +70,25 @@ impl Workload {
     }
 }
 
-impl Display for Workload {
+impl Workload for Keys {
+    fn budget(&self, crossing: Crossing) -> f64 {
+        if crossing.is_between_zones {
+            self.zone_budget()
+        } else {
+            self.member_budget(crossing.members) * crossing.copies as f64
+        }
+    }
+
+    fn batch_rate(&self) -> f64 {
+        self.batch().map(|len| len + OVERHEAD).sum::<usize>() as f64 / self.batch_seconds
+    }
+
+    fn start(&self, seed: u64) -> Box<dyn Generator> {
+        Box::new(Writer::new(*self, seed))
+    }
+}
+
+impl Display for Keys {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let Self { period, small_len, small_values, large_values, .. } = self;
         let large_kb = self.large_len / 1_000;
@@ -117,8 +131,8 @@ impl Write {
 }
 
 /// Writes keys on random members, and remembers which keys the cluster must have.
-pub(super) struct Writer {
-    workload: Workload,
+struct Writer {
+    workload: Keys,
     random: Random,
     next_key: usize,
     writes: Vec<Write>,
@@ -127,26 +141,13 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    pub(super) fn new(workload: Workload, seed: u64) -> Self {
+    fn new(workload: Keys, seed: u64) -> Self {
         let random = Random::new(seed, STREAM);
         Self { workload, random, next_key: 0, writes: Vec::new(), replicated: 0 }
     }
 
-    /// Makes a steady write if one is due. Call it once per second.
-    pub(super) fn tick(&mut self, sim: &mut Sim) {
-        let second = sim.now().saturating_duration_since(Instant::ORIGIN).as_secs();
-        if second.is_multiple_of(self.workload.period) {
-            self.write(sim, self.workload.small_len);
-        }
-    }
-
-    pub(super) fn write_batch(&mut self, sim: &mut Sim) {
-        self.workload.batch().for_each(|len| self.write(sim, len));
-    }
-
     fn write(&mut self, sim: &mut Sim, len: usize) {
-        let rank = self.random.below(sim.present().count().max(1) as u64);
-        let Some(writer) = sim.present().nth(rank as usize) else { return };
+        let Some(writer) = draw_member(sim, &mut self.random) else { return };
         let scope = if self.random.below(2) == 0 { Scope::Own } else { Scope::Shared };
         let key = format!("load/{}", self.next_key);
         self.next_key += 1;
@@ -159,8 +160,40 @@ impl Writer {
         self.writes.push(Write { writer, scope, key, value, at, due: at + MAX_STALENESS });
     }
 
+    /// Returns whether every member has received the keys that are due.
+    fn is_replicated(&mut self, sim: &Sim) -> bool {
+        while let Some(write) = self.writes.get(self.replicated) {
+            if write.missing_on(sim).next().is_some() {
+                return sim.now() < write.due;
+            }
+            self.replicated += 1;
+        }
+        true
+    }
+}
+
+impl Generator for Writer {
+    fn label(&self) -> &'static str {
+        "keys missing"
+    }
+
+    fn tick(&mut self, sim: &mut Sim, elapsed: Duration) {
+        let second = sim.now().saturating_duration_since(Instant::ORIGIN).as_secs();
+        if elapsed.subsec_nanos() == 0 && second.is_multiple_of(self.workload.period) {
+            self.write(sim, self.workload.small_len);
+        }
+    }
+
+    fn sample(&mut self, sim: &Sim) -> Option<Symptom> {
+        (!self.is_replicated(sim)).then(|| Symptom::current("a steady write is late"))
+    }
+
+    fn write_batch(&mut self, sim: &mut Sim) {
+        self.workload.batch().for_each(|len| self.write(sim, len));
+    }
+
     /// Forgets the keys whose owner or last replica has just stopped.
-    pub(super) fn forget_lost(&mut self, sim: &Sim) {
+    fn forget_lost(&mut self, sim: &Sim) {
         self.replicated = 0;
         self.writes.retain(|write| match write.scope {
             Scope::Own => sim.is_present(write.writer),
@@ -169,13 +202,12 @@ impl Writer {
     }
 
     /// Makes all writes so far due, also on members that have just started.
-    pub(super) fn begin_recovery(&mut self, now: Instant) {
+    fn begin_recovery(&mut self, now: Instant) {
         self.replicated = 0;
         self.writes.iter_mut().for_each(|write| write.due = now);
     }
 
-    /// Returns the bytes that must cross a link to reach the members of `site`, with at most `copies` of each key.
-    pub(super) fn backlog(&self, sim: &Sim, site: &Range<usize>, copies: usize) -> usize {
+    fn backlog(&self, sim: &Sim, site: &Range<usize>, copies: usize) -> usize {
         let is_bus = site.len() == sim.len();
         let crosses = |write: &&Write| {
             is_bus || !site.contains(&write.writer) || write.read(sim, write.writer).is_none()
@@ -187,19 +219,8 @@ impl Writer {
         self.writes.iter().filter(crosses).map(bytes).sum()
     }
 
-    /// Returns whether every member has received the keys that are due.
-    pub(super) fn is_replicated(&mut self, sim: &Sim) -> bool {
-        while let Some(write) = self.writes.get(self.replicated) {
-            if write.missing_on(sim).next().is_some() {
-                return sim.now() < write.due;
-            }
-            self.replicated += 1;
-        }
-        true
-    }
-
     /// Checks that every member has the right value of each key that is due. Reads all values.
-    pub(super) fn check(&self, sim: &Sim) -> Result<(), Error> {
+    fn check(&self, sim: &Sim) -> Result<(), Error> {
         let due = || self.writes.iter().filter(|write| write.due <= sim.now());
         for write in due() {
             let differs =
@@ -235,7 +256,7 @@ mod tests {
     #[test]
     fn key_is_backlog_and_fails_the_check_until_it_arrives() {
         let mut sim = Sim::formed_cluster(4, SimConfig::new(1), &Config::lan());
-        let mut writer = Writer::new(Workload::draw(&mut Random::new(1, 0)), 1);
+        let mut writer = Writer::new(Keys::draw(&mut Random::new(1, 0)), 1);
         writer.write(&mut sim, 900);
         assert!(writer.is_replicated(&sim), "the key is not due yet");
 
