@@ -5,11 +5,12 @@ use std::time::Duration;
 use gossip_core::Config;
 use gossip_sim::{Sim, SimConfig, local};
 
+use super::load::Process;
 use super::plan::Plan;
 
 /// Starts a cluster with the first `members` of the plan.
 pub(super) fn start(plan: &Plan, seed: u64, members: usize) -> Sim {
-    let mut sim = Sim::new(SimConfig::new(seed));
+    let mut sim = Sim::with_apps(0, SimConfig::new(seed), &Config::lan(), Process::new);
     sim.forbid_false_deaths();
     let map = plan.clone();
     sim.set_distances(move |from, to| {

@@ -55,6 +55,8 @@ impl Recovery {
         match self.load {
             None => "recovery --runs 1",
             Some(Load::Keys) => "recovery --load keys --runs 1",
+            Some(Load::Topics) => "recovery --load topics --runs 1",
+            Some(Load::All) => "recovery --load all --runs 1",
         }
     }
 

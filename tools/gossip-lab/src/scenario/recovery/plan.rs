@@ -83,7 +83,7 @@ impl Plan {
             utilization: (2 + random.below(29)) as f64 / 100.0,
             queue: random.below(101) as f64 / 100.0,
             incident: draw_incident(random, members),
-            workloads: load.map_or_else(Vec::new, |load| load.draw(random)),
+            workloads: load.map_or_else(Vec::new, |load| load.draw(random, members)),
         };
         if load.is_some() && random.below(4) == 0 {
             plan.incident = Incident::SiteJoin(match &plan.sites[..] {
@@ -182,7 +182,7 @@ fn draw_incident(random: &mut Random, members: usize) -> Incident {
 }
 
 /// Returns all members except `spared` random ones.
-fn all_but(random: &mut Random, members: usize, spared: usize) -> Vec<usize> {
+pub(super) fn all_but(random: &mut Random, members: usize, spared: usize) -> Vec<usize> {
     let mut rest: Vec<_> = (0..members).collect();
     for _ in 0..spared {
         rest.remove(random.below(rest.len() as u64) as usize);

@@ -28,7 +28,7 @@ pub(super) struct Measured {
     pub(super) traffic_ratio: f64,
     /// The load of the busiest link in each second, in percent.
     pub(super) loads: Vec<f64>,
-    /// Lines about the deadline and each link, under load.
+    /// Lines about the deadline, the workloads and each link, under load.
     pub(super) details: Vec<String>,
     /// The first check of the lists, the workloads or the links that failed.
     failure: Option<Error>,
@@ -75,6 +75,8 @@ struct Run<'a> {
     links: Vec<Bottleneck>,
     /// What all members send in one window before the incident.
     steady_bytes: u64,
+    /// The symptoms on limited links before the incident.
+    early_symptoms: Vec<Error>,
     elapsed: Duration,
     lists_right_since: Duration,
     loads: Vec<f64>,
@@ -99,6 +101,7 @@ impl<'a> Run<'a> {
             monitors: plan.workloads.iter().map(|it| Monitor::new(it.start(seed))).collect(),
             links,
             steady_bytes,
+            early_symptoms: Vec::new(),
             elapsed: Duration::ZERO,
             lists_right_since: Duration::ZERO,
             loads: Vec::new(),
@@ -115,8 +118,14 @@ impl<'a> Run<'a> {
         let unlimited = self.measure_window();
         self.links.iter_mut().for_each(|link| link.steady = link.load);
         self.limit_links(None);
+        let limited_at = self.elapsed;
         // A short queue drops part of every burst, incident or not. `Bottleneck::check` bounds that cost.
         self.steady_bytes = unlimited.max(self.measure_window());
+        self.early_symptoms = self
+            .monitors
+            .iter()
+            .filter_map(|it| it.check(limited_at, Duration::ZERO).err())
+            .collect();
     }
 
     /// Sets all links, with a competing flow of this RTT if there is one.
@@ -228,6 +237,8 @@ impl<'a> Run<'a> {
             times.push(format!("{} until {seconds}s", monitor.generator.label()));
         }
         let mut lines = vec![times.join(", ")];
+        lines.extend(self.generators().filter_map(|generator| generator.details(&self.sim)));
+        lines.extend(self.early_symptoms.iter().map(|it| format!("before the incident, {it}")));
         for link in &self.links {
             lines.push(format!("{link}, queue {:.0?}", self.plan.queue(link.rate)));
         }

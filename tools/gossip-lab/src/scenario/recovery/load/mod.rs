@@ -1,6 +1,12 @@
 //! Application traffic. A [`Workload`] is part of the plan, and its [`Generator`] runs it on a cluster.
 
+mod calls;
 mod keys;
+mod lease;
+mod process;
+#[cfg(test)]
+mod testing;
+mod topics;
 
 use std::fmt::{Debug, Display};
 use std::ops::Range;
@@ -13,7 +19,11 @@ use gossip_sim::Sim;
 use gossip_sim::raw::Random;
 
 use crate::scenario::Error;
+use calls::Calls;
 use keys::Keys;
+use lease::Lease;
+pub(super) use process::Process;
+use topics::Topics;
 
 /// The time between two calls of [`Generator::tick`].
 pub(super) const TICK: Duration = Duration::from_millis(10);
@@ -22,14 +32,25 @@ pub(super) const TICK: Duration = Duration::from_millis(10);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[non_exhaustive]
 pub enum Load {
-    /// Steady writes, a batch with large values, and in some runs a site that joins.
+    /// Steady writes, and a batch with large values.
     Keys,
+    /// A few steady publishers, with messages of up to 20 kB.
+    Topics,
+    /// Topics, keys, steady calls and a contended lease together.
+    All,
 }
 
 impl Load {
-    pub(super) fn draw(self, random: &mut Random) -> Vec<Arc<dyn Workload>> {
+    pub(super) fn draw(self, random: &mut Random, members: usize) -> Vec<Arc<dyn Workload>> {
         match self {
             Self::Keys => vec![Arc::new(Keys::draw(random))],
+            Self::Topics => vec![Arc::new(Topics::draw(random, members))],
+            Self::All => vec![
+                Arc::new(Topics::draw(random, members)),
+                Arc::new(Keys::draw(random)),
+                Arc::new(Calls::draw(random)),
+                Arc::new(Lease::draw(random, members)),
+            ],
         }
     }
 }
@@ -98,6 +119,11 @@ pub(super) trait Generator {
     /// Checks the results of the whole run, at the deadline and at the end.
     fn check(&self, _sim: &Sim) -> Result<(), Error> {
         Ok(())
+    }
+
+    /// Returns a line for the details of a run.
+    fn details(&self, _sim: &Sim) -> Option<String> {
+        None
     }
 }
 
