@@ -177,7 +177,7 @@ impl<T: Copy> Path<T> {
     /// Returns whether a packet is a repair that has waited for so long that its peer may have turned elsewhere.
     pub(super) fn is_stale(&self, now: Instant, packet: &Packet<T>) -> bool {
         let lifetime = REPAIR_LIFETIME + ANSWER_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
-        packet.is_repair && micros_between(packet.since, now) > lifetime
+        packet.is_repair && packet.tries == 0 && micros_between(packet.since, now) > lifetime
     }
 
     /// Returns the cost of giving the peer a duty.

@@ -133,7 +133,7 @@ impl<P: Copy + Eq> Journal<P> {
         {
             return None;
         }
-        self.schedule.next_comparison = now + 4 * host.timeout();
+        self.schedule.next_comparison = now + self.lateness(host).max(4 * host.timeout());
         Some(JournalDraft::Buckets { salt: self.next_random() as u8, max_age: self.max_age(host) })
     }
 
@@ -214,13 +214,14 @@ impl<P: Copy + Eq> Journal<P> {
         self.window.get(&name).is_none_or(|origin| origin.is_news(head.last.sequence))
     }
 
-    /// Handles the head of a peer. Returns the request to send there.
+    /// Handles the head of a peer. Returns the request to send there, if the host `may_ask` that peer.
     pub(crate) fn on_head(
         &mut self,
         host: &mut impl Host,
         name: Name,
         head: &Head<'_>,
         from: Sender<P>,
+        may_ask: bool,
     ) -> Option<JournalDraft> {
         let now = host.now();
         let [last, old] = [head.last, head.old].map(|aged| DatedSequence::read(now, aged));
@@ -251,7 +252,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
         // The next comparison brings a second age report, and a young message may still be in flight.
         let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.reorder_delay();
-        let wait = match (is_accepted, is_overdue) {
+        let wait = match (is_accepted, is_overdue && may_ask) {
             (false, _) => 3 * self.max_request_interval(host),
             (true, true) => Duration::ZERO,
             (true, false) => host.reorder_delay(),

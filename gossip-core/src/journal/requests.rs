@@ -50,12 +50,20 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Returns the extra time for which copies may be in flight.
-    fn lateness(&self, host: &impl Host) -> Duration {
+    pub(super) fn lateness(&self, host: &impl Host) -> Duration {
         self.lateness.get(host.now()).min(host.hold() / 8)
     }
 
     fn answer_timeout(&self, host: &impl Host) -> Duration {
         self.lateness(host).max(2 * host.timeout())
+    }
+
+    /// Notes that the last request for an origin has stayed within this member's zone.
+    pub(crate) fn on_request_in_zone(&mut self, host: &impl Host, name: Name) {
+        if let Some(want) = self.wants.get_mut(&name) {
+            want.is_in_zone = true;
+            want.answer_deadline = host.now() + 2 * host.timeout();
+        }
     }
 
     /// Returns the time within which a member sends at least two requests.
@@ -100,10 +108,12 @@ impl<P: Copy + Eq> Journal<P> {
         } else {
             host.reorder_delay()
         };
-        let answer_deadline = host.now() + self.answer_timeout(host);
+        let timeout = self.answer_timeout(host);
         let Some(want) = self.schedule_request(host, name, from, wait) else { return };
         want.announced = 0;
         if sequence <= want.requested.last {
+            let answer_deadline =
+                host.now() + if want.is_in_zone { 2 * host.timeout() } else { timeout };
             let want = Want { tries: 0, answer_deadline, ..*want };
             self.wants.set(name, answer_deadline, want);
         }
@@ -225,6 +235,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
         want.answer_deadline = answer_deadline;
+        want.is_in_zone = false;
         Some(JournalDraft::Request { origin: name, spans, max_age })
     }
 }

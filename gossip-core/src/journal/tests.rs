@@ -106,7 +106,7 @@ impl Member {
         let (author, proof) = (author(), &signed(last, self.host.now).proof(ORIGIN));
         let (author, last, old) = (author.to_ref(), aged(last), aged(old));
         let head = Head { author, last, old, is_dropped: true, proof };
-        self.journal.on_head(&mut self.host, ORIGIN, &head, PEER);
+        self.journal.on_head(&mut self.host, ORIGIN, &head, PEER, true);
     }
 
     fn pass_window(&mut self) {

@@ -19,6 +19,8 @@ pub(crate) struct Want<P> {
     pub(crate) progress_at: Instant,
     /// The number of consecutive heads whose senders no longer retain that message.
     pub(crate) evictions: u8,
+    /// Whether the last request stayed within a zone, where the lateness of other links does not apply.
+    pub(super) is_in_zone: bool,
     /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
     pub(super) tries: u8,
     pub(crate) turn: u16,
@@ -36,11 +38,12 @@ pub(crate) struct Want<P> {
 }
 
 impl<P: Copy + Eq> Want<P> {
-    pub(super) const fn new(now: Instant) -> Self {
+    pub(crate) const fn new(now: Instant) -> Self {
         Self {
             responder: None,
             progress_at: now,
             evictions: 0,
+            is_in_zone: false,
             source: None,
             tries: 0,
             turn: 0,

@@ -1,6 +1,7 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and who is trusted.
 
 use super::delegate::{estimate, packet};
+use super::source::is_zoned;
 use super::{Broadcast, Outcome, timeout};
 use crate::journal::author::Author;
 use crate::journal::draft::JournalDraft;
@@ -56,9 +57,12 @@ impl Broadcast {
             return (Outcome::Accepted, None);
         }
         let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
-        let wait = if is_late { Default::default() } else { cx.reorder_delay() };
-        let request = self.journal.on_have(cx, have, from, wait);
-        (Outcome::Accepted, request.filter(|_| self.may_ask(cx, have.origin, from)))
+        let wait = if is_late && self.may_ask(cx, have.origin, from) {
+            Default::default()
+        } else {
+            cx.reorder_delay()
+        };
+        (Outcome::Accepted, self.journal.on_have(cx, have, from, wait))
     }
 
     /// Handles a head, which has been verified if it is new. Also returns the request to send to its sender.
@@ -76,15 +80,20 @@ impl Broadcast {
         let is_new = self.journal.window.get(&name).is_none();
         let claimed = is_new.then(|| super::author(cx.table, name)).flatten();
         let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
-        let request = self.journal.on_head(cx, name, head, sender(cx.table, from, head.author.id));
+        let may_ask = from.is_some_and(|from| self.may_ask(cx, name, from));
+        let from = sender(cx.table, from, head.author.id);
+        let request = self.journal.on_head(cx, name, head, from, may_ask);
         self.advance_check_if_caught_up(cx, name);
-        (Outcome::Accepted, request.filter(|_| from.is_some_and(|it| self.may_ask(cx, name, it))))
+        (Outcome::Accepted, request)
     }
 
     /// Sends the requests that are due.
     pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
             let Some(to) = self.choose_source(cx, name, want) else { continue };
+            if is_zoned(cx.table) && !cx.table.is_remote(&to) {
+                self.journal.on_request_in_zone(cx, name);
+            }
             // A signed member behind a NAT is known by its answer to a ping.
             if cx.table.proofs.is_some() && !cx.table.is_verified(&to) {
                 cx.ping_once(to, None);

@@ -10,14 +10,15 @@
 use super::{Broadcast, find_origin};
 use crate::journal::message::{Asks, Have, OriginName};
 use crate::journal::want::Want;
-use crate::member::Group;
 use crate::member::zone::label::Zone;
+use crate::member::{Group, Table};
 use crate::membership::context::Context;
 use crate::membership::gateway;
 use crate::{Address, NodeId};
 
-/// A stalled node that is no candidate bypasses the gateway in one of this many rounds.
-const BYPASS_ROUNDS: u64 = 8;
+/// A stalled node that is no candidate bypasses the gateway in one of this many rounds, or of as many as its zone has
+/// members.
+const BYPASS_ROUNDS: usize = 8;
 
 impl Broadcast {
     /// Returns the member that gets the next request. Every other one goes to the origin, which surely has its
@@ -55,21 +56,22 @@ impl Broadcast {
         name: OriginName,
         member: NodeId,
     ) -> bool {
-        let want = self.journal.wants.get(&name);
-        !cx.table.is_remote(&member) || want.is_some_and(|want| self.may_leave_zone(cx, want))
+        let want = self.journal.wants.get(&name).copied().unwrap_or(Want::new(cx.now));
+        !cx.table.is_remote(&member) || self.may_leave_zone(cx, &want)
     }
 
     fn may_leave_zone<A: Address>(&self, cx: &Context<'_, A>, want: &Want<NodeId>) -> bool {
         let table = cx.table;
-        if table.own_zone() == Zone::NONE || !table.zones.is_multi_zone() {
+        if !is_zoned(table) {
             return true;
         }
         let candidates = gateway::candidates(table, Group::Topics);
         let rank = rank(&candidates, table.local().member.id);
         let stalled = cx.now.saturating_duration_since(want.progress_at).as_micros() as u64;
         let rounds = stalled / (self.journal.request_round(cx).as_micros() as u64).max(1);
+        let period = table.zones.size(table.own_zone()).max(BYPASS_ROUNDS) as u64;
         let has_turn = rank < candidates.len()
-            || (rounds + u64::from(table.local().short.0)).is_multiple_of(BYPASS_ROUNDS);
+            || (rounds + u64::from(table.local().short.0)).is_multiple_of(period);
         rounds >= rank as u64 && has_turn
             || usize::from(want.evictions) >= rank
             || want.is_age_unconfirmed()
@@ -95,6 +97,11 @@ impl Broadcast {
             self.on_have(cx, Have { origin: last.origin, high, count: 1, age: 0 }, from);
         }
     }
+}
+
+/// Returns whether this node is in one of several zones.
+pub(super) fn is_zoned<A: Address>(table: &Table<A>) -> bool {
+    table.own_zone() != Zone::NONE && table.zones.is_multi_zone()
 }
 
 /// Returns the number of candidates that precede a member.

@@ -1,0 +1,94 @@
+//! The send buffer of nodes and swarms: a burst is accepted, and congestion control only paces it.
+
+use std::time::Duration;
+
+use gossip_core::{Config, Event, Order, Topic, TopicEvent, swarm};
+use gossip_sim::swarm::{Machine, SwarmSim};
+use gossip_sim::{Access, Link, Network, Sim, SimConfig};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// The numbers and sizes of messages that earlier releases accepted in a row.
+const BURSTS: [(usize, usize); 4] = [(256, 0), (130, 1_000), (129, 4_000), (27, 20_000)];
+
+fn uplink(mbit: f64) -> Access {
+    Access::default().uplink(Link::mbit(mbit).queue(SECOND / 3))
+}
+
+fn cluster(mbit: f64) -> Sim {
+    let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &Config::lan());
+    for node in 0..5 {
+        sim.subscribe(node, Topic::new("bulk"));
+        sim.subscribe(node, Topic::new("alerts"));
+    }
+    sim.check_order(Topic::new("bulk"));
+    sim.set_access(0, uplink(mbit));
+    sim
+}
+
+fn swarm(mbit: f64) -> SwarmSim {
+    let mut sim = SwarmSim::new(1, Network::lan(), swarm::Config::default());
+    (0..5).for_each(|_| _ = sim.start(Machine::default()));
+    sim.run_for(10 * SECOND);
+    sim.set_access(0, uplink(mbit));
+    sim
+}
+
+fn publish(sim: &mut Sim, (count, len): (usize, usize)) {
+    for _ in 0..count {
+        sim.publish(0, Topic::new("bulk"), &vec![7; len], Order::Fifo).unwrap();
+    }
+}
+
+#[test]
+fn idle_publisher_accepts_each_burst() {
+    let (mut cluster, mut swarm) = (cluster(100.0), swarm(100.0));
+    for (count, len) in BURSTS {
+        publish(&mut cluster, (count, len));
+        cluster.run_for(2 * SECOND);
+        cluster.check_deliveries().unwrap();
+        (0..count).for_each(|_| _ = swarm.publish(0, &vec![7; len]).unwrap());
+        swarm.run_for(2 * SECOND);
+        assert_eq!((swarm.reach().gaps, swarm.reach().missing), (0, 0));
+    }
+}
+
+#[test]
+fn leave_waits_for_a_burst_that_takes_longer_than_the_window() {
+    let mut cluster = cluster(0.128);
+    publish(&mut cluster, (27, 20_000));
+    cluster.command(0, |node, now| node.leave(now));
+    cluster.run_for(60 * SECOND);
+    cluster.check_deliveries().unwrap();
+    assert!(!cluster.is_present(0));
+
+    let mut swarm = swarm(0.128);
+    (0..27).for_each(|_| _ = swarm.publish(0, &[7; 20_000]).unwrap());
+    swarm.command(0, |member, now| member.leave(now));
+    swarm.run_for(60 * SECOND);
+    assert_eq!(swarm.reach().delays.len(), 4 * 27);
+}
+
+#[test]
+fn leave_times_out_if_the_buffer_cannot_drain() {
+    let mut sim = cluster(1.0);
+    sim.cut(|from, _| from == 0);
+    publish(&mut sim, (27, 20_000));
+    sim.command(0, |node, now| node.leave(now));
+    sim.run_for(Config::lan().leave_timeout + SECOND / 10);
+    assert!(!sim.is_running(0) || sim.node(0).is_stopped());
+}
+
+#[test]
+fn small_message_overtakes_buffered_payloads_on_another_topic() {
+    let mut sim = cluster(1.0);
+    sim.record(|logged| {
+        matches!(&logged.event, Event::Topic(TopicEvent::Published { payload, .. }) if payload.len() == 4)
+    });
+    publish(&mut sim, (27, 20_000));
+    sim.publish(0, Topic::new("alerts"), b"fire", Order::Fifo).unwrap();
+    sim.run_for(SECOND / 2);
+    assert_eq!(sim.log().len(), 5);
+    sim.run_for(6 * SECOND);
+    sim.check_deliveries().unwrap();
+}
