@@ -154,7 +154,7 @@ enum Command {
     /// checks that every subscriber reads every message exactly once.
     ///
     /// Systems:
-    /// - gossip with its LAN preset.
+    /// - gossip with its LAN preset, and --datagram-budget on every node.
     /// - Plain UDP: one system call per message and subscriber, with an ack every 32 messages (more often
     ///   above 1 KiB). It has no ordering, integrity check or retransmission.
     /// - iroh-gossip's state machine with its defaults, over TCP, with one write per peer for all pending

@@ -16,7 +16,9 @@ pub(super) struct Cluster {
 
 /// Starts the nodes, and waits until all know all.
 pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<Cluster, Error> {
-    let start = || gossip_tokio::bind("127.0.0.1:0").config(Config::lan()).start();
+    let mut config = Config::lan();
+    config.datagram_budget = task.datagram_budget;
+    let start = || gossip_tokio::bind("127.0.0.1:0").config(config.clone()).start();
     let mut nodes = vec![start().await?];
     for _ in 0..task.subscribers {
         let node = start().await?;

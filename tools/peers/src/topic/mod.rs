@@ -5,7 +5,9 @@ mod iroh;
 mod plain;
 mod run;
 
+use clap::builder::RangedU64ValueParser;
 use clap::{Args, value_parser};
+use gossip_core::Config;
 use serde_json::{Map, Value, json};
 
 use self::run::{Run, Task, run};
@@ -27,6 +29,10 @@ pub struct Topic {
     #[arg(long = "payload", value_name = "BYTES", default_values_t = [64, 1_024])]
     #[arg(value_parser = value_parser!(u16).range(4..=32_768))]
     payloads: Vec<u16>,
+    /// Maximum datagram size of all gossip nodes in bytes, 256 to 65000.
+    #[arg(long, value_name = "BYTES", default_value_t = Config::lan().datagram_budget)]
+    #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(256..=65_000))]
+    datagram_budget: usize,
     /// Rounds per system and payload size, 1 to 1000.
     #[arg(long, value_name = "N", default_value_t = 5)]
     #[arg(value_parser = value_parser!(u32).range(1..=1_000))]
@@ -133,10 +139,15 @@ impl Rounds {
 ///
 /// Fails if the system refuses the sockets, or if a subscriber misses a message.
 pub fn measure(options: Topic) -> Result<(), Error> {
-    let Topic { subscribers, messages, payloads, rounds, json } = options;
+    let Topic { subscribers, messages, payloads, datagram_budget, rounds, json } = options;
     let measure = |payload: u16| {
         let messages = messages.unwrap_or(default_messages(payload));
-        let task = Task { subscribers: subscribers.into(), messages, payload: payload.into() };
+        let task = Task {
+            subscribers: subscribers.into(),
+            messages,
+            payload: payload.into(),
+            datagram_budget,
+        };
         Rounds::measure(task, rounds)
     };
     let sizes: Vec<Rounds> = payloads.into_iter().map(measure).collect::<Result<_, _>>()?;
@@ -147,7 +158,7 @@ pub fn measure(options: Topic) -> Result<(), Error> {
         };
         let datagrams = sizes.iter().filter_map(|size| size.datagrams(OURS));
         let object = json!({
-            "subscribers": subscribers, "rounds": rounds,
+            "subscribers": subscribers, "rounds": rounds, "datagram_budget": datagram_budget,
             "cpu_ratio": ours(Rounds::cpu_ratio).max,
             "messages_per_second": ours(Rounds::messages_per_second).min,
             "datagrams_per_delivery": datagrams.map(|spread| spread.median).reduce(f64::max),
@@ -157,6 +168,7 @@ pub fn measure(options: Topic) -> Result<(), Error> {
         return Ok(());
     }
     println!("1 publisher and {subscribers} subscribers on loopback, all on one worker thread;");
+    println!("gossip sends datagrams of up to {datagram_budget} bytes;");
     println!("median (min to max) of {rounds} rounds");
     let header: Vec<_> = [""].into_iter().chain(SYSTEMS.map(|System(name, _)| name)).collect();
     let mut table = table::new(&header);
@@ -171,17 +183,24 @@ mod tests {
 
     #[test]
     fn all_systems_deliver_all_messages() {
-        let rounds =
-            Rounds::measure(Task { subscribers: 7, messages: 500, payload: 64 }, 1).unwrap();
+        let task = Task { subscribers: 7, messages: 500, payload: 64, datagram_budget: 1_200 };
+        let rounds = Rounds::measure(task, 1).unwrap();
         assert!((0..SYSTEMS.len()).all(|system| rounds.cpu_us(system).median > 0.0));
     }
 
     #[test]
     fn large_payloads_take_a_datagram_per_fragment() {
-        let task = Task { subscribers: 3, messages: 100, payload: 20_000 };
+        let task = Task { subscribers: 3, messages: 100, payload: 20_000, datagram_budget: 1_200 };
         let rounds = Rounds::measure(task, 1).unwrap();
         assert!(rounds.datagrams(OURS).unwrap().median > 20_000.0 / 1_500.0);
         assert_eq!(rounds.datagrams(PLAIN), None);
+    }
+
+    #[test]
+    fn larger_budget_takes_fewer_datagrams() {
+        let task = Task { subscribers: 3, messages: 100, payload: 20_000, datagram_budget: 8_900 };
+        let datagrams = run(task, gossip::start).unwrap().datagrams.unwrap();
+        assert!(datagrams < 20_000.0 / 1_500.0);
     }
 
     #[test]
@@ -190,7 +209,7 @@ mod tests {
             cpu.map(|cpu_us| Run { messages_per_second: 1.0, cpu_us, datagrams: None }).into()
         };
         let runs = [runs([2.0, 9.0, 4.0]), runs([1.0, 3.0, 8.0]), runs([1.0; 3])];
-        let task = Task { subscribers: 1, messages: 1, payload: 64 };
+        let task = Task { subscribers: 1, messages: 1, payload: 64, datagram_budget: 1_200 };
         assert_eq!(Rounds { task, runs }.cpu_ratio(OURS).array(), [0.5, 2.0, 3.0]);
     }
 }

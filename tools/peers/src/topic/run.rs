@@ -23,6 +23,8 @@ pub(super) struct Task {
     pub(super) messages: u32,
     /// Bytes of a message.
     pub(super) payload: usize,
+    /// The maximum datagram size of gossip's nodes.
+    pub(super) datagram_budget: usize,
 }
 
 /// The result of a round.
