@@ -88,7 +88,7 @@ pub(super) struct Path<T> {
     backoff: u8,
     /// When the last timeout was, and the first packet that left after it. Those before it share that timeout.
     last_timeout: (Instant, u64),
-    /// When the last packet that was declared lost had left.
+    /// When the last packet that timed out had left, while its ack may still arrive.
     pub(super) last_lost: Option<Instant>,
     /// Since when the queueing delay has been long despite the minimum window.
     starved_since: Option<Instant>,
@@ -255,6 +255,7 @@ impl<T: Copy> Path<T> {
         uplink: &mut Uplink,
     ) -> Option<Micros> {
         self.black_hole.on_ack(packet.bytes());
+        self.last_lost.take_if(|_| packet.tries == 1 && number >= self.last_timeout.1);
         let (rtt, shared) = (self.rtt.latest, uplink.window.queueing_delay);
         if rtt == 0 {
             return None;
@@ -322,7 +323,6 @@ impl<T: Copy> Path<T> {
         uplink: &mut Uplink,
     ) -> Option<(Packet<T>, Loss)> {
         let Sent { packet, number, at } = self.remove(self.sent_packets.oldest()?.0, uplink)?;
-        self.last_lost = Some(at);
         if packet.bytes() > self.window.datagram_size / 2 {
             self.black_hole.on_large_loss(packet.bytes());
         }
@@ -331,6 +331,7 @@ impl<T: Copy> Path<T> {
             uplink.window.on_loss();
             return Some((packet, Loss::Dropped));
         }
+        self.last_lost = Some(at);
         if number >= self.last_timeout.1 {
             self.last_timeout = (now, uplink.next_number);
             self.timeouts = self.timeouts.saturating_add(1);

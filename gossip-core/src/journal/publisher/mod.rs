@@ -40,8 +40,8 @@ pub(crate) struct Offer<'a> {
     pub(crate) fragment_size: usize,
     /// Whether all members forward the [surplus](Numbering::surplus).
     pub(crate) has_surplus: bool,
-    /// The bytes per second at which it may leave. The buffer holds about a second of that at most.
-    pub(crate) rate_limit: Option<u32>,
+    /// A lower capacity of the buffer in bytes, if a rate limit would drain it too slowly.
+    pub(crate) max_buffered: Option<u32>,
 }
 
 impl Offer<'_> {
@@ -165,11 +165,12 @@ impl Publisher {
         if is_idle {
             self.next_burst = now;
         }
-        let Offer { topic, order, payload, fragment_size, rate_limit, .. } = offer;
+        let Offer { topic, order, payload, fragment_size, max_buffered, .. } = offer;
         let pieces = offer.pieces();
         let starts_now = self.queue.is_empty() && self.may_start(topic, pieces, room);
         let is_urgent = !starts_now && pieces == 1 && room.small && self.may_overtake(topic);
-        let capacity = rate_limit.map_or(CAPACITY, |rate| rate as usize / fragment_size);
+        let capacity =
+            max_buffered.map_or(CAPACITY, |bytes| (bytes as usize).div_ceil(fragment_size));
         let fits = self.pieces < capacity.min(CAPACITY);
         let is_burst = !self.is_blocked && self.next_burst <= now;
         if !(starts_now || is_urgent || is_burst && fits) {

@@ -22,7 +22,7 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
         payload,
         fragment_size: 10,
         has_surplus: true,
-        rate_limit: None,
+        max_buffered: None,
     }
 }
 
@@ -79,7 +79,7 @@ fn buffer_takes_a_burst_but_no_standing_queue() {
     publisher.on_ready(NOW);
     assert_eq!(fill(&mut publisher, NOW, message), 0);
     publisher.on_ready(NOW);
-    let limited = Offer { rate_limit: Some(100), ..message };
+    let limited = Offer { max_buffered: Some(100), ..message };
     assert_eq!(fill(&mut publisher, NOW + BURST_INTERVAL, limited), 5);
 }
 
