@@ -32,6 +32,7 @@ jobs:
           - tests page
           - msrv
           - other_lints
+          - portable_cipher
           - deny
           - public_interfaces mixed_versions
           - mutants

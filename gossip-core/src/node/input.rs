@@ -32,7 +32,7 @@ struct Opened<'b> {
 impl<A: Address> Node<A> {
     /// Handles a datagram received from `from`.
     ///
-    /// The buffer is mutable because encrypted datagrams are decrypted in place.
+    /// The buffer is mutable because encrypted datagrams are decrypted in place. A forged one may be overwritten.
     ///
     /// # Errors
     ///

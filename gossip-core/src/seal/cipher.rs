@@ -2,11 +2,14 @@
 
 use core::fmt::{self, Debug};
 
+#[cfg(not(feature = "seal-ring"))]
 use chacha20poly1305::XChaCha20Poly1305;
 use chacha20poly1305::aead::{AeadInOut, KeyInit};
 
 use super::NONCE;
 use super::key::{SealKey, Suite};
+#[cfg(feature = "seal-ring")]
+use super::xchacha::XChaCha20Poly1305;
 use crate::wire::SEAL_TAG;
 
 /// A cipher with an expanded key.
@@ -51,7 +54,7 @@ impl Cipher {
         tag.map_or([0; SEAL_TAG], Into::into)
     }
 
-    /// Decrypts in place. Returns `false`, and leaves the text alone, if it is not authentic.
+    /// Decrypts in place. Returns `false` if the text is not authentic, and may then have overwritten it.
     pub(super) fn open(
         &self,
         nonce: &[u8; NONCE],

@@ -34,6 +34,8 @@ mod session;
 #[cfg(test)]
 mod tests;
 mod window;
+#[cfg(feature = "seal-ring")]
+mod xchacha;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
