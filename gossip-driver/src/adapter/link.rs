@@ -14,8 +14,9 @@ use gossip_core::NodeId;
 use crate::clock::Clock;
 use crate::sockets::SocketStats;
 use crate::trace;
+use crate::wait::budget::Budget;
 use crate::wait::notifier::Notifier;
-use crate::wait::until;
+use crate::wait::{Pending, until};
 
 /// The state shared by an engine and its driver: the runtime's clock, the wake-up signal and socket counters.
 #[derive(Debug)]
@@ -28,6 +29,7 @@ pub struct Link {
     /// Notified when there may be something to send, or when the driver should stop.
     wake: Notifier,
     pub(crate) woken: AtomicBool,
+    budget: Arc<Budget>,
     /// Whether the driver's future is idle between two polls.
     is_resting: AtomicBool,
     /// The thread of the driver, if it has its own.
@@ -43,6 +45,7 @@ impl Link {
             sockets: SocketStats::default(),
             wake: Notifier::default(),
             woken: AtomicBool::new(false),
+            budget: Arc::default(),
             is_resting: AtomicBool::new(false),
             thread: Mutex::default(),
         })
@@ -64,7 +67,15 @@ impl Link {
 
     /// Waits until there may be something to send, or the driver should stop.
     pub fn woken(&self) -> impl Future<Output = ()> + Unpin {
-        until(&self.wake, || self.woken.swap(false, Ordering::AcqRel).then_some(()))
+        until(&self.wake, || {
+            self.woken.swap(false, Ordering::AcqRel).then(|| self.budget.on_driver_run())
+        })
+    }
+
+    /// Makes a loop over an operation yield to its runtime, even if the operation never has to wait.
+    pub(crate) fn cooperative<T>(&self, operation: Pending<T>) -> Pending<T> {
+        self.budget.on_start(self.instant());
+        operation.with_budget(&self.budget)
     }
 
     pub(crate) fn wake_driver(&self) {

@@ -92,13 +92,14 @@ impl Engine {
             let deadline = now + timeout.min(MAX_TIMEOUT);
             direct.calls.call((node, now), (to, topic, deadline), payload, outcome.share())
         });
-        match called {
+        let pending = match called {
             Ok(None) => outcome.pending(|| ()),
             Ok(Some(place)) => {
                 outcome.pending(self.withdrawal(move |direct| direct.calls.withdraw(place)))
             }
             Err(error) => Pending::ready(Err(error)),
-        }
+        };
+        self.link.cooperative(pending)
     }
 
     pub(crate) fn send_reliable(
@@ -117,12 +118,13 @@ impl Engine {
             direct.may_have_room = true;
             Ok(direct.sends.push(to, now + timeout, payload, outcome.share()))
         });
-        match queued {
+        let pending = match queued {
             Ok(ticket) => {
                 outcome.pending(self.withdrawal(move |direct| direct.sends.withdraw(ticket)))
             }
             Err(error) => Pending::ready(Err(SendError::Command(error))),
-        }
+        };
+        self.link.cooperative(pending)
     }
 
     /// Sends a response to a query, or queues it until there is capacity.

@@ -63,7 +63,7 @@ impl<S: Publish> Shared<S> {
                 }
                 published => Ok(published),
             });
-        match published {
+        let pending = match published {
             Ok(published) => Pending::ready(published),
             Err((ticket, outcome)) => {
                 let shared = Arc::clone(self);
@@ -72,6 +72,7 @@ impl<S: Publish> Shared<S> {
                     shared.command(|state, _| state.publishers().remove(ticket));
                 })
             }
-        }
+        };
+        self.link.cooperative(pending)
     }
 }

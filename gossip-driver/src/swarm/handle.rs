@@ -113,6 +113,7 @@ impl Swarm {
     /// # Cancel safety
     ///
     /// **Dropping the [`Pending`] cancels a message that is still waiting.** A queued message is not affected.
+    /// Retrying a dropped publish may therefore send it twice, even if it was [polled](Pending#cooperative-scheduling).
     pub fn publish(&self, payload: impl AsRef<[u8]>) -> Pending<Result<u64, PublishError>> {
         self.member().shared.publish((), self.order, payload.as_ref())
     }

@@ -112,6 +112,7 @@ impl TopicHandle {
     /// # Cancel safety
     ///
     /// **Dropping the [`Pending`] cancels a message that is still waiting.** An accepted message is not affected.
+    /// Retrying a dropped publish may therefore send it twice, even if it was [polled](Pending#cooperative-scheduling).
     ///
     /// # Examples
     ///

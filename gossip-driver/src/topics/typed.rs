@@ -78,7 +78,8 @@ impl<T: Serialize> TypedTopic<T> {
     ///
     /// # Cancel safety
     ///
-    /// **Dropping the [`Pending`] cancels a message that is still waiting.**
+    /// **Dropping the [`Pending`] cancels a message that is still waiting.** An accepted message is not affected.
+    /// Retrying a dropped publish may therefore send it twice, even if it was [polled](Pending#cooperative-scheduling).
     pub fn publish(&self, value: &T) -> Pending<Result<u64, PublishError>> {
         match encode(value) {
             Ok(payload) => self.topic.publish(payload).map(|published| Ok(published?)),

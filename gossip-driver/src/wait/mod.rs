@@ -1,6 +1,7 @@
 //! Waiting for a condition, in async code and on plain threads alike.
 
 pub(crate) mod backlog;
+pub(crate) mod budget;
 pub(crate) mod notifier;
 pub(crate) mod outcome;
 pub(crate) mod reader;
@@ -14,6 +15,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
+use crate::wait::budget::Budget;
 use crate::wait::notifier::{Listener, Notifier};
 
 /// A wait until `ready` returns a value. It calls `ready` after each notification of `changed`.
@@ -129,16 +131,37 @@ where
 /// [publish](crate::TopicHandle::publish), [call](crate::Gossip::call), [reliable send](crate::Gossip::send_reliable)
 /// or [lease acquisition](crate::LeaseHandle::acquire) that is still waiting for its turn.
 ///
-/// To use it in a `select!` loop without losing the result, poll it by mutable reference. It is [`Unpin`].
+/// A `Pending` is therefore **not cancel safe**: repeating a dropped operation may perform it twice. To use it in a
+/// `select!` loop, create it once and poll it by mutable reference. It is [`Unpin`]. Note that `select!` evaluates the
+/// expression of a branch even if its precondition is false, which starts the operation.
+///
+/// # Cooperative scheduling
+///
+/// After a node has completed 128 publishes, calls or reliable sends in a row without waiting, the next one yields to
+/// the runtime once, so that a loop cannot starve other tasks. The count restarts after a pause of 1 ms, unless the
+/// node itself is starved.
+///
+/// A yield delays only the result, so a publish that loses a biased `select!` may have succeeded. To publish only if
+/// there is room, use [`try_publish`](crate::TopicHandle::try_publish). The blocking methods and `now_or_never` never
+/// yield.
 #[must_use = "await this or call `wait`; to ignore the result, drop it explicitly"]
-pub struct Pending<T>(Until<Box<dyn FnMut() -> Option<T> + Send>>);
+pub struct Pending<T> {
+    result: Until<Box<dyn FnMut() -> Option<T> + Send>>,
+    /// The budget that the first poll is charged to.
+    budget: Option<Arc<Budget>>,
+}
 
 impl<T> Pending<T> {
     pub(crate) fn new(
         changed: &Notifier,
         ready: impl FnMut() -> Option<T> + Send + 'static,
     ) -> Self {
-        Self(until(changed, Box::new(ready)))
+        Self { result: until(changed, Box::new(ready)), budget: None }
+    }
+
+    /// Makes the operation yield once if `budget` is spent.
+    pub(crate) fn with_budget(self, budget: &Arc<Budget>) -> Self {
+        Self { budget: Some(Arc::clone(budget)), ..self }
     }
 
     /// Returns an operation that has completed.
@@ -156,22 +179,22 @@ impl<T> Pending<T> {
     where
         T: 'static,
     {
-        let Until { changed, mut ready, .. } = self.0;
-        Pending::new(&changed, move || ready().map(convert))
+        let Until { changed, mut ready, .. } = self.result;
+        Pending { budget: self.budget, ..Pending::new(&changed, move || ready().map(convert)) }
     }
 
     /// Blocks the current thread until the operation completes.
     ///
     /// Do not call this from async code.
     pub fn wait(self) -> T {
-        self.0.wait(None).expect("waits without a deadline")
+        self.result.wait(None).expect("waits without a deadline")
     }
 
     /// Blocks the current thread until the operation completes, or returns `None` after `timeout`.
     ///
     /// A timeout has the same effect as dropping the `Pending`. Do not call this from async code.
     pub fn wait_timeout(self, timeout: Duration) -> Option<T> {
-        self.0.wait(Instant::now().checked_add(timeout))
+        self.result.wait(Instant::now().checked_add(timeout))
     }
 }
 
@@ -179,7 +202,12 @@ impl<T> Future for Pending<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {
-        Pin::new(&mut self.0).poll(cx)
+        let budget = self.budget.take();
+        let result = Pin::new(&mut self.result);
+        match budget {
+            Some(budget) => budget.poll(cx, |cx| result.poll(cx)),
+            None => result.poll(cx),
+        }
     }
 }
 
