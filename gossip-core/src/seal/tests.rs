@@ -84,7 +84,10 @@ fn every_changed_byte_is_refused() {
             let before = changed.clone();
             let refused = open(&mut seal(key(7)), &mut changed, Channel::Datagram);
             assert!(refused.is_err(), "byte {index}, bit {bit}");
-            assert_eq!(changed, before, "it is left alone");
+            let mut zeroed = before.clone();
+            zeroed[HEAD..bytes.len() - SEAL_TAG].fill(0);
+            let is_zeroed = cfg!(feature = "seal-ring") && changed == zeroed;
+            assert!(changed == before || is_zeroed, "no unauthenticated plaintext remains");
         }
     }
     for len in 0..bytes.len() {
