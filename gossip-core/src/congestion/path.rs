@@ -58,9 +58,9 @@ const RAISE_MIN_RTT_AFTER: Micros = 5 * SECOND;
 const MAX_ANSWER_BYTES: u64 = 96 << 10;
 const ANSWER_WINDOWS: u64 = 8;
 
-/// Time, beyond an RTT for each of these windows, after which a queued repair is dropped. On a congested path, repair
-/// therefore pauses until the peer requests more.
-const REPAIR_LIFETIME: Micros = SECOND;
+/// Time, beyond an RTT for each of these windows, for which one response is sent. On a congested path, repair
+/// then pauses until the peer requests more.
+const MAX_RESPONSE_TIME: Micros = SECOND;
 
 /// The burst of the rate limit of answers.
 const ANSWER_BURST: Duration = Duration::from_secs(2);
@@ -76,6 +76,8 @@ pub(super) struct Path<T> {
     pub(super) load: ReportedLoad,
     /// The rate limit of answers to its requests.
     answer_pacer: Pacer,
+    /// When the first packet of the current response left.
+    response_began: Instant,
     /// When a packet was last pushed or requested.
     pub(super) used_at: Instant,
     /// When its loss detection timer fires. That may be before anything is due.
@@ -101,6 +103,7 @@ impl<T: Copy> Path<T> {
             queue: Queue::new(),
             scheduled: [None; 2],
             last_lost: None,
+            response_began: Instant::ORIGIN,
             is_verified: false,
             pinged_at: None,
             load: ReportedLoad::default(),
@@ -174,10 +177,17 @@ impl<T: Copy> Path<T> {
         !is_loaded && self.answer_pacer.admit(now, bytes, rate.into(), ANSWER_BURST)
     }
 
-    /// Returns whether a packet is a repair that has waited for so long that its peer may have turned elsewhere.
-    pub(super) fn is_stale(&self, now: Instant, packet: &Packet<T>) -> bool {
-        let lifetime = REPAIR_LIFETIME + ANSWER_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
-        packet.is_repair && packet.tries == 0 && micros_between(packet.since, now) > lifetime
+    /// Returns whether a packet whose turn has come may leave. The rest of a slow response is dropped, because the peer
+    /// may have turned elsewhere.
+    pub(super) fn take_turn(&mut self, now: Instant, packet: &Packet<T>) -> bool {
+        if !packet.is_repair || packet.tries > 0 {
+            return true;
+        }
+        if packet.since > self.response_began {
+            self.response_began = now;
+        }
+        let limit = MAX_RESPONSE_TIME + ANSWER_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
+        micros_between(self.response_began, now) <= limit
     }
 
     /// Returns the cost of giving the peer a duty.
@@ -251,11 +261,13 @@ impl<T: Copy> Path<T> {
     pub(super) fn on_ack(
         &mut self,
         now: Instant,
-        &Sent { ref packet, number, .. }: &Sent<T>,
+        &Sent { ref packet, number, at }: &Sent<T>,
         uplink: &mut Uplink,
     ) -> Option<Micros> {
         self.black_hole.on_ack(packet.bytes());
-        self.last_lost.take_if(|_| packet.tries == 1 && number >= self.last_timeout.1);
+        self.last_lost.take_if(|lost| {
+            packet.tries == 1 && at > *lost + Duration::from_micros(self.rtt.probe_timeout())
+        });
         let (rtt, shared) = (self.rtt.latest, uplink.window.queueing_delay);
         if rtt == 0 {
             return None;
@@ -326,12 +338,14 @@ impl<T: Copy> Path<T> {
         if packet.bytes() > self.window.datagram_size / 2 {
             self.black_hole.on_large_loss(packet.bytes());
         }
+        if self.window.largest_acked < number {
+            self.last_lost = Some(at);
+        }
         if self.window.acked_at > at {
             self.window.on_loss();
             uplink.window.on_loss();
             return Some((packet, Loss::Dropped));
         }
-        self.last_lost = Some(at);
         if number >= self.last_timeout.1 {
             self.last_timeout = (now, uplink.next_number);
             self.timeouts = self.timeouts.saturating_add(1);

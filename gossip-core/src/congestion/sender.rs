@@ -183,7 +183,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             if is_bulk || self.ready.is_empty() {
                 self.newest_served = self.newest_served.max(packet.since);
             }
-            let is_sent = !path.is_stale(now, &packet)
+            let is_sent = path.take_turn(now, &packet)
                 && is_wanted(peer, &packet)
                 && self.send(now, index, &mut packet);
             self.schedule(index);

@@ -66,9 +66,14 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Returns the time within which a member sends at least two requests.
-    pub(crate) fn request_round(&self, host: &impl Host) -> Duration {
-        2 * self.max_request_interval(host).max(self.lateness(host))
+    /// Returns for how many rounds of two requests the first missing message has not arrived. For a while, other repairs
+    /// within the zone count as progress too, since all of them share a link.
+    pub(crate) fn stalled_rounds(&self, host: &impl Host, want: &Want<P>) -> u64 {
+        let since =
+            self.zone_progress_at.clamp(want.progress_at, want.progress_at + host.hold() / 3);
+        let round = 2 * self.max_request_interval(host).max(self.lateness(host) / 2);
+        host.now().saturating_duration_since(since).as_micros() as u64
+            / (round.as_micros() as u64).max(1)
     }
 
     /// Schedules a request for what is missing of an origin, after `wait` at the latest.

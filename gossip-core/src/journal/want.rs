@@ -16,7 +16,7 @@ pub(crate) struct Want<P> {
     /// The peer that last sent the first missing message on request, unless it lacks the next one.
     pub(crate) responder: Option<P>,
     /// When the first missing message last arrived, or the requests began.
-    pub(crate) progress_at: Instant,
+    pub(super) progress_at: Instant,
     /// The number of consecutive heads whose senders no longer retain that message.
     pub(crate) evictions: u8,
     /// Whether the last request stayed within a zone, where the lateness of other links does not apply.

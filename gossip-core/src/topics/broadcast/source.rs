@@ -3,8 +3,8 @@
 //! A repair enters a zone once. Only the zone's [gateway] asks members of other zones, and all other nodes ask within
 //! their zone. Their requests also tell the gateway what to import.
 //!
-//! Messages soon expire, so nodes judge a gateway by their own progress. The second candidate bypasses it after one
-//! [round](crate::journal::Journal::request_round) of requests without any, and the third after two. The other nodes
+//! Messages soon expire, so nodes judge a gateway by their own progress. The second candidate bypasses it after two
+//! [rounds](crate::journal::Journal::stalled_rounds) of requests without any, and the third after four. The other nodes
 //! then take turns. A node also looks outside its zone if its neighbours have evicted a message.
 
 use super::{Broadcast, find_origin};
@@ -67,12 +67,11 @@ impl Broadcast {
         }
         let candidates = gateway::candidates(table, Group::Topics);
         let rank = rank(&candidates, table.local().member.id);
-        let stalled = cx.now.saturating_duration_since(want.progress_at).as_micros() as u64;
-        let rounds = stalled / (self.journal.request_round(cx).as_micros() as u64).max(1);
+        let rounds = self.journal.stalled_rounds(cx, want);
         let period = table.zones.size(table.own_zone()).max(BYPASS_ROUNDS) as u64;
         let has_turn = rank < candidates.len()
             || (rounds + u64::from(table.local().short.0)).is_multiple_of(period);
-        rounds >= rank as u64 && has_turn
+        rounds >= 2 * rank as u64 && has_turn
             || usize::from(want.evictions) >= rank
             || want.is_age_unconfirmed()
     }
