@@ -64,10 +64,10 @@ pub struct Config {
     /// A member cannot forward messages that were published with a larger setting. Range: 512 to 65,000. Default:
     /// 1,200.
     pub datagram_budget: usize,
-    /// The interval between pings while the member retains messages.
+    /// The interval between pings while the member or its peers may be missing messages.
     ///
-    /// These pings detect missed messages. A peer that misses eight pings in a row is dropped. Range: 10 ms to 1 min.
-    /// Default: 500 ms.
+    /// These pings detect missed messages. Without a sign of loss, a member that retains messages sends up to four
+    /// times fewer. A peer that misses eight pings in a row is dropped. Range: 10 ms to 1 min. Default: 500 ms.
     pub ping_interval: Duration,
     /// The interval between pings to the same peer while the swarm is idle.
     ///

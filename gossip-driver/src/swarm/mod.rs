@@ -38,9 +38,9 @@
 //! Keep [`Config::keep_alive`] below both `broadcast.window` and the shortest NAT timeout among your users, or messages
 //! become gaps.
 //!
-//! A swarm becomes idle after `broadcast.window` without a message. Until then each member pings every `ping_interval`,
-//! so raising that setting saves battery but slows recovery from loss. A device that sleeps for longer than the window
-//! gets a gap.
+//! A swarm becomes idle after `broadcast.window` without a message. Until then each member pings every 2 s by
+//! default, and every [`Config::ping_interval`] after a sign of loss. Raising both settings saves battery but slows
+//! recovery from loss. A device that sleeps for longer than the window gets a gap.
 
 mod builder;
 pub(crate) mod engine;

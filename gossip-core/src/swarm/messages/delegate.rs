@@ -190,6 +190,7 @@ impl<A: Address> Swarm<A> {
                 self.state.stats.broadcast.handed_over += 1;
             } else {
                 self.state.stats.broadcast.abandoned += 1;
+                self.maintenance.activity.on_loss();
             }
         }
     }

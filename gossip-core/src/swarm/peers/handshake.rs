@@ -169,6 +169,7 @@ impl<A: Address> Swarm<A> {
             seal.datagrams.unpin(name.position());
         }
         self.sender.on_peer_removed(name);
+        self.maintenance.activity.on_difference();
         self.peer_rates.remove(&name);
         let address = peer.address().clone();
         // Older releases refuse a member that has moved, until they find its old address silent.

@@ -4,7 +4,7 @@
 //! Silence is counted in rounds, not in time, so a member that was suspended does not drop healthy peers. An unanswered
 //! ping is repeated in every round.
 //!
-//! An *active* member pings one peer per `ping_interval`, which finds the messages that either side has missed. A
+//! An *active* member pings its peers in turn, at a [rate](super::activity) of at most one per `ping_interval`. A
 //! member is active while it retains or is missing a message, and for 16 rounds after startup, a new head, a peer
 //! timing out, or a new peer while it retries lost ones.
 //!
@@ -17,6 +17,7 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
+use super::activity::Activity;
 use super::contact::Contact;
 use super::table::WANTED;
 use crate::congestion::RecentAcks;
@@ -33,9 +34,6 @@ use crate::{Address, Instant};
 /// Number of unanswered pings after which a peer is dropped. At 20 % loss that happens to a live peer once in 3,500
 /// probes.
 pub(super) const MAX_UNANSWERED_PINGS: u8 = 8;
-
-/// Number of rounds for which a member is active after its start, a new head, or a change among its peers.
-const ACTIVE_ROUNDS: u8 = 16;
 
 /// Number of peers that an idle public member pings within a `keep_alive` at most.
 const MAX_IDLE_PINGS: u32 = 5;
@@ -59,10 +57,7 @@ pub(crate) struct Maintenance<A> {
     pub(crate) last_heard: Instant,
     /// When an idle member next checks a peer that needs no keep-alive.
     next_idle_ping: Instant,
-    /// The number of rounds for which the member is active in any case.
-    active_rounds: u8,
-    /// The sum of the heads in the last round. A change is passed on even if no message is kept.
-    heads_sum: u64,
+    pub(crate) activity: Activity,
     /// The last addresses that fell silent, the latest first, each with the time at which it did.
     lost: Vec<(A, Instant)>,
 }
@@ -75,14 +70,9 @@ impl<A: Address> Maintenance<A> {
             last_reconnect: now,
             last_heard: now,
             next_idle_ping: now,
-            active_rounds: ACTIVE_ROUNDS,
-            heads_sum: 0,
+            activity: Activity::new(),
             lost: Vec::new(),
         }
-    }
-
-    pub(super) fn stay_active(&mut self) {
-        self.active_rounds = ACTIVE_ROUNDS;
     }
 
     pub(super) fn on_lost(&mut self, now: Instant, address: A) {
@@ -93,8 +83,9 @@ impl<A: Address> Maintenance<A> {
     /// Notes a new peer in the tree. If peers were lost, a partition may be healing. Referrals arrive with acks, so
     /// pings at the active rate find the other side sooner.
     pub(super) fn on_new_peer(&mut self) {
+        self.activity.on_difference();
         if !self.lost.is_empty() {
-            self.stay_active();
+            self.activity.stay_active();
         }
     }
 
@@ -112,11 +103,7 @@ impl<A: Address> Swarm<A> {
         }
         let interval = self.state.config.ping_interval;
         let due = core::mem::replace(&mut self.maintenance.next_round, now + interval);
-        self.maintenance.active_rounds = self.maintenance.active_rounds.saturating_sub(1);
-        let heads_sum = self.journal.window.sum;
-        if core::mem::replace(&mut self.maintenance.heads_sum, heads_sum) != heads_sum {
-            self.maintenance.stay_active();
-        }
+        self.maintenance.activity.start_round(self.journal.window.sum);
         self.bans.expire(now);
         self.sender.sweep(now, self.journal.window.time);
         self.expire_messages();
@@ -140,7 +127,7 @@ impl<A: Address> Swarm<A> {
     pub(super) fn is_active(&self) -> bool {
         !self.journal.window.is_empty()
             || self.journal.wants.next().is_some()
-            || self.maintenance.active_rounds > 0
+            || self.maintenance.activity.is_active()
             || self.discovery.eager_rounds > 0
     }
 
@@ -170,7 +157,7 @@ impl<A: Address> Swarm<A> {
         let Config { ping_interval, keep_alive, .. } = self.state.config;
         let silent = self.table.tree().iter().filter(|peer| peer.is_silent()).count();
         if silent > 0 {
-            self.maintenance.stay_active();
+            self.maintenance.activity.stay_active();
         }
         // Where several fall silent together, many more are gone.
         let is_mass_failure = silent >= 3;
@@ -183,30 +170,51 @@ impl<A: Address> Swarm<A> {
                 && peer.idle_rounds > (2 * MAX_UNANSWERED_PINGS).into()
                 || peer.is_leaf() && ping_interval * peer.idle_rounds.into() > 2 * keep_alive;
             if peer.unanswered_pings > 0 || peer.missed_copies > 0 || peer.is_stale || is_suspect {
+                self.maintenance.activity.on_loss();
                 self.ping(index, PingKind::Probe);
             } else if self.needs_keep_alive(peer) && !self.nat.is_public_to(peer) {
                 let kind = self.next_ping_kind();
                 self.ping(index, kind);
             }
         }
+        self.ping_longest_idle();
+    }
+
+    /// Pings the peer that has been idle longest, if a comparison of sums or a keep-alive is due.
+    fn ping_longest_idle(&mut self) {
+        let Config { ping_interval, keep_alive, .. } = self.state.config;
         let Some((index, longest_idle)) = self.longest_idle(|_| true) else { return };
-        let (now, is_active, is_hub) = (self.state.now, self.is_active(), longest_idle.is_hub());
-        if is_active
+        let now = self.state.now;
+        let is_hub = longest_idle.is_hub();
+        let hears_nothing = self.maintenance.last_heard + ping_interval / 2 < now;
+        let should_compare = self.is_active() && !self.may_skip_round(hears_nothing);
+        if should_compare
             || self.needs_keep_alive(longest_idle) && self.maintenance.next_idle_ping <= now
         {
             self.maintenance.next_idle_ping = now + keep_alive / MAX_IDLE_PINGS;
+            self.maintenance.activity.on_ping();
             let kind = self.next_ping_kind();
             self.ping(index, kind);
         }
         // A member that receives nothing may have a new address, which gets through no NAT.
-        let hears_nothing = self.maintenance.last_heard + ping_interval / 2 < now;
-        if is_active
+        if should_compare
             && hears_nothing
             && !is_hub
             && let Some((index, _)) = self.longest_idle(Contact::is_hub)
         {
             self.ping(index, PingKind::Probe);
         }
+    }
+
+    /// Returns whether an active member merely retains messages that all peers seem to have, and has pinged recently.
+    fn may_skip_round(&self, hears_nothing: bool) -> bool {
+        let activity = &self.maintenance.activity;
+        let has_stream_stopped = hears_nothing && activity.was_streaming();
+        !self.journal.window.is_empty()
+            && self.journal.wants.next().is_none()
+            && self.discovery.eager_rounds == 0
+            && !has_stream_stopped
+            && !activity.is_ping_due(&self.state.config)
     }
 
     /// Returns the index and entry of the longest idle peer that matches a predicate and has no unanswered ping.

@@ -25,8 +25,8 @@ impl<A: Address> Swarm<A> {
     /// Notifies the member that its address may have changed, for example from Wi-Fi to a mobile network.
     ///
     /// The member pings its peers immediately, and receives messages again within a few RTTs. Without this call, it
-    /// detects the change with its next ping: within about a second while it retains messages, and within
-    /// [`keep_alive`](crate::swarm::Config::keep_alive) while the swarm is idle.
+    /// detects the change with its next ping: by default within a second in a steady stream of messages, within two
+    /// while it retains any, and within [`keep_alive`](crate::swarm::Config::keep_alive) while the swarm is idle.
     pub fn network_changed(&mut self, now: Instant) {
         self.advance_clock(now);
         if !self.is_stopped() {
@@ -42,7 +42,7 @@ impl<A: Address> Swarm<A> {
         (self.nat.next_revalidation, self.nat.dropped_by) = (self.state.now + rounds, None);
         self.nat.restart_detection();
         self.attempts.reset();
-        self.maintenance.stay_active();
+        self.maintenance.activity.stay_active();
         self.restart_discovery();
         for index in 0..self.table.tree().len() {
             let peer = &mut self.table.all_mut()[index];
@@ -95,6 +95,7 @@ impl<A: Address> Swarm<A> {
         };
         let address = known.move_to(peer.address.clone());
         self.state.stats.contacts.moved += 1;
+        self.maintenance.activity.on_loss();
         self.state.emit(Event::Contact(ContactEvent::Down { address, why: Parting::Moved }));
         self.state.emit(Event::Contact(ContactEvent::Up { address: peer.address.clone() }));
         self.sender.on_new_route(peer.name);

@@ -12,6 +12,7 @@
 //! an *overflow peer*, because a subtree's only member is needed by all of its neighbours. Overflow peers do not count
 //! towards a member's interest in others.
 
+mod activity;
 pub(super) mod attempts;
 pub(super) mod bans;
 pub(super) mod contact;

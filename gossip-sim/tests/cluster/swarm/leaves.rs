@@ -148,7 +148,7 @@ fn last_payload_of_a_member_that_leaves_reaches_the_leaves() {
 }
 
 #[test]
-fn hub_of_a_thousand_leaves_uploads_ten_megabits_for_a_kilobyte_per_second() {
+fn hub_of_a_thousand_leaves_uploads_nine_megabits_for_a_kilobyte_per_second() {
     let mut sim = with_leaves(1, 1_000, Config::default());
     let uploaded = |sim: &mut SwarmSim| {
         let sent = sim.command(0, |hub, _| hub.stats().datagrams);
@@ -163,5 +163,5 @@ fn hub_of_a_thousand_leaves_uploads_ten_megabits_for_a_kilobyte_per_second() {
     }
     let rate = (uploaded(&mut sim) - before) / 10;
     assert_eq!(outcome(&mut sim, SECOND), (10 * 1_000, 0, 0));
-    assert!((9_500_000..10_500_000).contains(&rate), "{rate}");
+    assert!((8_500_000..9_500_000).contains(&rate), "{rate}");
 }

@@ -6,6 +6,7 @@ mod idle;
 mod leaves;
 mod limits;
 mod migration;
+mod sparse;
 mod verdicts;
 
 use std::sync::mpsc::{Receiver, channel};
