@@ -71,6 +71,11 @@ impl<P: Copy + Eq> Journal<P> {
         self.schedule.eager_until = now + self.window.time;
     }
 
+    /// Returns whether a peer that has just sent its sum may lack this member's sum or horizon.
+    pub(crate) fn may_peer_need_sum(&self, now: Instant) -> bool {
+        now < self.schedule.eager_until || self.horizon.age(now) > 0
+    }
+
     /// Adds the sum to a ping or ack, if it `is_needed` or its turn has come.
     pub(crate) fn write_sum(&mut self, now: Instant, is_needed: bool, writer: &mut Writer<'_>) {
         let sum = self.window.sum;
