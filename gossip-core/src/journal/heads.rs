@@ -138,7 +138,7 @@ impl<P: Copy + Eq> Journal<P> {
         {
             return None;
         }
-        self.schedule.next_comparison = now + self.lateness(host).max(4 * host.timeout());
+        self.schedule.next_comparison = now + 4 * host.timeout();
         Some(JournalDraft::Buckets { salt: self.next_random() as u8, max_age: self.max_age(host) })
     }
 

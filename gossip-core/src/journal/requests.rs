@@ -30,6 +30,9 @@ const EAGER_TRIES: u8 = 8;
 /// Number of requests within `hold` at least, so that a member that is back gets what others still keep.
 const TRIES_PER_HOLD: u32 = 48;
 
+/// Number of messages whose duplicates cost so little that the search for them never slows down much.
+const SMALL_REQUEST: u64 = 16;
+
 /// Number of requests for an origin that is known only from a [`Have`].
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
 
@@ -50,18 +53,15 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Returns the extra time for which copies may be in flight.
-    pub(super) fn lateness(&self, host: &impl Host) -> Duration {
+    fn lateness(&self, host: &impl Host) -> Duration {
         self.lateness.get(host.now()).min(host.hold() / 8)
-    }
-
-    fn answer_timeout(&self, host: &impl Host) -> Duration {
-        self.lateness(host).max(2 * host.timeout())
     }
 
     /// Notes that the last request for an origin has stayed within this member's zone.
     pub(crate) fn on_request_in_zone(&mut self, host: &impl Host, name: Name) {
         if let Some(want) = self.wants.get_mut(&name) {
             want.is_in_zone = true;
+            want.lateness = Duration::ZERO;
             want.answer_deadline = host.now() + 2 * host.timeout();
         }
     }
@@ -113,12 +113,10 @@ impl<P: Copy + Eq> Journal<P> {
         } else {
             host.reorder_delay()
         };
-        let timeout = self.answer_timeout(host);
         let Some(want) = self.schedule_request(host, name, from, wait) else { return };
         want.announced = 0;
         if sequence <= want.requested.last {
-            let answer_deadline =
-                host.now() + if want.is_in_zone { 2 * host.timeout() } else { timeout };
+            let answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
             let want = Want { tries: 0, answer_deadline, ..*want };
             self.wants.set(name, answer_deadline, want);
         }
@@ -202,8 +200,7 @@ impl<P: Copy + Eq> Journal<P> {
             }
             self.wants.set(name, due, want);
             if !is_early && let Some(request) = self.build_request(host, name) {
-                let next = self.wants.get_mut(&name)?;
-                (next.tries, next.turn) = (want.tries.saturating_add(1), want.turn.wrapping_add(1));
+                self.wants.get_mut(&name)?.on_request();
                 if let Some(origin) = self.window.get_mut(&name) {
                     origin.unanswered_requests = origin.unanswered_requests.saturating_add(1);
                 }
@@ -216,8 +213,9 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns the request for the next holes of an origin, if there is space for their messages.
     fn build_request(&mut self, host: &impl Host, name: Name) -> Option<JournalDraft> {
         let mut max_age = self.max_age(host);
-        let lag = self.lag.get(host.now()).max(self.lateness(host));
-        let answer_deadline = host.now() + self.answer_timeout(host);
+        let lateness = self.lateness(host);
+        let lag = self.lag.get(host.now()).max(lateness);
+        let round = 2 * self.max_request_interval(host);
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
         let mut spans = Vec::new();
@@ -239,7 +237,9 @@ impl<P: Copy + Eq> Journal<P> {
             Some(_) => {}
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
-        want.answer_deadline = answer_deadline;
+        let is_small = spans.iter().map(|span| span.len()).sum::<u64>() <= SMALL_REQUEST;
+        want.lateness = if is_small { lateness.min(round) } else { lateness };
+        want.answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
         want.is_in_zone = false;
         Some(JournalDraft::Request { origin: name, spans, max_age })
     }

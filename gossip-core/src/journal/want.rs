@@ -1,25 +1,26 @@
 //! The state of a member's requests for one origin, and whom it asks next.
 
+use core::time::Duration;
+
 use super::age_report::AgeReport;
 use super::seen::Span;
 use crate::Instant;
-
-/// Number of unanswered requests for which a member stays with its responder. The answer is probably queued there, and
-/// another peer would send the same again.
-const RESPONDER_TRIES: u8 = 2;
 
 /// The state of the requests for what is missing of an origin.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Want<P> {
     /// The last peer that announced or sent a later message, unless it has turned out to lack the same.
     pub(crate) source: Option<P>,
-    /// The peer that last sent the first missing message on request, unless it lacks the next one.
+    /// The peer that last sent the first missing message on request, unless it lacks the next one. It is asked once
+    /// more: the rest may still be queued there, and another peer would send the same again.
     pub(crate) responder: Option<P>,
     /// When the first missing message last arrived, or the requests began.
     pub(super) progress_at: Instant,
     /// The number of consecutive heads whose senders no longer retain that message.
     pub(crate) evictions: u8,
-    /// Whether the last request stayed within a zone, where the lateness of other links does not apply.
+    /// How late the answer to the last request may be.
+    pub(super) lateness: Duration,
+    /// Whether that request stayed within a zone.
     pub(super) is_in_zone: bool,
     /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
     pub(super) tries: u8,
@@ -43,6 +44,7 @@ impl<P: Copy + Eq> Want<P> {
             responder: None,
             progress_at: now,
             evictions: 0,
+            lateness: Duration::ZERO,
             is_in_zone: false,
             source: None,
             tries: 0,
@@ -60,6 +62,12 @@ impl<P: Copy + Eq> Want<P> {
     pub(super) fn on_progress(&mut self, now: Instant, responder: Option<P>) {
         self.progress_at = now;
         self.responder = responder.or(self.responder);
+    }
+
+    /// Moves on to the next peer, which after the responder is the preferred one.
+    pub(super) fn on_request(&mut self) {
+        self.tries = self.tries.saturating_add(1);
+        self.turn = self.turn.wrapping_add(1) | u16::from(self.responder.take().is_some());
     }
 
     /// Notes a peer's head, which it sends if it cannot serve the first missing message.
@@ -89,8 +97,9 @@ impl<P: Copy + Eq> Want<P> {
         let is_odd = self.turn % 2 == 1;
         let chosen = if is_odd { preferred } else { self.source.filter(|_| self.tries == 0) };
         let turn = usize::from(self.turn >> u8::from(preferred.is_some()));
-        let responder = self.responder.filter(|_| self.tries < RESPONDER_TRIES);
-        responder.or(chosen).or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(count)?))
+        self.responder
+            .or(chosen)
+            .or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(count)?))
     }
 
     /// Returns whether an age report waits for a second peer to confirm it.
