@@ -24,6 +24,9 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(100);
 /// is short compared with the peers' retransmission timeouts.
 const COALESCE_WINDOW: Duration = Duration::from_millis(1);
 
+/// Number of GRO segments that share a lock and a clock reading. More would delay acks where signatures are verified.
+pub(crate) const SEGMENTS_PER_LOCK: usize = 8;
+
 /// Moves datagrams between an engine and a non-blocking UDP socket.
 ///
 /// It never waits for the socket. Datagrams addressed to hosts that are down can fill the send buffer for seconds, so
@@ -167,7 +170,11 @@ impl<E: Driven> Datagrams<E> {
 
     /// Takes the next batch from the engine. Returns whether that may have more.
     fn fill(&mut self) -> bool {
-        let poll = |buf: &mut [u8]| self.engine.poll_datagram(buf);
+        let node = self.engine.as_node().map(|node| (node, node.link().clock.now()));
+        let poll = |buf: &mut [u8]| match node {
+            Some((node, now)) => node.poll_transmit_at(now, buf).map(|it| (it.bytes.len(), it.to)),
+            None => self.engine.poll_datagram(buf),
+        };
         let has_more = self.batch.fill(self.limit, poll, |to| self.sources.choose(to));
         if !has_more {
             self.sources.drained();
@@ -207,9 +214,15 @@ impl<E: Driven> Datagrams<E> {
                 self.sources.arrived(from, local);
             }
             // An empty datagram counts, too.
-            for start in (0..len.max(1)).step_by(size.max(1)) {
-                self.engine.handle_datagram(from, &mut self.received[start..len.min(start + size)]);
-                count += 1;
+            let size = size.max(1);
+            let step = size * self.engine.as_node().map_or(1, |_| SEGMENTS_PER_LOCK);
+            for start in (0..len.max(1)).step_by(step) {
+                let bytes = &mut self.received[start..len.min(start + step)];
+                match self.engine.as_node() {
+                    Some(node) if bytes.len() > size => node.handle_segments(from, bytes, size),
+                    _ => self.engine.handle_datagram(from, bytes),
+                }
+                count += bytes.len().div_ceil(size).max(1);
                 let now = self.engine.link().instant();
                 if now >= due {
                     self.send_by(sender());

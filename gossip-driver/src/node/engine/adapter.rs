@@ -13,6 +13,7 @@ use super::{Engine, State};
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::shared::DriverState;
+use crate::sockets::datagrams::SEGMENTS_PER_LOCK;
 use crate::trace;
 
 impl Engine {
@@ -36,21 +37,39 @@ impl Engine {
     /// Handles a datagram that arrived. Returns whether the node accepts it.
     pub(crate) fn accept_datagram(&self, from: SocketAddr, datagram: &mut [u8]) -> bool {
         let from = from.canonical();
-        let result = self.shared.update(|state, now| {
-            let result = state.node.handle_datagram(now, &from, datagram);
-            if let Err(reject) = result {
-                state.warnings.extend(state.warning_filter.on_rejected(now, from, reject));
-            }
-            result
-        });
+        let result = self.shared.update(|state, now| state.handle_datagram(now, from, datagram));
         trace::received(self.link.id, from, datagram.len(), result);
         result.is_ok()
+    }
+
+    /// Handles up to [`SEGMENTS_PER_LOCK`] datagrams of `size` bytes, of which the last may be shorter.
+    pub(crate) fn handle_segments(&self, from: SocketAddr, bytes: &mut [u8], size: usize) {
+        let from = from.canonical();
+        let mut results = [Ok(()); SEGMENTS_PER_LOCK];
+        self.shared.update(|state, now| {
+            for (datagram, result) in bytes.chunks_mut(size).zip(&mut results) {
+                *result = state.handle_datagram(now, from, datagram);
+                state.drain_events(now);
+            }
+        });
+        for (datagram, result) in bytes.chunks(size).zip(results) {
+            trace::received(self.link.id, from, datagram.len(), result);
+        }
     }
 
     /// Encodes the next outgoing datagram into `buf`, which must hold at least [`Config::datagram_budget`] bytes.
     #[must_use = "the datagram is lost unless it is sent"]
     pub fn poll_transmit<'b>(&self, buf: &'b mut [u8]) -> Option<Transmit<'b, SocketAddr>> {
-        let mut transmit = self.shared.lock().node.poll_transmit(self.link.clock.now(), buf)?;
+        self.poll_transmit_at(self.link.clock.now(), buf)
+    }
+
+    /// Does the same for a batch, which reads the clock only once.
+    pub(crate) fn poll_transmit_at<'b>(
+        &self,
+        now: gossip_core::Instant,
+        buf: &'b mut [u8],
+    ) -> Option<Transmit<'b, SocketAddr>> {
+        let mut transmit = self.shared.lock().node.poll_transmit(now, buf)?;
         trace::sent(self.link.id, transmit.to, transmit.bytes.len());
         transmit.to = self.link.reachable(transmit.to);
         Some(transmit)
@@ -228,5 +247,20 @@ impl Engine {
         let state = self.shared.lock();
         matches!(state.driver, DriverState::Stopping | DriverState::Stopped)
             || state.node.is_stopped()
+    }
+}
+
+impl State {
+    fn handle_datagram(
+        &mut self,
+        now: gossip_core::Instant,
+        from: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Result<(), Reject> {
+        let result = self.node.handle_datagram(now, &from, datagram);
+        if let Err(reject) = result {
+            self.warnings.extend(self.warning_filter.on_rejected(now, from, reject));
+        }
+        result
     }
 }
