@@ -106,7 +106,7 @@ impl Origin {
         // Of a number that has left the window nobody knows the payload, so all before it on the topic count.
         let mut earlier = self.waiting.iter().take_while(|waiting| waiting.base <= predecessor);
         self.seen.contains(predecessor)
-            && self.waiting_with(predecessor).is_none()
+            && self.queue_index(before.map_or(predecessor, KeptMessage::base)).is_err()
             && (before.is_some() || earlier.all(|waiting| waiting.topic != topic))
     }
 
@@ -129,18 +129,20 @@ impl Origin {
     }
 
     pub(super) fn reassemble(&self, now: Instant, waiting: Waiting) -> CompleteMessage {
-        let last = self.fragments_of(waiting).next_back();
+        let last = self.get(waiting.last);
         let (hops, age) = last.map_or((0, 0), |kept| (kept.hops, kept.age(now)));
-        let payload = match last {
-            Some(kept) if kept.sequence == waiting.base => Payload::Shared(kept.payload.clone()),
+        let (number, payload) = match last {
+            Some(kept) if kept.sequence == waiting.base => {
+                (kept.number(), Payload::Shared(kept.payload.clone()))
+            }
             _ => {
                 let len = self.fragments_of(waiting).map(|kept| kept.payload.len()).sum();
                 let mut joined = Vec::with_capacity(len);
                 self.fragments_of(waiting).for_each(|kept| joined.extend_from_slice(&kept.payload));
-                Payload::Joined(joined)
+                (self.number(waiting), Payload::Joined(joined))
             }
         };
-        CompleteMessage { topic: waiting.topic, number: self.number(waiting), age, hops, payload }
+        CompleteMessage { topic: waiting.topic, number, age, hops, payload }
     }
 
     /// Returns the message number, which counts whole messages.
