@@ -31,6 +31,7 @@ impl Bench {
         let (id, since, bytes) =
             (id(self.last), self.now, if is_bulk { DATAGRAM as u32 } else { 100 });
         Packet {
+            is_repair: false,
             id,
             route: 0,
             since,

@@ -14,15 +14,25 @@ use super::requests::MAX_SPANS;
 use super::seen::Span;
 use crate::Instant;
 
+/// What a host does with a requested message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Service {
+    /// It travels in the answer, because the peer would not acknowledge it.
+    Inline,
+    /// It travels under congestion control.
+    Queued,
+    /// The peer has enough to wait for. It gets no more, and is not invited to continue.
+    Refused,
+}
+
 impl<P: Copy + Eq> Journal<P> {
     /// Returns the answer to a request, and takes its bytes from a budget: for each copy the payload and an overhead.
-    /// `include` sees each message, and returns whether it travels in the answer.
     pub(crate) fn answer(
         &self,
         now: Instant,
         asks: Asks<'_>,
         (budget, overhead): (&mut usize, usize),
-        mut include: impl FnMut(&KeptMessage) -> bool,
+        mut serve: impl FnMut(&KeptMessage) -> Service,
     ) -> Option<JournalDraft> {
         let front = asks.iter().next().filter(|_| *budget > 0)?;
         let (name, origin) = (front.origin, self.window.get(&front.origin)?);
@@ -44,9 +54,13 @@ impl<P: Copy + Eq> Journal<P> {
                 *budget = budget.saturating_sub(cost);
                 let is_served = kept.age(now) < max_age && !kept.is_held();
                 has_front |= is_served && sequence == front.first;
-                match spans.last_mut() {
-                    _ if !is_served || !include(kept) => {}
-                    Some(span) if span.last + 1 == sequence => span.last = sequence,
+                match (is_served.then(|| serve(kept)), spans.last_mut()) {
+                    (None | Some(Service::Queued), _) => {}
+                    (Some(Service::Refused), _) => {
+                        next = 0;
+                        break 'asks;
+                    }
+                    (_, Some(span)) if span.last + 1 == sequence => span.last = sequence,
                     _ => spans.push(Span { first: sequence, last: sequence }),
                 }
             }

@@ -3,6 +3,7 @@
 use super::delegate::{estimate, packet};
 use super::source::is_zoned;
 use super::{Broadcast, Outcome, timeout};
+use crate::journal::answer::Service;
 use crate::journal::author::Author;
 use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::Head;
@@ -123,21 +124,18 @@ impl Broadcast {
         }
         let overhead = COPY_BYTES + cx.table.proofs.as_ref().map_or(0, |_| size_of::<Signature>());
         let (sender, rate) = (&mut self.sender, cx.config.repair.bytes_per_second);
-        let (is_silent, mut has_room) = (from.is_none_or(|from| sender.is_silent(from)), true);
-        let mut answer = self.journal.answer(cx.now, asks, (budget, overhead), |kept| {
-            if let Some(from) = from.filter(|_| has_room) {
-                let packet = packet(cx.now, (id, name), kept, Part::Answer);
-                has_room = sender.answer(cx.now, from, (packet, rate), || estimate(cx, &from));
-                has_room &= !is_silent;
+        let is_silent = from.is_none_or(|from| sender.is_silent(from));
+        let mut queue_for = from;
+        let answer = self.journal.answer(cx.now, asks, (budget, overhead), |kept| {
+            let Some(to) = queue_for else { return Service::Inline };
+            let packet = packet(cx.now, (id, name), kept, Part::Answer);
+            let is_queued = sender.answer(cx.now, to, (packet, rate), || estimate(cx, &to));
+            if is_silent {
+                queue_for = None;
+                return Service::Inline;
             }
-            is_silent
+            if is_queued { Service::Queued } else { Service::Refused }
         });
-        if let Some(JournalDraft::Answer { next, .. }) = &mut answer
-            && !has_room
-            && !is_silent
-        {
-            *next = 0;
-        }
         self.transmit(cx);
         answer
     }
