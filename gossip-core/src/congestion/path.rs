@@ -15,6 +15,7 @@ use super::{
     Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, SECOND, after, micros, micros_between,
 };
 use crate::Instant;
+use crate::util::hash::HashKey;
 
 /// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
 const TARGET_DELAY: Micros = 20 * MILLISECOND;
@@ -23,7 +24,7 @@ const TARGET_DELAY: Micros = 20 * MILLISECOND;
 const MAX_BACKOFF: Micros = SECOND;
 
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
-const COLD_START_GRACE: Micros = 300 * MILLISECOND;
+pub(super) const COLD_START_GRACE: Micros = 300 * MILLISECOND;
 
 /// Time without an ack after which a burst is a cold start.
 const COLD_AFTER: Micros = SECOND;
@@ -306,7 +307,7 @@ impl<T: Copy> Path<T> {
 
     /// Returns when the oldest packet in flight is lost.
     pub(super) fn loss_time(&self, uplink: &Uplink) -> Option<Instant> {
-        let (_, &Sent { packet: Packet { is_bulk, .. }, number, at }) =
+        let (_, &Sent { packet: Packet { is_bulk, tries, .. }, number, at }) =
             self.sent_packets.oldest()?;
         if self.window.largest_acked > number {
             return Some(after(at, self.rtt.loss_delay()));
@@ -322,8 +323,15 @@ impl<T: Copy> Path<T> {
         } else {
             2 * SILENT_TIMEOUTS
         });
+        // A duty moves from path to path, so each packet also has a backoff of its own.
+        let doublings = doublings.max(tries.saturating_sub(if is_bulk { 1 } else { 2 }));
         let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF);
-        let wait = timeout.max(backed_off) + if is_bulk && is_cold { COLD_START_GRACE } else { 0 };
+        let grace = if is_bulk && is_cold { COLD_START_GRACE } else { 0 };
+        let mut wait = timeout.max(backed_off) + grace;
+        if tries > 1 || grace > 0 {
+            // Packets that have overflowed a queue together must not return together.
+            wait += HashKey::new(at.as_micros(), number).hash(&[]) % wait.max(1);
+        }
         let wait = wait.max(micros(uplink.lateness.get(at)));
         Some(after(at.max(progress_at[0]).max(progress_at[1]), wait))
     }

@@ -59,6 +59,8 @@ pub(crate) struct Sender<P, T> {
     pub(super) backlog: (Micros, Instant),
     /// Until when most peers report an overload.
     pub(super) overloaded_until: Option<Instant>,
+    /// The last peer that acknowledged a packet after its timeout. One slow peer must not slow down all paths.
+    late_peer: Option<P>,
     swept_at: Instant,
 }
 
@@ -79,6 +81,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             own_queued: [0; 2],
             backlog: (0, Instant::ORIGIN),
             overloaded_until: None,
+            late_peer: None,
             swept_at: Instant::ORIGIN,
         }
     }
@@ -266,7 +269,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             let path = &mut self.paths[index].1;
             let Some(sent) = slot.and_then(|it| path.remove(it, &mut self.uplink)) else {
                 // The other acks may be repetitions.
-                if let Some(sent_at) = path.last_lost.take_if(|_| index_in_message == 0) {
+                if let Some(sent_at) = path.last_lost.take_if(|_| index_in_message == 0)
+                    && self.late_peer.replace(peer) != Some(peer)
+                {
                     self.uplink
                         .lateness
                         .observe(now, rtt.unwrap_or(now.saturating_duration_since(sent_at)));

@@ -20,6 +20,7 @@ use super::origin::Origin;
 use super::seen::Span;
 use super::want::Want;
 use super::{Host, Journal};
+use crate::congestion::FRAGMENT_RETRY;
 
 /// Number of holes in a request, if a datagram has space for them.
 pub(super) const MAX_SPANS: usize = 48;
@@ -29,9 +30,6 @@ const EAGER_TRIES: u8 = 8;
 
 /// Number of requests within `hold` at least, so that a member that is back gets what others still keep.
 const TRIES_PER_HOLD: u32 = 48;
-
-/// Number of messages whose duplicates cost so little that the search for them never slows down much.
-const SMALL_REQUEST: u64 = 16;
 
 /// Number of requests for an origin that is known only from a [`Have`].
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
@@ -222,6 +220,11 @@ impl<P: Copy + Eq> Journal<P> {
         match self.window.get(&name) {
             None => spans.push(Span { first: want.announced, last: want.announced }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
+                let is_fragmented =
+                    origin.last_fragment_at.is_some_and(|at| host.now() < at + FRAGMENT_RETRY);
+                let awaits_retry = is_fragmented && host.now() < self.awaits_retries_until;
+                let lag =
+                    if awaits_retry { lag.max(FRAGMENT_RETRY.min(host.hold() / 8)) } else { lag };
                 let mut missing = origin.missing(from, (host.now(), lag), host.timeout());
                 for span in missing.by_ref().take(self.format.max_spans) {
                     spans.push(span);
@@ -237,8 +240,8 @@ impl<P: Copy + Eq> Journal<P> {
             Some(_) => {}
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
-        let is_small = spans.iter().map(|span| span.len()).sum::<u64>() <= SMALL_REQUEST;
-        want.lateness = if is_small { lateness.min(round) } else { lateness };
+        // A longer wait would leave too few tries to find a message before it expires.
+        want.lateness = lateness.min(round);
         want.answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
         want.is_in_zone = false;
         Some(JournalDraft::Request { origin: name, spans, max_age })

@@ -154,7 +154,8 @@ impl Broadcast {
     }
 
     /// Forwards a message that this node had already, if the copy brings the first span for it. A small one also gets a
-    /// second: after a lost ack two members cut the same part, and each may leave members to the other.
+    /// second: after a lost ack two members cut the same part, and each may leave members to the other. Under
+    /// congestion, when most acks are lost, that would multiply the traffic at every hop.
     fn on_repeated<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -166,7 +167,7 @@ impl Broadcast {
         let (Some(kept), Part::Span(span)) = (kept, copy.part) else { return };
         kept.duty = match kept.duty {
             Duty::Open => Duty::Done,
-            Duty::Done if kept.fragment.is_none() => Duty::DoneTwice,
+            Duty::Done if kept.fragment.is_none() && !cx.timing.is_congested() => Duty::DoneTwice,
             _ => return,
         };
         let packet = delegate::packet(cx.now, (id, copy.origin), kept, copy.part);
