@@ -50,7 +50,7 @@ pub(crate) enum Effect<A> {
     Annotate { annotation: Annotation, value: Vec<u8> },
     /// Notify the protocols that a member has a new value of an annotation.
     Annotated { id: NodeId, annotation: Annotation },
-    /// Restart `leave_timeout`: members acknowledge messages, and more wait in the send buffer.
+    /// Restart `leave_timeout`: a member has acknowledged part of a burst from the send buffer.
     RestartLeaveTimeout,
     /// Stop, since another process holds this node's id.
     Stop,

@@ -95,3 +95,26 @@ fn small_message_overtakes_buffered_payloads_on_another_topic() {
     sim.run_for(6 * SECOND);
     sim.check_deliveries().unwrap();
 }
+
+#[test]
+fn leave_waits_for_a_burst_that_a_small_message_has_overtaken() {
+    let mut sim = cluster(0.7);
+    publish(&mut sim, (27, 20_000));
+    sim.publish(0, Topic::new("alerts"), b"bye", Order::Fifo).unwrap();
+    sim.run_for(SECOND);
+    sim.command(0, |node, now| node.leave(now));
+    sim.run_for(15 * SECOND);
+    sim.check_deliveries().unwrap();
+}
+
+#[test]
+fn messages_after_leave_do_not_prolong_it() {
+    let mut sim = cluster(1.0);
+    publish(&mut sim, (5, 20_000));
+    sim.command(0, |node, now| node.leave(now));
+    let mut results = (0..40).map(|_| {
+        sim.run_for(SECOND / 6);
+        sim.publish(0, Topic::new("bulk"), &[7; 20_000], Order::Fifo)
+    });
+    assert!(results.any(|result| result == Err(gossip_core::CommandError::Stopped)));
+}

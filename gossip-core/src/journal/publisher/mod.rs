@@ -131,6 +131,8 @@ pub(crate) struct Publisher {
     /// Whether the application was refused, and has yet to learn that it may retry.
     pub(crate) is_blocked: bool,
     next_burst: Instant,
+    /// The sequence number at which the last message that had to wait will end.
+    pub(crate) burst_end: u64,
 }
 
 impl Publisher {
@@ -168,12 +170,12 @@ impl Publisher {
         let Offer { topic, order, payload, fragment_size, max_buffered, .. } = offer;
         let pieces = offer.pieces();
         let starts_now = self.queue.is_empty() && self.may_start(topic, pieces, room);
-        let is_urgent = !starts_now && pieces == 1 && room.small && self.may_overtake(topic);
+        let is_urgent = !starts_now && pieces == 1 && self.may_overtake(topic);
         let capacity =
             max_buffered.map_or(CAPACITY, |bytes| (bytes as usize).div_ceil(fragment_size));
         let fits = self.pieces < capacity.min(CAPACITY);
         let is_burst = !self.is_blocked && self.next_burst <= now;
-        if !(starts_now || is_urgent || is_burst && fits) {
+        if !(starts_now || is_urgent && room.small || is_burst && fits) {
             self.is_blocked = true;
             return None;
         }
@@ -181,6 +183,9 @@ impl Publisher {
         let had_surplus = self.queue.back().map_or(self.numbering.has_surplus, |it| it.has_surplus);
         self.pieces += pieces;
         self.bytes += payload.len();
+        if !starts_now {
+            self.burst_end = self.numbering.last + self.pieces as u64;
+        }
         self.urgent += usize::from(is_urgent);
         self.queue.push_back(Buffered {
             topic,
@@ -206,7 +211,8 @@ impl Publisher {
     fn may_overtake(&self, topic: Topic) -> bool {
         let buffered = self.large().map(|large| &large.message).into_iter().chain(&self.queue);
         let mut payloads = buffered.filter(|message| message.pieces > 1);
-        self.pieces > self.queue.len()
+        let has_fragments = self.pieces > self.queue.len();
+        has_fragments
             && self.urgent < 2 * CAPACITY
             && payloads.all(|message| message.topic != topic)
     }
@@ -266,6 +272,12 @@ impl Publisher {
     pub(crate) fn on_ready(&mut self, now: Instant) {
         self.is_blocked = false;
         self.next_burst = now + BURST_INTERVAL;
+    }
+
+    /// Continues above a higher sequence number, which moves the buffered messages up as well.
+    pub(crate) fn skip_to(&mut self, sequence: u64) {
+        let skipped = sequence - core::mem::replace(&mut self.numbering.last, sequence);
+        self.queue.iter_mut().for_each(|message| message.number += skipped);
     }
 
     /// Counts from 1 again, for a new generation. The buffered messages get new numbers, and are sent whole.

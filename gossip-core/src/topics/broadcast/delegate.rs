@@ -49,7 +49,7 @@ const CANDIDATES: usize = 6;
 pub(crate) struct Route {
     origin: NodeId,
     name: OriginName,
-    sequence: u64,
+    pub(super) sequence: u64,
     turn: u8,
     part: Part,
 }

@@ -91,7 +91,7 @@ impl Broadcast {
     }
 
     pub(super) fn update_flow_control<A: Address>(&mut self, cx: &Context<'_, A>) {
-        if self.publisher.large().is_some() && self.flow.next_tick <= cx.now {
+        if self.flow.next_tick <= cx.now {
             self.flow.in_flight_limit = self.in_flight_limit(cx);
             self.flow.next_tick = cx.now + TICK;
         }

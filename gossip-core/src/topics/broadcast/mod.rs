@@ -40,7 +40,7 @@ use recheck::Recheck;
 use retention::Retention;
 use stability::Checks;
 
-use crate::congestion::{Load, Sender};
+use crate::congestion::{Load, Packet, Sender};
 use crate::events::Report;
 use crate::events::topic::TopicEvent;
 use crate::journal::author::{Author, AuthorRef, Generation};
@@ -182,11 +182,15 @@ impl Broadcast {
         copy_acks: impl DoubleEndedIterator<Item = CopyAck>,
     ) {
         let ids = copy_acks.rev().map(CopyAck::id);
-        if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), |_| ()) {
+        let mut is_draining = false;
+        let on_acked = |packet: &Packet<Route>| {
+            is_draining |= packet.is_own && packet.route.sequence <= self.retention.drains_through;
+        };
+        if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), on_acked) {
             timeout::on_rtt(cx, &from, rtt);
         }
         self.retention.on_response(from);
-        if self.retention.is_leaving && self.publisher.has_queue() {
+        if is_draining {
             cx.push(Effect::RestartLeaveTimeout);
         }
         // The first ping may be lost.
@@ -256,7 +260,7 @@ impl Timer for Broadcast {
     fn next_timeout(&self) -> Option<Instant> {
         time::earliest([
             self.sender.next_timeout(),
-            self.publisher.large().map(|_| self.flow.next_tick),
+            (!self.publisher.is_empty()).then_some(self.flow.next_tick),
             self.own_timeout(),
             self.checks.next(),
             self.recheck.map(|recheck| recheck.due),

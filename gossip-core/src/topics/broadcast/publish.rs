@@ -46,8 +46,14 @@ impl Broadcast {
             return Err(CommandError::Busy);
         }
         let room = self.room(cx);
-        // A query has a timeout, and a faster way to its targets than the buffer.
-        if topic == Topic::QUERIES && (self.publisher.has_queue() || !room.small) {
+        // A query has a timeout, and can reach its targets directly.
+        let is_slow = || {
+            self.publisher.has_queue()
+                && !self
+                    .sender
+                    .can_send_within(self.publisher.bytes, cx.config.detector.probe_timeout)
+        };
+        if topic == Topic::QUERIES && (!room.small || is_slow()) {
             return Err(CommandError::Busy);
         }
         let is_idle = !self.sender.has_own();
@@ -132,7 +138,7 @@ impl Broadcast {
         if sequence >= MAX_SEQUENCE / 2 {
             return Outcome::NeedsNewGeneration;
         }
-        self.publisher.numbering.last = sequence;
+        self.publisher.skip_to(sequence);
         let (own, surplus) = (self.journal.window.own, self.publisher.numbering.surplus);
         if let Some(origin) =
             self.origin_or_insert(cx, own).and_then(|_| self.journal.window.get_mut(&own))

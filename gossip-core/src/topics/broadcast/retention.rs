@@ -33,6 +33,8 @@ pub(super) struct Retention {
     legacy_checked: u64,
     /// Whether this node is about to leave.
     pub(super) is_leaving: bool,
+    /// The end of the last burst before that. Each ack up to this number restarts `leave_timeout`.
+    pub(super) drains_through: u64,
 }
 
 impl Retention {
@@ -161,7 +163,9 @@ impl Broadcast {
 
     /// Starts a stability check immediately, because this node is about to leave.
     pub(crate) fn leave<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        self.retention.is_leaving = true;
+        if !core::mem::replace(&mut self.retention.is_leaving, true) {
+            self.retention.drains_through = self.publisher.burst_end;
+        }
         self.start_check(cx);
     }
 
