@@ -265,7 +265,7 @@ impl<P: Copy + Eq> Journal<P> {
         let has_more = last.sequence > top.max(old.sequence);
         let floor = self.window.get(&name)?.seen.floor();
         if let Some(want) = self.wants.get_mut(&name) {
-            want.on_head(from.peer, has_more, old.sequence > floor);
+            want.on_head(from.peer, has_more, may_ask && old.sequence > floor);
         }
         self.request_missing(host, name, from.peer.filter(|_| has_more), wait)
     }

@@ -69,7 +69,8 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn stalled_rounds(&self, host: &impl Host, want: &Want<P>) -> u64 {
         let since =
             self.zone_progress_at.clamp(want.progress_at, want.progress_at + host.hold() / 3);
-        let round = 2 * self.max_request_interval(host).max(self.lateness(host) / 2);
+        let round =
+            (2 * self.max_request_interval(host)).max(self.lateness(host)).min(host.hold() / 16);
         host.now().saturating_duration_since(since).as_micros() as u64
             / (round.as_micros() as u64).max(1)
     }

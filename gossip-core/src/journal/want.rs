@@ -61,13 +61,17 @@ impl<P: Copy + Eq> Want<P> {
     /// Notes that the first missing message has arrived, perhaps from a `responder`.
     pub(super) fn on_progress(&mut self, now: Instant, responder: Option<P>) {
         self.progress_at = now;
+        self.evictions = 0;
         self.responder = responder.or(self.responder);
     }
 
     /// Moves on to the next peer, which after the responder is the preferred one.
     pub(super) fn on_request(&mut self) {
         self.tries = self.tries.saturating_add(1);
-        self.turn = self.turn.wrapping_add(1) | u16::from(self.responder.take().is_some());
+        self.turn = self.turn.wrapping_add(1);
+        if self.responder.take().is_some() {
+            self.turn |= 1;
+        }
     }
 
     /// Notes a peer's head, which it sends if it cannot serve the first missing message.

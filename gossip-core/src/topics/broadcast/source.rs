@@ -16,9 +16,9 @@ use crate::membership::context::Context;
 use crate::membership::gateway;
 use crate::{Address, NodeId};
 
-/// A stalled node that is no candidate bypasses the gateway in one of this many rounds, or of as many as its zone has
-/// members.
-const BYPASS_ROUNDS: usize = 8;
+/// A stalled node that is no candidate bypasses the gateway in one of this many rounds, so each has a turn before its
+/// messages expire.
+const BYPASS_ROUNDS: u64 = 8;
 
 impl Broadcast {
     /// Returns the member that gets the next request. Every other one goes to the origin, which surely has its
@@ -68,10 +68,10 @@ impl Broadcast {
         let candidates = gateway::candidates(table, Group::Topics);
         let rank = rank(&candidates, table.local().member.id);
         let rounds = self.journal.stalled_rounds(cx, want);
-        let period = table.zones.size(table.own_zone()).max(BYPASS_ROUNDS) as u64;
         let has_turn = rank < candidates.len()
-            || (rounds + u64::from(table.local().short.0)).is_multiple_of(period);
-        rounds >= 2 * rank as u64 && has_turn
+            || (rounds + u64::from(table.local().short.0)).is_multiple_of(BYPASS_ROUNDS);
+        rank == 0
+            || rounds >= 2 * rank as u64 && has_turn
             || usize::from(want.evictions) >= rank
             || want.is_age_unconfirmed()
     }
@@ -93,7 +93,12 @@ impl Broadcast {
         let candidates = gateway::candidates(table, Group::Topics);
         if rank(&candidates, table.local().member.id) < rank(&candidates, from) {
             let high = last.first.saturating_add(last.count.into()).saturating_sub(1);
+            let source = self.journal.wants.get(&last.origin).and_then(|want| want.source);
             self.on_have(cx, Have { origin: last.origin, high, count: 1, age: 0 }, from);
+            if let Some(want) = self.journal.wants.get_mut(&last.origin) {
+                // The neighbour lacks what it has announced.
+                want.source = source;
+            }
         }
     }
 }
