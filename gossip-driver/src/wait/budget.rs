@@ -4,8 +4,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-/// The number of consecutive immediate completions after which an operation yields.
-const LIMIT: u32 = 128;
+/// The number of consecutive immediate completions after which an operation yields. It exceeds the bursts that
+/// applications rely on.
+const LIMIT: u32 = 1_024;
 
 /// The time between two operations that ends a burst, provided that the driver is running.
 const PAUSE: Duration = Duration::from_millis(1);

@@ -137,7 +137,7 @@ where
 ///
 /// # Cooperative scheduling
 ///
-/// After a node has completed 128 publishes, calls or reliable sends in a row without waiting, the next one yields to
+/// After a node has completed 1,024 publishes, calls or reliable sends in a row without waiting, the next one yields to
 /// the runtime once, so that a loop cannot starve other tasks. The count restarts after a pause of 1 ms, unless the
 /// node itself is starved.
 ///
