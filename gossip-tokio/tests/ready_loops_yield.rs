@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use gossip_tokio::{Gossip, Pending};
 use tokio::task::yield_now;
 
-const BURST: usize = 1_000;
+const BURST: usize = 2_000;
 
 async fn start() -> Gossip {
     gossip_tokio::bind("127.0.0.1:0").start().await.unwrap()

@@ -20,6 +20,9 @@ const BURST_TIME: Micros = 10 * MILLISECOND;
 /// Number of peers with a full queue that block a publisher, unless fewer are a majority.
 const MAX_FULL_PEERS: usize = 3;
 
+/// Number of consecutive fragments that take the same route, so that GSO and GRO can batch them.
+const STRIPE: u64 = 16;
+
 /// Time for which a computed backlog is cached.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
 
@@ -94,6 +97,13 @@ impl<P, T: Copy> Sender<P, T> {
     /// Returns whether a new packet would wait for long.
     pub(crate) fn has_backlog(&self) -> bool {
         self.load(Duration::ZERO) != Load::NONE
+    }
+
+    /// Returns the stripe of a fragment, which selects its relay, so that all members send about as much as they
+    /// receive (SplitStream, SOSP 2003). Under a backlog each fragment is a stripe, or one slow relay would stall the
+    /// payload.
+    pub(crate) fn stripe(&self, sequence: u64) -> u64 {
+        if self.has_backlog() { sequence } else { sequence / STRIPE }
     }
 
     /// Returns the bytes per second of the uplink while packets queue for it.

@@ -32,6 +32,12 @@ impl Lateness {
         }
     }
 
+    /// Returns the lateness if it exceeds what a single sample can show, and otherwise zero.
+    pub(super) fn lasting(&self, now: Instant) -> Micros {
+        let lateness = micros(self.get(now));
+        if lateness > INITIAL { lateness } else { 0 }
+    }
+
     pub(crate) fn get(&self, now: Instant) -> Duration {
         let halvings = micros_between(self.at, now) / HALF_LIFE;
         Duration::from_micros(self.peak >> halvings.min(63))

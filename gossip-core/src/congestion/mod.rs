@@ -91,9 +91,6 @@ const HEADER_BYTES: usize = 48;
 /// Time for which first transmissions overtake a repair. Without a bound, a busy publisher would starve repair.
 const REPAIR_DELAY: Micros = 250 * MILLISECOND;
 
-/// Time within which a sender usually retransmits a fragment from the start of a burst.
-pub(crate) const FRAGMENT_RETRY: Duration = Duration::from_micros(path::COLD_START_GRACE * 7 / 3);
-
 /// Identifies a packet among those for one peer, as its ack does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct PacketId {

@@ -12,7 +12,8 @@ use super::sent_packets::{Sent, SentPackets, Slot};
 use super::uplink::{LONG_DELAY, Uplink};
 use super::window::{CongestionWindow, INITIAL_WINDOW, MINIMUM_WINDOW, Sample};
 use super::{
-    Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, SECOND, after, micros, micros_between,
+    Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after, micros,
+    micros_between,
 };
 use crate::Instant;
 use crate::util::hash::HashKey;
@@ -24,7 +25,7 @@ const TARGET_DELAY: Micros = 20 * MILLISECOND;
 const MAX_BACKOFF: Micros = SECOND;
 
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
-pub(super) const COLD_START_GRACE: Micros = 300 * MILLISECOND;
+const COLD_START_GRACE: Micros = 300 * MILLISECOND;
 
 /// Time without an ack after which a burst is a cold start.
 const COLD_AFTER: Micros = SECOND;
@@ -77,7 +78,8 @@ pub(super) struct Path<T> {
     pub(super) load: ReportedLoad,
     /// The rate limit of answers to its requests.
     answer_pacer: Pacer,
-    /// When the first packet of the current response left.
+    /// When the current response was queued, and when its first packet left.
+    response_queued: Instant,
     response_began: Instant,
     /// When a packet was last pushed or requested.
     pub(super) used_at: Instant,
@@ -91,8 +93,8 @@ pub(super) struct Path<T> {
     backoff: u8,
     /// When the last timeout was, and the first packet that left after it. Those before it share that timeout.
     last_timeout: (Instant, u64),
-    /// When the last packet that timed out had left, while its ack may still arrive.
-    pub(super) last_lost: Option<Instant>,
+    /// The last packet that timed out, and when it had left.
+    pub(super) last_lost: Option<(PacketId, Instant)>,
     /// Since when the queueing delay has been long despite the minimum window.
     starved_since: Option<Instant>,
 }
@@ -104,6 +106,7 @@ impl<T: Copy> Path<T> {
             queue: Queue::new(),
             scheduled: [None; 2],
             last_lost: None,
+            response_queued: Instant::ORIGIN,
             response_began: Instant::ORIGIN,
             is_verified: false,
             pinged_at: None,
@@ -184,7 +187,7 @@ impl<T: Copy> Path<T> {
         if !packet.is_repair || packet.tries > 0 {
             return true;
         }
-        if packet.since > self.response_began {
+        if core::mem::replace(&mut self.response_queued, packet.since) != packet.since {
             self.response_began = now;
         }
         let limit = MAX_RESPONSE_TIME + ANSWER_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
@@ -262,13 +265,10 @@ impl<T: Copy> Path<T> {
     pub(super) fn on_ack(
         &mut self,
         now: Instant,
-        &Sent { ref packet, number, at }: &Sent<T>,
+        &Sent { ref packet, number, .. }: &Sent<T>,
         uplink: &mut Uplink,
     ) -> Option<Micros> {
         self.black_hole.on_ack(packet.bytes());
-        self.last_lost.take_if(|lost| {
-            packet.tries == 1 && at > *lost + Duration::from_micros(self.rtt.probe_timeout())
-        });
         let (rtt, shared) = (self.rtt.latest, uplink.window.queueing_delay);
         if rtt == 0 {
             return None;
@@ -318,21 +318,19 @@ impl<T: Copy> Path<T> {
         let is_cold = micros_between(self.window.acked_at, at) > COLD_AFTER && self.timeouts == 0;
         let timeout = self.rtt.probe_timeout() * if is_bulk { 3 } else { 2 } / 2;
         // A few timeouts in a row are common under heavy loss, and a small packet is cheap to repeat.
-        let doublings = self.backoff.saturating_sub(if is_bulk {
-            SILENT_TIMEOUTS
-        } else {
-            2 * SILENT_TIMEOUTS
-        });
+        let prompt_tries = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
         // A duty moves from path to path, so each packet also has a backoff of its own.
-        let doublings = doublings.max(tries.saturating_sub(if is_bulk { 1 } else { 2 }));
+        let doublings = self.backoff.max(tries).saturating_sub(prompt_tries);
         let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF);
-        let grace = if is_bulk && is_cold { COLD_START_GRACE } else { 0 };
-        let mut wait = timeout.max(backed_off) + grace;
-        if tries > 1 || grace > 0 {
-            // Packets that have overflowed a queue together must not return together.
-            wait += HashKey::new(at.as_micros(), number).hash(&[]) % wait.max(1);
+        let mut wait = timeout.max(backed_off);
+        // Fragments that have overflowed a queue together must not return together.
+        let jitter = |range: Micros| HashKey::new(at.as_micros(), number).hash(&[]) % range.max(1);
+        if is_bulk && is_cold {
+            wait += COLD_START_GRACE / 2 + jitter(COLD_START_GRACE);
+        } else if is_bulk && tries > 1 {
+            wait += jitter(wait.min(COLD_START_GRACE));
         }
-        let wait = wait.max(micros(uplink.lateness.get(at)));
+        let wait = wait.max(uplink.lateness.lasting(at));
         Some(after(at.max(progress_at[0]).max(progress_at[1]), wait))
     }
 
@@ -347,7 +345,7 @@ impl<T: Copy> Path<T> {
             self.black_hole.on_large_loss(packet.bytes());
         }
         if self.window.largest_acked < number {
-            self.last_lost = Some(at);
+            self.last_lost = Some((packet.id, at));
         }
         if self.window.acked_at > at {
             self.window.on_loss();

@@ -269,7 +269,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             let path = &mut self.paths[index].1;
             let Some(sent) = slot.and_then(|it| path.remove(it, &mut self.uplink)) else {
                 // The other acks may be repetitions.
-                if let Some(sent_at) = path.last_lost.take_if(|_| index_in_message == 0)
+                if let Some((_, sent_at)) =
+                    path.last_lost.take_if(|lost| lost.0 == id && index_in_message == 0)
                     && self.late_peer.replace(peer) != Some(peer)
                 {
                     self.uplink

@@ -18,9 +18,6 @@ use crate::wire::Rest;
 /// Bytes that a kept message counts besides its payload.
 pub(crate) const KEPT_OVERHEAD: usize = 112;
 
-/// Number of consecutive fragments that take the same route, so that GSO and GRO can batch them.
-pub(crate) const STRIPE: u64 = 16;
-
 /// Whether a member has forwarded a message to the members for which it is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
@@ -136,15 +133,6 @@ impl KeptMessage {
             surplus: self.surplus.total,
             published: self.published,
         }
-    }
-
-    /// Returns the rotation of the tree: which member of a part forwards the message. It stays the same for long, so
-    /// that what is known of silent members stays useful. It changes with each [stripe](STRIPE) of fragments, so that
-    /// all members send about as much as they receive (SplitStream, SOSP 2003).
-    pub(crate) fn turn(&self) -> usize {
-        let turn =
-            if self.fragment.is_some() { self.sequence / STRIPE } else { self.sequence >> 12 };
-        turn as usize % 16
     }
 
     /// Returns the announcement of this message.

@@ -154,7 +154,8 @@ impl<P: Copy + Eq> Journal<P> {
                 dropped,
                 first.surplus.total.saturating_sub(first.surplus.recent),
             );
-            self.on_arrival(host, name, 0, None);
+            self.on_response(host, name);
+            self.on_arrival(host, name, None);
         }
     }
 

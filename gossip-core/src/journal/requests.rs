@@ -20,7 +20,6 @@ use super::origin::Origin;
 use super::seen::Span;
 use super::want::Want;
 use super::{Host, Journal};
-use crate::congestion::FRAGMENT_RETRY;
 
 /// Number of holes in a request, if a datagram has space for them.
 pub(super) const MAX_SPANS: usize = 48;
@@ -53,6 +52,11 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns the extra time for which copies may be in flight.
     fn lateness(&self, host: &impl Host) -> Duration {
         self.lateness.get(host.now()).min(host.hold() / 8)
+    }
+
+    /// Returns how much longer than usual a hole waits until it is requested.
+    fn request_delay(&self, host: &impl Host) -> Duration {
+        self.lag.get(host.now()).max(self.lateness(host))
     }
 
     /// Notes that the last request for an origin has stayed within this member's zone.
@@ -95,14 +99,18 @@ impl<P: Copy + Eq> Journal<P> {
         self.wants.get_mut(&name)
     }
 
+    /// Notes that a response has brought a new message. The next request waits for the rest of it.
+    pub(super) fn on_response(&mut self, host: &impl Host, name: Name) {
+        let Some(&want) = self.wants.get(&name) else { return };
+        if want.is_in_zone {
+            self.zone_progress_at = host.now();
+        }
+        let answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
+        self.wants.set(name, answer_deadline, Want { tries: 0, answer_deadline, ..want });
+    }
+
     /// Reschedules the requests after a copy was kept.
-    pub(super) fn on_arrival(
-        &mut self,
-        host: &impl Host,
-        name: Name,
-        sequence: u64,
-        from: Option<P>,
-    ) {
+    pub(super) fn on_arrival(&mut self, host: &impl Host, name: Name, from: Option<P>) {
         // A new hole does not wait until this member asks for older ones again.
         let newest = self.window.get(&name).and_then(|origin| origin.seen.holes().next_back());
         let is_new = newest.is_some_and(|(_, noticed)| noticed == host.now());
@@ -114,11 +122,6 @@ impl<P: Copy + Eq> Journal<P> {
         };
         let Some(want) = self.schedule_request(host, name, from, wait) else { return };
         want.announced = 0;
-        if sequence <= want.requested.last {
-            let answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
-            let want = Want { tries: 0, answer_deadline, ..*want };
-            self.wants.set(name, answer_deadline, want);
-        }
     }
 
     /// Notes that a peer has what this member may lack. Returns the request for it if there is no need to `wait`.
@@ -213,7 +216,7 @@ impl<P: Copy + Eq> Journal<P> {
     fn build_request(&mut self, host: &impl Host, name: Name) -> Option<JournalDraft> {
         let mut max_age = self.max_age(host);
         let lateness = self.lateness(host);
-        let lag = self.lag.get(host.now()).max(lateness);
+        let lag = self.request_delay(host);
         let round = 2 * self.max_request_interval(host);
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
@@ -221,11 +224,6 @@ impl<P: Copy + Eq> Journal<P> {
         match self.window.get(&name) {
             None => spans.push(Span { first: want.announced, last: want.announced }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
-                let is_fragmented =
-                    origin.last_fragment_at.is_some_and(|at| host.now() < at + FRAGMENT_RETRY);
-                let awaits_retry = is_fragmented && host.now() < self.awaits_retries_until;
-                let lag =
-                    if awaits_retry { lag.max(FRAGMENT_RETRY.min(host.hold() / 8)) } else { lag };
                 let mut missing = origin.missing(from, (host.now(), lag), host.timeout());
                 for span in missing.by_ref().take(self.format.max_spans) {
                     spans.push(span);

@@ -62,6 +62,7 @@ impl<P: Copy + Eq> Want<P> {
     pub(super) fn on_progress(&mut self, now: Instant, responder: Option<P>) {
         self.progress_at = now;
         self.evictions = 0;
+        self.tries = 0;
         self.responder = responder.or(self.responder);
     }
 

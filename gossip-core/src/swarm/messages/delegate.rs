@@ -5,7 +5,7 @@
 use alloc::collections::VecDeque;
 
 use crate::congestion::{Estimate, Loss, Packet, PacketId};
-use crate::journal::kept::{KeptMessage, STRIPE};
+use crate::journal::kept::KeptMessage;
 use crate::journal::message::Part;
 use crate::swarm::event::{ContactEvent, Event};
 use crate::swarm::output::Draft;
@@ -117,8 +117,7 @@ impl<A: Address> Swarm<A> {
             // A burst takes one path, and shares its datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         } else if !self.state.config.judge {
-            // All members send about as much as they receive.
-            return choose(sequence / STRIPE);
+            return choose(self.sender.stripe(sequence));
         }
         let payload = Delegation { sequence: self.kept(origin, sequence)?.base(), ..delegation };
         let pinned =

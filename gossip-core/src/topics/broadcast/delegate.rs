@@ -7,8 +7,8 @@
 //! # Choice of the delegate
 //!
 //! A node leaves itself out, and splits the rest of its range into five parts of about equal size. In a part of n
-//! members it picks the live member nearest to index n × r / 16. Here r is the sequence number divided by 16 for a
-//! fragment, and otherwise by 4,096, modulo 16. A member that reports less load is preferred. The
+//! members it picks the live member nearest to index n × r / 16. Here r is a fragment's stripe, or else the sequence
+//! number divided by 4,096, modulo 16. A member that reports less load is preferred. The
 //! origin treats the whole ring as one part for a fragment, and whenever its uplink is congested.
 //!
 //! A node accepts one range per fragment, and two per other message. At most five copies or two fragments are in flight
@@ -50,7 +50,6 @@ pub(crate) struct Route {
     origin: NodeId,
     name: OriginName,
     pub(super) sequence: u64,
-    turn: u8,
     part: Part,
 }
 
@@ -60,7 +59,7 @@ pub(super) fn packet(
     kept: &KeptMessage,
     part: Part,
 ) -> Packet<Route> {
-    let route = Route { origin, name, sequence: kept.sequence, turn: kept.turn() as u8, part };
+    let route = Route { origin, name, sequence: kept.sequence, part };
     kept.packet(name, now, route)
 }
 
@@ -105,7 +104,10 @@ impl Broadcast {
     ) -> Option<NodeId> {
         // A span of zones may hold the origin, which forwards nothing a second time.
         let other = |id: &NodeId| *id != packet.route.origin;
-        let first = usize::from(packet.route.turn) + STEP * usize::from(packet.tries);
+        // The tree of small messages stays the same for long, so that what is known of silent members stays useful.
+        let sequence = packet.route.sequence;
+        let turn = if packet.is_bulk { self.sender.stripe(sequence) } else { sequence >> 12 };
+        let first = turn as usize % 16 + STEP * usize::from(packet.tries);
         if part.is_single(cx.table) {
             return part.nearest(cx.table, first, &other);
         }

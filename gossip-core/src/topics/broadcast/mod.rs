@@ -165,6 +165,11 @@ impl Broadcast {
         let origin = self.journal.window.get_mut(&copy.origin);
         let kept = origin.and_then(|origin| origin.get_mut(copy.sequence));
         let (Some(kept), Part::Span(span)) = (kept, copy.part) else { return };
+        // Later fragments have shown the span the same hole, so its members fetch this one too.
+        let is_inner = kept.fragment.is_some_and(|it| it.index + 1 < it.count);
+        if is_inner {
+            return;
+        }
         kept.duty = match kept.duty {
             Duty::Open => Duty::Done,
             Duty::Done if kept.fragment.is_none() && !cx.timing.is_congested() => Duty::DoneTwice,
