@@ -433,7 +433,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         loss: Loss,
     ) -> bool {
         let is_cheap = !packet.is_bulk && self.backlog.0 == 0;
-        self.is_silent(peer)
+        // An overflowing queue often drops both a burst of fragments and its first retransmission.
+        let has_another_try = packet.is_bulk && packet.tries < 3;
+        self.is_silent(peer) && !has_another_try
             || match loss {
                 Loss::Dropped => self.cost(now, peer).delay > 0,
                 Loss::Timeout => is_cheap,

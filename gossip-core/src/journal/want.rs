@@ -66,13 +66,11 @@ impl<P: Copy + Eq> Want<P> {
         self.responder = responder.or(self.responder);
     }
 
-    /// Moves on to the next peer, which after the responder is the preferred one.
+    /// Moves on to the next peer.
     pub(super) fn on_request(&mut self) {
         self.tries = self.tries.saturating_add(1);
         self.turn = self.turn.wrapping_add(1);
-        if self.responder.take().is_some() {
-            self.turn |= 1;
-        }
+        self.responder = None;
     }
 
     /// Notes a peer's head, which it sends if it cannot serve the first missing message.

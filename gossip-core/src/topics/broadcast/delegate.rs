@@ -23,8 +23,10 @@
 //! # Timeouts
 //!
 //! An unacknowledged copy is retransmitted at most six times. A range moves to another live member if the delegate is
-//! slower than others, has missed two timeouts in a row, or has missed one for a small message while the sender has no
-//! backlog. After two timeouts, a member gets no range for three seconds if there is an alternative, and only one
+//! slower than others, has missed two timeouts in a row (three for a fragment in flight), or has missed one for a small
+//! message while the sender has no backlog.
+//!
+//! After two timeouts, a member gets no range for three seconds if there is an alternative, and only one
 //! fragment or half a datagram of small copies at a time.
 
 use super::ring::{Ring, STEP};
