@@ -44,12 +44,15 @@ pub struct Config {
     /// [`LargeDatagramsLost`](crate::DetectorEvent::LargeDatagramsLost). 44 of these bytes are always reserved for
     /// encryption.
     ///
+    /// With jumbo frames or a stream transport, 8,900 cuts the CPU time of large messages to about a third. Set it on
+    /// all members, because a relay cannot forward a fragment that exceeds its own budget.
+    ///
     /// Presets: 1,200.
     pub datagram_budget: usize,
     /// The maximum duration of a graceful [leave](crate::Node::leave). Range: 0 to 1 h.
     ///
     /// The node spends up to 92% of this time finishing its calls and reliable sends, and handing over its messages and
-    /// shared keys.
+    /// shared keys. The time restarts while members acknowledge a burst that waited in the send buffer.
     ///
     /// Presets: LAN 5 s, WAN 15 s, local 2 s.
     pub leave_timeout: Duration,

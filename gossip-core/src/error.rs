@@ -116,8 +116,8 @@ pub enum CommandError {
     /// - [`call`](crate::Node::call): see [`call_bottleneck`](crate::Node::call_bottleneck).
     /// - [`answer`](crate::Node::answer): too many large responses or requests are in flight, or the retransmit
     ///   buffer for responses is full (4 MiB for queries, 16 MiB for calls).
-    /// - [`publish`](crate::Node::publish): the congestion window or the [retransmit
-    ///   buffer](crate::BroadcastConfig::window_bytes) is full, or a large message is still being sent. Retry after
+    /// - [`publish`](crate::Node::publish): the send buffer or the [retransmit
+    ///   buffer](crate::BroadcastConfig::window_bytes) is full. Retry after
     ///   [`TopicEvent::Ready`](crate::TopicEvent::Ready).
     Busy,
     /// This node has left, was shut down, or stopped after an id conflict.

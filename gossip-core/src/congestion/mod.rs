@@ -25,11 +25,13 @@
 //! - **Small messages overtake fragments**, and each peer has its own queue, so a slow peer causes no head-of-line
 //!   blocking. Fragments that are 5 s behind are sent in the order of their payload's hash, so all senders complete the
 //!   same payloads.
-//! - **Relays report their load** in acks. Duties go to the least loaded peer, and `publish` returns `Busy` while the
-//!   node's own packets are queued or most peers are overloaded. Relays never wait for each other. A partly sent
+//! - **Relays report their load** in acks. Duties go to the least loaded peer, and messages stay in the send buffer while
+//!   the node's own packets are queued or most peers are overloaded. Relays never wait for each other. A partly sent
 //!   payload still sends one fragment per eighth of `broadcast.window`, because members would otherwise drop it.
 //! - **Requests for missing messages wait** 1.5 times the age of recent copies. Otherwise members would fetch what is
 //!   still queued at a relay, and an overload would feed itself.
+//! - **Repair yields.** First transmissions overtake a response for 250 ms, and it is cut off after about a second.
+//!   Timeouts grow while packets that were taken for lost still arrive.
 //!
 //! Anti-entropy over UDP has no acks, so no window can bound it. See `background`.
 //!

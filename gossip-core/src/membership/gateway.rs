@@ -11,6 +11,8 @@
 //!
 //! A bypass helps if the gateway is slow, and costs little if the link is. The second candidate waits three timeouts
 //! before each bypass, and the third six. Other members wait at least 30, and are staggered.
+//!
+//! Topics use the same [`candidates`], with shorter timeouts, because their messages expire.
 
 use alloc::boxed::Box;
 

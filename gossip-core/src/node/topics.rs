@@ -29,13 +29,16 @@ impl<A: Address> Node<A> {
     /// control limits the rate to what this node's uplink and most of its relays can carry, and a subscriber whose own
     /// link is too slow gets gaps.
     ///
+    /// A burst waits in a send buffer of 768 small messages or fragments. A publisher that fills it can then add only
+    /// what leaves immediately, until it slows down. This node receives its own message when that leaves the buffer.
+    /// If the node has to begin a new generation meanwhile, buffered messages get new numbers.
+    ///
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the payload exceeds
     ///   [`BroadcastConfig::max_payload`](crate::BroadcastConfig::max_payload).
-    /// - [`CommandError::Busy`] if the congestion window or the [retransmit
-    ///   buffer](crate::BroadcastConfig::window_bytes) is full, or a large payload is still being sent. Retry after
-    ///   [`TopicEvent::Ready`](crate::TopicEvent::Ready).
+    /// - [`CommandError::Busy`] if the send buffer or the [retransmit buffer](crate::BroadcastConfig::window_bytes) is
+    ///   full. Retry after [`TopicEvent::Ready`](crate::TopicEvent::Ready).
     /// - [`CommandError::Stopped`] if this node has stopped.
     pub fn publish(
         &mut self,

@@ -83,7 +83,7 @@ pub struct Config {
     /// A member retries its last eight lost peers for a day. A peer that may have missed a retained message is retried
     /// sooner. Range: `ping_interval` to 1 h. Default: 10 s.
     pub reconnect_interval: Duration,
-    /// The maximum duration of a graceful leave.
+    /// The maximum duration of a graceful leave. It restarts while peers acknowledge a burst from the send buffer.
     ///
     /// Allow enough time to send your largest payload at `bytes_per_second`. Range: 0 to 1 h. Default: 5 s.
     pub leave_timeout: Duration,

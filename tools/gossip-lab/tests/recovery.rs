@@ -22,3 +22,12 @@ fn keys_reach_every_member() {
         assert_eq!(summarize(&runs).unwrap().1, None, "{}", runs[0]);
     }
 }
+
+#[test]
+fn topic_repair_ends() {
+    // A site that joins over a slow link, and fragments on a bus with a short queue.
+    for (seed, load) in [(1, Load::Topics), (2, Load::All)] {
+        let runs = Recovery { runs: 1, load: Some(load) }.run(seed, 1, || ());
+        assert_eq!(summarize(&runs).unwrap().1, None, "{}", runs[0]);
+    }
+}

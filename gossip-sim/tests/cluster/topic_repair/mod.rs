@@ -28,7 +28,7 @@ fn repair_enters_a_zone_about_once() {
     let mut sites = Sites::new(Setup { per_site: 14, ..TAGGED });
     sites.outage(5);
     let copies = (sites.publish(15) / TAGGED.load - 1.0) * 15.0 / 5.0;
-    assert!(copies < 2.5, "{copies} copies, including membership traffic");
+    assert!(copies < 2.0, "{copies} copies, including membership traffic");
     assert_is_back_to_normal(&mut sites, TAGGED);
     assert_eq!((sites.lost, sites.refused), (0, 0));
 }

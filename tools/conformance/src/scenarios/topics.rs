@@ -15,9 +15,9 @@ pub(super) fn busy_publisher_waits(adapter: Adapter) {
     let nodes = adapter.cluster(2);
     let topic = nodes[0].topic("images");
     let mut images = nodes[1].topic("images").subscribe();
-    let image = |number: u8| vec![number; 200_000];
+    let image = |number: u8| vec![number; 1 << 20];
     topic.try_publish(image(0)).unwrap();
-    assert_eq!(topic.try_publish(image(9)), Err(CommandError::Busy), "the first still leaves");
+    assert_eq!(topic.try_publish(image(9)), Err(CommandError::Busy), "the first fills the send buffer");
     let waiting = [1, 2].map(|number| topic.publish(image(number)));
     drop(topic.publish(image(9)));
     let last = topic.publish("last");

@@ -127,7 +127,7 @@ fn large_payload_delays_no_other_topic() {
 fn withdrawal_lets_the_next_message_out_at_once() {
     let nodes = cluster(2, &Config::lan());
     let deploy = gossip(&nodes, 0).topic("deploy");
-    let large = vec![b'x'; 50_000];
+    let large = vec![b'x'; 1 << 20];
     assert_eq!(gossip(&nodes, 0).topic("cache").publish(&large).wait(), Ok(1));
     let (withdrawn, small) = (deploy.publish(&large), deploy.publish("small"));
     assert_eq!(deploy.try_publish("early"), Err(CommandError::Busy));
