@@ -179,13 +179,13 @@ fn many_waiting_messages_lose_no_event() {
     config.queues.max_events = 16;
     let nodes = cluster(2, &config);
     let deploy = gossip(&nodes, 0).topic("deploy");
-    fill(&deploy);
     let mut own = deploy.subscribe();
+    let filled = fill(&deploy) as usize;
     let waiting: Vec<_> = (0..100).map(|number: u32| deploy.publish(number.to_string())).collect();
     run(&nodes, Duration::from_secs(1));
     assert!(waiting.into_iter().all(|it| it.wait_timeout(Duration::ZERO).unwrap().is_ok()));
     let expected: Vec<_> = (0..100).map(|number| (0, number.to_string())).collect();
-    assert_eq!(drain(&nodes, &mut own), expected);
+    assert_eq!(drain(&nodes, &mut own)[filled..], expected);
 }
 
 /// A waker that counts.
