@@ -78,7 +78,10 @@ impl Origin {
         // The payload may have begun in the gap before. Where members sign, a false count must hide nothing, so that
         // gap stands only for the numbers that existed when it was reported.
         let is_covered = self.author.credentials.is_empty() || lost.last <= self.known_at_gap;
-        lost.len() <= missing.into() || self.follows_loss(lost) && is_covered
+        // Small messages may have left between its fragments.
+        let is_interleaved = self.author.credentials.is_empty()
+            && before.map_or(0, |part| sequence_of(&part)) < self.last_lost;
+        lost.len() <= missing.into() || self.follows_loss(lost) && is_covered || is_interleaved
     }
 
     /// Returns whether some lost numbers directly follow the last ones.
