@@ -113,15 +113,12 @@ impl<P: Copy + Eq> Journal<P> {
     pub(super) fn on_arrival(&mut self, host: &impl Host, name: Name, from: Option<P>) {
         // A new hole does not wait until this member asks for older ones again.
         let newest = self.window.get(&name).and_then(|origin| origin.seen.holes().next_back());
-        let is_new = newest.is_some_and(|(_, noticed)| noticed == host.now());
-        let is_known = self.wants.get(&name).is_some_and(|want| want.announced == 0);
-        let wait = if is_known && !is_new {
-            self.max_request_interval(host)
-        } else {
-            host.reorder_delay()
-        };
-        let Some(want) = self.schedule_request(host, name, from, wait) else { return };
-        want.announced = 0;
+        let is_old = newest.is_some_and(|(_, noticed)| noticed != host.now());
+        if let Some(want) = self.wants.get_mut(&name).filter(|want| is_old && want.announced == 0) {
+            want.source = from.or(want.source);
+        } else if let Some(want) = self.schedule_request(host, name, from, host.reorder_delay()) {
+            want.announced = 0;
+        }
     }
 
     /// Notes that a peer has what this member may lack. Returns the request for it if there is no need to `wait`.

@@ -43,6 +43,7 @@ impl<A: Address> Membership<A> {
     fn run(&mut self, protocols: &mut Protocols<'_, A>, effect: Effect<A>) {
         match effect {
             Effect::Send { to, draft } => {
+                self.state.table.cache_slot(&to);
                 self.cx().enqueue_to(to, draft);
             }
             Effect::SendTo { address, draft } => {
