@@ -1,7 +1,7 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and who is trusted.
 
 use super::delegate::{estimate, packet};
-use super::source::is_zoned;
+use super::source::is_neighbour;
 use super::{Broadcast, Outcome, timeout};
 use crate::journal::answer::Service;
 use crate::journal::author::Author;
@@ -92,7 +92,7 @@ impl Broadcast {
     pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
             let Some(to) = self.choose_source(cx, name, want) else { continue };
-            if is_zoned(cx.table) && !cx.table.is_remote(&to) {
+            if is_neighbour(cx.table, &to) {
                 self.journal.on_request_in_zone(cx, name);
             }
             // A signed member behind a NAT is known by its answer to a ping.

@@ -62,7 +62,8 @@ impl Broadcast {
 
     fn may_leave_zone<A: Address>(&self, cx: &Context<'_, A>, want: &Want<NodeId>) -> bool {
         let table = cx.table;
-        if !is_zoned(table) {
+        // After an outage, the other zones may still be marked as dead.
+        if table.own_zone() == Zone::NONE {
             return true;
         }
         let candidates = gateway::candidates(table, Group::Topics);
@@ -103,9 +104,9 @@ impl Broadcast {
     }
 }
 
-/// Returns whether this node is in one of several zones.
-pub(super) fn is_zoned<A: Address>(table: &Table<A>) -> bool {
-    table.own_zone() != Zone::NONE && table.zones.is_multi_zone()
+/// Returns whether a member shares this node's zone, which is one of several.
+pub(super) fn is_neighbour<A: Address>(table: &Table<A>, member: &NodeId) -> bool {
+    table.own_zone() != Zone::NONE && table.zones.is_multi_zone() && !table.is_remote(member)
 }
 
 /// Returns the number of candidates that precede a member.
