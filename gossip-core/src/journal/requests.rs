@@ -54,17 +54,12 @@ impl<P: Copy + Eq> Journal<P> {
         self.lateness.get(host.now()).min(host.hold() / 8)
     }
 
-    /// Returns how much longer than usual a hole waits until it is requested.
-    fn request_delay(&self, host: &impl Host) -> Duration {
-        self.lag.get(host.now()).max(self.lateness(host))
-    }
-
     /// Notes that the last request for an origin has stayed within this member's zone.
     pub(crate) fn on_request_in_zone(&mut self, host: &impl Host, name: Name) {
         if let Some(want) = self.wants.get_mut(&name) {
             want.is_in_zone = true;
-            want.lateness = Duration::ZERO;
-            want.answer_deadline = host.now() + 2 * host.timeout();
+            want.lateness = 0;
+            want.answer_deadline = want.deadline(host);
         }
     }
 
@@ -105,7 +100,7 @@ impl<P: Copy + Eq> Journal<P> {
         if want.is_in_zone {
             self.zone_progress_at = host.now();
         }
-        let answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
+        let answer_deadline = want.deadline(host);
         self.wants.set(name, answer_deadline, Want { tries: 0, answer_deadline, ..want });
     }
 
@@ -213,7 +208,7 @@ impl<P: Copy + Eq> Journal<P> {
     fn build_request(&mut self, host: &impl Host, name: Name) -> Option<JournalDraft> {
         let mut max_age = self.max_age(host);
         let lateness = self.lateness(host);
-        let lag = self.request_delay(host);
+        let lag = self.lag.get(host.now()).max(lateness);
         let round = 2 * self.max_request_interval(host);
         let want = self.wants.get_mut(&name)?;
         let from = core::mem::take(&mut want.next);
@@ -237,8 +232,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
         // A longer wait would leave too few tries to find a message before it expires.
-        want.lateness = lateness.min(round);
-        want.answer_deadline = host.now() + want.lateness.max(2 * host.timeout());
+        want.lateness = lateness.min(round).as_millis() as u16;
+        want.answer_deadline = want.deadline(host);
         want.is_in_zone = false;
         Some(JournalDraft::Request { origin: name, spans, max_age })
     }

@@ -2,6 +2,7 @@
 
 use core::time::Duration;
 
+use super::Host;
 use super::age_report::AgeReport;
 use super::seen::Span;
 use crate::Instant;
@@ -18,8 +19,8 @@ pub(crate) struct Want<P> {
     pub(super) progress_at: Instant,
     /// The number of consecutive heads whose senders no longer retain that message.
     pub(crate) evictions: u8,
-    /// How late the answer to the last request may be.
-    pub(super) lateness: Duration,
+    /// How late the answer to the last request may be, in milliseconds.
+    pub(super) lateness: u16,
     /// Whether that request stayed within a zone.
     pub(super) is_in_zone: bool,
     /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
@@ -44,7 +45,7 @@ impl<P: Copy + Eq> Want<P> {
             responder: None,
             progress_at: now,
             evictions: 0,
-            lateness: Duration::ZERO,
+            lateness: 0,
             is_in_zone: false,
             source: None,
             tries: 0,
@@ -64,6 +65,11 @@ impl<P: Copy + Eq> Want<P> {
         self.evictions = 0;
         self.tries = 0;
         self.responder = responder.or(self.responder);
+    }
+
+    /// Returns until when to wait for an answer from now on.
+    pub(super) fn deadline(&self, host: &impl Host) -> Instant {
+        host.now() + Duration::from_millis(self.lateness.into()).max(2 * host.timeout())
     }
 
     /// Moves on to the next peer.
