@@ -277,3 +277,17 @@ fn false_surplus_hides_nothing_behind_skipped_history() {
     member.take_head(message(9), with_surplus(5, 3));
     assert_eq!(member.gaps(), [(2, 2)]);
 }
+
+#[test]
+fn message_between_the_fragments_of_a_lost_payload_is_no_gap() {
+    let mut member = Member::subscribed();
+    member.journal.window.get_mut(&ORIGIN).unwrap().author.credentials = [].into();
+    // Message 2 has the sequence numbers 2, 4 and 5.
+    let after = MessageCopy { surplus: Surplus { total: 2, recent: 2 }, ..message(6) };
+    for copy in [message(3), after] {
+        member.take_pending(copy);
+        member.validate(copy.sequence, true);
+    }
+    member.pass_window();
+    assert_eq!(member.gaps(), [(2, 2)]);
+}

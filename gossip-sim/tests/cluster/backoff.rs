@@ -102,7 +102,7 @@ fn restarts_are_no_congestion() {
 #[test]
 fn node_fetches_missed_messages_during_a_backoff() {
     // In each run, a node at a high level has only seconds to catch up.
-    for seed in [594, 777, 1017] {
+    for seed in [266, 594, 777, 1017] {
         assert!(random_deliveries(seed, local).delivered > 0);
     }
 }
