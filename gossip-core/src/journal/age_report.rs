@@ -1,5 +1,6 @@
 //! Reported ages that close holes. No signature covers an age, so an untrusted peer's report needs a second one.
 
+use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::kept::{DatedSequence, published_at};
@@ -83,9 +84,12 @@ impl<P: Copy + Eq> Journal<P> {
         let (peer, wait) = (from.peer?, 3 * self.max_request_interval(host));
         let unconfirmed_report =
             &mut self.schedule_request(host, name, None, wait)?.unconfirmed_report;
-        let first = unconfirmed_report.filter(|(first, _)| *first != peer).map(|(_, first)| first);
+        let first = unconfirmed_report
+            .as_deref()
+            .filter(|(first, _)| *first != peer)
+            .map(|&(_, first)| first);
         if first.is_none_or(|first| first.upto.sequence < report.upto.sequence) {
-            *unconfirmed_report = Some((peer, report));
+            *unconfirmed_report = Some(Box::new((peer, report)));
         }
         let first = first?;
         let lower = core::cmp::min_by_key(report.upto, first.upto, |dated| dated.sequence);

@@ -86,7 +86,7 @@ impl<P: Copy + Eq> Journal<P> {
             self.wants.remove(&name);
             return None;
         };
-        let known = self.wants.entry(&name).map(|(at, want)| (at, *want));
+        let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
         let (at, want) = known.unwrap_or((noticed + host.hold(), Want::new(host.now())));
         let due = want.answer_deadline.max(host.now() + wait);
         let at = if want.tries < EAGER_TRIES { at.min(due) } else { at };
@@ -96,7 +96,7 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Notes that a response has brought a new message. The next request waits for the rest of it.
     pub(super) fn on_response(&mut self, host: &impl Host, name: Name) {
-        let Some(&want) = self.wants.get(&name) else { return };
+        let Some(want) = self.wants.get(&name).cloned() else { return };
         if want.is_in_zone {
             self.zone_progress_at = host.now();
         }
@@ -127,7 +127,7 @@ impl<P: Copy + Eq> Journal<P> {
         let want = self.schedule_request(host, name, from, wait.max(host.reorder_delay()))?;
         // A peer whose age report is unconfirmed would only repeat it.
         let is_unconfirmed =
-            want.unconfirmed_report.is_some_and(|(reporter, _)| Some(reporter) == from);
+            want.unconfirmed_report.as_deref().is_some_and(|&(reporter, _)| Some(reporter) == from);
         let is_due = wait.is_zero()
             && from.is_some()
             && want.answer_deadline <= host.now()
@@ -155,7 +155,7 @@ impl<P: Copy + Eq> Journal<P> {
         let (source, announced) = (Some(from), have.high);
         let share = || self.wants.values().filter(|want| want.source == source).count();
         let has_room = || self.wants.len() < MAX_WANTS && share() < MAX_WANTS / 16;
-        let known = self.wants.entry(&name).map(|(at, want)| (at, *want));
+        let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
         match known.or_else(|| has_room().then_some((now + wait, Want::new(now)))) {
             Some((at, want)) => self.wants.set(name, at, Want { source, announced, ..want }),
             None => host.stats().unknown_origin += 1,
@@ -192,7 +192,7 @@ impl<P: Copy + Eq> Journal<P> {
                 None if want.announced > 0 && want.tries < UNKNOWN_ORIGIN_TRIES => {}
                 _ => continue,
             }
-            self.wants.set(name, due, want);
+            self.wants.set(name, due, want.clone());
             if !is_early && let Some(request) = self.build_request(host, name) {
                 self.wants.get_mut(&name)?.on_request();
                 if let Some(origin) = self.window.get_mut(&name) {

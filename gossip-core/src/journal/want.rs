@@ -1,5 +1,6 @@
 //! The state of a member's requests for one origin, and whom it asks next.
 
+use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::Host;
@@ -8,7 +9,7 @@ use super::seen::Span;
 use crate::Instant;
 
 /// The state of the requests for what is missing of an origin.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Want<P> {
     /// The last peer that announced or sent a later message, unless it has turned out to lack the same.
     pub(crate) source: Option<P>,
@@ -36,7 +37,7 @@ pub(crate) struct Want<P> {
     /// The number that was announced, if the origin is unknown. It is unsigned, so it stays out of the window.
     pub(super) announced: u64,
     /// A peer's age report that a second peer has yet to confirm.
-    pub(super) unconfirmed_report: Option<(P, AgeReport)>,
+    pub(super) unconfirmed_report: Option<Box<(P, AgeReport)>>,
 }
 
 impl<P: Copy + Eq> Want<P> {

@@ -56,7 +56,7 @@ impl Broadcast {
         name: OriginName,
         member: NodeId,
     ) -> bool {
-        let want = self.journal.wants.get(&name).copied().unwrap_or(Want::new(cx.now));
+        let want = self.journal.wants.get(&name).cloned().unwrap_or(Want::new(cx.now));
         !cx.table.is_remote(&member) || self.may_leave_zone(cx, &want)
     }
 
