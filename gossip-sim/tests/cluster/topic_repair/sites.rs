@@ -182,7 +182,7 @@ fn start_swarm(setup: Setup) -> (Members, Receiver<(usize, u64, u64)>) {
     sim.on_event(move |member, event| match event {
         swarm::Event::Message(_) => report.send((member, 1, 0)).unwrap(),
         swarm::Event::Gap { first, last, .. } => {
-            report.send((member, 0, last + 1 - first)).unwrap()
+            report.send((member, 0, last + 1 - first)).unwrap();
         }
         _ => {}
     });
