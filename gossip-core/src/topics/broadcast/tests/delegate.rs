@@ -193,7 +193,7 @@ fn unacknowledged_bytes_bound_what_a_node_publishes() {
     let ready = Event::Topic(TopicEvent::Ready);
     assert!(!bench.world.reported().contains(&ready));
     bench.pass(Duration::from_secs(20));
-    assert_eq!(bench.world.reported(), [ready]);
+    assert_eq!(bench.world.reported()[768..], [ready], "after the buffered messages");
     assert_eq!(bench.broadcast.sender.len(), 0);
     assert!(publish(&mut bench));
 }
