@@ -39,18 +39,18 @@ impl<P: Copy + Eq> Journal<P> {
         // Nobody is to keep for another window what has expired.
         let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
         let (mut spans, mut next, mut has_front) = (Vec::<Span>::new(), 0, false);
-        let mut position = origin.count_too_old(now, max_age);
+        let mut from = origin.last_of_age(now, max_age).map_or(0, |kept| kept.sequence + 1);
         'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
             let is_open = ask.is_open() && asks.max_age.is_some();
             let end = if is_open { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
-            position = position.max(origin.count_below(ask.first));
-            for kept in origin.kept.tail(position).take_while(|kept| kept.sequence < end) {
+            from = from.max(ask.first);
+            for kept in origin.kept.range(from..end) {
                 let (sequence, cost) = (kept.sequence, kept.payload.len() + overhead);
                 if cost > *budget && (*budget == 0 || !spans.is_empty()) {
                     next = sequence;
                     break 'asks;
                 }
-                position += 1;
+                from = sequence + 1;
                 *budget = budget.saturating_sub(cost);
                 let is_served = kept.age(now) < max_age && !kept.is_held();
                 has_front |= is_served && sequence == front.first;

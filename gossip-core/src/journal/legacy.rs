@@ -69,9 +69,9 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns the [`Have`] for an origin's newest message that is no longer in flight, and has not expired.
     fn newest(&self, host: &impl Host, origin: &Origin) -> Option<Have> {
         let old =
-            origin.kept.partition_point(|kept| kept.received + host.reorder_delay() <= host.now());
-        let kept =
-            origin.kept.range(0..old).rev().take(MAX_SKIPPED_HELD).find(|kept| !kept.is_held())?;
+            origin.kept.last_where(&|kept| kept.received + host.reorder_delay() <= host.now())?;
+        let candidates = origin.kept.range(0..old.sequence + 1).rev();
+        let kept = candidates.take(MAX_SKIPPED_HELD).find(|kept| !kept.is_held())?;
         let have = kept.have(origin.name, host.now());
         (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
     }

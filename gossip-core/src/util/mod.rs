@@ -2,10 +2,10 @@
 
 pub(crate) mod deadline;
 pub(crate) mod event_queue;
-pub(crate) mod gap_buffer;
 pub(crate) mod hash;
 pub(crate) mod oldest;
 pub(crate) mod queue;
 pub(crate) mod rng;
 pub(crate) mod rtt;
+pub(crate) mod sequence_map;
 pub(crate) mod text;

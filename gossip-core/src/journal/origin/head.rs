@@ -83,15 +83,15 @@ impl Origin {
         kept.map_or(Cow::Borrowed(&self.proof), |kept| Cow::Owned(kept.proof(self.name)))
     }
 
-    /// Returns the number of kept messages that have an age of `max_age` milliseconds or more.
-    pub(crate) fn count_too_old(&self, now: Instant, max_age: u32) -> usize {
-        self.kept.partition_point(|kept| kept.age(now) >= max_age)
+    /// Returns the last kept message that has an age of `max_age` milliseconds or more.
+    pub(crate) fn last_of_age(&self, now: Instant, max_age: u32) -> Option<&KeptMessage> {
+        self.kept.last_where(&|kept| kept.age(now) >= max_age)
     }
 
     /// Returns the last number up to the head that this member has dropped, or that has reached an age.
     pub(crate) fn last_too_old(&self, now: Instant, max_age: u32) -> DatedSequence {
         let mut old = self.last_evicted;
-        let kept = self.kept.range(0..self.count_too_old(now, max_age)).next_back();
+        let kept = self.last_of_age(now, max_age);
         old.raise(kept.map(KeptMessage::dated).unwrap_or_default());
         if old.sequence > self.head.sequence { self.head } else { old }
     }

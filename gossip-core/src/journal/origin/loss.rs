@@ -44,24 +44,22 @@ impl Origin {
     /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
     /// message says that the one before it on the topic came earlier.
     pub(crate) fn may_include_topic(&self, lost: Span, topic: Topic) -> bool {
-        let from = self.count_below(lost.last.saturating_add(1));
-        let next = self.kept.tail(from).find(|kept| kept.topic == topic);
+        let next = self.kept.tail(lost.last.saturating_add(1)).find(|kept| kept.topic == topic);
         next.is_none_or(|next| next.predecessor >= lost.first)
     }
 
     /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
     /// around them say.
     pub(crate) fn may_continue_payload(&self, lost: Span) -> bool {
-        let from = self.count_below(lost.first);
         let before = self
             .kept
-            .range(0..from)
+            .range(0..lost.first)
             .rev()
             .take(MAX_FRAGMENT_DISTANCE)
             .find_map(KeptMessage::base_and_fragment);
         let behind = self
             .kept
-            .tail(from)
+            .tail(lost.first)
             .take(MAX_FRAGMENT_DISTANCE)
             .find_map(KeptMessage::base_and_fragment);
         let dropped =

@@ -116,9 +116,7 @@ impl Origin {
         waiting: Waiting,
     ) -> impl DoubleEndedIterator<Item = &KeptMessage> {
         let Waiting { base, last, .. } = waiting;
-        self.kept
-            .range(self.count_below(base)..self.count_below(last + 1))
-            .filter(move |kept| kept.base() == base)
+        self.kept.range(base..last + 1).filter(move |kept| kept.base() == base)
     }
 
     /// Returns the bytes of a payload of which one fragment is missing.

@@ -49,8 +49,9 @@ impl Numbering {
         let (sequence, total) = (self.last, self.surplus);
         let info = SequenceInfo { sequence, surplus: total, continues };
         ours.seen.insert(now, info);
-        let old = ours.kept.partition_point(|kept| kept.received < since);
-        let first = ours.kept.get(old).map_or(info, KeptMessage::info);
+        let old =
+            ours.kept.last_where(&|kept| kept.received < since).map_or(0, |kept| kept.sequence);
+        let first = ours.kept.tail(old + 1).next().map_or(info, KeptMessage::info);
         KeptMessage {
             sequence,
             predecessor,

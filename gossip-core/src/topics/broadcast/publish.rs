@@ -97,6 +97,7 @@ impl Broadcast {
             let copy = kept.copy(name, cx.now, Part::Leaf);
             Box::new(proofs.sign(Statement::Copy, &copy.signed(), copy.payload))
         });
+        self.retention.unconfirmed += 1;
         self.retention.unconfirmed_bytes += kept.memory_size();
         let mut packet = delegate::packet(cx.now, (id, name), &kept, Part::Leaf);
         packet.is_own = true;

@@ -22,7 +22,8 @@ const MAX_UNCONFIRMED: usize = 60_000;
 pub(super) struct Retention {
     /// The number up to which all members have everything, as far as this node waits for them.
     confirmed: u64,
-    /// Bytes of the messages above it.
+    /// The number and the bytes of the messages above it.
+    pub(super) unconfirmed: usize,
     pub(super) unconfirmed_bytes: usize,
     /// The members that lacked some at the end of the last stability check, and until when checks do not wait for them.
     pub(super) late: ShortIds,
@@ -58,22 +59,17 @@ impl Broadcast {
         let buffered = self.publisher.bytes + self.publisher.pieces * KEPT_OVERHEAD;
         // A payload in progress must not keep small messages out.
         let buffered = if self.publisher.has_queue() || pieces > 1 { buffered } else { 0 };
-        self.pending().len() + self.publisher.pieces + pieces <= MAX_UNCONFIRMED
+        self.retention.unconfirmed + self.publisher.pieces + pieces <= MAX_UNCONFIRMED
             && self.retention.unconfirmed_bytes + buffered < most
     }
 
     /// Returns the own messages that some members may lack.
-    fn pending(&self) -> impl DoubleEndedIterator<Item = &KeptMessage> + ExactSizeIterator {
+    fn pending(&self) -> impl DoubleEndedIterator<Item = &KeptMessage> {
         self.own_above(self.retention.confirmed)
     }
 
-    fn own_above(
-        &self,
-        number: u64,
-    ) -> impl DoubleEndedIterator<Item = &KeptMessage> + ExactSizeIterator {
-        let own = self.journal.window.own();
-        let places = own.map_or(0..0, |own| own.count_below(number + 1)..own.kept.len());
-        places.map(move |place| &own.expect("it has places").kept[place])
+    fn own_above(&self, number: u64) -> impl DoubleEndedIterator<Item = &KeptMessage> {
+        self.journal.window.own().into_iter().flat_map(move |own| own.kept.tail(number + 1))
     }
 
     /// Notes that all members have everything up to a number, or are not waited for.
@@ -88,7 +84,10 @@ impl Broadcast {
     /// Waits no longer for members that lack messages up to a number.
     fn advance_confirmed(&mut self, high: u64) {
         let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
-        self.retention.unconfirmed_bytes -= confirmed.map(KeptMessage::memory_size).sum::<usize>();
+        let (count, bytes) =
+            confirmed.fold((0, 0), |(count, bytes), kept| (count + 1, bytes + kept.memory_size()));
+        self.retention.unconfirmed -= count;
+        self.retention.unconfirmed_bytes -= bytes;
         self.retention.confirmed = high;
     }
 
@@ -133,7 +132,7 @@ impl Broadcast {
         }
         is_leaving
             || unconfirmed_bytes > room / 8
-            || self.pending().len() > MAX_UNCONFIRMED / 8
+            || self.retention.unconfirmed > MAX_UNCONFIRMED / 8
             || is_old && has_old_member(cx.table)
     }
 
@@ -171,6 +170,6 @@ impl Broadcast {
 
     /// Returns whether all members have the messages of this node, as far as it waits for them.
     pub(crate) fn is_all_confirmed(&self) -> bool {
-        self.publisher.is_empty() && self.pending().len() == 0
+        self.publisher.is_empty() && self.retention.unconfirmed == 0
     }
 }

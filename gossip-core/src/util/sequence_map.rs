@@ -1,0 +1,197 @@
+//! An ordered map for sequence numbers, which are mostly consecutive but arrive in any order.
+
+use alloc::collections::VecDeque;
+use core::ops::Range;
+
+use super::queue;
+
+/// Number of consecutive keys that share a page.
+const PAGE: u64 = u32::BITS as u64;
+
+/// The values in pages, each with a bitmap of its keys. A lookup reads no other value, and an insertion moves at most
+/// half a page. A binary search through a full retransmit buffer would miss the cache at each step.
+#[derive(Clone, Debug)]
+pub(crate) struct SequenceMap<T> {
+    /// Ascending. No page is empty.
+    pages: VecDeque<Page<T>>,
+    len: usize,
+}
+
+#[derive(Clone, Debug)]
+struct Page<T> {
+    /// Its keys, divided by [`PAGE`].
+    number: u64,
+    keys: u32,
+    values: VecDeque<T>,
+}
+
+impl<T> Page<T> {
+    /// Returns the number of values below a key.
+    fn rank(&self, key: u64) -> usize {
+        let bits = key.saturating_sub(self.number * PAGE).min(PAGE);
+        (u64::from(self.keys) & ((1 << bits) - 1)).count_ones() as usize
+    }
+}
+
+/// Returns the bit of a key in its page's bitmap.
+fn bit(key: u64) -> u32 {
+    1 << (key % PAGE)
+}
+
+impl<T> SequenceMap<T> {
+    pub(crate) const fn new() -> Self {
+        Self { pages: VecDeque::new(), len: 0 }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.len
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Returns the index of the page for a key, or where to insert that page.
+    fn find_page(&self, key: u64) -> Result<usize, usize> {
+        let number = key / PAGE;
+        let Some(last) = self.pages.back().filter(|last| last.number >= number) else {
+            return Err(self.pages.len());
+        };
+        // Usually no page is missing above it, or none below.
+        let from_back = (self.pages.len() as u64 - 1).saturating_sub(last.number - number);
+        let from_front = number.saturating_sub(self.pages[0].number);
+        for index in [from_back as usize, from_front as usize] {
+            if self.pages.get(index).is_some_and(|page| page.number == number) {
+                return Ok(index);
+            }
+        }
+        self.pages.binary_search_by_key(&number, |page| page.number)
+    }
+
+    /// Returns the index of a value's page, and its index in that page.
+    fn find(&self, key: u64) -> Option<(usize, usize)> {
+        let index = self.find_page(key).ok()?;
+        let page = &self.pages[index];
+        (page.keys & bit(key) != 0).then(|| (index, page.rank(key)))
+    }
+
+    pub(crate) fn get(&self, key: u64) -> Option<&T> {
+        let (index, rank) = self.find(key)?;
+        self.pages[index].values.get(rank)
+    }
+
+    pub(crate) fn get_mut(&mut self, key: u64) -> Option<&mut T> {
+        let (index, rank) = self.find(key)?;
+        self.pages[index].values.get_mut(rank)
+    }
+
+    pub(crate) fn front(&self) -> Option<&T> {
+        self.pages.front()?.values.front()
+    }
+
+    /// Iterates over the values in a range of keys.
+    pub(crate) fn range(&self, keys: Range<u64>) -> impl DoubleEndedIterator<Item = &T> {
+        let (start, end) = (keys.start, keys.end.max(keys.start));
+        let (Ok(low) | Err(low)) = self.find_page(start);
+        let (Ok(high) | Err(high)) = self.find_page(end).map(|index| index + 1);
+        (low..high).flat_map(move |index| {
+            let page = &self.pages[index];
+            (page.rank(start)..page.rank(end)).map(|rank| &page.values[rank])
+        })
+    }
+
+    /// Iterates over the values from a key on.
+    pub(crate) fn tail(&self, first: u64) -> impl DoubleEndedIterator<Item = &T> {
+        self.range(first..u64::MAX)
+    }
+
+    /// Returns the last value of the prefix for which a predicate holds, by binary search.
+    pub(crate) fn last_where(&self, predicate: &dyn Fn(&T) -> bool) -> Option<&T> {
+        let pages = self.pages.partition_point(|page| predicate(&page.values[0]));
+        let values = &self.pages[pages.checked_sub(1)?].values;
+        values.get(values.partition_point(predicate).saturating_sub(1))
+    }
+
+    /// Inserts a value, unless its key has one.
+    pub(crate) fn insert(&mut self, key: u64, value: T) {
+        let index = self.find_page(key).unwrap_or_else(|index| {
+            // A page tends to get as full as the one before it.
+            let expected = index.checked_sub(1).map_or(1, |before| self.pages[before].values.len());
+            let values = VecDeque::with_capacity(expected.next_power_of_two());
+            self.pages.insert(index, Page { number: key / PAGE, keys: 0, values });
+            index
+        });
+        let page = &mut self.pages[index];
+        if page.keys & bit(key) == 0 {
+            page.values.insert(page.rank(key), value);
+            page.keys |= bit(key);
+            self.len += 1;
+        }
+    }
+
+    /// Removes a value, and frees the memory that is mostly unused.
+    pub(crate) fn remove(&mut self, key: u64) -> Option<T> {
+        let (index, rank) = self.find(key)?;
+        let page = &mut self.pages[index];
+        let value = page.values.remove(rank);
+        page.keys &= !bit(key);
+        self.len -= 1;
+        if page.keys == 0 {
+            self.pages.remove(index);
+            queue::trim(&mut self.pages);
+        } else if index > 0 && page.values.capacity() > 4 * page.values.len() {
+            // The first page is about to be empty anyway.
+            page.values.shrink_to_fit();
+        }
+        value
+    }
+
+    #[cfg(test)]
+    pub(crate) fn capacity(&self) -> usize {
+        self.pages.capacity() + self.pages.iter().map(|page| page.values.capacity()).sum::<usize>()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::collections::BTreeSet;
+
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn key() -> impl Strategy<Value = u64> {
+        prop_oneof![0..100u64, 0..1_000u64, u64::MAX - 40..u64::MAX]
+    }
+
+    proptest! {
+        #[test]
+        fn behaves_like_an_ordered_set(
+            steps in prop::collection::vec((prop::bool::weighted(0.7), key(), key()), 0..300),
+        ) {
+            let (mut map, mut model) = (SequenceMap::new(), BTreeSet::new());
+            for (is_insertion, key, other) in steps {
+                if is_insertion {
+                    map.insert(key, key);
+                    model.insert(key);
+                } else {
+                    prop_assert_eq!(map.remove(key), model.take(&key));
+                }
+                prop_assert_eq!((map.len(), map.front()), (model.len(), model.first()));
+                prop_assert_eq!(map.get(other), model.get(&other));
+                prop_assert_eq!(map.last_where(&|it| *it < other), model.range(..other).next_back());
+                prop_assert!(map.range(key..other).rev().eq(model.range(key..other.max(key)).rev()));
+                prop_assert!(map.tail(other).eq(model.range(other..)));
+            }
+        }
+    }
+
+    #[test]
+    fn sparse_keys_take_memory_in_proportion() {
+        let mut map = SequenceMap::new();
+        (0..1_000 * PAGE).for_each(|key| map.insert(key, key));
+        (0..1_000 * PAGE).filter(|key| key % PAGE > 0).for_each(|key| _ = map.remove(key));
+        (1_000..2_000).for_each(|page| map.insert(page * PAGE, page));
+        assert!(map.capacity() <= 4 * map.len(), "room for {}", map.capacity());
+    }
+}
