@@ -154,12 +154,14 @@ impl<A: Address> Protocol<A> for Topics {
     fn encode(
         &mut self,
         base: &mut Membership<A>,
-        _: Option<NodeId>,
+        to: Option<NodeId>,
         draft: &mut Draft,
         writer: &mut Writer<'_>,
     ) -> bool {
         match draft {
-            Draft::Broadcast(draft) => return self.broadcast.write(&mut base.cx(), draft, writer),
+            Draft::Broadcast(draft) => {
+                return self.broadcast.write(&mut base.cx(), to, draft, writer);
+            }
             Draft::Query(draft) => self.queries.write(base.state.now, draft, writer),
             _ => {}
         }

@@ -114,6 +114,7 @@ impl<A: Address> Outbox<A> {
             return false;
         }
         let may_join = matches!(out.draft, Draft::Broadcast(_)) && max_len > 0;
+        let is_copy = matches!(&out.draft, Draft::Broadcast(draft) if draft.is_pushed_copy());
         let lane = self.queue_for(&out.draft);
         if may_join && lane.iter_mut().rev().take(LOOKBACK).any(|queued| queued.absorb(&out)) {
             return true;
@@ -122,7 +123,10 @@ impl<A: Address> Outbox<A> {
             stats.transmits_dropped += 1;
             return false;
         }
-        lane.push_back(out);
+        // Copies for one member leave in a row, so that GSO can batch them.
+        let mut recent = lane.iter().rev().take(if is_copy { LOOKBACK } else { 0 });
+        let overtaken = recent.position(|queued| queued.to == out.to).unwrap_or(0);
+        lane.insert(lane.len() - overtaken, out);
         if was_empty {
             self.last_drained = now;
         }

@@ -36,6 +36,13 @@ impl DelayedAcks {
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         self.due
     }
+
+    /// Takes the acks for a member if they are at most `max`, because a datagram of acks leaves for it anyway.
+    pub(super) fn take(&mut self, to: NodeId, max: usize) -> Option<CopyAcks> {
+        let index =
+            self.members.iter().position(|(member, acks)| *member == to && acks.len() <= max)?;
+        Some(self.members.swap_remove(index).1)
+    }
 }
 
 impl Broadcast {

@@ -10,7 +10,7 @@ use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::wire::kind::{COPY, RECEIVED};
 use crate::wire::{Bytes, ENVELOPE, HEADER, Rest, SEAL, Writer};
-use crate::{Address, Instant};
+use crate::{Address, Instant, NodeId};
 
 /// Bytes of the ping that goes before the answer to an unverified node.
 const PING_BYTES: usize = ENVELOPE + 19 + SEAL;
@@ -21,8 +21,9 @@ const MIN_COMPARISON_BYTES: usize = 160;
 impl Broadcast {
     /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
     pub(crate) fn write<A: Address>(
-        &self,
+        &mut self,
         cx: &mut Context<'_, A>,
+        to: Option<NodeId>,
         draft: &mut BroadcastDraft,
         writer: &mut Writer<'_>,
     ) -> bool {
@@ -39,6 +40,9 @@ impl Broadcast {
             }
             BroadcastDraft::Received(copy_acks) => {
                 let count = writer.room().saturating_sub(HEADER + 3) / CopyAck::SIZE;
+                let room = count.saturating_sub(copy_acks.len());
+                copy_acks
+                    .extend(to.and_then(|to| self.copy_acks.take(to, room)).unwrap_or_default());
                 let fitting = copy_acks.drain(..count.min(copy_acks.len()));
                 let items: SmallVec<[_; 16]> = fitting.map(CopyAck::to_bytes).collect();
                 let load = self.sender.load(self.journal.lag.reported(cx.now));
