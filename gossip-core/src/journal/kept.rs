@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::message::heads::AgedSequence;
 use super::message::{Fragment, Have, MessageCopy, OriginName, Part, Surplus};
-use super::payload::Shared;
+use super::payload::{Shared, recycle};
 use super::seen::SequenceInfo;
 use super::topic::{Order, Topic};
 use crate::Instant;
@@ -62,7 +62,7 @@ pub(crate) struct KeptMessage {
 }
 
 impl KeptMessage {
-    pub(crate) fn of(copy: &MessageCopy<'_>, now: Instant) -> Self {
+    pub(crate) fn of(copy: &MessageCopy<'_>, now: Instant, spare: Option<Shared>) -> Self {
         Self {
             sequence: copy.sequence,
             predecessor: before(copy.sequence, copy.predecessor),
@@ -75,7 +75,7 @@ impl KeptMessage {
             fragment: copy.fragment,
             hops: copy.hops,
             duty: if matches!(copy.part, Part::Span(_)) { Duty::Done } else { Duty::Open },
-            payload: copy.payload.into(),
+            payload: recycle(spare, copy.payload),
             signature: None,
         }
     }

@@ -135,7 +135,7 @@ fn author() -> Author {
 }
 
 fn signed(copy: MessageCopy<'_>, now: Instant) -> KeptMessage {
-    KeptMessage { signature: Some(Box::new([1; 64])), ..KeptMessage::of(&copy, now) }
+    KeptMessage { signature: Some(Box::new([1; 64])), ..KeptMessage::of(&copy, now, None) }
 }
 
 fn message(sequence: u64) -> MessageCopy<'static> {

@@ -118,8 +118,11 @@ fn copy(author: &Author) -> MessageCopy<'static> {
 fn check_copy(vector: &str, message: CopyMessage<'_>) {
     let CopyMessage { token, level, author, copy, signature } = message;
     let signature = signature.copied().map(Into::into);
-    let kept =
-        KeptMessage { hops: copy.hops - 1, signature, ..KeptMessage::of(&copy, Instant::ORIGIN) };
+    let kept = KeptMessage {
+        hops: copy.hops - 1,
+        signature,
+        ..KeptMessage::of(&copy, Instant::ORIGIN, None)
+    };
     let body = (
         token,
         level,
@@ -169,7 +172,7 @@ fn vectors_of_signed_copy_and_head() {
 
     let kept = KeptMessage {
         signature: signature.copied().map(Into::into),
-        ..KeptMessage::of(&copy, Instant::ORIGIN)
+        ..KeptMessage::of(&copy, Instant::ORIGIN, None)
     };
     let last = AgedSequence { sequence: 300, surplus: 10, age: 1_500 };
     let old = AgedSequence { sequence: 259, surplus: 2, age: 31_000 };
