@@ -3,6 +3,7 @@
 
 mod absence;
 mod addresses;
+mod batching;
 mod guarantees;
 mod keys;
 mod keys_hostile;
