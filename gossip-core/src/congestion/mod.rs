@@ -59,6 +59,7 @@ mod backpressure;
 mod black_hole;
 mod lateness;
 mod load;
+mod outstanding;
 mod pacer;
 mod path;
 mod queue;

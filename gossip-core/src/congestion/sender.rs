@@ -7,10 +7,8 @@ use core::cmp::Reverse;
 use core::hash::Hash;
 use core::time::Duration;
 
-use hashbrown::HashMap;
-use hashbrown::hash_map::Entry;
-
 use super::load::ReportedLoad;
+use super::outstanding::Outstanding;
 use super::path::Path;
 use super::sent_packets::Slot;
 use super::uplink::{DELAY_LIFETIME, Uplink};
@@ -26,14 +24,6 @@ const BYTES_PER_PACKET: usize = 256;
 const MIN_CAPACITY: usize = 1 << 12;
 const MAX_CAPACITY: usize = 1 << 15;
 
-/// The state of a packet that is queued or in flight.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Outstanding {
-    /// Its slot on its path, once it is in flight.
-    slot: Option<Slot>,
-    is_own: bool,
-}
-
 /// The packets of one member. Its host names peers by a `P`, and routes packets by a `T`.
 #[derive(Clone, Debug)]
 pub(crate) struct Sender<P, T> {
@@ -42,7 +32,7 @@ pub(crate) struct Sender<P, T> {
     pub(super) capacity: usize,
     /// By peer.
     pub(super) paths: Vec<(P, Box<Path<T>>)>,
-    pub(super) outstanding: HashMap<(P, PacketId), Outstanding, HashKey>,
+    pub(super) outstanding: Outstanding<P>,
     /// The peers that are ready to send: small packets first, then the one that has waited longest.
     pub(super) ready: BinaryHeap<Reverse<(bool, Instant, P)>>,
     timers: Deadlines<P>,
@@ -50,9 +40,8 @@ pub(crate) struct Sender<P, T> {
     unsent: VecDeque<(P, Packet<T>)>,
     /// When the newest packet that has had its turn was queued.
     pub(super) newest_served: Instant,
-    /// Number of packets in flight, and of outstanding own ones.
+    /// Number of packets in flight.
     pub(super) in_flight: usize,
-    own_outstanding: usize,
     /// Bytes of own small messages and of own fragments that wait.
     pub(super) own_queued: [u64; 2],
     /// How long a new packet would wait, and when that was computed.
@@ -71,13 +60,12 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             uplink: Uplink::new(datagram_budget as u64),
             capacity: (window_bytes / BYTES_PER_PACKET).clamp(MIN_CAPACITY, MAX_CAPACITY),
             paths: Vec::new(),
-            outstanding: HashMap::with_hasher(secret),
+            outstanding: Outstanding::new(secret),
             ready: BinaryHeap::new(),
             timers: Deadlines::new(secret),
             unsent: VecDeque::new(),
             newest_served: Instant::ORIGIN,
             in_flight: 0,
-            own_outstanding: 0,
             own_queued: [0; 2],
             backlog: (0, Instant::ORIGIN),
             overloaded_until: None,
@@ -130,10 +118,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
         path.queue.push(packet);
         self.own_queued[usize::from(packet.is_bulk)] += packet.own_bytes();
-        if let Entry::Vacant(entry) = self.outstanding.entry((peer, packet.id)) {
-            entry.insert(Outstanding { slot: None, is_own: packet.is_own });
-            self.own_outstanding += usize::from(packet.is_own);
-        }
+        self.outstanding.insert((peer, packet.id), packet.is_own);
         self.schedule(index);
         true
     }
@@ -202,19 +187,15 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Puts a packet in flight, unless the ack of an earlier try has come meanwhile.
     fn send(&mut self, now: Instant, index: usize, packet: &mut Packet<T>) -> bool {
         let (peer, path) = &mut self.paths[index];
-        let outstanding = match self.outstanding.entry((*peer, packet.id)) {
-            Entry::Occupied(entry) => entry.into_mut(),
-            // The ack was for the same message without this duty.
-            Entry::Vacant(entry) if packet.has_duty && packet.tries == 0 => {
-                self.own_outstanding += usize::from(packet.is_own);
-                entry.insert(Outstanding { slot: None, is_own: packet.is_own })
-            }
-            Entry::Vacant(_) => return false,
-        };
+        // An ack may have come for the same message without this duty.
+        if packet.has_duty && packet.tries == 0 {
+            self.outstanding.insert((*peer, packet.id), packet.is_own);
+        }
+        let Some(slot) = self.outstanding.slot_mut((*peer, packet.id)) else { return false };
         packet.tries = packet.tries.saturating_add(1);
         // The same message may be in flight with another duty. One ack covers both, and gives no RTT sample.
-        packet.tries = packet.tries.max(2 * u8::from(outstanding.slot.is_some()));
-        match outstanding.slot.replace(path.on_sent(now, *packet, &mut self.uplink)) {
+        packet.tries = packet.tries.max(2 * u8::from(slot.is_some()));
+        match slot.replace(path.on_sent(now, *packet, &mut self.uplink)) {
             Some(former) => _ = path.remove(former, &mut self.uplink),
             None => self.in_flight += 1,
         }
@@ -226,15 +207,14 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Forgets a packet that was taken out of its queue, and does not leave.
     fn drop_queued(&mut self, peer: P, id: PacketId) {
-        if self.outstanding.get(&(peer, id)).is_some_and(|outstanding| outstanding.slot.is_none()) {
+        if self.outstanding.slot_mut((peer, id)).is_some_and(|slot| slot.is_none()) {
             self.remove_outstanding(peer, id);
         }
     }
 
     /// Forgets a packet. Returns its slot if it was in flight.
     fn remove_outstanding(&mut self, peer: P, id: PacketId) -> Option<Slot> {
-        let Outstanding { slot, is_own } = self.outstanding.remove(&(peer, id))?;
-        self.own_outstanding -= usize::from(is_own);
+        let slot = self.outstanding.remove((peer, id));
         self.in_flight -= usize::from(slot.is_some());
         slot
     }
@@ -387,11 +367,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.paths.retain(|(_, path)| !path.is_empty() || now < path.used_at + lifetime / 2);
         if self.paths.is_empty() {
             let datagram_size = self.uplink.window.datagram_size as usize;
-            *self = Self::new(
-                datagram_size,
-                self.capacity * BYTES_PER_PACKET,
-                *self.outstanding.hasher(),
-            );
+            *self =
+                Self::new(datagram_size, self.capacity * BYTES_PER_PACKET, self.outstanding.secret);
         }
     }
 
@@ -409,12 +386,12 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Returns whether a packet waits for a peer, or is in flight.
     pub(crate) fn is_outstanding(&self, peer: P, id: PacketId) -> bool {
-        self.outstanding.contains_key(&(peer, id))
+        self.outstanding.contains((peer, id))
     }
 
     /// Returns whether own packets wait or are in flight.
     pub(crate) fn has_own(&self) -> bool {
-        self.own_outstanding > 0
+        self.outstanding.has_own()
     }
 
     /// Returns whether a peer has timed out twice in a row.
