@@ -1,4 +1,4 @@
-//! Queues that are long only for a short time.
+//! Freeing and searching queues that are long only for a short time.
 
 use alloc::collections::VecDeque;
 
@@ -28,9 +28,44 @@ pub(crate) fn trim<T>(queue: &mut VecDeque<T>) {
     }
 }
 
+/// Does a binary search in a queue with strictly ascending numbers. It takes constant time if they are consecutive
+/// between the result and one end.
+pub(crate) fn find_number<T>(
+    queue: &VecDeque<T>,
+    number: u64,
+    number_of: impl Fn(&T) -> u64,
+) -> Result<usize, usize> {
+    let Some(from_back) = queue.back().and_then(|last| number_of(last).checked_sub(number)) else {
+        return Err(queue.len());
+    };
+    let from_front = number.checked_sub(number_of(&queue[0])).ok_or(0usize)?;
+    let last = queue.len() as u64 - 1;
+    let (mut low, mut high) =
+        (last.saturating_sub(from_back) as usize, last.min(from_front) as usize);
+    if let Some(index) = [low, high].into_iter().find(|index| number_of(&queue[*index]) == number) {
+        return Ok(index);
+    }
+    while low < high {
+        let middle = low.midpoint(high);
+        let is_below = number_of(&queue[middle]) < number;
+        (low, high) = if is_below { (middle + 1, high) } else { (low, middle) };
+    }
+    if number_of(&queue[low]) == number { Ok(low) } else { Err(low) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn find_number_agrees_with_a_binary_search() {
+        for set in 0..1u32 << 10 {
+            let queue: VecDeque<u64> = (0..10).filter(|bit| set >> bit & 1 == 1).collect();
+            for number in (0..=10).chain([u64::MAX]) {
+                assert_eq!(find_number(&queue, number, |it| *it), queue.binary_search(&number));
+            }
+        }
+    }
 
     #[test]
     fn only_empty_long_queue_frees_memory() {

@@ -53,19 +53,7 @@ impl<T> SequenceMap<T> {
 
     /// Returns the index of the page for a key, or where to insert that page.
     fn find_page(&self, key: u64) -> Result<usize, usize> {
-        let number = key / PAGE;
-        let Some(last) = self.pages.back().filter(|last| last.number >= number) else {
-            return Err(self.pages.len());
-        };
-        // Usually no page is missing above it, or none below.
-        let from_back = (self.pages.len() as u64 - 1).saturating_sub(last.number - number);
-        let from_front = number.saturating_sub(self.pages[0].number);
-        for index in [from_back as usize, from_front as usize] {
-            if self.pages.get(index).is_some_and(|page| page.number == number) {
-                return Ok(index);
-            }
-        }
-        self.pages.binary_search_by_key(&number, |page| page.number)
+        queue::find_number(&self.pages, key / PAGE, |page| page.number)
     }
 
     /// Returns the index of a value's page, and its index in that page.

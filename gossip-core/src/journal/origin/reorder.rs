@@ -63,7 +63,7 @@ impl Origin {
         is_single_topic: bool,
         mut deliver: impl FnMut(&Author, CompleteMessage),
     ) {
-        let mut position = self.waiting.partition_point(|waiting| waiting.base < from);
+        let (Ok(mut position) | Err(mut position)) = self.queue_index(from);
         let limit = position + MAX_SKIPPED;
         while let Some(&waiting) = self.waiting.get(position) {
             let is_next = if is_single_topic {
