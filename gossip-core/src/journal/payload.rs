@@ -15,9 +15,10 @@ pub(super) fn recycle(spare: Option<Shared>, bytes: &[u8]) -> Shared {
         return bytes.into();
     };
     #[cfg(target_has_atomic = "ptr")]
-    Shared::make_mut(&mut spare).copy_from_slice(bytes);
+    let Some(buffer) = Shared::get_mut(&mut spare) else { return bytes.into() };
     #[cfg(not(target_has_atomic = "ptr"))]
-    spare.copy_from_slice(bytes);
+    let buffer = &mut spare;
+    buffer.copy_from_slice(bytes);
     spare
 }
 
@@ -55,5 +56,21 @@ impl Payload {
             Self::Shared(bytes) => bytes,
             Self::Joined(bytes) => bytes.into(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unshared_payload_of_the_same_length_is_reused() {
+        let delivered = Shared::from(*b"one");
+        let second = recycle(Some(Shared::clone(&delivered)), b"two");
+        assert_eq!([&*delivered, &*second], [b"one", b"two"]);
+        let address = second.as_ptr();
+        let third = recycle(Some(second), b"six");
+        assert_eq!((&*third, third.as_ptr()), (&b"six"[..], address));
+        assert_eq!(&*recycle(Some(third), b"seven"), b"seven");
     }
 }

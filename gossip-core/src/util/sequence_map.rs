@@ -8,8 +8,8 @@ use super::queue;
 /// Number of consecutive keys that share a page.
 const PAGE: u64 = u32::BITS as u64;
 
-/// The values in pages, each with a bitmap of its keys. A lookup reads no other value, and an insertion moves at most
-/// half a page. A binary search through a full retransmit buffer would miss the cache at each step.
+/// The values in pages, each with a bitmap of its keys. A lookup reads no other value, and an insertion moves only values
+/// of its page. A binary search through a full retransmit buffer would miss the cache at each step.
 #[derive(Clone, Debug)]
 pub(crate) struct SequenceMap<T> {
     /// Ascending. No page is empty.
@@ -88,7 +88,7 @@ impl<T> SequenceMap<T> {
         })
     }
 
-    /// Iterates over the values from a key on.
+    /// Iterates over the values from a key on. No sequence number reaches `u64::MAX`.
     pub(crate) fn tail(&self, first: u64) -> impl DoubleEndedIterator<Item = &T> {
         self.range(first..u64::MAX)
     }
@@ -104,7 +104,9 @@ impl<T> SequenceMap<T> {
     pub(crate) fn insert(&mut self, key: u64, value: T) {
         let index = self.find_page(key).unwrap_or_else(|index| {
             // A page tends to get as full as the one before it.
-            let expected = index.checked_sub(1).map_or(1, |before| self.pages[before].values.len());
+            let before =
+                self.pages.get(index.wrapping_sub(1)).filter(|page| page.number + 1 == key / PAGE);
+            let expected = before.map_or(1, |page| page.values.len());
             let values = VecDeque::with_capacity(expected.next_power_of_two());
             self.pages.insert(index, Page { number: key / PAGE, keys: 0, values });
             index
@@ -179,7 +181,8 @@ mod tests {
         let mut map = SequenceMap::new();
         (0..1_000 * PAGE).for_each(|key| map.insert(key, key));
         (0..1_000 * PAGE).filter(|key| key % PAGE > 0).for_each(|key| _ = map.remove(key));
-        (1_000..2_000).for_each(|page| map.insert(page * PAGE, page));
+        (1_000 * PAGE..1_001 * PAGE).for_each(|key| map.insert(key, key));
+        (1_001..2_000).rev().for_each(|page| map.insert(page * PAGE, page));
         assert!(map.capacity() <= 4 * map.len(), "room for {}", map.capacity());
     }
 }

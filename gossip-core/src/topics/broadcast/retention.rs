@@ -170,6 +170,6 @@ impl Broadcast {
 
     /// Returns whether all members have the messages of this node, as far as it waits for them.
     pub(crate) fn is_all_confirmed(&self) -> bool {
-        self.publisher.is_empty() && self.retention.unconfirmed == 0
+        self.publisher.is_empty() && self.pending().next().is_none()
     }
 }
