@@ -15,8 +15,12 @@ use crate::{Address, Config, Instant, NodeId, RepairStats, TrafficStats};
 /// Initial capacity of the queue, sufficient for steady state.
 const CAPACITY: usize = 16;
 
-/// Number of queued datagrams among which a copy or ack looks for one that it can join: those for a few messages.
+/// Number of queued datagrams among which a copy or ack looks for one to join or follow: those of a few messages.
 const LOOKBACK: usize = 16;
+
+/// Number of copies that may overtake other datagrams until their queue has been empty. A driver that never catches up
+/// would otherwise serve only one member.
+const MAX_OVERTAKING: u8 = u8::MAX;
 
 /// A datagram that waits to be sent.
 #[derive(Clone, Debug)]
@@ -62,6 +66,8 @@ pub(crate) struct Outbox<A> {
     /// When the driver last drained the outbox, or a datagram entered the empty one.
     pub(crate) last_drained: Instant,
     own: ShortId,
+    /// Number of copies that have overtaken others since `broadcasts` was empty.
+    overtaking: u8,
     /// The length of each queue at most: zero once the node has stopped.
     max_len: usize,
 }
@@ -80,6 +86,7 @@ impl<A: Address> Outbox<A> {
             unverified: Unverified::new(config.members.max),
             last_drained: now,
             own,
+            overtaking: 0,
             max_len,
         }
     }
@@ -114,7 +121,6 @@ impl<A: Address> Outbox<A> {
             return false;
         }
         let may_join = matches!(out.draft, Draft::Broadcast(_)) && max_len > 0;
-        let is_copy = matches!(&out.draft, Draft::Broadcast(draft) if draft.is_pushed_copy());
         let lane = self.queue_for(&out.draft);
         if may_join && lane.iter_mut().rev().take(LOOKBACK).any(|queued| queued.absorb(&out)) {
             return true;
@@ -123,14 +129,26 @@ impl<A: Address> Outbox<A> {
             stats.transmits_dropped += 1;
             return false;
         }
-        // Copies for one member leave in a row, so that GSO can batch them.
-        let mut recent = lane.iter().rev().take(if is_copy { LOOKBACK } else { 0 });
-        let overtaken = recent.position(|queued| queued.to == out.to).unwrap_or(0);
-        lane.insert(lane.len() - overtaken, out);
+        match &out.draft {
+            Draft::Broadcast(draft) if draft.is_pushed_copy() => self.push_copy(out),
+            _ => lane.push_back(out),
+        }
         if was_empty {
             self.last_drained = now;
         }
         true
+    }
+
+    /// Queues a copy behind the last datagram for the same member, so that GSO can batch them.
+    fn push_copy(&mut self, out: Outgoing<A>) {
+        if self.broadcasts.is_empty() {
+            self.overtaking = 0;
+        }
+        let lookback = if self.overtaking < MAX_OVERTAKING { LOOKBACK } else { 0 };
+        let mut recent = self.broadcasts.iter().rev().take(lookback);
+        let overtaken = recent.position(|queued| queued.to == out.to).unwrap_or(0);
+        self.overtaking += u8::from(overtaken > 0);
+        self.broadcasts.insert(self.broadcasts.len() - overtaken, out);
     }
 
     /// Returns the place for a ping in the datagram that was queued last, if that is an ack to this address.
@@ -222,5 +240,30 @@ impl<A: Address> Outbox<A> {
             self.control.clear();
             self.broadcasts.clear();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::message::{OriginName, Part};
+    use crate::transport::draft::BroadcastDraft;
+
+    fn copy(to: u32) -> Outgoing<u32> {
+        let origin = OriginName { short: ShortId(1), generation_tag: 1 };
+        let draft = BroadcastDraft::Copies { origin, first: 1, count: 1, part: Part::Leaf }.into();
+        Outgoing { to, member: None, max_len: usize::MAX, answered: None, draft }
+    }
+
+    #[test]
+    fn copies_for_one_member_starve_no_other() {
+        let mut outbox = Outbox::new(Instant::ORIGIN, &Config::lan(), ShortId(0));
+        outbox.push_copy(copy(1));
+        outbox.push_copy(copy(2));
+        let turn = (0..1_000).position(|_| {
+            outbox.push_copy(copy(1));
+            outbox.broadcasts.pop_front().unwrap().to == 2
+        });
+        assert_eq!(turn, Some(usize::from(MAX_OVERTAKING) + 1));
     }
 }
