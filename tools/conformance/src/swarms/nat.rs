@@ -88,10 +88,13 @@ pub fn leaf_warns_of_full_hubs(start: Start) {
     let roomy = joined(member(start), &seed);
     let mappings = [&seed, &others[0], &others[1], &roomy].map(|it| Mapping::to(it.local_addr()));
     let addresses = mappings.each_ref().map(|mapping| mapping.address);
-    let leaf =
-        behind(start, fast_retry_config(), &mappings).seeds(&addresses[..3]).start().unwrap();
+    // Seeds that take longer than this to answer cause another warning first.
+    let patient =
+        fast_retry_config().with(|config| config.reconnect_interval = Duration::from_secs(1));
+    let leaf = behind(start, patient, &mappings).seeds(&addresses[..3]).start().unwrap();
     let mut events = leaf.events();
-    let Warning::NoRoom { hubs } = warning(&mut events) else { panic!("another warning") };
+    let warning = warning(&mut events);
+    let Warning::NoRoom { hubs } = warning else { panic!("{warning:?}") };
     assert!(!hubs.is_empty() && hubs.iter().all(|hub| addresses[..3].contains(hub)), "{hubs:?}");
 
     leaf.set_seeds(&addresses[3..]).unwrap();
