@@ -90,6 +90,19 @@ impl Broadcast {
         }
     }
 
+    /// Returns whether the send buffer holds more than flow control lets leave before the next stability check ends. It
+    /// then takes no further payload, or one slow member could block the publisher for several checks in a row.
+    pub(super) fn exceeds_credit<A: Address>(&self, cx: &Context<'_, A>) -> bool {
+        let limit = match self.publisher.large() {
+            Some(_) => self.in_flight_limit(cx),
+            None if self.publisher.has_queue() => cx.config.broadcast.window_bytes / 2,
+            None => return false,
+        };
+        let unconfirmed = self.retention.unconfirmed_bytes;
+        // An idle publisher keeps its whole burst, however small the window is.
+        unconfirmed > limit / 2 && unconfirmed + self.buffered_size() > limit
+    }
+
     pub(super) fn update_flow_control<A: Address>(&mut self, cx: &Context<'_, A>) {
         if self.flow.next_tick <= cx.now {
             self.flow.in_flight_limit = self.in_flight_limit(cx);

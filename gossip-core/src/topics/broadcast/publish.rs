@@ -39,7 +39,7 @@ impl Broadcast {
             payload,
             fragment_size: fragment_size(cx),
             has_surplus: !has_legacy_member,
-            max_buffered: rate_limit,
+            max_buffered: if is_large && self.exceeds_credit(cx) { Some(0) } else { rate_limit },
         };
         if !self.can_retain(cx, offer.pieces()) {
             self.publisher.is_blocked = true;

@@ -56,11 +56,16 @@ impl Broadcast {
     pub(super) fn can_retain<A>(&self, cx: &Context<'_, A>, pieces: usize) -> bool {
         let window = cx.config.broadcast.window_bytes;
         let most = if pieces > 1 { window / 4 * 3 } else { window };
-        let buffered = self.publisher.bytes + self.publisher.pieces * KEPT_OVERHEAD;
         // A payload in progress must not keep small messages out.
-        let buffered = if self.publisher.has_queue() || pieces > 1 { buffered } else { 0 };
+        let buffered =
+            if self.publisher.has_queue() || pieces > 1 { self.buffered_size() } else { 0 };
         self.retention.unconfirmed + self.publisher.pieces + pieces <= MAX_UNCONFIRMED
             && self.retention.unconfirmed_bytes + buffered < most
+    }
+
+    /// Returns the bytes that the send buffer's messages will take in the retransmit buffer.
+    pub(super) fn buffered_size(&self) -> usize {
+        self.publisher.bytes + self.publisher.pieces * KEPT_OVERHEAD
     }
 
     /// Returns the own messages that some members may lack.
