@@ -128,7 +128,8 @@ pub(crate) enum Command {
     /// Gracefully leave the cluster and stop the agent
     ///
     /// Other members mark the agent as left rather than dead. Before it leaves, the agent waits for its clients to
-    /// release their leases, and briefly for a peer to confirm that it has the shared keys.
+    /// release their leases. It waits briefly for members to receive its published messages, and for a peer to confirm
+    /// that it has the shared keys.
     Leave(ClientOptions),
     /// Remove a dead or left member from every member list
     ///
