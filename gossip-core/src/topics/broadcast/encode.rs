@@ -21,7 +21,7 @@ const MIN_COMPARISON_BYTES: usize = 160;
 impl Broadcast {
     /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
     ///
-    /// Acks take along the delayed acks for the same member.
+    /// Delayed acks are piggybacked on other acks for the same member.
     pub(crate) fn write<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,

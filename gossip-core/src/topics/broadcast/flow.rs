@@ -99,7 +99,7 @@ impl Broadcast {
             None => return false,
         };
         let unconfirmed = self.retention.unconfirmed_bytes;
-        // An idle publisher keeps its whole burst, however small the window is.
+        // The first condition exempts the burst of an idle publisher, which has little in flight.
         unconfirmed > limit / 2 && unconfirmed + self.buffered_size() > limit
     }
 

@@ -89,9 +89,9 @@ pub fn leaf_warns_of_full_hubs(start: Start) {
     let mappings = [&seed, &others[0], &others[1], &roomy].map(|it| Mapping::to(it.local_addr()));
     let addresses = mappings.each_ref().map(|mapping| mapping.address);
     // Seeds that take longer than this to answer cause another warning first.
-    let patient =
+    let config =
         fast_retry_config().with(|config| config.reconnect_interval = Duration::from_secs(1));
-    let leaf = behind(start, patient, &mappings).seeds(&addresses[..3]).start().unwrap();
+    let leaf = behind(start, config, &mappings).seeds(&addresses[..3]).start().unwrap();
     let mut events = leaf.events();
     let warning = warning(&mut events);
     let Warning::NoRoom { hubs } = warning else { panic!("{warning:?}") };
