@@ -17,6 +17,9 @@ impl Topic {
     /// The topic of broadcast queries. No name hashes to it.
     pub(crate) const QUERIES: Self = Self(0);
 
+    /// The topic `gossip/lease`. Its queries have limits of their own, so the application cannot starve renewals.
+    pub(crate) const LEASES: Self = Self(0x2c07_3e03);
+
     /// Returns the topic with this name.
     #[must_use]
     pub fn new(name: &str) -> Self {

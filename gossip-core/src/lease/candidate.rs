@@ -23,8 +23,7 @@ use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 /// Number of durations without a quorum after which a candidate warns.
 const WARN_AFTER: u32 = 3;
 
-/// Numbers of open rounds at which attempts and releases wait, and so gather in fewer requests. A node has 64 queries,
-/// and renewals and the application need theirs.
+/// Numbers of open rounds at which attempts and releases wait, and so gather in fewer requests.
 const MAX_ROUNDS_TO_ATTEMPT: usize = 8;
 const MAX_ROUNDS_TO_RELEASE: usize = 32;
 

@@ -232,11 +232,11 @@ impl Questions {
         let is_full = if flow.is_call {
             member.open_calls >= SLOTS
         } else {
-            member.open_queries >= super::MAX_QUERIES
+            !flow.is_lease() && member.open_queries >= super::MAX_QUERIES
         };
         let end = |id: &QuestionId, entry: &Entry| {
-            (id.from == flow.from && entry.slot.is_some() == flow.is_call && entry.is_open(now))
-                .then_some(entry.end)
+            let is_similar = entry.slot.is_some() == flow.is_call && entry.topic != Topic::LEASES;
+            (id.from == flow.from && is_similar && entry.is_open(now)).then_some(entry.end)
         };
         if is_full && let Some(first) = self.earliest_by(end) {
             self.close(now, &first);

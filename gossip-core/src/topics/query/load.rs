@@ -7,7 +7,7 @@ use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Instant, NodeId, Topic};
 
-/// Number of open queries.
+/// Number of open queries. Lease queries count only towards their own topic, which has the same limit.
 const MAX_OPEN: usize = 1_024;
 
 /// Number of calls among them, and of calls on one topic. Slow handlers must leave room for queries and other topics.
@@ -31,6 +31,12 @@ pub(super) struct Flow {
     pub(super) topic: Topic,
     pub(super) is_call: bool,
     pub(super) is_large: bool,
+}
+
+impl Flow {
+    pub(super) fn is_lease(self) -> bool {
+        self.topic == Topic::LEASES && !self.is_call
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -110,7 +116,9 @@ impl Load {
         usage: Usage,
         apply: fn(usize, usize) -> usize,
     ) {
-        for scope in [Scope::Node, Scope::Topic(topic), Scope::Member(from)] {
+        let scopes = [Scope::Topic(topic), Scope::Node, Scope::Member(from)];
+        let is_lease = topic == Topic::LEASES && usage.calls == 0;
+        for &scope in if is_lease { &scopes[..1] } else { &scopes } {
             let total = self.totals.entry(scope).or_default();
             total.open_queries = apply(total.open_queries, usage.open_queries);
             total.open_calls = apply(total.open_calls, usage.open_calls);
@@ -131,8 +139,11 @@ impl Load {
     }
 
     pub(super) fn has_room(&self, flow: Flow) -> bool {
-        let node = self.total(Scope::Node);
         let topic = self.total(Scope::Topic(flow.topic));
+        if flow.is_lease() {
+            return topic.open_queries < MAX_OPEN && topic.bytes < MAX_BYTES / 2;
+        }
+        let node = self.total(Scope::Node);
         let member = self.of_member(flow.from);
         let fits_bytes = node.bytes < MAX_BYTES && topic.bytes.max(member.bytes) < MAX_BYTES / 2;
         let fits_call = node.open_calls < with_reserve(MAX_OPEN_CALLS, member.open_calls)

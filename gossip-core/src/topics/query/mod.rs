@@ -50,8 +50,11 @@ const SPREAD_PER_MEMBER: Duration = Duration::from_micros(20);
 /// Longest time until the end of a query: 49 days, the milliseconds that a question has space for.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
-/// Number of open queries, without the calls.
+/// Number of the application's open queries, without the calls.
 const MAX_QUERIES: usize = 64;
+
+/// Number of open lease queries. It suffices to renew all leases of a node with the smallest datagrams.
+const MAX_LEASE_QUERIES: usize = 1_024;
 
 /// Largest answer to a query that is no call.
 const MAX_ANSWER: usize = 64 << 10;
@@ -132,7 +135,10 @@ impl Queries {
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
-        if self.open.iter().filter(|open| open.call().is_none()).count() >= MAX_QUERIES {
+        let is_lease = topic == Topic::LEASES;
+        let similar =
+            self.open.iter().filter(|it| it.call().is_none() && it.is_lease() == is_lease);
+        if similar.count() >= if is_lease { MAX_LEASE_QUERIES } else { MAX_QUERIES } {
             return Err(CommandError::Busy);
         }
         let members = self.members(cx, targets);

@@ -105,6 +105,10 @@ impl OpenQuery {
         self.plan.call.as_ref()
     }
 
+    pub(super) fn is_lease(&self) -> bool {
+        self.plan.topic == Topic::LEASES
+    }
+
     /// Returns the length of the payload that a retry would carry.
     pub(super) fn payload_len(&self) -> usize {
         self.plan.payload.len()
