@@ -4,10 +4,10 @@
 //! grants, and so does a holder that loses or gives up its lease. A release cancels only the grants of earlier
 //! requests, so a delayed release is harmless.
 //!
-//! A refused candidate retries when the refusals show that a quorum may grant, or when the holder's key disappears.
+//! A refused candidate retries on an offer, when the refusals show that a quorum may grant, or when the holder's key
+//! disappears. The last two let the voters skip a waiter that has crashed.
 
-use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::mem;
@@ -15,8 +15,9 @@ use core::time::Duration;
 
 use super::message::{self, Action, Item, NameHash, Request};
 use super::round::{Round, Tally};
+use super::seat::Votes;
+use super::wanted::Wanted;
 use super::{Clocks, Context, LeaseError, LeaseEvent, LeaseWarning, Leases, Tenure, directory};
-use crate::topics::query::max_question;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 
@@ -33,47 +34,38 @@ const _: () = assert!(MAX_ROUNDS_TO_ATTEMPT <= MAX_ROUNDS_TO_RELEASE);
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     duration: Duration,
-    topic: Topic,
     rng: Rng,
     process: u64,
     /// The number of the last request.
     number: u64,
-    /// The greatest term that this node has proposed, or a seat has named.
-    greatest_term: u64,
+    /// The last term that a quorum has granted.
+    last_term: u64,
+    /// The time in which a quorum last answered.
+    rtt: Duration,
+    /// When a round last ended without a quorum, and who answered it, unless a quorum has answered since.
+    shortfall: Option<(Instant, Votes)>,
     wanted: BTreeMap<NameHash, Wanted>,
     rounds: Vec<Round>,
     /// The leases whose grants the next request releases.
-    releases: BTreeSet<NameHash>,
+    releases: BTreeMap<NameHash, Action>,
     /// When those are sent.
     release_at: Option<Instant>,
 }
 
-/// A lease that this node wants or holds.
-#[derive(Clone, Debug)]
-struct Wanted {
-    name: Box<str>,
-    tenure: Option<Tenure>,
-    /// When to send the next request, never after the end of the tenure. `None` while an attempt to acquire is open.
-    ask_at: Option<Instant>,
-    /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
-    is_vacated: bool,
-    /// When to warn unless a majority of the seats decides before. `None` after the warning.
-    warn_at: Option<Instant>,
-}
-
 impl Candidate {
-    pub(super) fn new(duration: Duration, topic: Topic, entropy: &[u8; 32]) -> Self {
+    pub(super) fn new(duration: Duration, entropy: &[u8; 32]) -> Self {
         let mut rng = Rng::new(entropy, "lease");
         Self {
             duration,
-            topic,
             process: rng.next_u64(),
             rng,
             number: 0,
-            greatest_term: 0,
+            last_term: 0,
+            rtt: Duration::ZERO,
+            shortfall: None,
             wanted: BTreeMap::new(),
             rounds: Vec::new(),
-            releases: BTreeSet::new(),
+            releases: BTreeMap::new(),
             release_at: None,
         }
     }
@@ -86,9 +78,7 @@ impl Candidate {
             None if self.wanted.len() >= Leases::MAX_LEASES => return Err(LeaseError::TooMany),
             None => {}
         }
-        let (name, warn_at) = (name.into(), Some(now + self.duration * WARN_AFTER));
-        let wanted = Wanted { name, tenure: None, ask_at: Some(now), is_vacated: false, warn_at };
-        self.wanted.insert(hash, wanted);
+        self.wanted.insert(hash, Wanted::new(now, name, now + self.duration * WARN_AFTER));
         Ok(())
     }
 
@@ -97,7 +87,7 @@ impl Candidate {
         if self.wanted.get(&hash).is_some_and(|wanted| *wanted.name == *name) {
             self.wanted.remove(&hash);
             directory::announce_holder(cx.node, cx.now.monotonic, name, None);
-            self.release_grants(cx.now.monotonic, hash);
+            self.release_grants(cx.now.monotonic, hash, Action::Release);
         }
     }
 
@@ -130,17 +120,28 @@ impl Candidate {
             KeyEvent::Voided { .. } => None,
             _ => return,
         };
-        let ask_at = now + self.rng.within(self.duration / 16);
+        let ask_at = now + self.jitter();
         for wanted in self.wanted.values_mut().filter(|wanted| wanted.tenure.is_none()) {
             let is_vacated = name.map_or_else(
                 || directory::holder(node, &wanted.name).is_none(),
                 |name| *wanted.name == *name,
             );
             if is_vacated {
-                wanted.is_vacated = true;
-                wanted.ask_at = wanted.ask_at.map(|planned| planned.min(ask_at));
+                wanted.on_vacated(ask_at);
             }
         }
+    }
+
+    pub(super) fn on_offer(&mut self, now: Instant, name: NameHash) {
+        if let Some(wanted) = self.wanted.get_mut(&name) {
+            wanted.on_offer(now);
+        }
+    }
+
+    /// Returns the voters that answered the last round, if it is recent and they are no quorum.
+    pub(super) fn shortfall(&self, now: Instant) -> Option<Votes> {
+        let (at, answered) = self.shortfall?;
+        (now < at + self.duration).then_some(answered)
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
@@ -163,15 +164,15 @@ impl Candidate {
         for index in 0..self.rounds.len() {
             let round = &mut self.rounds[index];
             if round.give_up_at.is_some_and(|at| at <= cx.now.monotonic) {
-                let (attempts, targets) = (round.take_attempts(), round.targets);
-                self.plan_retries(cx, &attempts, targets);
+                let failed = round.give_up();
+                self.plan_retries(cx, &failed);
             }
         }
         // In a request of their own, whose number is below that of a new attempt.
         let releases = self.take_releases();
-        let items = [self.take_renewals(cx.now), self.take_attempts(cx.now)].concat();
-        let room = (max_question(cx.node.config()) - Request::OVERHEAD) / Request::MAX_ITEM;
-        for items in releases.chunks(room).chain(items.chunks(room)) {
+        let items = [self.take_renewals(cx.now), self.take_attempts(cx)].concat();
+        let config = cx.node.config();
+        for items in message::batches(&releases, config).chain(message::batches(&items, config)) {
             self.begin_round(cx, items);
         }
     }
@@ -181,7 +182,7 @@ impl Candidate {
             return Vec::new();
         }
         self.release_at = None;
-        mem::take(&mut self.releases).into_iter().map(|name| (name, Action::Release)).collect()
+        mem::take(&mut self.releases).into_iter().collect()
     }
 
     /// Returns all renewals if one is due, so that they share a request.
@@ -199,18 +200,17 @@ impl Candidate {
 
     /// Returns the attempts that are due, and with them those that soon are: each lease would keep its own rhythm of
     /// requests otherwise.
-    fn take_attempts(&mut self, now: Clocks) -> Vec<Item> {
+    fn take_attempts<A: Address>(&mut self, cx: &Context<'_, A>) -> Vec<Item> {
+        let now = cx.now;
         let is_due = |wanted: &Wanted, at| wanted.tenure.is_none() && wanted.is_due(at);
         if !self.may_attempt() || !self.wanted.values().any(|it| is_due(it, now.monotonic)) {
             return Vec::new();
         }
-        let term = now.wall.max(self.greatest_term.saturating_add(1));
-        self.greatest_term = term;
+        let term = now.wall.max(self.last_term.saturating_add(1));
+        let may_enqueue = cx.directory.all_queue_waiters(cx.node);
         let soon = now.monotonic + self.duration / 8;
-        let attempt = |(&name, wanted): (&NameHash, &mut Wanted)| {
-            (wanted.ask_at, wanted.is_vacated) = (None, false);
-            (name, Action::Acquire { term })
-        };
+        let attempt =
+            |(&name, wanted): (&NameHash, &mut Wanted)| (name, wanted.attempt(term, may_enqueue));
         self.wanted.iter_mut().filter(|(_, wanted)| is_due(wanted, soon)).map(attempt).collect()
     }
 
@@ -220,38 +220,45 @@ impl Candidate {
         let ended = self.wanted.iter().filter(|(_, wanted)| has_ended(wanted));
         for name in ended.map(|(name, _)| *name).collect::<Vec<_>>() {
             self.wanted.entry(name).and_modify(|wanted| wanted.lose(cx));
-            self.release_grants(cx.now.monotonic, name);
+            self.release_grants(cx.now.monotonic, name, Action::Release);
         }
     }
 
     /// Releases what seats have granted of a lease so far, and counts on none of it any more.
-    fn release_grants(&mut self, now: Instant, name: NameHash) {
+    fn release_grants(&mut self, now: Instant, name: NameHash, action: Action) {
         let tallies = self.rounds.iter_mut().flat_map(|round| &mut round.tallies);
         tallies.filter(|tally| tally.name == name).for_each(|tally| tally.is_closed = true);
-        self.releases.insert(name);
+        self.releases.insert(name, action);
         self.release_at.get_or_insert(now);
     }
 
     fn begin_round<A: Address>(&mut self, cx: &mut Context<'_, A>, items: &[Item]) {
         self.number += 1;
-        let Self { process, number, topic, .. } = *self;
+        let Self { process, number, .. } = *self;
         let duration = self.duration.as_millis() as u32;
         let request = message::encode(&Request { process, number, duration }, items);
-        let seats: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
-        let (targets, seats) = (seats.len(), Targets::Members(seats));
-        let tallies: Vec<_> =
-            items.iter().map(|&(name, action)| Tally::new(name, action)).collect();
-        match cx.node.query(cx.now.monotonic, topic, &request, &seats, self.duration / 4) {
-            Ok(query) => {
-                self.rounds.push(Round {
-                    query,
-                    asked: cx.now,
-                    targets,
-                    give_up_at: None,
-                    tallies,
-                });
-            }
-            Err(_) => self.plan_retries(cx, &tallies, 0),
+        let voters: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
+        let count = voters.len();
+        let voters = Targets::Members(voters);
+        // For the offers.
+        cx.node.accept_queries(Topic::LEASES);
+        let query = cx
+            .node
+            .query(cx.now.monotonic, Topic::LEASES, &request, &voters, self.duration / 4)
+            .ok();
+        let round = Round {
+            query,
+            number,
+            asked: cx.now,
+            targets: if query.is_some() { count } else { 0 },
+            answered: Votes::default(),
+            rtt: None,
+            give_up_at: None,
+            tallies: items.iter().map(|&(name, action)| Tally::new(name, action)).collect(),
+        };
+        match query {
+            Some(_) => self.rounds.push(round),
+            None => self.plan_retries(cx, &round),
         }
     }
 
@@ -262,18 +269,22 @@ impl Candidate {
         query: QueryId,
         answer: &[u8],
     ) -> bool {
-        let Some(index) = self.rounds.iter().position(|it| it.query == query) else { return false };
+        let Some(index) = self.rounds.iter().position(|it| it.query == Some(query)) else {
+            return false;
+        };
         // A tenure that has lapsed must not resume: another member may have had a greater term since.
         self.expire(cx);
         let round = &mut self.rounds[index];
         round.count(cx.now.monotonic, answer, self.duration);
+        if let Some(rtt) = round.rtt {
+            self.rtt = rtt;
+            self.shortfall = None;
+        }
         let renew_at =
             round.asked.monotonic + self.duration / 8 + self.rng.within(self.duration / 8);
         for tally in round.tallies.iter_mut().filter(|it| !it.is_closed && it.granted.is_majority())
         {
-            let (Action::Acquire { term } | Action::Renew { term }) = tally.action else {
-                continue;
-            };
+            let Some(term) = tally.action.term() else { continue };
             let tenure = Tenure::new(term, round.asked, self.duration);
             if let Some(wanted) =
                 self.wanted.get_mut(&tally.name).filter(|_| tenure.is_held(cx.now))
@@ -281,6 +292,7 @@ impl Candidate {
                 wanted.hold(cx, tenure, renew_at);
                 wanted.warn_at = Some(cx.now.monotonic + self.duration * WARN_AFTER);
                 tally.is_closed = true;
+                self.last_term = term;
             }
         }
         // A seat that has just crashed would delay the next attempt until the query times out.
@@ -296,80 +308,57 @@ impl Candidate {
         cx: &mut Context<'_, A>,
         query: QueryId,
     ) -> bool {
-        let Some(index) = self.rounds.iter().position(|it| it.query == query) else { return false };
-        let Round { tallies, targets, .. } = self.rounds.remove(index);
-        self.plan_retries(cx, &tallies, targets);
+        let Some(index) = self.rounds.iter().position(|it| it.query == Some(query)) else {
+            return false;
+        };
+        let round = self.rounds.remove(index);
+        if !round.answered.is_majority() {
+            self.shortfall = Some((cx.now.monotonic, round.answered));
+        }
+        self.plan_retries(cx, &round);
         true
     }
 
     /// Ends all rounds, because the events of their queries may be lost.
     pub(super) fn end_rounds<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        while let Some(&Round { query, .. }) = self.rounds.last() {
+        while let Some(query) = self.rounds.last().and_then(|round| round.query) {
             cx.node.cancel_query(query);
             self.end_round(cx, query);
         }
     }
 
-    /// Plans the next attempt for each lease that a round with this number of `targets` has failed to acquire.
-    fn plan_retries<A: Address>(
-        &mut self,
-        cx: &mut Context<'_, A>,
-        tallies: &[Tally],
-        targets: usize,
-    ) {
+    /// Plans the next attempt for each lease that a round has failed to acquire.
+    fn plan_retries<A: Address>(&mut self, cx: &mut Context<'_, A>, round: &Round) {
         let now = cx.now.monotonic;
-        // Candidates that asked at the same time would split the seats again.
-        let jitter = self.rng.within(self.duration / 16);
-        for tally in tallies.iter().filter(|tally| tally.is_open_attempt()) {
-            self.greatest_term = self.greatest_term.max(tally.greatest_term);
+        let jitter = self.jitter();
+        for tally in round.tallies.iter().filter(|tally| tally.is_open_attempt()) {
             let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
-            let retry_at = tally.retry_at().unwrap_or(now + self.duration / 8);
-            wanted.ask_at = Some(if wanted.is_vacated { now } else { retry_at.max(now) } + jitter);
-            if tally.decided.is_majority() {
+            if let Some(retry) = tally.retry(now) {
+                wanted.on_refused(now, tally, retry, jitter);
                 wanted.warn_at = Some(now + self.duration * WARN_AFTER);
-            } else if wanted.warn_at.take_if(|at| *at <= now).is_some() {
-                let (name, count) = (wanted.name.to_string(), cx.directory.count(cx.node));
-                let missing = (0..count).filter(|seat| !tally.decided.contains(*seat)).collect();
-                cx.events.push_back(LeaseEvent::Warning(LeaseWarning::NoMajority {
-                    name,
-                    count,
-                    missing,
-                }));
+            } else {
+                wanted.on_no_quorum(now + self.duration / 8 + jitter);
+                if wanted.warn_at.take_if(|at| *at <= now).is_some() {
+                    let name = wanted.name.to_string();
+                    let count = cx.directory.count(cx.node);
+                    let missing = tally.decided.missing(count);
+                    let warning = LeaseWarning::NoMajority { name, count, missing };
+                    cx.events.push_back(LeaseEvent::Warning(warning));
+                }
             }
-            // A seat that stayed silent may have granted, too.
-            if tally.granted.len() > 0 || tally.decided.len() < targets {
-                self.release_grants(now, tally.name);
+            // A voter that stayed silent may have granted, too.
+            if tally.granted.len() > 0 || tally.decided.len() < round.targets {
+                let action = match tally.action {
+                    Action::Enqueue { .. } => Action::Yield { number: round.number },
+                    _ => Action::Release,
+                };
+                self.release_grants(now, tally.name, action);
             }
         }
     }
-}
 
-impl Wanted {
-    fn is_due(&self, now: Instant) -> bool {
-        self.ask_at.is_some_and(|at| at <= now)
-    }
-
-    /// Begins or extends the tenure.
-    fn hold<A: Address>(&mut self, cx: &mut Context<'_, A>, tenure: Tenure, renew_at: Instant) {
-        match self.tenure {
-            // The answers to a later renewal came first.
-            Some(held) if held.end() >= tenure.end() => return,
-            Some(_) => {}
-            None => {
-                let (name, term) = (self.name.to_string(), tenure.term());
-                directory::announce_holder(cx.node, cx.now.monotonic, &name, Some(term));
-                cx.events.push_back(LeaseEvent::Acquired { name, term });
-            }
-        }
-        (self.tenure, self.ask_at) = (Some(tenure), Some(renew_at));
-    }
-
-    /// Ends the tenure, if there is one.
-    fn lose<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        if let Some(tenure) = self.tenure.take() {
-            directory::announce_holder(cx.node, cx.now.monotonic, &self.name, None);
-            cx.events
-                .push_back(LeaseEvent::Lost { name: self.name.to_string(), term: tenure.term() });
-        }
+    /// Draws the delay of a retry. Requests that are less than an RTT apart can split the vote.
+    fn jitter(&mut self) -> Duration {
+        self.rng.within((2 * self.rtt).clamp(self.duration / 16, self.duration / 4))
     }
 }

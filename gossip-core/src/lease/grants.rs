@@ -1,31 +1,34 @@
-//! The voter's side: which leases it has granted, and to whom.
+//! A voter's decisions: which leases it has granted, to whom, and who is next.
 //!
-//! Fencing tokens follow the wall clock, so a restarted voter can start above the tokens that it has forgotten. A voter
-//! with 1,024 unexpired grants answers that it is full.
+//! Fencing tokens follow the wall clock, so a restarted voter can start above the tokens that it has forgotten. For the
+//! same reason, it refuses a token from a clock that is far ahead of its own.
 //!
-//! A refusal states the remaining time of the other process's grant. If that grant was never renewed, the time is
-//! capped at 1/32 of the duration for a process with a greater id, and 1/4 for one with a smaller id. Candidates that
-//! have split the vote then do not collide again.
+//! A free lease is offered to its first waiter, and reserved for a quarter of the duration.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::message::{Action, Decision, Item, NameHash, Request};
-use super::{Clocks, Leases, Seat};
-use crate::Instant;
+use super::queue::{Queues, Waiter};
+use super::{Clocks, Leases};
+use crate::{Instant, NodeId};
 
-/// The grants of one seat. It only answers, and has no timer.
+/// The grants of one voter. It has no timer, because waiters ask again.
 #[derive(Clone, Debug)]
 pub(super) struct Grants {
-    seat: Seat,
     duration: Duration,
     /// The last grant of each name. Those that have ended stay until their space is needed.
     grants: BTreeMap<NameHash, Grant>,
-    /// When all grants that this seat may have forgotten have ended.
-    silent_until: Instant,
-    /// A new holder's term must exceed this, whatever the name.
-    min_term: u64,
+    queues: Queues,
+    /// When to evict the expired waiters.
+    sweep_at: Instant,
+    /// When all grants that this voter may have forgotten have ended. Their terms are below this wall clock.
+    silent_until: Clocks,
+    /// The greatest term of the evicted grants.
+    evicted_term: u64,
+    /// The offers to send, by member.
+    pub(super) offers: BTreeMap<NodeId, Vec<Item>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -33,78 +36,132 @@ struct Grant {
     process: u64,
     /// The number of the last request of that process for this name.
     number: u64,
-    /// The greatest term of this name.
+    /// The greatest term of this name, with and without this grant.
     term: u64,
+    previous_term: u64,
     end: Instant,
-    /// Whether the process has said that it holds the lease. If not, it may lack a majority and release the grant soon.
+    /// Whether the process has said that it holds the lease. If not, it may lack a quorum and release the grant soon.
     is_renewed: bool,
 }
 
 impl Grants {
-    pub(super) fn new(now: Clocks, seat: Seat, duration: Duration) -> Self {
-        let (grants, silent_until) = (BTreeMap::new(), now.monotonic);
-        let mut this = Self { seat, duration, grants, silent_until, min_term: 0 };
+    pub(super) fn new(now: Clocks, duration: Duration) -> Self {
+        let mut this = Self {
+            duration,
+            grants: BTreeMap::new(),
+            queues: Queues::default(),
+            sweep_at: now.monotonic,
+            silent_until: now,
+            evicted_term: 0,
+            offers: BTreeMap::new(),
+        };
         this.fall_silent(now);
         this
     }
 
-    pub(super) fn seat(&self) -> Seat {
-        self.seat
-    }
-
     /// Grants nothing for one duration, because the memory of this process may be out of date.
     pub(super) fn fall_silent(&mut self, now: Clocks) {
-        self.silent_until = now.monotonic + self.duration;
-        // Terms follow the wall clocks, so the forgotten ones are below this unless a clock was a duration ahead.
-        self.min_term =
-            self.min_term.max(now.wall.saturating_add(self.duration.as_millis() as u64));
+        let wall = now.wall.saturating_add(millis(self.duration).into());
+        self.silent_until = Clocks::new(now.monotonic + self.duration, wall);
     }
 
-    pub(super) fn is_silent(&self, now: Instant) -> bool {
-        now < self.silent_until
+    pub(super) fn silent_until(&self) -> Instant {
+        self.silent_until.monotonic
     }
 
-    /// Decides on a request. Returns `None` if the candidate would hold a lease for longer than this seat keeps it.
+    /// Decides on a request. Returns `None` if the candidate would hold a lease for longer than this voter keeps it.
     pub(super) fn decide(
         &mut self,
-        now: Instant,
+        now: Clocks,
+        from: NodeId,
         request: &Request,
         items: &[Item],
     ) -> Option<Vec<Decision>> {
-        if Duration::from_millis(request.duration.into()) > self.duration {
+        if request.duration > millis(self.duration) {
             return None;
         }
         if self.grants.len() + items.len() > Leases::MAX_GRANTS {
-            self.evict_ended(now);
+            self.evict_ended(now.monotonic);
         }
-        let decisions = items.iter().map(|&(name, action)| match action {
-            Action::Acquire { term } => self.grant(now, request, name, term, false),
-            Action::Renew { term } => self.grant(now, request, name, term, true),
-            Action::Release => self.release(now, request, name),
+        if self.sweep_at <= now.monotonic {
+            self.sweep_at = now.monotonic + self.duration;
+            self.queues.evict_expired(now.monotonic);
+        }
+        let decide = |&(name, action): &Item| {
+            let decision = match action {
+                Action::Acquire { .. } | Action::Renew { .. } => {
+                    self.grant(now, request, name, action)
+                }
+                Action::Enqueue { ticket, .. } => {
+                    self.enqueue(now, from, request, name, action, ticket)
+                }
+                Action::Release | Action::Yield { .. } => {
+                    self.release(now.monotonic, request, name, action)
+                }
+                Action::Offer => return None,
+            };
+            self.offer(now.monotonic, name, from);
+            Some(decision)
+        };
+        items.iter().map(decide).collect()
+    }
+
+    /// Removes a member that has died or left from the queues. Its grants stay, because it may be alive.
+    pub(super) fn on_gone(&mut self, now: Instant, member: NodeId) {
+        for name in self.queues.remove_member(member) {
+            self.offer(now, name, member);
+        }
+    }
+
+    fn enqueue(
+        &mut self,
+        now: Clocks,
+        member: NodeId,
+        request: &Request,
+        name: NameHash,
+        action: Action,
+        ticket: Option<u64>,
+    ) -> Decision {
+        let &Request { process, number, .. } = request;
+        let ticket = ticket.unwrap_or_else(|| self.queues.next_ticket(now.monotonic, name));
+        // This allows for the jitter, an RTT and a retransmission.
+        let expiry = now.monotonic + self.duration / 2;
+        let waiter = Waiter { member, process, number, ticket, expiry, has_offer: false };
+        let wait = self.wait_for_holder(now.monotonic, name, process).or_else(|| {
+            let first = self.queues.ahead_of(now.monotonic, name, &waiter)?;
+            Some(first.expiry.saturating_duration_since(now.monotonic).min(self.duration / 4))
         });
-        Some(decisions.collect())
+        self.queues.insert(name, Waiter { expiry: expiry + wait.unwrap_or_default(), ..waiter });
+        match wait {
+            Some(wait) => Decision::Queued { wait: millis(wait), ticket },
+            None => self.grant(now, request, name, action),
+        }
+    }
+
+    /// Returns how long a process should wait, if another has the grant.
+    fn wait_for_holder(&self, now: Instant, name: NameHash, process: u64) -> Option<Duration> {
+        let grant = self.grants.get(&name).filter(|it| it.process != process && now < it.end)?;
+        let left = grant.end.saturating_duration_since(now);
+        Some(if grant.is_renewed { left } else { left.min(self.duration / 4) })
     }
 
     fn grant(
         &mut self,
-        now: Instant,
-        &Request { process, number, .. }: &Request,
+        now: Clocks,
+        request: &Request,
         name: NameHash,
-        term: u64,
-        is_renewed: bool,
+        action: Action,
     ) -> Decision {
+        let &Request { process, number, .. } = request;
         let last = self.grants.get(&name);
-        match last {
-            Some(last) if last.process != process && now < last.end => {
-                let left = last.end.saturating_duration_since(now);
-                let wait = match last.is_renewed {
-                    true => left,
-                    // Of candidates that split the seats, the greatest process asks again first, and so alone.
-                    false if process > last.process => left.min(self.duration / 32),
-                    false => left.min(self.duration / 4),
-                };
-                return Decision::Refused { wait: wait.as_micros().div_ceil(1_000) as u32 };
+        if let Some(mut wait) = self.wait_for_holder(now.monotonic, name, process) {
+            // After a split vote without a queue, the greatest process asks again first, and so alone.
+            if last.is_some_and(|last| !last.is_renewed && process > last.process) {
+                wait = wait.min(self.duration / 32);
             }
+            return Decision::Refused { wait: millis(wait) };
+        }
+        match last {
             // A later request has overtaken this one.
             Some(last) if last.process == process && number < last.number => {
                 return Decision::Refused { wait: 0 };
@@ -112,33 +169,86 @@ impl Grants {
             None if self.grants.len() >= Leases::MAX_GRANTS => return Decision::Full,
             _ => {}
         }
-        let greatest = last.map_or(0, |last| last.term).max(self.min_term);
-        // A holder keeps its term, also with a seat that has restarted since.
-        if !is_renewed && term <= greatest {
+        let previous_term = last.map_or(self.evicted_term, |last| last.term);
+        // The wall clock is behind the end of the silence only if it was corrected since.
+        let greatest = previous_term.max(self.silent_until.wall.min(now.wall));
+        if !self.accepts_term(now, action, greatest) {
             return Decision::StaleTerm { greatest };
         }
-        let (term, end) = (term.max(greatest), now + self.duration);
-        self.grants.insert(name, Grant { process, number, term, end, is_renewed });
+        let grant = Grant {
+            process,
+            number,
+            term: action.term().unwrap_or(0).max(previous_term),
+            previous_term,
+            end: now.monotonic + self.duration,
+            is_renewed: matches!(action, Action::Renew { .. }),
+        };
+        self.grants.insert(name, grant);
         Decision::Granted
     }
 
+    fn accepts_term(&self, now: Clocks, action: Action, greatest: u64) -> bool {
+        match action {
+            // A holder keeps its term, also with a voter that has restarted since.
+            Action::Renew { .. } => true,
+            Action::Enqueue { term, is_from_clock: true, .. } if now.wall > 0 => {
+                let lead = term.saturating_sub(now.wall);
+                term > greatest && lead <= millis(self.duration / 2).into()
+            }
+            _ => action.term() > Some(greatest),
+        }
+    }
+
     /// Ends a grant, unless it was made for a later request: the candidate may count on that one.
-    fn release(&mut self, now: Instant, request: &Request, name: NameHash) -> Decision {
+    fn release(
+        &mut self,
+        now: Instant,
+        request: &Request,
+        name: NameHash,
+        action: Action,
+    ) -> Decision {
+        if action == Action::Release {
+            self.queues.remove(name, request.process, request.number);
+        }
         if let Some(grant) = self.grants.get_mut(&name)
             && grant.process == request.process
             && grant.number < request.number
         {
-            (grant.number, grant.end) = (request.number, now);
+            // Nobody has used this term, which may come from a wrong clock.
+            if action == (Action::Yield { number: grant.number }) {
+                grant.term = grant.previous_term;
+            }
+            grant.number = request.number;
+            grant.end = now;
         }
         Decision::Released
+    }
+
+    /// Offers a free lease to its first waiter. An offer to the `requester` would make it ask and yield in a loop while
+    /// the other voters refuse.
+    fn offer(&mut self, now: Instant, name: NameHash, requester: NodeId) {
+        if self.grants.get(&name).is_none_or(|grant| grant.end <= now)
+            && let Some(first) = self.queues.first_mut(now, name)
+            && !first.has_offer
+            && first.member != requester
+        {
+            first.has_offer = true;
+            first.expiry = now + self.duration / 4;
+            self.offers.entry(first.member).or_default().push((name, Action::Offer));
+        }
     }
 
     fn evict_ended(&mut self, now: Instant) {
         self.grants.retain(|_, grant| {
             if grant.end <= now {
-                self.min_term = self.min_term.max(grant.term);
+                self.evicted_term = self.evicted_term.max(grant.term);
             }
             now < grant.end
         });
     }
+}
+
+/// Rounds up to the milliseconds that the wire carries.
+fn millis(time: Duration) -> u32 {
+    time.as_micros().div_ceil(1_000) as u32
 }

@@ -1,10 +1,13 @@
 //! The payloads of lease queries and their responses, as specified in `docs/protocol/leases.md`.
 
 use alloc::vec::Vec;
+use core::slice::Chunks;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::Config;
+use crate::topics::query::max_question;
 use crate::util::hash::HashKey;
 
 /// The name of a lease, as a hash. Two names with one hash would exclude each other, which is safe.
@@ -18,7 +21,7 @@ impl NameHash {
 }
 
 /// The header of a candidate's request to all seats. [`Item`]s follow.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Request {
     /// A random number that names the candidate's process.
     #[serde(with = "postcard::fixint::le")]
@@ -29,21 +32,45 @@ pub(super) struct Request {
     pub(super) duration: u32,
 }
 
-impl Request {
-    /// Most bytes of a request besides its items, and of one item.
-    pub(super) const OVERHEAD: usize = 8 + 10 + 5;
-    pub(super) const MAX_ITEM: usize = 8 + 1 + 10;
-}
-
 /// One item of a request.
 pub(super) type Item = (NameHash, Action);
 
-/// What a candidate wants of one lease.
+/// What a request says about one lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Action {
-    Acquire { term: u64 },
-    Renew { term: u64 },
+    /// Requests the lease regardless of the queue. Voters before the minor version 3 know no other way.
+    Acquire {
+        term: u64,
+    },
+    Renew {
+        term: u64,
+    },
+    /// Ends the grant, and leaves the queue.
     Release,
+    /// Requests the lease if the candidate is first in the queue. Without a ticket, it goes to the back.
+    Enqueue {
+        term: u64,
+        is_from_clock: bool,
+        ticket: Option<u64>,
+    },
+    /// Undoes the grant for the request with this number, which missed the quorum. The candidate stays in the queue.
+    Yield {
+        number: u64,
+    },
+    /// From a voter to the first waiter: the lease is free.
+    Offer,
+}
+
+impl Action {
+    /// Returns the term, if the action requests a grant.
+    pub(super) fn term(self) -> Option<u64> {
+        match self {
+            Self::Acquire { term } | Self::Renew { term } | Self::Enqueue { term, .. } => {
+                Some(term)
+            }
+            Self::Release | Self::Yield { .. } | Self::Offer => None,
+        }
+    }
 }
 
 /// The header of a seat's answer. A [`Decision`] follows for each item of the request.
@@ -68,6 +95,21 @@ pub(super) enum Decision {
     /// Not granted, because the seat has no space for another lease.
     Full,
     Released,
+    /// Not granted. The candidate has this ticket, and asks again on an offer or after `wait` milliseconds.
+    Queued {
+        wait: u32,
+        ticket: u64,
+    },
+}
+
+/// Splits items into requests that fit into a datagram, as do their answers.
+pub(super) fn batches<'a>(items: &'a [Item], config: &Config) -> Chunks<'a, Item> {
+    const MAX_HEADER: usize = 8 + 10 + 5;
+    const MAX_ITEM: usize = 8 + 1 + 10;
+    const MAX_ENQUEUE: usize = MAX_ITEM + 1 + 1 + 10;
+    let enqueues = items.iter().any(|(_, action)| matches!(action, Action::Enqueue { .. }));
+    let item_len = if enqueues { MAX_ENQUEUE } else { MAX_ITEM };
+    items.chunks((max_question(config) - MAX_HEADER) / item_len)
 }
 
 pub(super) fn encode<T: Serialize>(header: &impl Serialize, items: &[T]) -> Vec<u8> {

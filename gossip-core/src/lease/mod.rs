@@ -5,6 +5,8 @@
 //! renews it in the same way. The algorithm is PaxosLease (arXiv 1209.4187). It needs no disk, because a voter grants
 //! nothing for one lease duration after it starts.
 //!
+//! The voters queue the members that wait for a lease, and serve them in FIFO order.
+//!
 //! The set of voters is fixed because the member list cannot serve as a quorum: it changes without agreement, and an
 //! isolated node keeps its old list.
 //!
@@ -54,11 +56,14 @@ mod error;
 mod event;
 mod grants;
 mod message;
+mod queue;
 mod round;
 mod seat;
 mod tenure;
 #[cfg(test)]
 mod tests;
+mod voter;
+mod wanted;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -68,15 +73,12 @@ use candidate::Candidate;
 use directory::Directory;
 pub use error::LeaseError;
 pub use event::{LeaseEvent, LeaseWarning};
-use grants::Grants;
-use message::Reply;
+use message::Action;
 pub use seat::Seat;
 pub use tenure::{Clocks, Tenure};
+use voter::Voter;
 
-use crate::{Address, Event, Instant, Node, NodeId, QueryEvent, QuestionId, Topic};
-
-/// The topic of the queries.
-const TOPIC: &str = "gossip/lease";
+use crate::{Address, Event, Instant, MemberEvent, Node, NodeId, QueryEvent, Topic};
 
 const MAX_SEATS: usize = 15;
 
@@ -91,16 +93,13 @@ const MAX_SEATS: usize = 15;
 #[derive(Clone, Debug)]
 pub struct Leases {
     duration: Duration,
-    topic: Topic,
     directory: Directory,
     candidate: Candidate,
-    grants: Option<Grants>,
-    /// The member whose seat conflicts with this node's, once that is reported.
-    conflict: Option<NodeId>,
+    voter: Option<Voter>,
     events: VecDeque<LeaseEvent>,
 }
 
-/// What the candidate needs while it acts.
+/// What the candidate or the voter needs while it acts.
 struct Context<'a, A> {
     node: &'a mut Node<A>,
     now: Clocks,
@@ -138,15 +137,12 @@ impl Leases {
             return Err(LeaseError::Duration);
         }
         // The wire carries milliseconds.
-        let (duration, topic) =
-            (Duration::from_millis(duration.as_millis() as u64), Topic::new(TOPIC));
+        let duration = Duration::from_millis(duration.as_millis() as u64);
         Ok(Self {
             duration,
-            topic,
             directory: Directory::new(node),
-            candidate: Candidate::new(duration, topic, entropy),
-            grants: None,
-            conflict: None,
+            candidate: Candidate::new(duration, entropy),
+            voter: None,
             events: VecDeque::new(),
         })
     }
@@ -160,7 +156,24 @@ impl Leases {
     /// Returns this node's seat, or `None` if it is not a voter.
     #[must_use]
     pub fn seat(&self) -> Option<Seat> {
-        self.grants.as_ref().map(Grants::seat)
+        self.voter.as_ref().map(|voter| voter.seat)
+    }
+
+    /// Returns from when this node votes: one lease duration after it took its seat or was [reseeded](Self::reseed).
+    ///
+    /// Returns `None` if it has no seat, or while the seat of another live member conflicts with it.
+    #[must_use]
+    pub fn votes_from<A: Address>(&self, node: &Node<A>) -> Option<Instant> {
+        let voter = self.voter.as_ref()?;
+        voter.conflict(node, &self.directory).is_none().then(|| voter.grants.silent_until())
+    }
+
+    /// Returns the ordinals of the voters that did not vote, if this node's last request has missed the quorum.
+    ///
+    /// Requests that ended more than a lease duration ago do not count. The list is empty if no voter is known.
+    #[must_use]
+    pub fn missing_voters<A: Address>(&self, node: &Node<A>, now: Clocks) -> Option<Vec<usize>> {
+        Some(self.candidate.shortfall(now.monotonic)?.missing(self.directory.count(node)))
     }
 
     /// Makes this node a voter, and announces its seat in the node-owned key `gossip/seat`.
@@ -179,8 +192,8 @@ impl Leases {
         directory::announce_seat(node, now.monotonic, seat)?;
         // A driver may discard the events of its set-up.
         self.directory = Directory::new(node);
-        node.accept_queries(self.topic);
-        self.grants = Some(Grants::new(now, seat, self.duration));
+        node.accept_queries(Topic::LEASES);
+        self.voter = Some(Voter::new(now, seat, self.duration));
         Ok(())
     }
 
@@ -230,13 +243,18 @@ impl Leases {
         Directory::new(node).seats(node).collect()
     }
 
+    /// Iterates over the live voters and their seats, without the scan of [`seats`](Self::seats).
+    pub fn voters<A: Address>(&self, node: &Node<A>) -> impl Iterator<Item = (NodeId, Seat)> {
+        self.directory.seats(node)
+    }
+
     /// Resets the state machine after the process may have been cloned or restored from a memory image.
     ///
     /// The node loses its leases and, if it is a voter, grants nothing for one lease duration. See also
     /// [`Node::reseed`].
     pub fn reseed<A: Address>(&mut self, node: &mut Node<A>, now: Clocks, entropy: &[u8; 32]) {
-        if let Some(grants) = &mut self.grants {
-            grants.fall_silent(now);
+        if let Some(voter) = &mut self.voter {
+            voter.grants.fall_silent(now);
         }
         self.act(node, now, |candidate, cx| candidate.reseed(cx, entropy));
     }
@@ -254,18 +272,25 @@ impl Leases {
         event: &Event<A>,
     ) -> bool {
         match event {
-            Event::Query(QueryEvent::Asked { question, topic, payload, .. }) => {
-                let is_ours = *topic == self.topic && self.grants.is_some();
-                if is_ours {
-                    self.on_request(node, now, *question, payload);
-                }
-                return is_ours;
+            Event::Query(QueryEvent::Asked { question, topic: Topic::LEASES, from, payload }) => {
+                // A candidate that gets no answer asks again.
+                _ = match self.on_query(node, now, *from, payload) {
+                    Some(reply) => node.answer(now.monotonic, *question, &reply),
+                    None => node.decline(now.monotonic, *question),
+                };
+                return true;
             }
             Event::Query(QueryEvent::Answered { id, payload, .. }) => {
                 return self.act(node, now, |candidate, cx| candidate.on_reply(cx, *id, payload));
             }
             Event::Query(QueryEvent::Finished { id, .. }) => {
-                return self.act(node, now, |candidate, cx| candidate.end_round(cx, *id));
+                return self.voter.as_mut().is_some_and(|voter| voter.open_offers.remove(id))
+                    || self.act(node, now, |candidate, cx| candidate.end_round(cx, *id));
+            }
+            Event::Member(
+                MemberEvent::Failed { member, .. } | MemberEvent::Left { member, .. },
+            ) => {
+                self.with_voter(node, now, |voter, cx| voter.on_gone(cx, member.id()));
             }
             Event::Key(event) => {
                 self.directory.on_key(node, event);
@@ -274,6 +299,7 @@ impl Leases {
             Event::Lagged { .. } => {
                 self.directory = Directory::new(node);
                 self.act(node, now, Candidate::end_rounds);
+                self.with_voter(node, now, |voter, cx| voter.cancel_offers(cx.node));
             }
             _ => return false,
         }
@@ -311,41 +337,31 @@ impl Leases {
         action(candidate, &mut Context { node, now, directory, events })
     }
 
-    /// Answers a candidate, or declines.
-    fn on_request<A: Address>(
+    fn with_voter<A: Address, T>(
         &mut self,
         node: &mut Node<A>,
         now: Clocks,
-        question: QuestionId,
-        payload: &[u8],
-    ) {
-        // A candidate that gets no answer asks again.
-        _ = match self.decide(node, now, payload) {
-            Some(reply) => node.answer(now.monotonic, question, &reply),
-            None => node.decline(now.monotonic, question),
-        };
+        action: impl FnOnce(&mut Voter, &mut Context<'_, A>) -> T,
+    ) -> Option<T> {
+        let Self { voter, directory, events, .. } = self;
+        Some(action(voter.as_mut()?, &mut Context { node, now, directory, events }))
     }
 
-    fn decide<A: Address>(
+    /// Handles a candidate's request or a voter's offers. Returns the answer, or `None` to decline.
+    fn on_query<A: Address>(
         &mut self,
-        node: &Node<A>,
+        node: &mut Node<A>,
         now: Clocks,
+        from: NodeId,
         payload: &[u8],
     ) -> Option<Vec<u8>> {
-        let grants = self.grants.as_mut().filter(|grants| !grants.is_silent(now.monotonic))?;
-        let (own, seat) = (node.local().id(), grants.seat());
-        let mut others = self.directory.seats(node).filter(|(member, _)| *member != own);
-        let conflict = others.find(|(_, other)| seat.conflicts_with(*other));
-        let reported = core::mem::replace(&mut self.conflict, conflict.map(|(member, _)| member));
-        if let Some((member, other)) = conflict {
-            if reported != Some(member) {
-                let warning = LeaseWarning::SeatConflict { seat, member, other };
-                self.events.push_back(LeaseEvent::Warning(warning));
+        let (request, items) = message::decode(payload)?;
+        if let [(_, Action::Offer), ..] = items[..] {
+            for (name, _) in items {
+                self.candidate.on_offer(now.monotonic, name);
             }
             return None;
         }
-        let (request, items) = message::decode(payload)?;
-        let reply = Reply { ordinal: seat.ordinal() as u8, count: seat.count() as u8 };
-        Some(message::encode(&reply, &grants.decide(now.monotonic, &request, &items)?))
+        self.with_voter(node, now, |voter, cx| voter.on_request(cx, from, &request, &items))?
     }
 }

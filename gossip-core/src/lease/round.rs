@@ -4,17 +4,24 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::message::{self, Action, Decision, NameHash, Reply};
+use super::queue::FIRST_TICKET;
 use super::seat::Votes;
 use super::{Clocks, Seat};
 use crate::{Instant, QueryId};
 
 #[derive(Clone, Debug)]
 pub(super) struct Round {
-    pub(super) query: QueryId,
+    /// `None` if the node has refused the query.
+    pub(super) query: Option<QueryId>,
+    /// The number of the request.
+    pub(super) number: u64,
     /// When the request was sent. A tenure counts from then, because every grant begins later.
     pub(super) asked: Clocks,
     /// Number of members that were asked.
     pub(super) targets: usize,
+    pub(super) answered: Votes,
+    /// The time until a quorum had answered.
+    pub(super) rtt: Option<Duration>,
     /// When its attempts fail without waiting for the other seats, because a majority has decided and not granted.
     pub(super) give_up_at: Option<Instant>,
     /// One for each item of the request.
@@ -32,45 +39,67 @@ pub(super) struct Tally {
     pub(super) granted: Votes,
     /// The seats that have granted or refused.
     pub(super) decided: Votes,
-    /// Those seats, and from when each may grant the next attempt, the earliest first.
-    free_at: Vec<(Instant, Seat)>,
-    /// The greatest term that a refusal has named.
-    pub(super) greatest_term: u64,
+    /// What each of them needs to grant the next attempt, the least demanding first.
+    conditions: Vec<Condition>,
+    /// The greatest ticket that a voter has proposed.
+    pub(super) ticket: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Condition {
+    /// When the lease may be free, unless it is.
+    free_at: Option<Instant>,
+    /// The least acceptable term, if the voter has refused the proposed one.
+    term: Option<u64>,
+    seat: Seat,
+}
+
+/// When and with which term a quorum may grant the next attempt.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Retry {
+    pub(super) at: Instant,
+    pub(super) term: Option<u64>,
 }
 
 impl Tally {
     pub(super) fn new(name: NameHash, action: Action) -> Self {
-        let (granted, decided) = (Votes::default(), Votes::default());
-        let is_closed = action == Action::Release;
-        Self { name, action, is_closed, granted, decided, free_at: Vec::new(), greatest_term: 0 }
+        Self {
+            name,
+            action,
+            is_closed: action.term().is_none(),
+            granted: Votes::default(),
+            decided: Votes::default(),
+            conditions: Vec::new(),
+            ticket: FIRST_TICKET,
+        }
     }
 
-    /// Returns when a majority may grant the next attempt, if a majority has decided on this one.
-    pub(super) fn retry_at(&self) -> Option<Instant> {
-        let mut free = Votes::default();
-        self.free_at.iter().find_map(|&(at, seat)| {
-            free.insert(seat);
-            free.is_majority().then_some(at)
-        })
+    /// Returns the conditions of the least demanding quorum, so that a minority with wrong clocks does not set the term.
+    /// Returns `None` if no quorum has decided.
+    pub(super) fn retry(&self, now: Instant) -> Option<Retry> {
+        let mut votes = Votes::default();
+        let last = self.conditions.iter().find(|condition| {
+            votes.insert(condition.seat);
+            votes.is_majority()
+        })?;
+        Some(Retry { at: last.free_at.unwrap_or(now), term: last.term })
     }
 
     /// Returns whether this is an attempt to acquire the lease that has neither succeeded nor failed.
     pub(super) fn is_open_attempt(&self) -> bool {
-        !self.is_closed && matches!(self.action, Action::Acquire { .. })
+        !self.is_closed && matches!(self.action, Action::Acquire { .. } | Action::Enqueue { .. })
     }
 }
 
 impl Round {
-    /// Closes the open attempts, and returns them.
-    pub(super) fn take_attempts(&mut self) -> Vec<Tally> {
+    /// Closes the open attempts. Returns the round as it was before.
+    pub(super) fn give_up(&mut self) -> Self {
+        let before = self.clone();
         self.give_up_at = None;
-        let attempts = self.tallies.iter_mut().filter(|tally| tally.is_open_attempt());
-        let close = |tally: &mut Tally| {
-            let open = tally.clone();
-            tally.is_closed = true;
-            open
-        };
-        attempts.map(close).collect()
+        for tally in &mut self.tallies {
+            tally.is_closed |= tally.is_open_attempt();
+        }
+        before
     }
 
     /// Counts the answer of a seat. A wait of more than `max_wait` is cut short.
@@ -79,22 +108,28 @@ impl Round {
             return;
         };
         let Ok(seat) = Seat::new(ordinal.into(), count.into()) else { return };
+        self.answered.insert(seat);
+        if self.answered.is_majority() {
+            self.rtt.get_or_insert(now.saturating_duration_since(self.asked.monotonic));
+        }
+        let after = |wait: u32| Some(now + Duration::from_millis(wait.into()).min(max_wait));
         for (tally, decision) in self.tallies.iter_mut().zip(decisions) {
-            let wait = match decision {
-                Decision::Granted => {
-                    tally.granted.insert(seat);
-                    Duration::ZERO
+            let mut condition = Condition { free_at: None, term: None, seat };
+            match decision {
+                Decision::Granted => tally.granted.insert(seat),
+                Decision::Refused { wait } => condition.free_at = after(wait),
+                Decision::Queued { wait, ticket } => {
+                    condition.free_at = after(wait);
+                    tally.ticket = tally.ticket.max(ticket);
                 }
-                Decision::Refused { wait } => Duration::from_millis(wait.into()).min(max_wait),
                 Decision::StaleTerm { greatest } => {
-                    tally.greatest_term = tally.greatest_term.max(greatest);
-                    Duration::ZERO
+                    condition.term = Some(greatest.saturating_add(1))
                 }
                 Decision::Full | Decision::Released => continue,
-            };
+            }
             tally.decided.insert(seat);
-            tally.free_at.push((now + wait, seat));
-            tally.free_at.sort_unstable();
+            tally.conditions.push(condition);
+            tally.conditions.sort_unstable();
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Seats, and what counts as a quorum.
 
+use alloc::vec::Vec;
 use core::fmt::{self, Display};
 use core::str::FromStr;
 
@@ -78,8 +79,9 @@ impl Votes {
         self.0[seat.ordinal()] = Some(seat.count);
     }
 
-    pub(super) fn contains(&self, ordinal: usize) -> bool {
-        self.0[ordinal].is_some()
+    /// Returns the ordinals below `count` that are not in the set.
+    pub(super) fn missing(&self, count: usize) -> Vec<usize> {
+        (0..count).filter(|&ordinal| self.0[ordinal].is_none()).collect()
     }
 
     pub(super) fn len(&self) -> usize {

@@ -6,8 +6,10 @@ use core::time::Duration;
 use proptest::collection::vec;
 use proptest::prelude::*;
 
+use super::grants::Grants;
 use super::message::{self, Action, Decision, NameHash, Reply, Request};
-use super::{Clocks, Grants, LeaseEvent, Leases, Seat, TOPIC};
+use super::queue::MAX_WAITERS;
+use super::{Clocks, LeaseEvent, Leases, Seat};
 use crate::{Config, Epoch, Event, Instant, Local, Node, NodeId, QueryEvent, Targets, Topic};
 
 const T: Duration = Leases::DURATION;
@@ -22,13 +24,25 @@ fn at(millis: u64) -> Clocks {
 }
 
 fn seat() -> Grants {
-    Grants::new(at(0), Seat::new(0, 1).unwrap(), T)
+    Grants::new(at(0), T)
 }
 
 /// Returns what a seat decides about the request with this number of a process.
 fn ask(seat: &mut Grants, millis: u64, (process, number): (u64, u64), action: Action) -> Decision {
     let request = Request { process, number, duration: T.as_millis() as u32 };
-    seat.decide(at(millis).monotonic, &request, &[(NameHash::new(NAME), action)]).unwrap()[0]
+    seat.decide(at(millis), member(process), &request, &[(NameHash::new(NAME), action)]).unwrap()[0]
+}
+
+fn member(process: u64) -> NodeId {
+    NodeId::from_u128(process.into())
+}
+
+fn enqueue(term: u64, ticket: Option<u64>) -> Action {
+    Action::Enqueue { term: TERM + term, is_from_clock: false, ticket }
+}
+
+fn take_offers(seat: &mut Grants) -> Vec<NodeId> {
+    core::mem::take(&mut seat.offers).into_keys().collect()
 }
 
 fn acquire(term: u64) -> Action {
@@ -107,8 +121,53 @@ fn a_term_outlives_its_evicted_grant() {
     assert_eq!(ask(seat, 5_000, (1, 1), acquire(7)), Decision::Granted);
     let others = (0..Leases::MAX_GRANTS).map(|number| NameHash::new(&alloc::format!("{number}")));
     let releases: Vec<_> = others.map(|name| (name, Action::Release)).collect();
-    seat.decide(at(9_000).monotonic, &Request { process: 2, number: 1, duration: 0 }, &releases);
+    seat.decide(at(9_000), member(2), &Request { process: 2, number: 1, duration: 0 }, &releases);
     assert_eq!(ask(seat, 9_000, (2, 2), acquire(7)), Decision::StaleTerm { greatest: TERM + 7 });
+}
+
+#[test]
+fn free_lease_is_reserved_for_the_first_waiter_until_its_offer_expires() {
+    let seat = &mut seat();
+    let queued = |wait, ticket| Decision::Queued { wait, ticket };
+    assert_eq!(ask(seat, 5_000, (1, 1), enqueue(0, None)), Decision::Granted);
+    assert_eq!(ask(seat, 5_000, (2, 1), enqueue(1, None)), queued(1_000, 2));
+    assert_eq!(take_offers(seat), []);
+    ask(seat, 5_100, (1, 2), Action::Release);
+    assert_eq!(take_offers(seat), [member(2)]);
+    assert_eq!(ask(seat, 5_200, (1, 3), enqueue(1, None)), queued(900, 3));
+    assert_eq!(take_offers(seat), []);
+    assert_eq!(ask(seat, 6_100, (1, 4), enqueue(1, Some(3))), Decision::Granted);
+}
+
+#[test]
+fn yield_restores_the_term_only_for_the_request_that_it_names() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (1, 1), enqueue(5, None)), Decision::Granted);
+    ask(seat, 5_000, (1, 4), Action::Yield { number: 3 });
+    assert_eq!(ask(seat, 5_000, (1, 5), enqueue(9, None)), Decision::Granted);
+    ask(seat, 5_000, (1, 6), Action::Yield { number: 5 });
+    assert_eq!(ask(seat, 5_000, (2, 1), acquire(5)), Decision::StaleTerm { greatest: TERM + 5 });
+}
+
+#[test]
+fn flood_of_waiters_is_bounded_and_expires() {
+    let seat = &mut seat();
+    let mut next_ticket = |millis, name: usize, process| {
+        let item = (NameHash::new(&alloc::format!("{name}")), enqueue(millis, None));
+        let request = Request { process, number: millis, duration: 0 };
+        match seat.decide(at(millis), member(process), &request, &[item]).unwrap()[0] {
+            Decision::Queued { ticket, .. } => Some(ticket),
+            _ => None,
+        }
+    };
+    for waiter in 0..MAX_WAITERS {
+        next_ticket(5_000, waiter / 32, waiter as u64);
+    }
+    assert_eq!([40, 41].map(|process| next_ticket(5_000, 0, process)), [Some(33); 2]);
+    assert_eq!(
+        [40, 41, 42].map(|process| next_ticket(9_000, 0, process)),
+        [None, Some(2), Some(3)]
+    );
 }
 
 /// A node that has the only seat.
@@ -236,6 +295,12 @@ fn payloads_have_the_bytes_of_the_protocol_page() {
     let decisions = [Decision::Granted, refused, stale, Decision::Full, Decision::Released];
     let answer = message::encode(&Reply { ordinal: 1, count: 3 }, &decisions);
     assert_eq!(answer, [1, 3, 0, 1, 0xac, 2, 2, 5, 3, 4]);
+
+    let enqueue = Action::Enqueue { term: 5, is_from_clock: true, ticket: Some(7) };
+    let actions = [enqueue, Action::Yield { number: 9 }, Action::Offer];
+    assert_eq!(message::encode(&(), &actions), [3, 5, 1, 1, 7, 4, 9, 5]);
+    assert_eq!(message::encode(&(), &[Decision::Queued { wait: 6, ticket: 7 }]), [5, 6, 7]);
+    assert_eq!(Topic::LEASES, Topic::new("gossip/lease"));
 }
 
 /// Draws a valid payload with extreme numbers, and damages it or not; or any bytes.
@@ -257,10 +322,18 @@ fn numbers() -> impl Strategy<Value = u64> {
 }
 
 fn questions() -> impl Strategy<Value = Vec<u8>> {
-    let item = (0..3_usize, numbers()).prop_map(|(kind, term)| {
+    let item = (0..7_usize, numbers()).prop_map(|(kind, term)| {
         (
             NameHash::new(NAME),
-            [Action::Acquire { term }, Action::Renew { term }, Action::Release][kind],
+            [
+                Action::Acquire { term },
+                Action::Renew { term },
+                Action::Release,
+                Action::Enqueue { term, is_from_clock: true, ticket: None },
+                Action::Enqueue { term, is_from_clock: false, ticket: Some(term) },
+                Action::Yield { number: term },
+                Action::Offer,
+            ][kind],
         )
     });
     payloads((numbers(), numbers(), vec(item, 0..4)).prop_map(|(process, number, items)| {
@@ -269,9 +342,10 @@ fn questions() -> impl Strategy<Value = Vec<u8>> {
 }
 
 fn answers() -> impl Strategy<Value = Vec<u8>> {
-    let decision = (0..4_usize, numbers()).prop_map(|(kind, greatest)| {
+    let decision = (0..5_usize, numbers()).prop_map(|(kind, greatest)| {
         let refused = Decision::Refused { wait: greatest as u32 };
-        [Decision::Granted, refused, Decision::StaleTerm { greatest }, Decision::Full][kind]
+        let queued = Decision::Queued { wait: greatest as u32, ticket: greatest };
+        [Decision::Granted, refused, queued, Decision::StaleTerm { greatest }, Decision::Full][kind]
     });
     payloads((0..17_u8, 0..17_u8, vec(decision, 0..4)).prop_map(|(ordinal, count, decisions)| {
         message::encode(&Reply { ordinal, count }, &decisions)
@@ -285,7 +359,7 @@ proptest! {
         alone.leases.acquire(at(5_000), NAME).unwrap();
         for (millis, (question, answer)) in (5_000..).step_by(1_500).zip(steps) {
             let now = at(millis).monotonic;
-            alone.node.query(now, Topic::new(TOPIC), &question, &Targets::All, T).unwrap();
+            alone.node.query(now, Topic::LEASES, &question, &Targets::All, T).unwrap();
             for reply in alone.ask(millis) {
                 if let Event::Query(QueryEvent::Answered { id, from, .. }) = reply {
                     let payload = answer.as_slice().into();

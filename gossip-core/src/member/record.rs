@@ -117,6 +117,11 @@ impl<A, M> Claim<A, M> {
         self.versions[1] >= 3
     }
 
+    /// Returns whether the member, as a voter, queues the waiters of a lease, as all do from the minor version 3 on.
+    pub(crate) fn queues_waiters(&self) -> bool {
+        self.versions[1] >= 3
+    }
+
     /// Returns whether the member remembers a query until its deadline, as all do from the minor version 1 on. Earlier
     /// ones forget it after five minutes, and their applications would receive it again.
     pub(crate) fn remembers_queries(&self) -> bool {

@@ -1,0 +1,105 @@
+//! The voter's side of the exchange: it answers requests unless it must abstain, and sends offers.
+
+use alloc::collections::BTreeSet;
+use alloc::vec;
+use alloc::vec::Vec;
+use core::mem;
+use core::time::Duration;
+
+use super::directory::Directory;
+use super::grants::Grants;
+use super::message::{self, Action, Item, Reply, Request};
+use super::{Clocks, Context, LeaseEvent, LeaseWarning, Seat};
+use crate::{Address, Node, NodeId, QueryId, Targets, Topic};
+
+/// Number of unacknowledged offers, which must leave queries for renewals. A waiter also asks without an offer.
+const MAX_OPEN_OFFERS: usize = 256;
+
+#[derive(Clone, Debug)]
+pub(super) struct Voter {
+    pub(super) seat: Seat,
+    pub(super) grants: Grants,
+    pub(super) open_offers: BTreeSet<QueryId>,
+    offer_timeout: Duration,
+    reported_conflict: Option<NodeId>,
+}
+
+impl Voter {
+    pub(super) fn new(now: Clocks, seat: Seat, duration: Duration) -> Self {
+        Self {
+            seat,
+            grants: Grants::new(now, duration),
+            open_offers: BTreeSet::new(),
+            offer_timeout: duration / 4,
+            reported_conflict: None,
+        }
+    }
+
+    /// Returns a live member whose seat conflicts with this one.
+    pub(super) fn conflict<A: Address>(
+        &self,
+        node: &Node<A>,
+        directory: &Directory,
+    ) -> Option<(NodeId, Seat)> {
+        let own = node.local().id();
+        directory
+            .seats(node)
+            .find(|&(member, other)| member != own && self.seat.conflicts_with(other))
+    }
+
+    /// Returns the answer to a request, or `None` to decline it.
+    pub(super) fn on_request<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        from: NodeId,
+        request: &Request,
+        items: &[Item],
+    ) -> Option<Vec<u8>> {
+        if cx.now.monotonic < self.grants.silent_until() {
+            // Otherwise a waiter could take this vote from the holder, just as the next voter restarts.
+            let mut of_holders = items.to_vec();
+            of_holders
+                .retain(|(_, action)| matches!(action, Action::Renew { .. } | Action::Release));
+            self.grants.decide(cx.now, from, request, &of_holders);
+            return None;
+        }
+        let seat = self.seat;
+        if let Some((member, other)) = self.conflict(cx.node, cx.directory) {
+            if self.reported_conflict.replace(member) != Some(member) {
+                let warning = LeaseWarning::SeatConflict { seat, member, other };
+                cx.events.push_back(LeaseEvent::Warning(warning));
+            }
+            return None;
+        }
+        self.reported_conflict = None;
+        let decisions = self.grants.decide(cx.now, from, request, items);
+        self.send_offers(cx);
+        let reply = Reply { ordinal: seat.ordinal() as u8, count: seat.count() as u8 };
+        Some(message::encode(&reply, &decisions?))
+    }
+
+    /// Handles a member that has died or left.
+    pub(super) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
+        self.grants.on_gone(cx.now.monotonic, member);
+        self.send_offers(cx);
+    }
+
+    pub(super) fn cancel_offers<A: Address>(&mut self, node: &mut Node<A>) {
+        for query in mem::take(&mut self.open_offers) {
+            node.cancel_query(query);
+        }
+    }
+
+    fn send_offers<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let now = cx.now.monotonic;
+        for (member, items) in mem::take(&mut self.grants.offers) {
+            let target = Targets::Members(vec![member]);
+            let room = MAX_OPEN_OFFERS - self.open_offers.len();
+            for items in message::batches(&items, cx.node.config()).take(room) {
+                let offer = message::encode(&Request::default(), items);
+                let query = cx.node.query(now, Topic::LEASES, &offer, &target, self.offer_timeout);
+                self.open_offers.extend(query.ok());
+            }
+        }
+    }
+}

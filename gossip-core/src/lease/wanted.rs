@@ -1,0 +1,137 @@
+//! A lease that this node wants or holds.
+
+use alloc::boxed::Box;
+use alloc::string::ToString;
+use core::time::Duration;
+
+use super::message::Action;
+use super::round::{Retry, Tally};
+use super::{Context, LeaseEvent, Tenure, directory};
+use crate::{Address, Instant};
+
+#[derive(Clone, Debug)]
+pub(super) struct Wanted {
+    pub(super) name: Box<str>,
+    pub(super) tenure: Option<Tenure>,
+    /// When to send the next request, never after the end of the tenure. `None` while an attempt to acquire is open.
+    pub(super) ask_at: Option<Instant>,
+    /// When to warn unless a quorum decides before. `None` after the warning.
+    pub(super) warn_at: Option<Instant>,
+    /// The place in the voters' queues.
+    ticket: Option<u64>,
+    /// The term for the next attempt, if the voters have refused the wall clock's.
+    next_term: Option<u64>,
+    /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
+    is_vacated: bool,
+    /// Whether a voter has offered the lease since the last request.
+    has_offer: bool,
+}
+
+impl Wanted {
+    pub(super) fn new(now: Instant, name: &str, warn_at: Instant) -> Self {
+        Self {
+            name: name.into(),
+            tenure: None,
+            ask_at: Some(now),
+            warn_at: Some(warn_at),
+            ticket: None,
+            next_term: None,
+            is_vacated: false,
+            has_offer: false,
+        }
+    }
+
+    pub(super) fn is_due(&self, now: Instant) -> bool {
+        self.ask_at.is_some_and(|at| at <= now)
+    }
+
+    /// Handles the end of another member's tenure.
+    pub(super) fn on_vacated(&mut self, ask_at: Instant) {
+        self.is_vacated = true;
+        self.ask_by(ask_at);
+    }
+
+    pub(super) fn on_offer(&mut self, now: Instant) {
+        self.has_offer = true;
+        // Candidates without a quorum would take turns at the remaining voters in a busy loop.
+        if self.ticket.is_some() {
+            self.ask_by(now);
+        }
+    }
+
+    fn ask_by(&mut self, deadline: Instant) {
+        self.ask_at = self.ask_at.map(|planned| planned.min(deadline));
+    }
+
+    /// Begins an attempt to acquire the lease.
+    pub(super) fn attempt(&mut self, clock_term: u64, may_enqueue: bool) -> Action {
+        self.ask_at = None;
+        self.is_vacated = false;
+        self.has_offer = false;
+        let is_from_clock = self.next_term.is_none();
+        let term = self.next_term.take().unwrap_or(clock_term);
+        if may_enqueue {
+            Action::Enqueue { term, is_from_clock, ticket: self.ticket }
+        } else {
+            Action::Acquire { term: term.max(clock_term) }
+        }
+    }
+
+    /// Plans the next attempt after a quorum has decided against this one.
+    pub(super) fn on_refused(
+        &mut self,
+        now: Instant,
+        tally: &Tally,
+        retry: Retry,
+        jitter: Duration,
+    ) {
+        self.next_term = retry.term;
+        self.ask_at = Some(if self.is_vacated { now } else { retry.at.max(now) } + jitter);
+        let Action::Enqueue { is_from_clock, ticket, .. } = tally.action else { return };
+        self.ticket = ticket.or(Some(tally.ticket));
+        // The voters disagree on the order until they have seen the ticket.
+        let is_split = ticket.is_none() && tally.granted.len() > 0;
+        if self.has_offer || is_split || (is_from_clock && retry.term.is_some()) {
+            self.ask_by(now);
+        }
+    }
+
+    /// Plans the next attempt after no quorum has decided. It goes to the back of the queues, because a candidate that
+    /// cannot win would block the voters that it reaches.
+    pub(super) fn on_no_quorum(&mut self, ask_at: Instant) {
+        self.ticket = None;
+        self.ask_at = Some(ask_at);
+    }
+
+    /// Begins or extends the tenure.
+    pub(super) fn hold<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        tenure: Tenure,
+        renew_at: Instant,
+    ) {
+        match self.tenure {
+            // The answers to a later renewal came first.
+            Some(held) if held.end() >= tenure.end() => return,
+            Some(_) => {}
+            None => {
+                let name = self.name.to_string();
+                let term = tenure.term();
+                directory::announce_holder(cx.node, cx.now.monotonic, &name, Some(term));
+                cx.events.push_back(LeaseEvent::Acquired { name, term });
+            }
+        }
+        self.tenure = Some(tenure);
+        self.ask_at = Some(renew_at);
+        self.ticket = None;
+    }
+
+    /// Ends the tenure, if there is one.
+    pub(super) fn lose<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        if let Some(tenure) = self.tenure.take() {
+            directory::announce_holder(cx.node, cx.now.monotonic, &self.name, None);
+            cx.events
+                .push_back(LeaseEvent::Lost { name: self.name.to_string(), term: tenure.term() });
+        }
+    }
+}
