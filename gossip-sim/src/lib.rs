@@ -74,6 +74,7 @@
 //! | [`random_churn`] | churn, long partitions, heavy writes, TTLs | nodes converge quickly, and the last write wins |
 //! | [`random_partitions`] | outages of a shared link, with pauses and crashes | undisturbed members never mark each other as dead |
 //! | [`random_leases`] | failing holders and voters, clock drift, a changing number of voters | a lease never has two holders, and ends up with a stable one |
+//! | [`random_lease_turns`] | rolling restarts, query floods, one failing member or wrong clock | undisturbed members keep their leases and get their turns |
 //!
 //! [`swarm::random_deliveries`] checks the same delivery guarantees for swarms.
 
@@ -99,7 +100,7 @@ pub use network::{
 pub use report::log::{LoggedEvent, PacketTap, Place};
 pub use scenarios::{
     DeliveryCounts, LeaseCounts, random_absences, random_churn, random_deliveries, random_faults,
-    random_leases, random_messages, random_partitions,
+    random_lease_turns, random_leases, random_messages, random_partitions,
 };
 pub use sim::{DetectionTimes, Sim, SimConfig, local};
 

@@ -1,18 +1,18 @@
 //! The lease state machine of a process, driven as a real driver would.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gossip_core::lease::{Clocks, LeaseError, Leases};
-use gossip_core::{Event, LocalEvent, Node};
+use gossip_core::{Event, Instant, LocalEvent, Node};
 
 use crate::random::Random;
 
 /// The lease state machine of one process.
 pub(crate) struct HostedLeases {
     pub(crate) machine: Leases,
-    /// The leases that the application wants or holds.
-    pub(crate) wanted: BTreeSet<String>,
+    /// The leases that the application wants or holds, and since when, by the node's clock.
+    pub(crate) wanted: BTreeMap<String, Instant>,
     entropy: Random,
 }
 
@@ -23,12 +23,12 @@ impl HostedLeases {
         mut entropy: Random,
     ) -> Result<Self, LeaseError> {
         let machine = Leases::new(node, duration, &entropy.bytes())?;
-        Ok(Self { machine, wanted: BTreeSet::new(), entropy })
+        Ok(Self { machine, wanted: BTreeMap::new(), entropy })
     }
 
     pub(crate) fn acquire(&mut self, now: Clocks, name: &str) -> Result<(), LeaseError> {
         self.machine.acquire(now, name)?;
-        self.wanted.insert(name.into());
+        self.wanted.entry(name.into()).or_insert(now.monotonic);
         Ok(())
     }
 
@@ -39,7 +39,7 @@ impl HostedLeases {
 
     /// Starts a leave. Leases are released first, while the node can still send queries.
     pub(crate) fn leave(&mut self, node: &mut Node<u32>, now: Clocks) {
-        for name in std::mem::take(&mut self.wanted) {
+        for name in std::mem::take(&mut self.wanted).into_keys() {
             self.machine.release(node, now, &name);
         }
         self.machine.handle_timeout(node, now);

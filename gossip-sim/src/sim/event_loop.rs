@@ -13,6 +13,7 @@ impl Sim {
     /// Runs the next entry, unless it is later than `limit`.
     pub(super) fn step(&mut self, limit: Instant) -> bool {
         self.update_clear_paths();
+        self.update_lease_liveness();
         let Some((at, entry)) = self.timeline.pop(limit.as_micros()) else { return false };
         self.now = Instant::from_micros(at);
         match entry {

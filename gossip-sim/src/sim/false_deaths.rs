@@ -69,9 +69,12 @@ impl Sim {
 
     /// Returns whether a node is undisturbed, and so are its datagrams to another.
     fn can_send(&self, from: usize, to: usize) -> bool {
+        self.hosts[from].pauses == 0 && self.can_send_now(from, to)
+    }
+
+    pub(super) fn can_send_now(&self, from: usize, to: usize) -> bool {
         let host = &self.hosts[from];
         self.is_running(from)
-            && host.pauses == 0
             && host.datagram_time == 0
             && host.source() == host.local.address
             && self.links.is_clear(from, to, host.config.datagram_budget)

@@ -154,6 +154,7 @@ impl Sim {
             if let LeaseEvent::Acquired { name, term } = &event {
                 self.check_tenure(index, name, *term);
             }
+            self.check_lease_event(index, &event);
             self.with_app(index, |app, cx| app.on_lease_event(cx, &event));
             has_any = true;
         }
@@ -165,7 +166,7 @@ impl Sim {
         let host = &self.hosts[index];
         let Some(leases) = host.leases.as_ref().filter(|_| self.config.checks) else { return };
         let held = |name: &String| Some((name.clone(), host.tenure(self.now, name)?));
-        let held: Vec<(String, Tenure)> = leases.wanted.iter().filter_map(held).collect();
+        let held: Vec<(String, Tenure)> = leases.wanted.keys().filter_map(held).collect();
         for (name, tenure) in held {
             self.check_tenure(index, &name, tenure.term());
         }

@@ -12,6 +12,7 @@ mod faults;
 mod network;
 
 mod keys_files;
+mod lease_liveness;
 mod leases;
 mod membership;
 mod messages;
@@ -31,6 +32,7 @@ use gossip_core::{Instant, NodeId};
 
 use false_deaths::ClearPaths;
 pub use faults::DetectionTimes;
+use lease_liveness::LeaseLiveness;
 use properties::Property;
 pub use setup::{SimConfig, local};
 
@@ -104,6 +106,7 @@ pub struct Sim {
     views: Views,
     checks: Option<Checks>,
     clear_paths: Option<ClearPaths>,
+    lease_liveness: Option<LeaseLiveness>,
     deliveries: Deliveries,
     writes: Writes,
     log: Log,

@@ -90,6 +90,7 @@ impl Sim {
             views: Views::default(),
             checks: config.checks.then(Checks::default),
             clear_paths: None,
+            lease_liveness: None,
             deliveries: Deliveries::default(),
             writes: Writes::default(),
             log: Log::default(),

@@ -1,6 +1,8 @@
 //! Leases. The simulator checks in each run that no two nodes hold one, and that terms grow.
 
+mod clocks;
 mod limits;
+mod liveness;
 mod warnings;
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Lease failover time, availability and mutual exclusion.
+//! Lease failover time, availability, fairness and mutual exclusion.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use clap::{Args, value_parser};
 use gossip_core::lease::{LeaseEvent, Leases};
 use gossip_core::{Event, Instant};
 use gossip_sim::raw::Random;
-use gossip_sim::{App, Cx, Fault, Sim, random_leases};
+use gossip_sim::{App, Cx, Fault, Sim, random_lease_turns, random_leases};
 use serde::Serialize;
 
 use super::parallel::{CallOnDrop, in_parallel};
@@ -22,7 +22,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// The stream of randomness that chooses the moments.
 const STREAM: u64 = u64::MAX;
 
-/// Measures five candidates, three of them voters, and runs [`random_leases`] with many seeds.
+/// Measures five candidates, three of them voters, and runs [`random_leases`] and [`random_lease_turns`] with many seeds.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Lease {
     /// Number of runs with random faults, starting at --seed.
@@ -101,6 +101,7 @@ impl Lease {
         let samples = samples.into_iter().collect::<Result<Vec<_>, _>>()?;
         let results = in_parallel(self.runs, threads, |number| {
             let _done = CallOnDrop(&done);
+            random_lease_turns(first.wrapping_add(number));
             Ok(random_leases(first.wrapping_add(number)))
         });
         let figures = Figures {
