@@ -9,6 +9,7 @@ use gossip_core::{Epoch, KeyEvent, KeyLimit, NodeId, Reject, Topic};
 use tracing::field::display;
 use tracing::{debug, error, info, trace, warn};
 
+use crate::lease::LeaseLoss;
 use crate::{
     Closed, DetectorEvent, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node, Report,
     SnapshotError, Update, Warning,
@@ -36,6 +37,12 @@ pub(crate) enum Entry {
     KeyLimit(KeyLimit),
     /// A file was written after a failure.
     FileWritten(PathBuf),
+    /// The wall clock has stepped, or the machine has slept.
+    ClockStep,
+    /// A caller has lost its lease.
+    LeaseLost { name: String, loss: LeaseLoss },
+    /// A wait for readiness has timed out before this voter votes.
+    ReadyWithoutVote,
 }
 
 impl Entry {
@@ -64,6 +71,11 @@ impl Entry {
                 debug!(%node, seed, error, "cannot resolve seed");
             }
             Self::KeyLimit(limit) => warn!(%node, "write rejected: {limit}"),
+            Self::ClockStep => info!(%node, "{}", LeaseLoss::ClockStep),
+            Self::LeaseLost { name, loss } => warn!(%node, "lost the lease {name:?}: {loss}"),
+            Self::ReadyWithoutVote => {
+                warn!(%node, "ready, but not voting yet: restarting another voter now can end leases");
+            }
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");
             }

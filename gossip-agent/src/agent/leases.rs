@@ -3,22 +3,26 @@
 //! The agent cannot reliably notify a client that its lease was lost, so each response *promises* it a period of time.
 //! The agent gives up a lease only when the client releases it or the last promise has expired.
 
+mod parked;
+
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_tokio::Gossip;
-use gossip_tokio::lease::{Lease, LeaseError, Seat};
+use gossip_tokio::lease::{Lease, LeaseError, LeaseLoss, Seat};
+use gossip_tokio::{Gossip, Pending};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::api::types::lease::Grant;
+use self::parked::Parked;
+use crate::api::types::lease::{Grant, MAX_WAIT};
 
 /// The lease settings of an agent, and its promises to clients.
 pub(crate) struct Leases {
     pub(crate) seat: Option<Seat>,
     duration: Duration,
     state: Arc<watch::Sender<State>>,
+    parked: Parked<Pending<Result<Lease, LeaseError>>>,
 }
 
 #[derive(Default)]
@@ -44,8 +48,8 @@ pub(crate) enum Refusal {
     Node(#[from] LeaseError),
     #[error("the agent is leaving the cluster")]
     Leaving,
-    #[error("the lease was lost: a quorum of voters did not renew it in time")]
-    Lost,
+    #[error("the lease was lost: {0}")]
+    Lost(LeaseLoss),
     #[error("unknown id: the lease has expired or was released, or the agent has restarted")]
     Unknown,
 }
@@ -58,23 +62,40 @@ impl Default for Leases {
 
 impl Leases {
     pub(super) fn new(seat: Option<Seat>, duration: Duration) -> Self {
-        Self { seat, duration, state: Arc::default() }
+        Self { seat, duration, state: Arc::default(), parked: Parked::new() }
     }
 
-    /// Waits for a lease, and makes the first promise. Dropping the future withdraws the client.
-    pub(crate) async fn acquire(&self, gossip: &Gossip, name: &str) -> Result<Grant, Refusal> {
+    /// Waits for a lease, and makes the first promise. Returns `None` after `wait`. Dropping the future withdraws the
+    /// client.
+    pub(crate) async fn acquire(
+        &self,
+        gossip: &Gossip,
+        name: &str,
+        wait: Duration,
+    ) -> Result<Option<Grant>, Refusal> {
+        let deadline = Instant::now() + wait;
         loop {
+            let mut place = self.parked.take(name).unwrap_or_else(|| gossip.lease(name).acquire());
             let lease = tokio::select! {
                 biased;
                 () = self.until(|state| state.is_closed) => return Err(Refusal::Leaving),
-                lease = gossip.lease(name).acquire() => lease?,
+                lease = &mut place => lease?,
+                () = sleep_until(deadline) => {
+                    if wait == MAX_WAIT {
+                        self.parked.insert(name, place);
+                    }
+                    return Ok(None);
+                }
             };
             // The node may have lost the lease before its promise to the former client has expired.
-            self.until(|state| state.is_closed || !state.promises.contains_key(name)).await;
+            let is_free = self.until(|state| state.is_closed || !state.promises.contains_key(name));
+            if timeout_at(deadline, is_free).await.is_err() {
+                return Ok(None);
+            }
             if let Some(grant) = self.insert(lease) {
                 tracing::info!("a client acquired the lease {name:?} in term {}", grant.term);
                 tokio::spawn(expire(Arc::clone(&self.state), name.into(), grant.id.clone()));
-                return Ok(grant);
+                return Ok(Some(grant));
             }
         }
     }
@@ -88,7 +109,9 @@ impl Leases {
             result = match state.promise(name, id) {
                 None => Err(Refusal::Unknown),
                 Some(promise) if is_closed && promise.lease.is_held() => Err(Refusal::Leaving),
-                Some(promise) => promise.extend(self.duration).ok_or(Refusal::Lost),
+                Some(promise) => promise.extend(self.duration).ok_or_else(|| {
+                    Refusal::Lost(promise.lease.loss().unwrap_or(LeaseLoss::Expired))
+                }),
             };
             false
         });
@@ -187,16 +210,30 @@ mod tests {
         builder.seat(0, 1).lease_duration(DURATION).start().await.unwrap()
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn client_keeps_its_place_between_waits_of_maximum_length() {
+        let leases = Leases::default();
+        let gossip = gossip_tokio::bind("127.0.0.1:0").cluster("test").start().await.unwrap();
+        for (wait, places) in
+            [(DURATION, 0), (MAX_WAIT, 1), (MAX_WAIT, 1), (DURATION, 0), (MAX_WAIT, 1)]
+        {
+            assert!(leases.acquire(&gossip, "job", wait).await.unwrap().is_none());
+            assert_eq!(gossip.lease_status().waiting, places);
+        }
+        leases.acquire(&gossip, "other", 4 * DURATION).await.unwrap();
+        assert_eq!(gossip.lease_status().waiting, 0, "the client has not returned");
+    }
+
     /// A second node stands in for the same one after an early loss, which takes a jump of the wall clock.
     #[tokio::test]
     async fn next_client_waits_for_promise_of_lost_lease() {
         let (leases, before, after) =
             (Leases::new(None, DURATION), only_seat().await, only_seat().await);
-        let first = leases.acquire(&before, "job").await.unwrap();
+        let first = leases.acquire(&before, "job", MAX_WAIT).await.unwrap().unwrap();
         let until = leases.state.borrow().promises["job"].until;
         before.shutdown().await;
         assert!(leases.renew("job", &first.id).is_err());
-        let second = leases.acquire(&after, "job").await.unwrap();
+        let second = leases.acquire(&after, "job", MAX_WAIT).await.unwrap().unwrap();
         assert!(Instant::now() >= until);
         assert!(matches!(leases.release("job", &first.id), Err(Refusal::Unknown)));
         leases.release("job", &second.id).unwrap();

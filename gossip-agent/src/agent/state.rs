@@ -89,7 +89,7 @@ impl Agent {
     }
 
     /// Returns whether a shutdown was requested, as opposed to caused by an error.
-    pub(super) fn is_stopping(&self) -> bool {
+    pub(crate) fn is_stopping(&self) -> bool {
         self.is_stopping.load(Ordering::Relaxed)
     }
 
@@ -100,6 +100,10 @@ impl Agent {
             Some("the agent is leaving the cluster")
         } else if gossip.is_ready() {
             None
+        } else if gossip.lease_status().delays_readiness {
+            Some(
+                "the agent does not vote yet: that takes one lease-duration, and a seat without a conflict",
+            )
         } else if gossip.read(|node| node.live_peer_count()) == 0 {
             Some("no other member is live: the log explains why each seed failed")
         } else if gossip.read(|node| node.keys().is_refusing()) {

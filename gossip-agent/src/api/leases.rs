@@ -8,7 +8,6 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use gossip_core::lease::{LeaseError, Leases};
 use serde::Deserialize;
-use tokio::time::timeout;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
@@ -57,7 +56,7 @@ pub(super) async fn holder(
     Name(Lease { name }): Name<Lease>,
 ) -> ApiResult<Json<Holder>> {
     let (id, term) = agent.gossip.read(|node| Leases::holder(node, &name)).ok_or_else(|| {
-        let reason = seat_fault(&agent).map(|fault| format!(": {fault}")).unwrap_or_default();
+        let reason = quorum_fault(&agent).map(|fault| format!(": {fault}")).unwrap_or_default();
         ApiError::new(
             StatusCode::NOT_FOUND,
             format!("no live member holds the lease {name:?}{reason}"),
@@ -66,8 +65,8 @@ pub(super) async fn holder(
     Ok(Json(Holder { member: id.to_string(), name: agent.name(&id), term }))
 }
 
-/// Returns why the voters cannot grant leases, as far as their seat keys show.
-fn seat_fault(agent: &Agent) -> Option<String> {
+/// Returns why the voters cannot grant leases, as far as their seat keys and their last responses show.
+fn quorum_fault(agent: &Agent) -> Option<String> {
     let seats = agent.gossip.read(Leases::seats);
     for (index, (member, seat)) in seats.iter().enumerate() {
         if let Some((rival, other)) = seats[..index].iter().find(|it| it.1.conflicts_with(*seat)) {
@@ -80,15 +79,24 @@ fn seat_fault(agent: &Agent) -> Option<String> {
             "no member is a voter; start three agents with --seat 0/3, 1/3 and 2/3".into(),
         );
     };
-    let (live, needed) = (seats.len(), count / 2 + 1);
-    (live < needed)
-        .then(|| format!("a quorum needs {needed} of {count} voters (live voters: {live})"))
+    let needed = count / 2 + 1;
+    let shortfall = if seats.len() < needed {
+        format!("live voters: {}", seats.len())
+    } else {
+        let missing = agent.gossip.lease_status().missing_voters?;
+        format!(
+            "seats {missing:?} are unreachable, have just started, or have a shorter lease-duration"
+        )
+    };
+    Some(format!("a quorum needs {needed} of {count} voters ({shortfall})"))
 }
 
 /// Acquire a lease
 ///
 /// Waits for the lease, and returns 409 if `wait_ms` expires first. The wait counts against `remaining_ms`, so renew
 /// once before you start the work, and then about 16 times per `duration_ms`.
+///
+/// After a wait of the maximum length, repeat the request within a second to keep your place in the queue.
 #[utoipa::path(
     post,
     path = "/v1/leases/{*name}",
@@ -107,11 +115,12 @@ pub(super) async fn acquire(
             MAX_WAIT.as_millis()
         )));
     }
-    let grant = timeout(wait, agent.leases.acquire(&agent.gossip, &name)).await.map_err(|_| {
-        let text = "the lease has another holder, or no quorum of voters responds: try again";
-        ApiError::new(StatusCode::CONFLICT, text)
-    })?;
-    Ok(Json(grant?))
+    let grant = agent.leases.acquire(&agent.gossip, &name, wait).await?;
+    grant.map(Json).ok_or_else(|| {
+        let reason =
+            quorum_fault(&agent).unwrap_or("the lease is taken, or the wait was too short".into());
+        ApiError::new(StatusCode::CONFLICT, format!("{reason}: try again"))
+    })
 }
 
 /// Renew a lease
@@ -162,7 +171,7 @@ impl From<Refusal> for ApiError {
             Refusal::Node(LeaseError::TooMany) => StatusCode::INSUFFICIENT_STORAGE,
             Refusal::Node(_) => StatusCode::BAD_REQUEST,
             Refusal::Leaving => StatusCode::SERVICE_UNAVAILABLE,
-            Refusal::Lost => StatusCode::CONFLICT,
+            Refusal::Lost(_) => StatusCode::CONFLICT,
             Refusal::Unknown => StatusCode::NOT_FOUND,
         };
         Self::new(status, refusal.to_string())

@@ -5,23 +5,40 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
+use super::input::Options;
 use super::types::{Ready, Reloaded};
 use crate::agent::state::Agent;
 
+/// What readiness includes. Unknown parameters are ignored, because probes add some to defeat caches.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Criteria {
+    /// With `false`, a voter is ready before it votes.
+    voting: Option<bool>,
+}
+
 /// Check readiness
 ///
-/// An agent is ready once it has joined its cluster and received the key-value store, or immediately if it has no seeds
-/// other than itself. It then stays ready until it leaves, even if it is isolated or loses its last peer. Health
-/// checks do not affect readiness.
+/// An agent is ready once it has joined its cluster, has received the key-value store and, if it has a seat, votes. It
+/// is ready immediately if it has no seeds other than itself. It then stays ready until it leaves, even if it is
+/// isolated or loses its last peer. Health checks do not affect readiness.
 ///
 /// Returns 503 with the reason in `error` if the agent is not ready. Like every API route, this one requires the token.
-#[utoipa::path(get, path = "/v1/ready", responses((status = 200, body = Ready)))]
-pub(super) async fn ready(State(agent): State<Arc<Agent>>) -> ApiResult<Json<Ready>> {
+#[utoipa::path(get, path = "/v1/ready", params(Criteria), responses((status = 200, body = Ready)))]
+pub(super) async fn ready(
+    State(agent): State<Arc<Agent>>,
+    Options(Criteria { voting }): Options<Criteria>,
+) -> ApiResult<Json<Ready>> {
+    let is_excused = voting == Some(false)
+        && !agent.is_stopping()
+        && agent.gossip.lease_status().delays_readiness;
     match agent.why_not_ready() {
-        None => Ok(Json(Ready { ready: true })),
-        Some(reason) => Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, reason)),
+        Some(reason) if !is_excused => Err(ApiError::new(StatusCode::SERVICE_UNAVAILABLE, reason)),
+        _ => Ok(Json(Ready { ready: true })),
     }
 }
 

@@ -6,7 +6,7 @@ use hyper::{Method, StatusCode};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::done;
-use super::text::{print_json, print_line, sanitize};
+use super::text::{print_json, print_line, print_stderr, sanitize};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Ready, Reloaded};
 use crate::cli::Wait;
@@ -26,13 +26,19 @@ pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
     loop {
         // An agent that starts meanwhile may create its socket at any of the usual paths.
         let client = Client::new(&options.ask)?;
-        let request = client.request_unless::<Ready>(
-            StatusCode::SERVICE_UNAVAILABLE,
-            Method::GET,
-            "/v1/ready",
-        );
-        let answer = timeout(remaining().max(MIN_REQUEST_TIMEOUT), request).await;
-        let error = match answer.unwrap_or_else(|_| Err(client.timeout_error())) {
+        let mut answer = probe(&client, "/v1/ready", remaining()).await;
+        let is_last = remaining().is_zero();
+        if is_last
+            && let Ok(Err(reason)) = &answer
+            && let Ok(Ok(ready)) = probe(&client, "/v1/ready?voting=false", Duration::ZERO).await
+        {
+            print_stderr(format!(
+                "warning: {}; restarting another voter now can end leases",
+                sanitize(reason)
+            ));
+            answer = Ok(Ok(ready));
+        }
+        let error = match answer {
             Ok(Ok(ready)) if options.ask.json => return print_json(&ready),
             Ok(Ok(_)) => return print_line("the agent is ready"),
             Ok(Err(reason)) => {
@@ -45,11 +51,22 @@ pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
             ) => error,
             Err(error) => return Err(error),
         };
-        if remaining().is_zero() {
+        if is_last {
             return Err(error);
         }
         sleep(POLL_INTERVAL.min(remaining())).await;
     }
+}
+
+/// Asks whether the agent is ready. The inner error is its reason why not.
+async fn probe(
+    client: &Client,
+    path: &str,
+    limit: Duration,
+) -> Result<Result<Ready, String>, CliError> {
+    let request = client.request_unless(StatusCode::SERVICE_UNAVAILABLE, Method::GET, path);
+    let answer = timeout(limit.max(MIN_REQUEST_TIMEOUT), request).await;
+    answer.unwrap_or_else(|_| Err(client.timeout_error()))
 }
 
 /// Makes the agent reload its settings. The command fails unless all changes are applied.

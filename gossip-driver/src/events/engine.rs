@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use gossip_core::{Instant, NodeId, Topic, TopicEvent, TopicMessage};
 
+use crate::lease::LeaseLoss;
 use crate::node::engine::State;
 use crate::trace::Entry;
 use crate::{
@@ -113,7 +114,7 @@ impl State {
             Event::Detector(DetectorEvent::Isolated) => self.reseed(),
             Event::Local(LocalEvent::Conflict { .. }) => {
                 self.reseed();
-                self.reseed_leases(now);
+                self.reseed_leases(now, LeaseLoss::IdConflict);
             }
             _ => {}
         }

@@ -3,13 +3,15 @@
 use std::mem::take;
 use std::time::Duration;
 
-use gossip_core::lease::{Clocks, LeaseError};
+use gossip_core::lease::{Clocks, LeaseError, LeaseEvent};
 use gossip_core::{CommandError, Instant};
 
 use super::waiters::Ticket;
+use super::{LeaseLoss, LeaseStatus};
 use crate::entropy::entropy;
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
+use crate::trace::Entry;
 use crate::wait::notifier::Notifier;
 use crate::{Event, Warning};
 
@@ -23,21 +25,21 @@ impl State {
     pub(crate) fn deliver_to_leases(&mut self, event: &Event, now: Instant) -> bool {
         let now = self.clocks(now);
         let is_theirs = self.leases.machine.handle_event(&mut self.node, now, event);
-        self.drain_lease_events(now);
+        self.drain_lease_events(now, None);
         is_theirs
     }
 
     pub(crate) fn handle_lease_timeout(&mut self, now: Instant) {
         let now = self.clocks(now);
         self.leases.handle_timeout(&mut self.node, now);
-        self.drain_lease_events(now);
+        self.drain_lease_events(now, None);
     }
 
     /// Gives up all leases and silences the seat, because this process may be a copy of another.
-    pub(crate) fn reseed_leases(&mut self, now: Instant) {
+    pub(crate) fn reseed_leases(&mut self, now: Instant, cause: LeaseLoss) {
         let now = self.clocks(now);
         self.leases.machine.reseed(&mut self.node, now, &entropy().unwrap_or_default());
-        self.drain_lease_events(now);
+        self.drain_lease_events(now, Some(cause));
     }
 
     /// Returns the callers' notifier if a lease was acquired or lost since the last call.
@@ -46,9 +48,33 @@ impl State {
         has_changed.then(|| self.leases.changed.clone())
     }
 
-    fn drain_lease_events(&mut self, now: Clocks) {
-        while let Some(warning) = self.leases.next_warning(&mut self.node, now) {
-            self.warnings.push(Warning::Lease(warning));
+    pub(crate) fn lease_status(&self, now: Instant) -> LeaseStatus {
+        self.leases.status(&self.node, self.clocks(now), self.readiness.only_awaits_vote())
+    }
+
+    /// Handles the events of the state machine. Without a `cause`, the lost leases have expired.
+    fn drain_lease_events(&mut self, now: Clocks, cause: Option<LeaseLoss>) {
+        while let Some(event) = self.leases.machine.poll_event() {
+            match event {
+                LeaseEvent::Warning(warning) => self.warnings.push(Warning::Lease(warning)),
+                LeaseEvent::Lost { name, .. } => {
+                    let loss = cause.unwrap_or_else(|| self.cause_of_expiry(now));
+                    if self.leases.on_lost(&mut self.node, now, &name, loss) {
+                        self.log.push(Entry::LeaseLost { name, loss });
+                    }
+                }
+                _ => self.leases.has_changed = true,
+            }
+        }
+    }
+
+    fn cause_of_expiry(&self, now: Clocks) -> LeaseLoss {
+        if !self.holds_leases() {
+            LeaseLoss::Stopped
+        } else if self.leases.machine.missing_voters(&self.node, now).is_some() {
+            LeaseLoss::NoQuorum
+        } else {
+            LeaseLoss::Expired
         }
     }
 
@@ -86,6 +112,14 @@ impl Engine {
             let tenure = state.leases.machine.tenure(name).filter(|_| state.holds_leases());
             let tenure = tenure.filter(|tenure| tenure.term() == term);
             tenure.map_or(Duration::ZERO, |tenure| tenure.remaining(self.clocks()))
+        })
+    }
+
+    /// Returns why a caller no longer holds its lease. Unlike a view, a command notices a clock step first.
+    pub(super) fn lease_loss(&self, ticket: Ticket) -> LeaseLoss {
+        self.shared.command(|state, now| {
+            let recorded = state.leases.losses.get(&ticket).copied();
+            recorded.unwrap_or_else(|| state.cause_of_expiry(state.clocks(now)))
         })
     }
 

@@ -22,7 +22,8 @@
 //!
 //! # Operating voters
 //!
-//! Put the voters in different failure domains, and wait one lease duration between their restarts.
+//! Put the voters in different failure domains, and wait until each is [ready](crate::Gossip::ready) before you
+//! restart the next. Give every voter another member as a seed, or it is ready before it votes.
 //!
 //! - To add a voter, start it with the new count, then restart the other voters one at a time with that count.
 //! - To remove a voter, restart the others one at a time with the new count, then stop the voter with the highest
@@ -36,6 +37,7 @@
 //! keys with that prefix.
 
 mod engine;
+mod status;
 pub(crate) mod waiters;
 
 use std::fmt;
@@ -46,6 +48,7 @@ use gossip_core::NodeId;
 use gossip_core::lease::Leases;
 pub use gossip_core::lease::{LeaseError, LeaseWarning, Seat};
 
+pub use self::status::{LeaseLoss, LeaseStatus};
 use self::waiters::Ticket;
 use crate::node::engine::Engine;
 use crate::wait::Pending;
@@ -80,7 +83,9 @@ impl LeaseHandle {
 
     /// Waits until this node holds the lease.
     ///
-    /// Callers on the same node acquire the lease in FIFO order. There is no timeout: the call waits while another
+    /// Members take turns in FIFO order, and so do the callers on one member.
+    ///
+    /// There is no timeout: the call waits while another
     /// member holds the lease, while the cluster is at its limit of 1,024 held leases, or while no quorum of voters
     /// responds. The last two cases are reported as a [`Warning::Lease`](crate::Warning::Lease) after three lease
     /// durations.
@@ -191,6 +196,12 @@ impl Lease {
     #[must_use]
     pub fn remaining(&self) -> Duration {
         self.place.handle.engine.lease_remaining(self.name(), self.term)
+    }
+
+    /// Returns why the lease was lost, or `None` while it is held.
+    #[must_use]
+    pub fn loss(&self) -> Option<LeaseLoss> {
+        (!self.is_held()).then(|| self.place.handle.engine.lease_loss(self.place.ticket))
     }
 
     /// Waits until the lease is lost.

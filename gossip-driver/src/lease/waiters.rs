@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::mem::take;
 
 use gossip_core::Instant;
-use gossip_core::lease::{Clocks, LeaseError, LeaseEvent, LeaseWarning, Leases};
+use gossip_core::lease::{Clocks, LeaseError, Leases};
 
+use super::{LeaseLoss, LeaseStatus};
 use crate::Node;
 use crate::wait::notifier::Notifier;
 
@@ -23,6 +24,10 @@ pub(crate) struct LeaseWaiters {
     pub(super) has_changed: bool,
     /// When a node that leaves releases the leases that their holders have not dropped.
     release_at: Option<Instant>,
+    /// Why each holder has lost its lease, until it drops the lease.
+    pub(super) losses: BTreeMap<Ticket, LeaseLoss>,
+    acquired: u64,
+    lost: u64,
 }
 
 /// The callers for one lease. A grant belongs to the first.
@@ -35,8 +40,17 @@ struct Queue {
 
 impl LeaseWaiters {
     pub(crate) fn new(machine: Leases) -> Self {
-        let (queues, changed) = (BTreeMap::new(), Notifier::default());
-        Self { machine, queues, next: 0, changed, has_changed: false, release_at: None }
+        Self {
+            machine,
+            queues: BTreeMap::new(),
+            next: 0,
+            changed: Notifier::default(),
+            has_changed: false,
+            release_at: None,
+            losses: BTreeMap::new(),
+            acquired: 0,
+            lost: 0,
+        }
     }
 
     pub(super) fn enqueue(&mut self, now: Clocks, name: &str) -> Result<Ticket, LeaseError> {
@@ -51,11 +65,13 @@ impl LeaseWaiters {
         let queue = self.queues.get_mut(name).filter(|it| it.tickets.front() == Some(&ticket))?;
         let tenure = self.machine.tenure(name).filter(|tenure| tenure.is_held(now))?;
         queue.is_claimed = true;
+        self.acquired += 1;
         Some(tenure.term())
     }
 
     /// Removes a caller. The next caller gets a new grant, so that their fencing tokens differ.
     pub(super) fn remove(&mut self, node: &mut Node, now: Clocks, name: &str, ticket: Ticket) {
+        self.losses.remove(&ticket);
         let Some(queue) = self.queues.get_mut(name) else { return };
         let Some(index) = queue.tickets.iter().position(|it| *it == ticket) else { return };
         queue.tickets.remove(index);
@@ -100,20 +116,42 @@ impl LeaseWaiters {
         self.machine.handle_timeout(node, now);
     }
 
-    /// Handles the events of the machine up to the next warning, and returns that.
-    pub(super) fn next_warning(&mut self, node: &mut Node, now: Clocks) -> Option<LeaseWarning> {
-        loop {
-            match self.machine.poll_event()? {
-                LeaseEvent::Warning(warning) => return Some(warning),
-                LeaseEvent::Lost { name, .. } => {
-                    // A caller that has not claimed its grant yet waits for the next one.
-                    let queue = self.queues.get(&name).filter(|queue| queue.is_claimed);
-                    if let Some(&holder) = queue.and_then(|queue| queue.tickets.front()) {
-                        self.remove(node, now, &name, holder);
-                    }
-                }
-                _ => self.has_changed = true,
-            }
+    /// Removes the holder of a lease that the node has lost. Returns `false` if there is none: a caller that has not
+    /// claimed its grant yet waits for the next one.
+    pub(super) fn on_lost(
+        &mut self,
+        node: &mut Node,
+        now: Clocks,
+        name: &str,
+        loss: LeaseLoss,
+    ) -> bool {
+        let queue = self.queues.get(name).filter(|queue| queue.is_claimed);
+        let Some(&holder) = queue.and_then(|queue| queue.tickets.front()) else { return false };
+        self.remove(node, now, name, holder);
+        self.losses.insert(holder, loss);
+        self.lost += 1;
+        true
+    }
+
+    /// Returns whether this node is a voter that grants nothing.
+    pub(crate) fn is_abstaining(&self, node: &Node, now: Instant) -> bool {
+        self.machine.seat().is_some() && self.machine.votes_from(node).is_none_or(|from| now < from)
+    }
+
+    pub(super) fn status(&self, node: &Node, now: Clocks, delays_readiness: bool) -> LeaseStatus {
+        let held = self.queues.values().filter(|queue| queue.is_claimed).count();
+        let callers: usize = self.queues.values().map(|queue| queue.tickets.len()).sum();
+        let counts = || self.machine.voters(node).map(|(_, seat)| seat.count());
+        LeaseStatus {
+            held,
+            waiting: callers - held,
+            acquired: self.acquired,
+            lost: self.lost,
+            is_abstaining: self.is_abstaining(node, now.monotonic),
+            delays_readiness,
+            missing_voters: self.machine.missing_voters(node, now),
+            voters: counts().count(),
+            seats: counts().max().unwrap_or(0),
         }
     }
 }

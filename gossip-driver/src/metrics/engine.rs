@@ -19,6 +19,7 @@ impl Engine {
                 &connections,
                 &self.link.sockets,
                 &streams,
+                &state.lease_status(self.now()),
             )
         })
     }

@@ -19,6 +19,7 @@
 //! | `gossip_streams_accepted_total` | Incoming streams that delivered a valid datagram |
 //! | `gossip_streams_evicted_total` | Streams closed at the limit of 512 per direction |
 //! | `gossip_streams_datagrams_dropped_total` | Datagrams dropped because a queue was full or they had waited 1 s |
+//! | `gossip_leases_acquired_total`, `gossip_leases_lost_total` | Leases acquired, and lost before their release |
 //!
 //! # Gauges
 //!
@@ -36,6 +37,10 @@
 //! | `gossip_files_unwritten` | Files (the snapshot and the keys file) whose last write failed |
 //! | `gossip_streams_outgoing`, `gossip_streams_incoming` | Open datagram streams |
 //! | `gossip_streams_queued_bytes` | Bytes queued on outgoing streams |
+//! | `gossip_leases_held`, `gossip_leases_waiting` | Callers on this node that hold a lease, and that wait for one |
+//! | `gossip_leases_voters`, `gossip_leases_seats` | Live voters, and the number that they expect |
+//! | `gossip_leases_abstaining` | 1 if this node is a voter that currently grants nothing |
+//! | `gossip_leases_no_quorum` | 1 if this node's lease requests reach no quorum |
 //!
 //! # The `metrics` feature
 //!
@@ -56,6 +61,7 @@ use gossip_core::{MessageStats, Status};
 
 pub use self::metric::{Kind, Metric, Sample};
 use crate::Node;
+use crate::lease::LeaseStatus;
 pub use crate::requests::admission::ConnectionStats;
 use crate::sockets::SocketStats;
 use crate::streams::stats::StreamStats;
@@ -80,6 +86,7 @@ impl MetricsSnapshot {
         connections: &ConnectionStats,
         sockets: &SocketStats,
         streams: &StreamStats,
+        leases: &LeaseStatus,
     ) -> Self {
         let gauges = vec![
             (
@@ -126,6 +133,20 @@ impl MetricsSnapshot {
                 "Bytes queued on outgoing streams.",
                 streams.queued_bytes,
             ),
+            ("gossip_leases_held", "Number of leases that this node holds.", leases.held),
+            ("gossip_leases_waiting", "Number of callers that wait for a lease.", leases.waiting),
+            ("gossip_leases_voters", "Number of live voters.", leases.voters),
+            ("gossip_leases_seats", "Number of seats, according to the live voters.", leases.seats),
+            (
+                "gossip_leases_abstaining",
+                "1 if this node is a voter that currently grants nothing.",
+                leases.is_abstaining.into(),
+            ),
+            (
+                "gossip_leases_no_quorum",
+                "1 if this node's lease requests reach no quorum.",
+                leases.missing_voters.is_some().into(),
+            ),
         ];
         let stats = node.stats();
         let mut counters = Vec::new();
@@ -133,8 +154,15 @@ impl MetricsSnapshot {
         connections.each(|name, value| counters.push(("connections", name, value)));
         sockets.each(|name, value| counters.push(("sockets", name, value)));
         streams.each(|name, value| counters.push(("streams", name, value)));
-        let (sent, received) = (stats.sent, stats.received);
-        Self { gauges, members: members(node), counters, sent, received }
+        counters.push(("leases", "acquired", leases.acquired));
+        counters.push(("leases", "lost", leases.lost));
+        Self {
+            gauges,
+            members: members(node),
+            counters,
+            sent: stats.sent,
+            received: stats.received,
+        }
     }
 
     /// Lists the metrics. There are always the same ones in the same order.
@@ -235,6 +263,7 @@ mod tests {
             &node,
             true,
             0,
+            &Default::default(),
             &Default::default(),
             &Default::default(),
             &Default::default(),

@@ -11,9 +11,9 @@ use crate::metrics::Metric;
 use crate::node::address::advertisable;
 use crate::node::engine::{State, members};
 use crate::{
-    CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, Member, Node, Owners,
-    Pending, Query, Questions, Seal, SeedOutcome, SendError, SetAddressError, SnapshotError,
-    TopicHandle, Warning, Watch,
+    CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, LeaseStatus, Member,
+    Node, Owners, Pending, Query, Questions, Seal, SeedOutcome, SendError, SetAddressError,
+    SnapshotError, TopicHandle, Warning, Watch,
 };
 
 /// A handle to a running node.
@@ -542,6 +542,12 @@ impl Gossip {
     #[must_use = "a lease is not requested until you call `acquire`"]
     pub fn lease(&self, name: &str) -> LeaseHandle {
         LeaseHandle::new(self.engine(), name)
+    }
+
+    /// Returns how many leases this node holds and awaits, whether it votes, and whether it reaches a quorum.
+    #[must_use]
+    pub fn lease_status(&self) -> LeaseStatus {
+        self.engine().shared.view(|state| state.lease_status(self.engine().now()))
     }
 
     /// Returns the member that owns `key`, by rendezvous hashing over the members that are up or suspect.

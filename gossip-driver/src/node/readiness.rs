@@ -1,9 +1,10 @@
-//! Whether a node has joined and converged, and the callers that wait for that.
+//! Whether a node has joined, has converged and votes, and the callers that wait for that.
 
 use std::collections::BTreeMap;
 
 use gossip_core::{Barrier, Instant};
 
+use crate::trace::Entry;
 use crate::{Node, NotReady};
 
 /// The progress of a node in finding its cluster.
@@ -22,20 +23,34 @@ pub(crate) enum JoinProgress {
     Stopped,
 }
 
+/// Whether readiness waits for a voter to vote.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Vote {
+    #[default]
+    NotAwaited,
+    /// The voter abstains until this time, or until a seat conflict ends.
+    Awaited(Option<Instant>),
+    /// The node has been ready in a cluster, and stays ready if it abstains again.
+    Waived,
+}
+
 #[derive(Debug)]
 struct Waiter {
     deadline: Instant,
     /// Set once the members have converged: an earlier barrier could be passed among newcomers that lack the keys.
     barrier: Option<Barrier>,
+    /// Whether only the vote is missing.
+    has_succeeded: bool,
 }
 
 /// The readiness of a node, and its waiters by ticket.
 #[derive(Debug, Default)]
 pub(crate) struct Readiness {
     /// Stays set through changes of members and keys, so that a readiness probe does not flap.
-    is_ready: bool,
+    has_converged: bool,
     /// Whether the node has been part of a cluster, so that it stays ready without a peer.
     has_had_peer: bool,
+    vote: Vote,
     waiters: BTreeMap<u64, Waiter>,
     outcomes: BTreeMap<u64, Result<(), NotReady>>,
     next: u64,
@@ -43,19 +58,37 @@ pub(crate) struct Readiness {
 
 impl Readiness {
     pub(crate) fn is_ready(&self) -> bool {
-        self.is_ready
+        self.has_converged && !self.awaits_vote()
+    }
+
+    pub(crate) fn only_awaits_vote(&self) -> bool {
+        self.has_converged && self.awaits_vote()
+    }
+
+    fn awaits_vote(&self) -> bool {
+        matches!(self.vote, Vote::Awaited(_))
+    }
+
+    /// Returns whether [`set_vote`](Self::set_vote) must still be called.
+    pub(crate) fn follows_vote(&self) -> bool {
+        self.vote != Vote::Waived
+    }
+
+    pub(crate) fn set_vote(&mut self, is_awaited: bool, due: Option<Instant>) {
+        self.vote = if is_awaited { Vote::Awaited(due) } else { Vote::NotAwaited };
     }
 
     /// Adds a waiter, and returns its ticket.
     pub(crate) fn begin(&mut self, deadline: Instant) -> u64 {
         self.next += 1;
-        self.waiters.insert(self.next, Waiter { deadline, barrier: None });
+        self.waiters.insert(self.next, Waiter { deadline, barrier: None, has_succeeded: false });
         self.next
     }
 
-    /// Returns when the next waiter times out.
+    /// Returns when the next waiter times out, or the node begins to vote.
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.waiters.values().map(|waiter| waiter.deadline).min()
+        let vote = if let Vote::Awaited(due) = self.vote { due } else { None };
+        self.waiters.values().map(|waiter| waiter.deadline).chain(vote).min()
     }
 
     /// Follows the node after an input. Returns whether it has set a barrier, so the node has something to send.
@@ -64,17 +97,21 @@ impl Readiness {
         now: Instant,
         node: &mut Node,
         progress: JoinProgress,
+        log: &mut Vec<Entry>,
     ) -> bool {
         self.has_had_peer |= node.live_peer_count() > 0;
-        self.is_ready = match progress {
+        self.has_converged = match progress {
             JoinProgress::Standalone => true,
             JoinProgress::Stopped => false,
-            JoinProgress::Searching | JoinProgress::Joining => self.is_ready && self.has_had_peer,
-            JoinProgress::Resolving => self.is_ready,
+            JoinProgress::Searching | JoinProgress::Joining => {
+                self.has_converged && self.has_had_peer
+            }
+            JoinProgress::Resolving => self.has_converged,
             JoinProgress::Joined => {
-                self.is_ready || (node.is_settled() && node.keys().is_caught_up())
+                self.has_converged || (node.is_settled() && node.keys().is_caught_up())
             }
         };
+        let awaits_vote = self.awaits_vote();
         let mut new_barrier = None;
         self.waiters.retain(|&ticket, waiter| {
             if progress != JoinProgress::Joined {
@@ -82,15 +119,23 @@ impl Readiness {
             } else if waiter.barrier.is_none() && node.is_settled() {
                 waiter.barrier = Some(*new_barrier.get_or_insert_with(|| node.keys_barrier(now)));
             }
-            let outcome = waiter.outcome(node, progress, self.is_ready);
-            let is_over =
-                matches!(outcome, Ok(()) | Err(NotReady::Stopped)) || waiter.deadline <= now;
-            if is_over {
-                self.is_ready |= outcome.is_ok();
-                self.outcomes.insert(ticket, outcome);
+            let outcome = waiter.outcome(node, progress, self.has_converged);
+            waiter.has_succeeded = outcome.is_ok();
+            self.has_converged |= outcome.is_ok();
+            let is_final = (outcome.is_ok() && !awaits_vote) || outcome == Err(NotReady::Stopped);
+            if !is_final && now < waiter.deadline {
+                return true;
             }
-            !is_over
+            if outcome.is_ok() && awaits_vote {
+                self.vote = Vote::Waived;
+                log.push(Entry::ReadyWithoutVote);
+            }
+            self.outcomes.insert(ticket, outcome);
+            false
         });
+        if self.is_ready() && self.has_had_peer {
+            self.vote = Vote::Waived;
+        }
         new_barrier.is_some()
     }
 
@@ -108,11 +153,17 @@ impl Readiness {
 
 impl Waiter {
     /// Returns the outcome if the wait ended now.
-    fn outcome(&self, node: &Node, progress: JoinProgress, is_ready: bool) -> Result<(), NotReady> {
+    fn outcome(
+        &self,
+        node: &Node,
+        progress: JoinProgress,
+        has_converged: bool,
+    ) -> Result<(), NotReady> {
         match (progress, self.barrier) {
             (JoinProgress::Standalone, _) => Ok(()),
             (JoinProgress::Stopped, _) => Err(NotReady::Stopped),
-            (JoinProgress::Searching, _) if is_ready => Ok(()),
+            _ if self.has_succeeded => Ok(()),
+            (JoinProgress::Searching, _) if has_converged => Ok(()),
             (JoinProgress::Searching | JoinProgress::Joining, _) => Err(NotReady::NoMember),
             (_, None) => Err(NotReady::MembersNotConverged),
             (_, Some(barrier)) if node.keys().has_passed(barrier) => Ok(()),

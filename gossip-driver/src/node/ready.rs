@@ -36,6 +36,9 @@ impl Gossip {
     /// member has joined, also for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good.
     /// Nodes that list each other as seeds form a cluster without this delay.
     ///
+    /// A [voter](crate::Builder::seat) with other seeds also waits until it votes, one lease duration after its start, so
+    /// that a rolling restart keeps the quorum. If only that is missing at the timeout, it logs a warning and is ready.
+    ///
     /// # Errors
     ///
     /// After `timeout`, resolves to a [`NotReady`] that names the unfinished step. Resolves to [`NotReady::Stopped`] as
@@ -58,7 +61,8 @@ impl Gossip {
         Pending::new(&shared.changed, move || guard.take_outcome())
     }
 
-    /// Returns `true` if the node has joined the cluster and caught up with its members and keys.
+    /// Returns `true` if the node has joined the cluster and caught up with its members and keys. A voter with other
+    /// seeds must also have begun to vote.
     ///
     /// Use this for a readiness probe. You do not need to call [`ready`](Self::ready) first. Unlike
     /// [`is_settled`](Self::is_settled), it stays `true` while members and keys change, and when the node is isolated
@@ -95,7 +99,11 @@ impl State {
         if !self.readiness.is_ready() || self.node.live_peer_count() == 0 {
             self.node.expect_seeds(self.has_other_seeds());
         }
-        self.readiness.advance(now, &mut self.node, progress)
+        if self.readiness.follows_vote() {
+            let is_awaited = self.leases.is_abstaining(&self.node, now) && self.has_other_seeds();
+            self.readiness.set_vote(is_awaited, self.leases.machine.votes_from(&self.node));
+        }
+        self.readiness.advance(now, &mut self.node, progress, &mut self.log)
     }
 
     fn join_progress(&self) -> JoinProgress {

@@ -15,6 +15,7 @@ use crate::events::warning_filter::WarningFilter;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::keys::watchers::KeyWatchers;
+use crate::lease::LeaseLoss;
 use crate::lease::waiters::LeaseWaiters;
 use crate::node::address::LocalAddress;
 use crate::node::readiness::Readiness;
@@ -200,8 +201,9 @@ impl Protocol for State {
         };
         self.node.set_wall_clock(now, wall);
         if has_jumped {
+            self.log.push(Entry::ClockStep);
             self.reseed();
-            self.reseed_leases(now);
+            self.reseed_leases(now, LeaseLoss::ClockStep);
         }
     }
 

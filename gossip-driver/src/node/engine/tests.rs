@@ -5,6 +5,7 @@ mod files;
 mod guarantees;
 mod isolation;
 mod keys;
+mod leases;
 mod payloads;
 mod queries;
 mod ready;

@@ -168,3 +168,42 @@ fn dropped_wait_leaves_no_deadline() {
     drop(wait);
     assert_eq!(deadline(), None);
 }
+
+/// Returns a seed, and a voter that has converged with it and votes 8 s later.
+fn with_new_voter() -> Nodes {
+    let voter = |builder: Builder<Options>| builder.lease_duration(Duration::from_secs(10));
+    let nodes = vec![
+        start(SEED, |builder| voter(builder).seat(0, 3)),
+        start("127.0.0.2:7946", |builder| voter(builder).seat(1, 3).seeds([SEED])),
+    ];
+    run(&nodes, Duration::from_secs(2));
+    assert!(gossip(&nodes, 0).is_ready(), "it has no other seed");
+    assert!(gossip(&nodes, 1).lease_status().delays_readiness);
+    nodes
+}
+
+#[test]
+fn voter_with_other_seeds_is_ready_once_it_votes() {
+    let nodes = with_new_voter();
+    let voter = gossip(&nodes, 1);
+    let mut wait = voter.ready(LONG);
+    while outcome(&mut wait).is_none() {
+        assert!(!voter.is_ready());
+        run(&nodes, STEP);
+    }
+    assert!(voter.is_ready() && !voter.lease_status().is_abstaining);
+
+    voter.engine().link.clock.advance_wall_clock(LONG);
+    run(&nodes, STEP);
+    assert!(voter.is_ready() && voter.lease_status().is_abstaining);
+}
+
+#[test]
+fn wait_succeeds_with_a_warning_if_only_the_vote_is_missing() {
+    let nodes = with_new_voter();
+    let mut wait = gossip(&nodes, 1).ready(Duration::from_secs(2));
+    let log = capture_logs(|| run(&nodes, Duration::from_secs(2)));
+    assert_eq!(outcome(&mut wait), Some(Ok(())));
+    assert!(gossip(&nodes, 1).is_ready());
+    assert!(format!("{log:?}").contains("not voting yet"), "{log:?}");
+}
