@@ -21,7 +21,7 @@ ROWS = openapi, prometheus, haproxy, idle
 
 
 def main() -> None:
-    parser = new_parser(__doc__, ROWS)
+    parser = new_parser(__doc__, ROWS, release="5bf2f5d")
     # No row uses the `reliable` binary.
     parser.set_defaults(over="udp", reliable=Path(os.devnull))
     run_rows(parser, ROWS)

@@ -19,7 +19,7 @@ ROWS = formation, certificates, link, stall, silent, crash, proxy, migration, pa
 
 
 def main() -> None:
-    parser = new_parser(__doc__, ROWS)
+    parser = new_parser(__doc__, ROWS, release="5bf2f5d")
     parser.add_argument("--over", choices=TRANSPORTS, default="tls", help="for rows without a transport of their own")
     add_program(parser, "--reliable", "release/reliable", "the binary built from ./reliable, for `link`")
     run_rows(parser, ROWS)

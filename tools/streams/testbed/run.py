@@ -20,14 +20,14 @@ TARGET = Path(__file__).resolve().parents[3] / "target"
 Row = Callable[[Setup, Report], None]
 
 
-def new_parser(description: str | None, rows: Sequence[Row]) -> argparse.ArgumentParser:
+def new_parser(description: str | None, rows: Sequence[Row], release: str) -> argparse.ArgumentParser:
     """Returns a parser for the rows to run and the agents to run them with."""
     listed = "\n".join(f"  {row.__name__:14}{row.__doc__}" for row in rows)
     formatter = argparse.RawDescriptionHelpFormatter
     parser = argparse.ArgumentParser(description=description, epilog=f"rows:\n{listed}", formatter_class=formatter)
     parser.add_argument("rows", nargs="*", metavar="ROW", help="the rows to run (all by default)")
     add_program(parser, "--agent", "release/gossip", "the agent to measure")
-    add_program(parser, "--released-agent", "released/5bf2f5d-agent/target/release/gossip", "the agent of 5bf2f5d")
+    add_program(parser, "--released-agent", f"released/{release}-agent/target/release/gossip", f"the {release} agent")
     return parser
 
 
