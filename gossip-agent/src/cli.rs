@@ -228,24 +228,25 @@ pub(crate) enum Command {
     Owners(Owners),
     /// Run a command on one member at a time, or show who holds a lease
     ///
-    /// Waits for the lease, runs the command, and releases the lease once the command's whole process group has exited.
-    /// A quorum of voters grants leases, so start three or five agents with --seat. Any agent can hold a lease. After
+    /// Waits for the lease, runs the command, and releases the lease once the command and its children have exited. A
+    /// quorum of voters grants leases, so start three or five agents with --seat. Any agent can hold a lease. After
     /// waiting for 5s, the CLI prints the reason.
     ///
     /// Without a command, it prints the current holder and term, or exits with status 1 if there is no holder. This
     /// information can be stale.
     ///
     /// The command runs in its own process group, without a shell. GOSSIP_LEASE_NAME holds the lease name, and
-    /// GOSSIP_LEASE_TERM holds a fencing token that increases with each holder. The CLI forwards SIGTERM, SIGINT,
-    /// SIGHUP and SIGQUIT to the group, and hands over the terminal when the command reads from it.
+    /// GOSSIP_LEASE_TERM holds a fencing token that increases with each holder. The CLI forwards SIGTERM, SIGINT and
+    /// SIGQUIT to all of the command's descendants, SIGHUP to its process group, and SIGUSR1 and SIGUSR2 to the command
+    /// alone. It also hands over the terminal.
     ///
     /// Mutual exclusion requires unique seats, clocks that run at nearly the same rate, and a SIGKILL that arrives in
-    /// time. The SIGKILL misses processes that leave the group (daemons, or children of setsid, timeout or sudo) or run
-    /// as another user. It comes late if the CLI and its watchdog process are both killed, suspended, or starved of CPU
+    /// time. The SIGKILL misses processes that run as another user. It also misses those that left the process group
+    /// (daemons, or children of setsid or timeout) if the command has exited normally, or the system is not Linux. It
+    /// comes late if the CLI and its watchdog process are both killed or suspended, or the watchdog is starved of CPU
     /// for 1/16 of the lease duration. After the machine resumes from suspension or its wall clock jumps ahead, the
-    /// command can run for another 50ms, or until the next renewal (250ms) if the clock is a remote agent's. If these
-    /// cases matter, pass the fencing token to the protected resource, and have it reject any token lower than the
-    /// highest it has seen.
+    /// command can run for another 50ms. If these cases matter, pass the fencing token to the protected resource, and
+    /// have it reject any token lower than the highest it has seen.
     #[command(after_long_help = after_help::LEASE)]
     Lease(Lease),
     /// Show a live view of the cluster in the terminal

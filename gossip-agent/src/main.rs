@@ -10,6 +10,7 @@ mod dns;
 mod page;
 mod prose;
 mod service;
+mod supervisor;
 mod top;
 
 use std::process::ExitCode;
@@ -17,7 +18,7 @@ use std::process::ExitCode;
 use cli::{Cli, Command};
 
 fn main() -> ExitCode {
-    if let Some(code) = command::run_subprocess() {
+    if let Some(code) = supervisor::run_subprocess() {
         return code;
     }
     match Cli::read().command {

@@ -145,6 +145,7 @@ async fn serve(
         tracing::info!("the DNS server is listening on {}", server.address()?);
         servers.spawn(server.serve(Arc::clone(&agent)));
     }
+    crate::supervisor::spawn_reaper()?;
     let mut handlers = Handlers::default();
     handlers.replace(&agent, &settings.handlers);
     spawn_background_tasks(&agent);

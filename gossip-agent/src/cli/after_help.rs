@@ -66,11 +66,12 @@ Example, for three replicas in different zones:
   gossip owners job-7 --count 3 --apart zone";
 
 pub(super) const LEASE: &str = "\
-Signals sent to the command's process group (times are for the default 4s lease):
+Signals sent to the command and its descendants (times are for the default 4s lease):
   Renewals fail                 SIGTERM 1/4 of the duration before expiry (1s), and
                                 SIGKILL 1/16 before expiry (250ms)
   The agent leaves or restarts  SIGTERM immediately, and SIGKILL within one duration
-  Children outlive the command  SIGTERM immediately, and SIGKILL within one duration
+  The agent loses the lease     SIGTERM immediately, and SIGKILL within one duration
+  Children outlive the command  SIGTERM after 5s, and SIGKILL within one duration
   The CLI is suspended          SIGKILL from a watchdog, 1/16 of the duration before expiry
   The CLI is killed             SIGKILL immediately
 

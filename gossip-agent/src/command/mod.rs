@@ -18,10 +18,10 @@ use crate::cli::{ClientOptions, Command, RoundTrips};
 use crate::client::{CliError, Client};
 use crate::top;
 
-pub(crate) use lease::run_subprocess;
 pub(crate) use members::{duplicate_names, name};
 pub(crate) use text::{
-    age, cluster_name, into_text, millis, print_json, print_stderr, sanitize, tags,
+    age, cluster_name, into_text, millis, print_error, print_json, print_stderr, quoted, sanitize,
+    tags,
 };
 
 /// Runs a command, and reports its error on the standard error.

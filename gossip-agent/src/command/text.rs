@@ -33,7 +33,7 @@ pub(crate) fn print_stderr(line: impl Display) {
 }
 
 /// Prints the reason why a command fails.
-pub(super) fn print_error(error: impl Display) {
+pub(crate) fn print_error(error: impl Display) {
     let label = style("error:").for_stderr().red().bold();
     print_stderr(format_args!("{label} {}", sanitize(&error.to_string())));
 }
@@ -61,7 +61,7 @@ fn is_control(c: char) -> bool {
 }
 
 /// Quotes a text for the shell.
-pub(super) fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 

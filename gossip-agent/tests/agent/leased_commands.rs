@@ -1,5 +1,6 @@
 //! `gossip lease`. The commands detect an overlap themselves: they and their children share a file lock.
 
+use std::fs::File;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixListener;
 use std::os::unix::process::ExitStatusExt;
@@ -12,8 +13,12 @@ use tempfile::TempDir;
 
 use crate::running::{Agent, gossip, wait_for};
 
-/// Only SIGKILL to the whole group ends this.
-const STUBBORN: &str = "trap '' TERM; sleep 60 & started; wait";
+/// Only SIGKILL to the whole job ends this. On Linux, that includes an orphan in another session.
+const STUBBORN: &str = if cfg!(target_os = "linux") {
+    "trap '' TERM; (setsid env -i sleep 60 &); sleep 60 & started; wait"
+} else {
+    "trap '' TERM; sleep 60 & started; wait"
+};
 
 /// It notes the signal that ends it.
 const OBEDIENT: &str =
@@ -37,7 +42,16 @@ impl Job {
     fn queue(&self, agent: &Agent, script: &str) -> Cli {
         let script = format!("{PRELUDE}\n{script}");
         let mut command = lease(agent, &["job", "--", "sh", "-c", &script]);
-        Cli(command.current_dir(self.0.path()).spawn().unwrap())
+        self.spawn(&mut command)
+    }
+
+    fn spawn(&self, command: &mut Command) -> Cli {
+        let errors = File::options().create(true).append(true).open(self.0.path().join("errors"));
+        Cli(command.current_dir(self.0.path()).stderr(errors.unwrap()).spawn().unwrap())
+    }
+
+    fn until_written(&self, name: &str, text: &str) {
+        wait_for(text, || self.file(name).contains(text).then_some(()));
     }
 
     /// Waits until this many commands have started, and checks that they took turns.
@@ -69,7 +83,7 @@ impl Cli {
         let children = std::fs::read_to_string(children).unwrap();
         let is_watchdog = |id: &&str| {
             let command = std::fs::read(Path::new("/proc").join(id).join("cmdline"));
-            command.is_ok_and(|command| command.starts_with(b"lease-watchdog"))
+            command.is_ok_and(|command| command.starts_with(b"job-watchdog"))
         };
         let id = children.split_whitespace().find(is_watchdog).unwrap();
         Pid::from_raw(id.parse().unwrap()).unwrap()
@@ -101,9 +115,12 @@ fn healthy_lease_leaves_command_alone() {
     let agent = only_seat("3s");
     passes_on_name_and_status(&agent);
     forwards_signals(&agent);
+    forwards_user_signals_to_command_alone(&agent);
     shows_holder_and_times_out(&agent);
     if cfg!(target_os = "linux") {
         lends_terminal(&agent);
+        starts_shell_job_in_foreground(&agent);
+        spares_daemon_unless_signaled(&agent);
     }
 }
 
@@ -134,6 +151,32 @@ fn forwards_signals(agent: &Agent) {
     assert_eq!(cli.wait().signal(), Some(Signal::INT.as_raw()));
 }
 
+fn forwards_user_signals_to_command_alone(agent: &Agent) {
+    let job = Job::new();
+    for (count, signal) in [(1, Signal::USR1), (2, Signal::USR2)] {
+        let script = "sleep 60 & trap 'kill $!; wait $!; exit $?' USR1 USR2; started; wait";
+        let mut cli = job.queue(agent, script);
+        job.until_started(count);
+        cli.signal(signal);
+        assert_eq!(cli.wait().code(), Some(143), "the child lived until the trap");
+    }
+}
+
+fn spares_daemon_unless_signaled(agent: &Agent) {
+    for (end, survives) in [("exit", true), ("kill -9 $$", true), ("kill $PPID; wait", false)] {
+        let job = Job::new();
+        let daemon = "mkfifo up; setsid sh -c 'echo $$ > up; exec sleep 60' & cat up > daemon";
+        job.queue(agent, &format!("{daemon}; {end}")).wait();
+        let daemon = Pid::from_raw(job.file("daemon").trim().parse().unwrap()).unwrap();
+        assert_eq!(kill_process(daemon, Signal::KILL).is_ok(), survives, "{end}");
+    }
+    // A step under timeout(1) is no daemon.
+    let job = Job::new();
+    job.queue(agent, "started; timeout 60 sh -c \"kill -9 $$; exec sleep 60\"; exit").wait();
+    job.queue(agent, "started").wait();
+    job.until_started(2);
+}
+
 fn shows_holder_and_times_out(agent: &Agent) {
     assert_eq!(lease(agent, &["job"]).output().unwrap().status.code(), Some(1));
     let job = Job::new();
@@ -155,9 +198,19 @@ fn shows_holder_and_times_out(agent: &Agent) {
 
 /// The command reads a line from a terminal, and the calling shell the next one.
 fn lends_terminal(agent: &Agent) {
-    let job = Job::new();
     let script =
         r#""$GOSSIP" lease job -- sh -c 'read a; echo $a > lines'; read b; echo $b >> lines"#;
+    assert_eq!(lines_read_from_terminal(agent, script), "one\ntwo\n");
+}
+
+/// A command that ignores SIGTTIN cannot read in the background.
+fn starts_shell_job_in_foreground(agent: &Agent) {
+    let script = r#"exec "$GOSSIP" lease job -- sh -c 'trap "" TTIN; read a; echo $a > lines'"#;
+    assert_eq!(lines_read_from_terminal(agent, script), "one\n");
+}
+
+fn lines_read_from_terminal(agent: &Agent, script: &str) -> String {
+    let job = Job::new();
     let mut command = Command::new("script");
     command.args(["-qec", script, "/dev/null"]).current_dir(job.0.path());
     command.env("GOSSIP", env!("CARGO_BIN_EXE_gossip")).env("GOSSIP_AGENT", agent.socket());
@@ -165,7 +218,31 @@ fn lends_terminal(agent: &Agent) {
     let mut shell = Cli(command.spawn().unwrap());
     shell.0.stdin.as_ref().unwrap().write_all(b"one\ntwo\n").unwrap();
     assert!(shell.wait().success());
-    assert_eq!(job.file("lines"), "one\ntwo\n");
+    job.file("lines")
+}
+
+#[test]
+fn children_get_a_grace_period_and_no_limit_after_a_signal() {
+    let agent = only_seat("3s");
+    let job = Job::new();
+    let mut signaled =
+        job.queue(&agent, "mkfifo go; (trap '' TERM; started; cat go > flushed); exit");
+    job.until_started(1);
+    signaled.signal(Signal::TERM);
+
+    // This takes longer than the grace period, and than a lease duration.
+    let script = "(while kill -0 $$; do :; done; seq 100000 > output) & sleep 60 & exit 3";
+    let mut exited = job.spawn(&mut lease(&agent, &["other", "--", "sh", "-c", script]));
+    assert_eq!(exited.wait().code(), Some(3));
+    assert!(job.file("output").ends_with("100000\n"));
+    let name = if cfg!(target_os = "linux") { "sleep (" } else { "process group" };
+    job.until_written("errors", &format!("warning: stopping {name}"));
+
+    assert_eq!(signaled.0.try_wait().unwrap(), None);
+    std::fs::write(job.0.path().join("go"), "all").unwrap();
+    assert_eq!(signaled.wait().code(), Some(143));
+    assert_eq!(job.file("flushed"), "all");
+    assert_eq!(job.file("errors").matches("warning").count(), 1);
 }
 
 #[test]
@@ -190,6 +267,10 @@ fn command_and_children_end_whatever_happens_to_cli() {
     }
     stopped.signal(Signal::CONT);
     assert_eq!(stopped.wait().code(), Some(125));
+    job.until_written("errors", "this process was suspended");
+    drop(unguarded);
+    let _last = job.queue(&agent, "started");
+    job.until_started(5);
 }
 
 #[test]
@@ -207,6 +288,7 @@ fn command_ends_whatever_happens_to_agent() {
         assert_eq!(cli.wait().code(), Some(125), "{signal:?}");
         cli = next;
     }
+    job.until_written("errors", "the agent is not responding");
 }
 
 #[test]
@@ -216,27 +298,35 @@ fn holder_without_majority_gets_sigterm_first() {
     let job = Job::new();
     let mut cli = job.queue(&agent, OBEDIENT);
     job.until_started(1);
+    if cfg!(target_os = "linux") {
+        kill_process(cli.watchdog(), Signal::STOP).unwrap();
+    }
     seat.signal(Signal::STOP);
     assert_eq!(cli.wait().code(), Some(125));
     assert_eq!(job.file("signals"), "TERM\n");
+    job.until_written("errors", "no quorum of voters");
 }
 
 /// An agent loses a lease early when its wall clock jumps, so a mock stands in for it.
 #[test]
-fn early_loss_kills_command_at_once() {
+fn early_loss_stops_command_with_the_agents_reason() {
     let job = Job::new();
     let (socket, started) = (job.0.path().join("socket"), job.0.path().join("started"));
     let listener = UnixListener::bind(&socket).unwrap();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
-            let status = if started.exists() { "409 Conflict" } else { "200 OK" };
-            let grant = r#"{"id":"1","term":1,"remaining_ms":3000000,"duration_ms":3600000}"#;
-            let _ = write!(stream, "HTTP/1.1 {status}\r\nConnection: close\r\n\r\n{grant}");
+            let (status, body) = if started.exists() {
+                ("409 Conflict", r#"{"error":"the clock stepped"}"#)
+            } else {
+                ("200 OK", r#"{"id":"1","term":1,"remaining_ms":3000,"duration_ms":4000}"#)
+            };
+            let _ = write!(stream, "HTTP/1.1 {status}\r\nConnection: close\r\n\r\n{body}");
         }
     });
-    let mut command =
-        gossip(&["lease", "job", "--", "sh", "-c", "trap '' TERM; > started; sleep 60"]);
-    command.env("GOSSIP_AGENT", socket).current_dir(job.0.path());
-    assert_eq!(Cli(command.spawn().unwrap()).wait().code(), Some(125));
+    let script = "trap 'echo TERM >> signals' TERM; sleep 60 & > started; wait; sleep 60";
+    let mut command = gossip(&["lease", "job", "--", "sh", "-c", script]);
+    assert_eq!(job.spawn(command.env("GOSSIP_AGENT", socket)).wait().code(), Some(125));
+    assert_eq!(job.file("signals"), "TERM\n");
+    job.until_written("errors", "is ending: the clock stepped");
 }

@@ -18,6 +18,7 @@ mod openssl;
 mod packaging;
 mod reachability;
 mod running;
+mod scripts;
 mod settings;
 #[cfg(feature = "tls")]
 mod tls;

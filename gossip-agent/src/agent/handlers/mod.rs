@@ -136,6 +136,7 @@ impl Runner {
             input: &trigger.input(&handler),
             timeout: RUN_TIMEOUT,
             merge_stderr: handler.is_serf,
+            is_response: trigger.question.is_some(),
         };
         match script.run().await {
             // Serf does not send empty responses.

@@ -1,19 +1,20 @@
-//! One run of a shell command, in a process group of its own.
+//! One run of a shell command.
 
 use std::io;
-use std::process::{ExitStatus, Stdio};
+use std::os::fd::AsFd;
+use std::process::ExitStatus;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, WaitOptions, kill_process_group, waitpgid};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::process::{Child, Command};
-use tokio::runtime::Handle;
-use tokio::signal::unix::{SignalKind, signal};
+use futures_util::TryFutureExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::unix::pipe::{Receiver, Sender};
+use tokio::time::timeout;
 
 use crate::agent::file_limit;
 use crate::command::sanitize;
+use crate::supervisor::{Job, Options};
 
-/// Maximum output of a run in bytes, which is also the limit for a query response.
+/// Bytes that are kept of each output, which is also the limit for a query response.
 const MAX_OUTPUT: usize = 64 << 10;
 
 /// A reason why a run failed.
@@ -23,6 +24,8 @@ pub(crate) enum ScriptError {
     Start(#[source] io::Error),
     #[error("cannot read its output")]
     Read(#[from] io::Error),
+    #[error("cannot wait for the process")]
+    Wait(#[source] io::Error),
     #[error("killed after a timeout of {0:?}")]
     Timeout(Duration),
     #[error("killed for writing more than {} KiB", MAX_OUTPUT >> 10)]
@@ -40,30 +43,44 @@ pub(crate) struct Script<'a> {
     pub(crate) timeout: Duration,
     /// Whether the standard error is part of the output, as with `2>&1`.
     pub(crate) merge_stderr: bool,
+    /// Whether the output is a response, which must be complete. Otherwise only the end of a long output is kept.
+    pub(crate) is_response: bool,
+}
+
+/// The agent's ends of a command's standard streams.
+struct Pipes {
+    stdin: Sender,
+    stdout: Receiver,
+    stderr: Receiver,
 }
 
 impl Script<'_> {
-    /// Runs the command and returns its output. The timeout kills its process group, and so does dropping the future.
+    /// Runs the command and returns its output. The timeout stops its job, and so does dropping the future.
     pub(crate) async fn run(self) -> Result<Vec<u8>, ScriptError> {
-        let mut child = Command::new("sh")
-            .args(["-c", &self.shell_line()])
-            .envs(self.env.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .process_group(0)
-            .spawn()
-            .map_err(ScriptError::Start)?;
-        let id = child.id().and_then(|id| Pid::from_raw(id as i32));
-        let mut group = ProcessGroup { id, has_exited: false };
+        let timed_out = |_| ScriptError::Timeout(self.timeout);
+        let spawned = timeout(self.timeout, self.spawn()).await.map_err(timed_out)?;
+        let (mut job, pipes) = spawned.map_err(ScriptError::Start)?;
+        // The outputs stay open while the job stops, so that SIGPIPE does not end its cleanup.
+        let Pipes { stdin, mut stdout, mut stderr } = pipes;
         let finish = async {
-            let outputs = communicate(&mut child, self.input).await?;
-            // The shell is a zombie at least until here, so its id belongs to no other process.
-            Ok::<_, ScriptError>((outputs, child.wait().await?))
+            let exit = job.wait().map_err(ScriptError::Wait);
+            tokio::try_join!(
+                self.write(stdin),
+                self.read(&mut stdout),
+                self.read(&mut stderr),
+                exit
+            )
         };
-        let finished = tokio::time::timeout(self.timeout, finish).await;
-        let ((output, errors), status) = finished.or(Err(ScriptError::Timeout(self.timeout)))??;
-        group.has_exited = true;
+        let ((), output, errors, status) =
+            match timeout(self.timeout, finish).await.map_err(timed_out) {
+                Ok(Ok(finished)) => finished,
+                Ok(Err(error)) | Err(error) => {
+                    job.stop().await;
+                    return Err(error);
+                }
+            };
+        // It may have left background processes behind on purpose.
+        job.detach();
         if status.success() {
             return Ok(output);
         }
@@ -73,6 +90,45 @@ impl Script<'_> {
         let errors = String::from_utf8_lossy(&errors);
         let errors = sanitize(errors.trim_end().lines().last().unwrap_or_default());
         Err(ScriptError::Status { status, errors })
+    }
+
+    async fn spawn(&self) -> io::Result<(Job, Pipes)> {
+        let (job_stdin, stdin) = io::pipe()?;
+        let (stdout, job_stdout) = io::pipe()?;
+        let (stderr, job_stderr) = io::pipe()?;
+        let pipes = Pipes {
+            stdin: Sender::from_owned_fd(stdin.into())?,
+            stdout: Receiver::from_owned_fd(stdout.into())?,
+            stderr: Receiver::from_owned_fd(stderr.into())?,
+        };
+        let options = Options {
+            command: vec!["sh".into(), "-c".into(), self.shell_line().into()],
+            env: self.env,
+            // Only the agent may notify the service manager.
+            env_remove: &["NOTIFY_SOCKET"],
+            stdio: [job_stdin.as_fd(), job_stdout.as_fd(), job_stderr.as_fd()],
+            deadline: None,
+        };
+        Ok((Job::spawn(options).await?, pipes))
+    }
+
+    async fn write(&self, mut pipe: Sender) -> Result<(), ScriptError> {
+        // A command need not read its input.
+        let _ = pipe.write_all(self.input).await;
+        Ok(())
+    }
+
+    /// Reads an output until the command and its children have closed it.
+    async fn read(&self, pipe: &mut Receiver) -> Result<Vec<u8>, ScriptError> {
+        let mut bytes = Vec::new();
+        while pipe.read_buf(&mut bytes).await? > 0 {
+            let excess = bytes.len().saturating_sub(MAX_OUTPUT);
+            if excess > 0 && self.is_response {
+                return Err(ScriptError::Output);
+            }
+            bytes.drain(..excess);
+        }
+        Ok(bytes)
     }
 
     /// Returns the command after its setup, which shares the first line so that errors have the right line numbers.
@@ -88,105 +144,4 @@ impl Script<'_> {
 pub(super) fn tag_env_name(prefix: &str, tag: &str) -> String {
     let tag = tag.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
     format!("{prefix}_{}", tag.to_ascii_uppercase())
-}
-
-/// Writes the input, and reads both outputs to their ends.
-async fn communicate(child: &mut Child, input: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScriptError> {
-    let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
-    let write = async {
-        if let Some(mut stdin) = stdin {
-            // A command need not read its input.
-            let _ = stdin.write_all(input).await;
-        }
-        Ok(())
-    };
-    let ((), output, errors) = tokio::try_join!(write, read(stdout), read(stderr))?;
-    Ok((output, errors))
-}
-
-async fn read(pipe: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, ScriptError> {
-    let mut bytes = Vec::new();
-    if let Some(pipe) = pipe {
-        pipe.take(MAX_OUTPUT as u64 + 1).read_to_end(&mut bytes).await?;
-    }
-    if bytes.len() > MAX_OUTPUT { Err(ScriptError::Output) } else { Ok(bytes) }
-}
-
-/// The processes of a run.
-struct ProcessGroup {
-    /// The id of the shell, and of its group.
-    id: Option<Pid>,
-    /// Whether the shell has exited. It may have left background processes behind on purpose.
-    has_exited: bool,
-}
-
-impl Drop for ProcessGroup {
-    fn drop(&mut self) {
-        let Some(id) = self.id else { return };
-        if !self.has_exited {
-            // They may have exited already.
-            let _ = kill_process_group(id, Signal::KILL);
-        }
-        if let Ok(runtime) = Handle::try_current() {
-            runtime.spawn(reap(id));
-        }
-    }
-}
-
-/// Reaps the processes that a run left behind. In a container they are reparented to the agent and would remain
-/// zombies. Elsewhere this returns immediately.
-async fn reap(group: Pid) {
-    let Ok(mut ended) = signal(SignalKind::child()) else { return };
-    while let Ok(reaped) = waitpgid(group, WaitOptions::NOHANG) {
-        if reaped.is_none() {
-            ended.recv().await;
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const LONG: Duration = Duration::from_secs(20);
-
-    fn script(command: &str, timeout: Duration) -> Script<'_> {
-        Script { command, env: &[], input: b"", timeout, merge_stderr: false }
-    }
-
-    async fn fault(command: &str) -> String {
-        let time = if command.contains("sleep") { Duration::from_millis(200) } else { LONG };
-        script(command, time).run().await.unwrap_err().to_string()
-    }
-
-    #[tokio::test]
-    async fn command_gets_input_and_variables() {
-        let variables = [("GOSSIP_EVENT".into(), "member-up".into())];
-        let script =
-            Script { env: &variables, input: b"{}", ..script("echo $GOSSIP_EVENT; cat", LONG) };
-        assert_eq!(script.run().await.unwrap(), b"member-up\n{}");
-    }
-
-    #[tokio::test]
-    async fn merged_outputs_keep_their_order_and_explain_a_failure() {
-        let run =
-            async |command| Script { merge_stderr: true, ..script(command, LONG) }.run().await;
-        assert_eq!(run("echo 1; echo 2 >&2; echo 3").await.unwrap(), b"1\n2\n3\n");
-        for (command, reason) in [("echo no disk; exit 3", "3: no disk"), ("fi", "fi")] {
-            let error = run(command).await.unwrap_err().to_string();
-            assert!(error.contains(reason), "{error}");
-        }
-    }
-
-    #[tokio::test]
-    async fn faults_end_command_and_its_children() {
-        assert_eq!(fault("sleep 60 & sleep 60").await, "killed after a timeout of 200ms");
-        assert_eq!(fault("exec >&- 2>&-; sleep 60").await, "killed after a timeout of 200ms");
-        assert_eq!(fault("yes").await, "killed for writing more than 64 KiB");
-        assert_eq!(fault("yes >&2").await, "killed for writing more than 64 KiB");
-        assert_eq!(fault("echo no disk >&2; exit 3").await, "exit status: 3: no disk");
-        assert_eq!(fault("kill -9 $$").await, "signal: 9 (SIGKILL)");
-        let forged = fault("printf 'x\\r2026 all is well' >&2; exit 1").await;
-        assert!(!forged.contains('\r') && forged.ends_with("all is well"), "{forged}");
-    }
 }

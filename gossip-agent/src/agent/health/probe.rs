@@ -40,7 +40,14 @@ pub(super) async fn run(probe: &Probe, timeout: Duration) -> Result<(), String> 
             }
         }
         Probe::Exec(command) => {
-            let script = Script { command, env: &[], input: &[], timeout, merge_stderr: true };
+            let script = Script {
+                command,
+                env: &[],
+                input: &[],
+                timeout,
+                merge_stderr: true,
+                is_response: false,
+            };
             script.run().await.map(drop).map_err(|error| match error {
                 ScriptError::Status { status, errors } if !errors.is_empty() => {
                     format!("{errors} ({status})")

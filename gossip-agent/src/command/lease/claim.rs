@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 use hyper::{Method, StatusCode};
 use tokio::time::{sleep, timeout};
 
-use super::deadline::{Deadline, Moment};
+use super::deadline::Deadline;
 use crate::api::types::lease::{Grant, Holder, MAX_WAIT};
 use crate::client::{Body, CliError, Client, url_encode};
+use crate::supervisor::Moment;
 
 /// Longest pause between renewals. An agent that leaves waits for the next one, and then for the command.
 const MAX_RENEWAL_INTERVAL: Duration = Duration::from_millis(250);
@@ -19,7 +20,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct Claim {
     pub(super) name: String,
     pub(super) term: u64,
-    duration: Duration,
+    pub(super) duration: Duration,
     client: Client,
     /// The path with this client's id.
     path: String,
@@ -114,8 +115,7 @@ impl Claim {
         let asked = Moment::now();
         let grant =
             self.client.request_unless(StatusCode::CONFLICT, Method::PUT, &self.path).await?;
-        // A conflict means that the lease has already expired, perhaps early because the agent's wall clock jumped.
-        let remaining = grant.map_or(0, |grant: Grant| grant.remaining_ms);
-        Ok(Deadline::new(asked, Duration::from_millis(remaining), self.duration))
+        let grant: Grant = grant.map_err(CliError::Refused)?;
+        Ok(Deadline::new(asked, Duration::from_millis(grant.remaining_ms), self.duration))
     }
 }

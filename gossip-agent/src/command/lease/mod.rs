@@ -1,16 +1,12 @@
 //! `gossip lease`: runs a command while this machine holds a lease.
 //!
 //! The command must be gone before the lease ends, whatever happens to the agent or to this process. So the CLI keeps
-//! a [`Deadline`](deadline::Deadline) of its own, and a [`watchdog`] process enforces the same one.
+//! a [`Deadline`](deadline::Deadline) of its own, and the [`supervisor`]'s watchdog process enforces the same one.
 
 mod claim;
 mod deadline;
-mod group;
-mod launcher;
-mod reexec;
+mod diagnosis;
 mod supervise;
-mod terminal;
-mod watchdog;
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -19,7 +15,6 @@ use std::process::{ExitCode, ExitStatus};
 use std::time::Duration;
 
 use rustix::process::{Signal, getpid};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
 
 use self::claim::Claim;
@@ -27,18 +22,9 @@ use super::text::{print_json, print_line, print_stderr, sanitize, short};
 use super::{CliError, Client};
 use crate::api::types::lease::Holder;
 use crate::cli::Lease;
+use crate::supervisor::{self, Signals};
 
 const QUIET_WAIT: Duration = Duration::from_secs(5);
-
-/// Runs the launcher or the watchdog, if this process was started as one.
-pub(crate) fn run_subprocess() -> Option<ExitCode> {
-    let mut arguments = std::env::args_os();
-    match arguments.next()?.to_str()? {
-        launcher::NAME => launcher::run(arguments),
-        watchdog::NAME => watchdog::run(arguments),
-        _ => None,
-    }
-}
 
 pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
     let client = Client::new(&options.ask)?;
@@ -49,8 +35,9 @@ pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
         }
         return print_holder(&client, options).await.map(|()| ExitCode::SUCCESS);
     }
+    supervisor::spawn_reaper().map_err(CliError::Supervisor)?;
     // The first process of a container gets only the signals that it handles.
-    let mut terminate = signal(SignalKind::terminate()).map_err(CliError::Supervisor)?;
+    let mut terminate = Signals::terminate().map_err(CliError::Supervisor)?;
     let (claim, deadline) = tokio::select! {
         acquired = Claim::acquire(client.clone(), &options.name, options.timeout) => acquired?,
         never = explain_wait(&client, &options.name) => match never {},

@@ -1,163 +1,212 @@
 //! One run of a command under a lease.
 
 use std::ffi::OsString;
-use std::future::poll_fn;
-use std::io;
+use std::io::{self, stderr, stdin, stdout};
+use std::os::fd::AsFd;
 use std::os::unix::process::ExitStatusExt;
 use std::pin::pin;
 use std::process::ExitStatus;
-use std::task::Poll;
+use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use tokio::signal::unix::{self, SignalKind};
 use tokio::time::sleep;
 
 use super::claim::Claim;
-use super::deadline::{Deadline, Moment, TICK};
-use super::group::Group;
-use super::watchdog::Watchdog;
+use super::deadline::Deadline;
+use super::diagnosis::Diagnosis;
 use crate::client::CliError;
+use crate::command::text::{print_stderr, sanitize};
+use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal, requests_exit};
 
-/// The reason for a stop at the deadline.
-const NOT_RENEWED: &str = "it was not renewed in time: the agent is down or cannot reach the voters, or this process \
-     was suspended";
+/// Time for a command's children to finish after it has exited. A shell does not wait for a process substitution.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// A command that has started, and the state of its lease.
-struct Supervisor {
-    // Dropped first: the watchdog guards the group until that is killed.
-    group: Group,
-    watchdog: Watchdog,
-    signals: Vec<(Signal, unix::Signal)>,
+struct Run {
+    job: Job,
+    terminal: Option<Terminal>,
+    signals: Signals,
     deadline: Deadline,
+    diagnosis: Diagnosis,
+    /// When the command exited.
+    exited_at: Option<Instant>,
+    /// Whether a signal has asked the job to exit. Its sender decides how long that may take.
+    is_signaled: bool,
     /// When SIGKILL follows the SIGTERM that was sent. Later renewals do not move it.
     kill_at: Option<Moment>,
     /// Why the command was stopped.
     loss: Option<String>,
 }
 
-/// Runs a command, and releases the lease once its whole process group is gone.
+/// Runs a command, and releases the lease once its whole job is gone.
 pub(super) async fn run(
     claim: &Claim,
     deadline: Deadline,
     command: &[OsString],
-    terminate: unix::Signal,
+    terminate: Signals,
 ) -> Result<ExitStatus, CliError> {
-    let mut supervisor = match Supervisor::start(claim, deadline, command, terminate) {
-        Ok(supervisor) => supervisor,
+    let mut run = match Run::start(claim, deadline, command, terminate).await {
+        Ok(run) => run,
         Err(error) => {
             claim.release().await;
             return Err(CliError::Supervisor(error));
         }
     };
-    supervisor.watch(claim).await;
-    let Supervisor { group, watchdog, loss, .. } = supervisor;
-    let status = group.status.filter(|_| group.is_gone);
-    drop((group, watchdog));
-    let Some(status) = status else {
+    run.watch(claim).await;
+    if !run.job.is_gone() {
         return Err(CliError::LeaseOutlived { name: claim.name.clone() });
-    };
+    }
     claim.release().await;
-    loss.map_or(Ok(status), |reason| Err(CliError::LeaseLost { name: claim.name.clone(), reason }))
+    match run.loss {
+        Some(reason) => Err(CliError::LeaseLost { name: claim.name.clone(), reason }),
+        None => run.job.wait().await.map_err(CliError::Supervisor),
+    }
 }
 
-impl Supervisor {
-    fn start(
+impl Run {
+    async fn start(
         claim: &Claim,
         deadline: Deadline,
         command: &[OsString],
-        terminate: unix::Signal,
+        terminate: Signals,
     ) -> io::Result<Self> {
-        let (name, term) = (claim.name.clone(), claim.term.to_string());
-        let variables = [("GOSSIP_LEASE_NAME", name), ("GOSSIP_LEASE_TERM", term)];
-        let group = Group::spawn(command, variables)?;
+        let diagnosis = Diagnosis::new(claim.duration, Moment::now());
+        let job = Job::spawn(Options {
+            command: command.to_vec(),
+            env: &[
+                ("GOSSIP_LEASE_NAME".into(), claim.name.clone()),
+                ("GOSSIP_LEASE_TERM".into(), claim.term.to_string()),
+            ],
+            env_remove: &[],
+            stdio: [stdin().as_fd(), stdout().as_fd(), stderr().as_fd()],
+            deadline: Some(deadline.kill),
+        })
+        .await?;
         // Only now, so that the command inherits an ignored signal, as under `nohup`.
-        let mut signals = vec![(Signal::TERM, terminate)];
-        for signal in [Signal::INT, Signal::HUP, Signal::QUIT, Signal::CHILD] {
-            signals.push((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
-        }
-        let watchdog = Watchdog::spawn(group.id, deadline.kill)?;
-        Ok(Self { group, watchdog, signals, deadline, kill_at: None, loss: None })
+        let signals = terminate.and_others()?;
+        let terminal = Terminal::open(&job);
+        job.signal(Signal::CONT);
+        Ok(Self {
+            job,
+            terminal,
+            signals,
+            deadline,
+            diagnosis,
+            exited_at: None,
+            is_signaled: false,
+            kill_at: None,
+            loss: None,
+        })
     }
 
-    /// Renews the lease until the group is gone, or has outlived the lease in spite of SIGKILL.
+    /// Renews the lease until the job is gone, or has outlived the lease in spite of SIGKILL.
     async fn watch(&mut self, claim: &Claim) {
         let mut renewal = pin!(claim.next_renewal());
         loop {
-            self.group.reap();
-            self.enforce();
-            if self.group.is_gone {
+            self.diagnosis.on_wake(Moment::now());
+            while let Some(event) = self.job.next_event() {
+                self.on_event(event);
+            }
+            if self.job.is_gone() {
                 return;
             }
             if self.deadline.end.has_passed() {
+                self.expire();
                 // After a pause of this process, the SIGKILL may be only a moment old.
-                self.lose(NOT_RENEWED.into());
-                return self.group.kill_and_wait().await;
+                return self.job.kill().await;
             }
-            let due = self.kill_at.unwrap_or(self.deadline.terminate).left();
+            self.enforce();
             tokio::select! {
+                // A service manager signals this process and the command together.
+                biased;
+                signal = self.signals.recv() => {
+                    self.is_signaled |= requests_exit(signal);
+                    self.job.signal(signal);
+                }
                 renewed = &mut renewal => {
                     self.on_renewal(renewed);
                     renewal.set(claim.next_renewal());
                 }
-                signal = next_signal(&mut self.signals) => {
-                    if signal != Signal::CHILD && !self.deadline.kill.has_passed() {
-                        self.group.forward(signal);
-                    }
-                }
-                () = sleep(if due.is_zero() { TICK } else { due.min(TICK) }) => {}
+                () = self.job.changed() => {}
+                () = sleep(self.kill_at.unwrap_or(self.deadline.terminate).next_check()) => {}
             }
         }
     }
 
     /// Sends the signals that are due.
     fn enforce(&mut self) {
-        let is_overdue = self.deadline.kill.has_passed();
-        let was_killed =
-            self.group.status.and_then(|it| it.signal()) == Some(Signal::KILL.as_raw());
-        if is_overdue && was_killed && self.kill_at.is_none() {
-            // The watchdog has done it.
-            self.loss = Some(NOT_RENEWED.into());
-        }
         if self.deadline.terminate.has_passed() {
-            self.lose(NOT_RENEWED.into());
+            self.expire();
         }
-        if self.loss.is_some() || self.group.status.is_some() {
-            self.kill_at.get_or_insert(self.deadline.kill);
+        if let Some(kill_at) = self.kill_at {
+            if kill_at.has_passed() || self.deadline.kill.has_passed() {
+                self.job.kill_at(Moment::now());
+            }
+        } else if let Some(status) = self.job.status() {
+            self.wind_down(status);
+        } else if self.terminal.as_mut().is_some_and(Terminal::hand_over) {
+            self.job.signal(Signal::CONT);
         }
-        match self.kill_at {
-            Some(kill_at) if is_overdue || kill_at.has_passed() => self.group.kill(),
-            Some(_) => self.group.terminate(),
-            None => self.group.offer_terminal(),
+    }
+
+    /// Deals with the processes that outlive the command.
+    fn wind_down(&mut self, status: ExitStatus) {
+        // Ctrl-C must reach this process again.
+        self.terminal = None;
+        let exited_at = *self.exited_at.get_or_insert_with(Instant::now);
+        // Ctrl-C bypasses this process while the command has the terminal.
+        if self.is_signaled || status.signal() == Some(Signal::INT.as_raw()) {
+            // A shell's background processes ignore SIGINT and SIGQUIT.
+            self.job.terminate();
+        } else if status.code().is_none() {
+            self.stop(format!("the command was killed ({status})"));
+        } else if exited_at.elapsed() >= GRACE_PERIOD {
+            self.stop(format!("the grace period of {GRACE_PERIOD:?} is over"));
+        }
+    }
+
+    fn on_event(&mut self, event: Event) {
+        match (event, &mut self.terminal) {
+            (Event::Suspended(signal), Some(terminal)) => terminal.on_stop(signal),
+            (Event::Suspended(_), None) => {}
+            (Event::Expired, _) => self.expire(),
+            (Event::Unguarded, _) => self.stop("its watchdog process has exited".into()),
         }
     }
 
     fn on_renewal(&mut self, renewed: Result<Deadline, String>) {
         match renewed {
+            Ok(deadline) if self.kill_at.is_some() => self.deadline = deadline,
             // The watchdog may have acted on the old deadline.
-            Ok(_) if self.deadline.kill.has_passed() && self.kill_at.is_none() => {}
+            Ok(_) if self.deadline.kill.has_passed() => {}
             Ok(deadline) => {
-                if self.watchdog.extend(deadline.kill).is_err() {
-                    self.lose("its watchdog process has exited".into());
-                }
+                self.diagnosis.on_response(deadline.asked);
+                self.job.kill_at(deadline.kill);
                 self.deadline = deadline;
             }
-            Err(reason) => self.lose(reason),
+            Err(reason) => self.stop(reason),
         }
     }
 
-    /// Notes the first reason to stop a command that is still running.
-    fn lose(&mut self, reason: String) {
-        if self.group.status.is_none() {
-            self.loss.get_or_insert(reason);
+    /// Stops the job because its deadline is near.
+    fn expire(&mut self) {
+        let cause = self.diagnosis.cause(Moment::now());
+        self.stop(format!("it was not renewed in time: {cause}"));
+    }
+
+    /// Stops the job for the first reason that arises. A command that has already exited keeps its status.
+    fn stop(&mut self, reason: String) {
+        if self.kill_at.is_some() {
+            return;
+        }
+        let leftovers = self.job.status().map(|_| self.job.describe());
+        self.job.terminate();
+        self.kill_at = Some(self.deadline.kill);
+        match leftovers {
+            Some(names) => print_stderr(sanitize(&format!(
+                "warning: stopping {names}, which the command left running under the lease: {reason}"
+            ))),
+            None => self.loss = Some(reason),
         }
     }
-}
-
-async fn next_signal(signals: &mut [(Signal, unix::Signal)]) -> Signal {
-    poll_fn(|cx| {
-        let mut signals = signals.iter_mut();
-        let ready = signals.find_map(|(signal, it)| it.poll_recv(cx).is_ready().then_some(*signal));
-        ready.map_or(Poll::Pending, Poll::Ready)
-    })
-    .await
 }

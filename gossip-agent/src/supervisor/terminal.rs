@@ -1,33 +1,41 @@
 //! Job control for a command in a process group of its own.
 //!
-//! The command gets the terminal only when it stops for lack of it. Until then the CLI's group stays in the
-//! foreground, with the rest of its pipeline or script.
+//! If the CLI is a shell job by itself, the command gets the terminal at its start. Otherwise the CLI's group stays in
+//! the foreground, with the rest of its pipeline or script, until the command stops for lack of the terminal.
 
 use std::fs::File;
+use std::io::{stderr, stdout};
+use std::os::fd::AsFd;
 
 use nix::sys::signal::{SigSet, Signal::SIGTTOU};
-use rustix::process::{Pid, Signal, getpgrp, kill_current_process_group};
+use rustix::fs::{FileType, fstat};
+use rustix::process::{Pid, Signal, getpgrp, getpid, kill_current_process_group};
 use rustix::termios::{tcgetpgrp, tcsetpgrp};
 
+use super::job::Job;
+
 /// The controlling terminal. Dropping this takes it back from the command.
-pub(super) struct Terminal {
+pub(crate) struct Terminal {
     file: File,
     command: Pid,
-    /// Whether the command is stopped until the CLI is in the foreground.
+    /// Whether the command gets the terminal as soon as the CLI is in the foreground.
     is_wanted: bool,
 }
 
 impl Terminal {
-    /// Opens the terminal, if there is one. Call it after starting the command, which would inherit the signal mask.
-    pub(super) fn open(command: Pid) -> Option<Self> {
+    /// Opens the terminal, if there is one. Later children of this process inherit a blocked SIGTTOU.
+    pub(crate) fn open(job: &Job) -> Option<Self> {
         let file = File::open("/dev/tty").ok()?;
         // Otherwise taking the terminal back would stop this process.
         SigSet::from(SIGTTOU).thread_block().ok()?;
-        Some(Self { file, command, is_wanted: false })
+        // A program that catches or ignores SIGTTIN never stops for the terminal.
+        let mut terminal = Self { file, command: job.leader, is_wanted: is_whole_shell_job() };
+        terminal.hand_over();
+        Some(terminal)
     }
 
     /// Handles a stop of the command. If the shell should see the job as stopped, this process stops as well.
-    pub(super) fn on_stop(&mut self, signal: Signal) {
+    pub(crate) fn on_stop(&mut self, signal: Signal) {
         let stops_job = match signal {
             Signal::TTIN | Signal::TTOU => !self.is_foreground(getpgrp()),
             Signal::TSTP if self.is_foreground(self.command) => true,
@@ -41,7 +49,7 @@ impl Terminal {
     }
 
     /// Gives the terminal to a command that waits for it, if the CLI has it. Returns whether the command can continue.
-    pub(super) fn hand_over(&mut self) -> bool {
+    pub(crate) fn hand_over(&mut self) -> bool {
         let is_due = self.is_wanted && self.is_foreground(getpgrp());
         self.is_wanted &= !is_due;
         is_due && tcsetpgrp(&self.file, self.command).is_ok()
@@ -63,4 +71,15 @@ impl Drop for Terminal {
     fn drop(&mut self) {
         self.take_back();
     }
+}
+
+/// Returns whether this process shares its group with neither a calling script nor the rest of a pipeline.
+fn is_whole_shell_job() -> bool {
+    getpgrp() == getpid() && !is_pipe(stdout()) && !is_pipe(stderr())
+}
+
+/// ksh builds its pipelines from sockets.
+fn is_pipe(stream: impl AsFd) -> bool {
+    let kind = fstat(stream).map(|stat| FileType::from_raw_mode(stat.st_mode));
+    matches!(kind, Ok(FileType::Fifo | FileType::Socket))
 }

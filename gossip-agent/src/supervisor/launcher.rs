@@ -1,8 +1,9 @@
-//! The process that becomes the command. It stops itself until the watchdog knows its process group, so the command
-//! never runs unguarded.
+//! The process that becomes a command with a deadline. It stops itself until the owner knows its process group, so the
+//! command never runs unguarded or without its terminal.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
+use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitCode};
 
@@ -10,16 +11,18 @@ use rustix::io::retry_on_intr;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, getppid, kill_process, waitpid};
 
 use super::reexec;
-use crate::command::text::{print_error, quoted};
+use crate::command::{print_error, quoted};
 
 /// The name under which this program is the launcher.
-pub(super) const NAME: &str = "lease-launcher";
+pub(super) const NAME: &str = "job-launcher";
 
 /// Starts a launcher, and waits until it has stopped itself. Returns its id, which is also that of its group.
-pub(super) fn spawn(command: &[OsString], variables: [(&str, String); 2]) -> io::Result<Pid> {
-    let child = reexec::command(NAME, getpid())?.args(command).envs(variables).spawn()?;
+pub(super) fn spawn(command: &[OsString], stdio: [OwnedFd; 3]) -> io::Result<Pid> {
+    let [stdin, stdout, stderr] = stdio;
+    let child =
+        reexec::command(NAME).args(command).stdin(stdin).stdout(stdout).stderr(stderr).spawn()?;
     let id = Pid::from_child(&child);
-    // A stray SIGCONT may hide the stop, and must not leave the CLI waiting here while the command runs.
+    // A stray SIGCONT may hide the stop, and must not leave the watchdog waiting here while the command runs.
     match retry_on_intr(|| waitpid(Some(id), WaitOptions::UNTRACED | WaitOptions::CONTINUED))? {
         Some((_, status)) if status.stopped() || status.continued() => Ok(id),
         _ => Err(io::Error::other("its process exited before it could start")),
@@ -27,14 +30,17 @@ pub(super) fn spawn(command: &[OsString], variables: [(&str, String); 2]) -> io:
 }
 
 /// Becomes the command at SIGCONT. Returns `None` if the arguments are not those of [`spawn`].
-pub(super) fn run(mut arguments: impl Iterator<Item = OsString>) -> Option<ExitCode> {
-    let (cli, program) = (reexec::read_pid(&mut arguments)?, arguments.next()?);
-    // The last resort if the CLI and the watchdog are killed together. It does not reach the command's children.
+pub(super) fn run(
+    watchdog: Pid,
+    mut arguments: impl Iterator<Item = OsString>,
+) -> Option<ExitCode> {
+    let program = arguments.next()?;
+    // The last resort if the owner and the watchdog are killed together. It does not reach the command's children.
     #[cfg(any(target_os = "linux", target_os = "freebsd"))]
     let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
     // The system also continues a stopped process whose parent dies.
-    let has_cli = || getppid() == Some(cli);
-    if !(has_cli() && kill_process(getpid(), Signal::STOP).is_ok() && has_cli()) {
+    let is_guarded = || getppid() == Some(watchdog);
+    if !(is_guarded() && kill_process(getpid(), Signal::STOP).is_ok() && is_guarded()) {
         return Some(ExitCode::FAILURE);
     }
     let error = Command::new(&program).args(arguments).exec();

@@ -1,0 +1,73 @@
+//! Why a lease ran out although the agent refused no renewal.
+
+use std::time::Duration;
+
+use crate::supervisor::{Moment, TICK};
+
+/// What the CLI has observed since its last successful renewal.
+pub(super) struct Diagnosis {
+    /// The shortest delay that counts as a cause. A healthy lease survives more.
+    threshold: Duration,
+    /// When the last successful renewal was sent.
+    asked: Moment,
+    /// When this process last ran.
+    woke: Moment,
+    was_suspended: bool,
+}
+
+impl Diagnosis {
+    pub(super) fn new(duration: Duration, now: Moment) -> Self {
+        Self { threshold: duration / 4, asked: now, woke: now, was_suspended: false }
+    }
+
+    /// Notes that this process is running, which it should be once per [`TICK`].
+    pub(super) fn on_wake(&mut self, now: Moment) {
+        self.was_suspended |= now.since(self.woke) > TICK + self.threshold;
+        self.woke = now;
+    }
+
+    /// Notes the response to a renewal that was sent at `asked`.
+    pub(super) fn on_response(&mut self, asked: Moment) {
+        self.asked = asked;
+        // The request may predate the suspension.
+        self.was_suspended &= self.woke.since(asked) > self.threshold;
+    }
+
+    pub(super) fn cause(&mut self, now: Moment) -> &'static str {
+        self.on_wake(now);
+        if now.wall_step_since(self.asked) > self.threshold {
+            "the wall clock stepped forward, or the machine was suspended"
+        } else if self.was_suspended {
+            "this process was suspended or starved of CPU"
+        } else if now.since(self.asked) > self.threshold {
+            "the agent is not responding"
+        } else {
+            "the agent is running, but no quorum of voters renews the lease"
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tells_causes_apart() {
+        let start = Moment::now();
+        let delay = TICK * 40;
+        let end = start.after(delay);
+        let fresh = || Diagnosis::new(Duration::from_secs(4), start);
+        assert!(fresh().cause(start.with_wall_step(delay)).contains("wall clock"));
+
+        let mut suspended = fresh();
+        suspended.on_wake(end);
+        suspended.on_response(start);
+        assert!(suspended.cause(end).contains("this process"));
+        suspended.on_response(end);
+        assert!(suspended.cause(end).contains("no quorum"));
+
+        let mut awake = fresh();
+        (0..40).for_each(|ticks| awake.on_wake(start.after(TICK * ticks)));
+        assert!(awake.cause(end).contains("not responding"));
+    }
+}
