@@ -6,6 +6,7 @@
 pub(super) mod check;
 mod probe;
 pub(super) mod state;
+mod write_first;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,6 +12,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
 use super::check::Probe;
+use super::write_first::WriteFirst;
 use crate::agent::handlers::script::{Script, ScriptError};
 
 /// Bytes of a response body that a check reads before it closes the connection.
@@ -76,7 +77,7 @@ async fn get(address: &str, url: &Uri, status: &mut Option<StatusCode>) -> Resul
         .header(CONNECTION, "close")
         .body(Empty::<Bytes>::new())
         .map_err(|error| format!("cannot build the request: {error}"))?;
-    let stream = TokioIo::new(connect(address).await?);
+    let stream = TokioIo::new(WriteFirst::new(connect(address).await?));
     let handshake = http1::Builder::new().title_case_headers(true).handshake(stream);
     let (mut sender, connection) = handshake.await.map_err(no_response)?;
     let exchange = async move {
