@@ -91,15 +91,23 @@ impl CliError {
     pub(crate) fn code(&self) -> u8 {
         match self {
             Self::Usage(_) => 2,
-            Self::NoAgent { .. }
-            | Self::Forbidden { .. }
-            | Self::Ended { .. }
-            | Self::Silent { .. } => 3,
+            _ if self.is_unreachable() => 3,
             Self::LeaseTimeout { .. } => 124,
             Self::LeaseLost { .. } | Self::LeaseOutlived { .. } => 125,
             Self::Supervisor(_) => 126,
             _ => 1,
         }
+    }
+
+    /// Returns whether no agent has responded.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        matches!(
+            self,
+            Self::NoAgent { .. }
+                | Self::Forbidden { .. }
+                | Self::Ended { .. }
+                | Self::Silent { .. }
+        )
     }
 
     /// Returns whether the reader of the output has gone, which is no error.
@@ -208,11 +216,22 @@ impl Client {
         method: Method,
         path: &str,
     ) -> Result<Result<T, String>, CliError> {
+        self.request_unless_any(&[expected], method, path).await
+    }
+
+    /// Like [`Self::request_unless`], for several statuses.
+    pub(crate) async fn request_unless_any<T: DeserializeOwned>(
+        &self,
+        expected: &[StatusCode],
+        method: Method,
+        path: &str,
+    ) -> Result<Result<T, String>, CliError> {
         let response = self.send(method, path, Body::None).await?;
-        if response.status() == expected {
+        let status = response.status();
+        if expected.contains(&status) {
             // The status decides, even if the body is lost.
             let failure = serde_json::from_slice(&self.read(response).await.unwrap_or_default());
-            return Ok(Err(failure.map_or(expected.to_string(), |it: Failure| it.error)));
+            return Ok(Err(failure.map_or(status.to_string(), |it: Failure| it.error)));
         }
         let bytes = self.read(self.successful(response).await?).await?;
         serde_json::from_slice(&bytes).map(Ok).map_err(|error| self.invalid_response(error))

@@ -6,6 +6,7 @@ use std::os::unix::net::UnixListener;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::rc::Rc;
 
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -329,4 +330,22 @@ fn early_loss_stops_command_with_the_agents_reason() {
     assert_eq!(job.spawn(command.env("GOSSIP_AGENT", socket)).wait().code(), Some(125));
     assert_eq!(job.file("signals"), "TERM\n");
     job.until_written("errors", "is ending: the clock stepped");
+}
+
+#[test]
+fn standby_outlasts_restart_of_its_agent() {
+    let standbys = [Signal::TERM, Signal::KILL].map(|signal| {
+        let agent = Agent::start("first", &[]);
+        let job = Job::new();
+        (signal, job.queue(&agent, "started"), agent, job)
+    });
+    for (signal, mut cli, mut agent, job) in standbys {
+        job.until_written("errors", "waiting for the lease");
+        agent.signal(signal);
+        agent.wait();
+        assert_eq!(job.queue(&agent, "started").wait().code(), Some(3));
+        let voter = ["--seat", "0/1", "--lease-duration", "2s"];
+        let _restarted = Agent::start_in(Rc::clone(&agent.dir), "second", &voter);
+        assert!(cli.wait().success());
+    }
 }

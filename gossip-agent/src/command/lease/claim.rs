@@ -16,6 +16,9 @@ const MAX_RENEWAL_INTERVAL: Duration = Duration::from_millis(250);
 /// Timeout for the agent to confirm a release, or to report that a wait has expired.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Shortest time between two attempts to acquire a lease, which fail immediately while the agent restarts.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+
 /// A lease that the agent holds for this process.
 pub(super) struct Claim {
     pub(super) name: String,
@@ -40,25 +43,36 @@ pub(super) async fn reason_to_wait(client: &Client, name: &str) -> String {
     }
 }
 
+/// Returns whether an agent responds. A wait that ends with a closed connection does not show that.
+async fn is_agent_present(client: &Client, name: &str) -> bool {
+    let response = timeout(ANSWER_TIMEOUT, client.get::<Holder>(&path(name))).await;
+    matches!(response, Ok(Ok(_) | Err(CliError::Refused(_))))
+}
+
 impl Claim {
-    /// Waits for a lease that has enough time left to start a command.
+    /// Waits for a lease that has enough time left to start a command. The wait outlasts a restart of the agent.
     pub(super) async fn acquire(
         client: Client,
         name: &str,
         limit: Option<Duration>,
     ) -> Result<(Self, Deadline), CliError> {
-        let (limit, begun) = (limit.unwrap_or(Duration::MAX), Instant::now());
+        let limit = limit.unwrap_or(Duration::MAX);
+        let mut has_responded = is_agent_present(&client, name).await;
+        let begun = Instant::now();
         let left = || limit.saturating_sub(begun.elapsed());
         loop {
+            let pause = sleep(RETRY_INTERVAL.min(left()));
             let attempt = Self::attempt(&client, name, left().min(MAX_WAIT));
             match timeout(left().saturating_add(ANSWER_TIMEOUT), attempt).await {
                 Ok(Ok(Some(acquired))) => return Ok(acquired),
-                Ok(Err(error)) => return Err(error),
-                _ if left().is_zero() => {
-                    let reason = reason_to_wait(&client, name).await;
-                    return Err(CliError::LeaseTimeout { name: name.into(), reason });
-                }
-                _ => {}
+                Ok(Ok(None)) => has_responded = true,
+                Ok(Err(error)) if !(has_responded && error.is_unreachable()) => return Err(error),
+                Ok(Err(_)) | Err(_) => {}
+            }
+            pause.await;
+            if left().is_zero() {
+                let reason = reason_to_wait(&client, name).await;
+                return Err(CliError::LeaseTimeout { name: name.into(), reason });
             }
         }
     }
@@ -88,8 +102,10 @@ impl Claim {
         wait: Duration,
     ) -> Result<Option<(Self, Deadline)>, CliError> {
         let request = format!("{}?wait_ms={}", path(name), wait.as_millis().max(1));
+        // The wait has expired, or the agent is leaving.
+        let retryable = [StatusCode::CONFLICT, StatusCode::SERVICE_UNAVAILABLE];
         let Ok(grant) =
-            client.request_unless::<Grant>(StatusCode::CONFLICT, Method::POST, &request).await?
+            client.request_unless_any::<Grant>(&retryable, Method::POST, &request).await?
         else {
             return Ok(None);
         };
