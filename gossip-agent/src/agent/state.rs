@@ -265,6 +265,13 @@ impl Agent {
         self.cache().ids().copied().collect()
     }
 
+    /// Returns the members that the agent last saw alive with this name and address.
+    pub(super) fn live_ids(&self, name: &str, address: &str) -> Vec<NodeId> {
+        let cache = self.cache();
+        let members = cache.live(name).filter(|member| member.address().to_string() == address);
+        members.map(Member::id).collect()
+    }
+
     /// Returns a member as the agent last saw it.
     pub(super) fn last_seen(&self, id: &NodeId) -> Option<Member> {
         self.cache().get(id).map(|seen| seen.member.clone())

@@ -122,6 +122,29 @@ fn serf_handler_hears_no_departure_of_a_live_name() {
 }
 
 #[test]
+fn restarted_member_is_up_after_its_failure_was_handled() {
+    let up = "member-up=echo up $GOSSIP_MEMBER_NAME >> heard";
+    let failed = "member-failed=mkfifo go; echo failing >> heard; cat go >> heard";
+    let first = Agent::start("first", &["--handler", up, "--handler", failed]);
+    let heard = |text: &str| wait_for(text, || first.file("heard").ends_with(text).then_some(()));
+    let start =
+        |name, bind: &str| Agent::start(name, &["--bind", bind, "--join", &first.address()]);
+    // No other test gets this port meanwhile, because none binds this address.
+    let crashed =
+        start("web", if cfg!(target_os = "linux") { "127.0.56.1:0" } else { "127.0.0.1:0" });
+    let address = crashed.address();
+    heard("up web\n");
+    drop(crashed);
+    let _restarted = start("web", &address);
+    heard("failing\n");
+    let _unrelated = start("db", "127.0.0.1:0");
+    heard("up db\n");
+    std::fs::write(first.dir.path().join("go"), "failed\n").unwrap();
+    heard("up web\n");
+    assert_eq!(first.file("heard"), "up web\nfailing\nup db\nfailed\nup web\n");
+}
+
+#[test]
 fn serf_query_handler_answers_with_both_outputs_or_not_at_all() {
     let script = "echo 1; echo 2 >&2; echo 3";
     let (serf, plain) = (format!("serf:query:serf={script}"), format!("query:plain={script}"));

@@ -99,7 +99,9 @@ impl Agent {
         let manager = dir.path().join(format!("manager-of-{name}"));
         let notices = UnixDatagram::bind(&manager).unwrap();
         notices.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let child = gossip(&["agent", "--name", name, "--bind", "127.0.0.1:0"])
+        let bind = (!arguments.contains(&"--bind")).then_some("--bind=127.0.0.1:0");
+        let child = gossip(&["agent", "--name", name])
+            .args(bind)
             .env("GOSSIP_PROFILE", "local")
             .args(["--cluster", &cluster(), "--socket"])
             .arg(dir.path().join("socket"))

@@ -4,6 +4,7 @@
 //! up to `MAX_CONCURRENT_QUERIES` queries concurrently. A slow handler never blocks the node.
 
 pub(super) mod handler;
+mod queue;
 pub(super) mod script;
 mod serf;
 mod trigger;

@@ -4,16 +4,13 @@ use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt, stream};
 use gossip_tokio::{NodeId, Question, TopicUpdate};
-use tokio::sync::broadcast::error::RecvError;
 
 use super::handler::Handler;
+use super::queue::Queue;
 use super::script::tag_env_name;
 use super::serf;
 use crate::agent::state::Agent;
 use crate::api::types;
-
-/// Capacity of a handler's event queue. All members of a large cluster may join at the same time.
-const MAX_QUEUED_EVENTS: usize = 16_384;
 
 /// An event, a message or a query for which a handler runs.
 pub(super) struct Trigger {
@@ -27,38 +24,26 @@ pub(super) struct Trigger {
     payload_len: Option<usize>,
     /// The query that the handler responds to.
     pub(super) question: Option<Question>,
+    /// Keeps the event pending until the run ends.
+    _event: Option<Arc<types::Event>>,
 }
 
 /// Returns a stream of the events that trigger a handler.
 pub(super) fn events(
-    agent: &Agent,
+    agent: &Arc<Agent>,
     handler: &Handler,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
-    let (wanted, gossip) = (handler.clone(), agent.gossip.clone());
-    let events = agent.events.subscribe_filtered(MAX_QUEUED_EVENTS, move |event| {
-        wanted.matches(event) && !(wanted.is_serf && serf::is_superseded(&gossip, event))
-    });
-    let handler = handler.triggers.clone();
-    stream::unfold((events, handler), async |(mut events, handler)| {
-        loop {
-            match events.recv().await {
-                Ok(event) => {
-                    let input = serde_json::to_vec(&*event).unwrap_or_default();
-                    let types::Event { kind, member, forgotten, .. } = Arc::unwrap_or_clone(event);
-                    let member = member.or(forgotten);
-                    let trigger =
-                        Trigger { name: kind, member, input, payload_len: None, question: None };
-                    return Some((trigger, (events, handler)));
-                }
-                Err(RecvError::Lagged(lost)) => {
-                    tracing::warn!(
-                        "the handler `{handler}` is too slow: {}",
-                        gossip_tokio::Update::Lagged { lost }
-                    );
-                }
-                Err(RecvError::Closed) => return None,
-            }
-        }
+    stream::unfold(Queue::new(agent, handler), async |mut queue| {
+        let event = queue.next().await?;
+        let trigger = Trigger {
+            name: event.kind.clone(),
+            member: event.member.as_ref().or(event.forgotten.as_ref()).cloned(),
+            input: serde_json::to_vec(&*event).unwrap_or_default(),
+            payload_len: None,
+            question: None,
+            _event: Some(event),
+        };
+        Some((trigger, queue))
     })
 }
 
@@ -74,7 +59,14 @@ pub(super) fn messages(
                 let member = describe(&agent, &message.origin);
                 let input = message.payload.to_vec();
                 let payload_len = Some(input.len());
-                Some(Trigger { name: name.clone(), member, input, payload_len, question: None })
+                Some(Trigger {
+                    name: name.clone(),
+                    member,
+                    input,
+                    payload_len,
+                    question: None,
+                    _event: None,
+                })
             }
             _ => {
                 tracing::warn!("the handler for `{name}` missed some messages");
@@ -97,6 +89,7 @@ pub(super) fn questions(
         payload_len: Some(question.payload.len()),
         input: std::mem::take(&mut question.payload),
         question: Some(question),
+        _event: None,
     })
 }
 

@@ -45,6 +45,11 @@ impl MemberCache {
         self.members.keys()
     }
 
+    /// Returns the live members with a name.
+    pub(crate) fn live(&self, name: &str) -> impl Iterator<Item = &Member> {
+        self.names.get(name).into_iter().flatten().filter_map(|id| Some(&self.get(id)?.member))
+    }
+
     /// Returns the name of a member, even of one that is forgotten by now.
     pub(crate) fn name(&self, id: &NodeId) -> Option<String> {
         let known = self.members.get(id).map(|seen| name_of(&seen.member));

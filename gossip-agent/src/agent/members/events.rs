@@ -1,18 +1,21 @@
 //! The agent's event history, and the delivery of new events to readers and handlers.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::broadcast::{self, Receiver};
 
-use crate::api::types::Event;
+use crate::api::types::{Event, Member};
 
 /// Number of events that a slow reader may lag behind. All readers share them.
 const READER_QUEUE: usize = 1_024;
 
 /// Number of past events that an agent keeps for new readers.
 pub(crate) const HISTORY_LEN: usize = 100;
+
+/// The kinds of events after which a member is no longer live.
+const DEPARTURES: [&str; 2] = ["member-failed", "member-left"];
 
 /// The events of an agent.
 pub(crate) struct Events(Mutex<State>);
@@ -22,6 +25,8 @@ struct State {
     /// The channel to all readers, until the node stops.
     readers: Option<broadcast::Sender<Arc<Event>>>,
     filtered: Vec<FilteredReader>,
+    /// The departures that filtered readers may still hold.
+    departures: Vec<Weak<Event>>,
 }
 
 /// The channel to a filtered reader. Events that it does not want use no queue capacity.
@@ -34,7 +39,12 @@ impl Events {
     pub(crate) fn new() -> Self {
         let (past, readers) =
             (VecDeque::with_capacity(HISTORY_LEN), broadcast::Sender::new(READER_QUEUE));
-        Self(Mutex::new(State { past, readers: Some(readers), filtered: Vec::new() }))
+        Self(Mutex::new(State {
+            past,
+            readers: Some(readers),
+            filtered: Vec::new(),
+            departures: Vec::new(),
+        }))
     }
 
     /// Returns the last events, the oldest first, and a subscription to all that follow them.
@@ -62,12 +72,18 @@ impl Events {
 
     /// Publishes an event. Unfiltered readers receive no event about the local node except `member-updated`.
     pub(crate) fn publish(&self, event: Event) {
-        let event = Arc::new(event);
+        let mut event = Arc::new(event);
         let mut state = self.state();
         state.filtered.retain(|filtered_reader| filtered_reader.reader.receiver_count() > 0);
         for filtered_reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
             // The reader may have been dropped.
             let _ = filtered_reader.reader.send(Arc::clone(&event));
+        }
+        if DEPARTURES.contains(&event.kind.as_str()) {
+            state.departures.retain(|departure| departure.strong_count() > 0);
+            state.departures.push(Arc::downgrade(&event));
+            // The history gets a copy, which does not keep the departure pending.
+            event = Arc::new(Event::clone(&event));
         }
         let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
         if is_own && event.kind != "member-updated" {
@@ -83,6 +99,19 @@ impl Events {
             // Sending fails only if there are no readers.
             let _ = readers.send(event);
         }
+    }
+
+    /// Returns whether any filtered reader wants the departures of other members.
+    pub(crate) fn are_departures_handled(&self) -> bool {
+        let samples = DEPARTURES.map(|kind| event(kind, String::new()));
+        self.state().filtered.iter().any(|reader| samples.iter().any(&reader.is_wanted))
+    }
+
+    /// Returns whether a filtered reader has yet to receive or drop the departure of a matching member.
+    pub(crate) fn is_departure_pending(&self, matches: impl Fn(&Member) -> bool) -> bool {
+        let state = self.state();
+        let mut pending = state.departures.iter().filter_map(Weak::upgrade);
+        pending.any(|event| event.member.as_ref().is_some_and(&matches))
     }
 
     /// Ends the subscriptions after the last event.
