@@ -35,17 +35,19 @@ impl Terminal {
     }
 
     /// Handles a stop of the command. If the shell should see the job as stopped, this process stops as well.
-    pub(crate) fn on_stop(&mut self, signal: Signal) {
+    /// Returns whether the command can continue without the terminal, as after `bg`.
+    pub(crate) fn on_stop(&mut self, signal: Signal) -> bool {
         let stops_job = match signal {
             Signal::TTIN | Signal::TTOU => !self.is_foreground(getpgrp()),
             Signal::TSTP if self.is_foreground(self.command) => true,
-            _ => return,
+            _ => return false,
         };
         self.is_wanted = true;
         if stops_job {
             self.take_back();
             let _ = kill_current_process_group(Signal::TSTP);
         }
+        signal == Signal::TSTP && !self.is_foreground(getpgrp())
     }
 
     /// Gives the terminal to a command that waits for it, if the CLI has it. Returns whether the command can continue.

@@ -121,6 +121,7 @@ fn healthy_lease_leaves_command_alone() {
     if cfg!(target_os = "linux") {
         lends_terminal(&agent);
         starts_shell_job_in_foreground(&agent);
+        continues_in_background(&agent);
         spares_daemon_unless_signaled(&agent);
     }
 }
@@ -208,6 +209,12 @@ fn lends_terminal(agent: &Agent) {
 fn starts_shell_job_in_foreground(agent: &Agent) {
     let script = r#"exec "$GOSSIP" lease job -- sh -c 'trap "" TTIN; read a; echo $a > lines'"#;
     assert_eq!(lines_read_from_terminal(agent, script), "one\n");
+}
+
+fn continues_in_background(agent: &Agent) {
+    let script = r#"set -m; "$GOSSIP" lease job -- sh -c 'kill -TSTP 0; echo done >> lines'
+        read a; echo $a > lines; bg; wait"#;
+    assert_eq!(lines_read_from_terminal(agent, script), "one\ndone\n");
 }
 
 fn lines_read_from_terminal(agent: &Agent, script: &str) -> String {

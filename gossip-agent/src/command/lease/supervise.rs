@@ -166,11 +166,14 @@ impl Run {
     }
 
     fn on_event(&mut self, event: Event) {
-        match (event, &mut self.terminal) {
-            (Event::Suspended(signal), Some(terminal)) => terminal.on_stop(signal),
-            (Event::Suspended(_), None) => {}
-            (Event::Expired, _) => self.expire(),
-            (Event::Unguarded, _) => self.stop("its watchdog process has exited".into()),
+        match event {
+            Event::Suspended(signal) => {
+                if self.terminal.as_mut().is_some_and(|terminal| terminal.on_stop(signal)) {
+                    self.job.signal(Signal::CONT);
+                }
+            }
+            Event::Expired => self.expire(),
+            Event::Unguarded => self.stop("its watchdog process has exited".into()),
         }
     }
 
