@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
-use super::serf;
+use super::serf_events;
 use crate::api::types::{Event, KINDS};
 
 /// The event kinds that can trigger a handler: the start of `KINDS`, up to and including `warning`.
@@ -146,9 +146,9 @@ fn parse_serf(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
         Some(("user" | "query", "" | "*")) => Err(ParseHandlerError::Nameless(text.into())),
         Some(("user", name)) => Ok(vec![TriggerKind::Topic(name.into())]),
         Some(("query", name)) => Ok(vec![TriggerKind::Query(name.into())]),
-        _ if text == "*" => Ok(serf::kinds().map(TriggerKind::Event).collect()),
+        _ if text == "*" => Ok(serf_events::kinds().map(TriggerKind::Event).collect()),
         _ if ["user", "query"].contains(&text) => Err(ParseHandlerError::Nameless(text.into())),
-        _ => match serf::kind(text) {
+        _ => match serf_events::kind(text) {
             Some(kind) => Ok(vec![TriggerKind::Event(kind)]),
             None => Err(ParseHandlerError::UnknownInSerf(text.into())),
         },

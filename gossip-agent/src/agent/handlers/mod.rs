@@ -3,10 +3,11 @@
 //! Each handler has its own bounded queue. It processes events and messages one at a time to preserve their order, and
 //! up to `MAX_CONCURRENT_QUERIES` queries concurrently. A slow handler never blocks the node.
 
-pub(super) mod handler;
+pub(crate) mod handler;
 mod queue;
 pub(super) mod script;
 mod serf;
+mod serf_events;
 mod trigger;
 
 use std::sync::Arc;

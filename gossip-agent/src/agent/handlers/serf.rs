@@ -1,4 +1,4 @@
-//! Compatibility with handlers written for HashiCorp's Serf: its event names, environment variables and input.
+//! Compatibility with handlers written for HashiCorp's Serf: its environment variables and input.
 
 use std::net::SocketAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -6,26 +6,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use gossip_tokio::{Gossip, Member};
 
 use super::script::tag_env_name;
+use super::serf_events::EVENTS;
 use crate::api::types;
-
-/// Serf's member event names, and the corresponding event kinds.
-const EVENTS: [(&str, &str); 5] = [
-    ("member-join", "member-up"),
-    ("member-leave", "member-left"),
-    ("member-failed", "member-failed"),
-    ("member-update", "member-updated"),
-    ("member-reap", "member-forgotten"),
-];
-
-/// Returns the kinds of events that Serf has.
-pub(super) fn kinds() -> impl Iterator<Item = &'static str> {
-    EVENTS.into_iter().map(|(_, kind)| kind)
-}
-
-/// Returns the kind of an event that has this name in Serf.
-pub(super) fn kind(name: &str) -> Option<&'static str> {
-    EVENTS.into_iter().find(|(serf, _)| *serf == name).map(|(_, kind)| kind)
-}
 
 /// Returns whether an event is about a departed member whose name another live member has. Serf identifies members by
 /// name, so a script would remove a machine that is up.

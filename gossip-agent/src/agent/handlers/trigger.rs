@@ -8,7 +8,7 @@ use gossip_tokio::{NodeId, Question, TopicUpdate};
 use super::handler::Handler;
 use super::queue::Queue;
 use super::script::tag_env_name;
-use super::serf;
+use super::{serf, serf_events};
 use crate::agent::state::Agent;
 use crate::api::types;
 
@@ -102,7 +102,9 @@ impl Trigger {
     /// unchanged, and so is a query payload, which may be echoed in the response.
     pub(super) fn input(&self, handler: &Handler) -> Vec<u8> {
         let mut input = match &self.member {
-            Some(member) if handler.is_serf && serf::kinds().any(|kind| kind == self.name) => {
+            Some(member)
+                if handler.is_serf && serf_events::kinds().any(|kind| kind == self.name) =>
+            {
                 serf::line(member)
             }
             _ => self.input.clone(),
