@@ -2,8 +2,8 @@
 
 mod error;
 mod file_limit;
-mod handlers;
-mod health;
+pub(crate) mod handlers;
+pub(crate) mod health;
 pub(crate) mod leases;
 mod logs;
 pub(crate) mod members;

@@ -11,9 +11,9 @@ use super::health::Health;
 use super::logs::LogLevel;
 use super::node;
 use super::reload_requests::ReloadResult;
+use super::settings::Settings;
 use super::settings::health::HealthSettings;
 use super::settings::transport::TlsSettings;
-use super::settings::{Settings, limits};
 use super::state::Agent;
 use super::tls::Certificates;
 use crate::api::types::Reloaded;
@@ -61,7 +61,10 @@ impl Reloader {
 
     /// Applies the new settings. A rejected setting keeps its old value, so the next reload retries it.
     fn apply(&mut self, new: Settings) -> Vec<Outcome> {
-        let mut outcomes = needing_restart(&self.settings, &new);
+        let mut outcomes = Vec::new();
+        for name in self.settings.needing_restart(&new) {
+            outcomes.push(Err(format!("`{name}` needs a restart")));
+        }
         outcomes.extend(new.tls().and_then(|tls| self.change_certificates(tls)));
         outcomes.extend(self.change_services(new.tags, new.health));
         self.settings.ambiguous_tags = new.ambiguous_tags;
@@ -71,6 +74,7 @@ impl Reloader {
         if let Some(keys) = new.keys {
             outcomes.extend(self.change_keys(&keys));
             outcomes.extend(self.change_mode(new.seal));
+            self.settings.key_file = new.key_file;
             self.settings.keys = Some(keys);
         }
         if self.settings.handlers != new.handlers {
@@ -160,7 +164,8 @@ impl Reloader {
 
     /// Adds new encryption keys and promotes the first. Removing a key can cut off members, so it needs a command.
     fn change_keys(&self, new: &KeyRing) -> Vec<Outcome> {
-        let (seal, mut outcomes) = (self.agent.gossip.seal(), Vec::new());
+        let seal = self.agent.gossip.seal();
+        let mut outcomes = Vec::new();
         let held = |id| seal.keys().iter().any(|status| status.key.id() == id);
         for key in new.keys().iter().filter(|key| !held(key.id())) {
             outcomes.push(match seal.add(key.clone()) {
@@ -213,38 +218,4 @@ fn health_changes(old: &HealthSettings, new: &HealthSettings) -> Vec<String> {
     let times =
         times.map(|(name, _, new)| format!("health {name} set to {}", format_duration(new)));
     gone.chain(set).chain(times).collect()
-}
-
-/// Lists the changed settings that need a restart.
-fn needing_restart(old: &Settings, new: &Settings) -> Vec<Outcome> {
-    let is_tcp = |settings: &Settings| settings.transport.is_some() && settings.tls().is_none();
-    let transports = old.transport.as_ref().zip(new.transport.as_ref());
-    let fields = [
-        ("bind", old.bind != new.bind),
-        ("advertise", old.advertise != new.advertise),
-        ("cluster", old.cluster != new.cluster),
-        ("profile", old.profile != new.profile),
-        ("max-pause", old.max_pause != new.max_pause),
-        ("isolation-timeout", old.isolation_timeout != new.isolation_timeout),
-        ("connection-evidence", old.connection_evidence != new.connection_evidence),
-        ("datagram-budget", old.datagram_budget != new.datagram_budget),
-        ("key-file", old.keys.is_some() && new.keys.is_none()),
-        ("learn-keys", old.learn_keys != new.learn_keys),
-        ("tcp", is_tcp(old) != is_tcp(new)),
-        ("tls-name", old.tls().map(|tls| &tls.name) != new.tls().map(|tls| &tls.name)),
-        ("udp", transports.is_some_and(|(old, new)| old.udp != new.udp)),
-        ("behind-proxy", transports.is_some_and(|(old, new)| old.behind_proxy != new.behind_proxy)),
-        ("data-dir", old.data_dir != new.data_dir),
-        ("seat", old.seat != new.seat),
-        ("lease-duration", old.lease_duration != new.lease_duration),
-        ("socket", old.socket != new.socket),
-        ("http", old.http != new.http),
-        ("token", old.token != new.token),
-        ("dns", old.dns != new.dns),
-        ("log-format", old.log_format != new.log_format),
-    ];
-    let old_limits = limits::named(&old.limits);
-    let limits = limits::named(&new.limits).map(|limit| (limit.0, !old_limits.contains(&limit)));
-    let changed = fields.into_iter().chain(limits).filter(|(_, differs)| *differs);
-    changed.map(|(field, _)| Err(format!("`{field}` needs a restart"))).collect()
 }

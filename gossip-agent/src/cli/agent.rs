@@ -1,13 +1,25 @@
-//! The options of `gossip agent`.
+//! The agent's settings. Each field declares a flag, its environment variable and its entry in the config file.
 
+mod de;
+
+use std::any::TypeId;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, Args, Command, ValueEnum};
+use gossip_tokio::SealMode;
 use gossip_tokio::lease::Seat;
+use serde::Deserialize;
+use toml::Spanned;
+
+use crate::agent::handlers::handler::Handler;
+use crate::agent::health::check::Check;
 
 /// The options of `gossip agent`. Flags override `GOSSIP_*` environment variables, which override the config file.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Clone, Debug, Default, Deserialize)]
+#[command(mut_args = allow_yes_or_no)]
+#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub(crate) struct AgentOptions {
     /// TOML config file
     ///
@@ -15,11 +27,13 @@ pub(crate) struct AgentOptions {
     /// --tag is the table `[tags]`. Keep that table last, because every entry below it is a tag that all members can
     /// see. The agent warns about a tag that is named like a setting, and rejects one named `token`.
     #[arg(long, env = "GOSSIP_CONFIG", value_name = "FILE")]
+    #[serde(skip)]
     pub(crate) config: Option<PathBuf>,
     /// Validate the configuration, print it without secrets, and exit
     ///
     /// The exit status is 2 if the configuration is invalid.
     #[arg(long)]
+    #[serde(skip)]
     pub(crate) check: bool,
     /// Name of this node, published as the tag `name` [default: the host name]
     #[arg(long, env = "GOSSIP_NAME", alias = "node")]
@@ -61,7 +75,12 @@ pub(crate) struct AgentOptions {
     /// A piece without `=` continues the previous value, so `zone=a,roles=web,db` sets `roles` to `web,db`. Put a value
     /// that contains both `,` and `=` in the config file. Tags are limited to 512 bytes in total.
     #[arg(long = "tag", env = "GOSSIP_TAGS", value_name = "KEY=VALUE")]
+    #[serde(skip)]
     pub(crate) tags: Vec<String>,
+    /// The file's form of `tags`, whose values are taken literally.
+    #[arg(skip)]
+    #[serde(rename = "tags")]
+    pub(crate) file_tags: BTreeMap<Spanned<String>, String>,
     /// Health check that withdraws a tag while it fails, such as `api=tcp:127.0.0.1:8080`. Can be repeated
     ///
     /// `tcp:HOST:PORT` passes if the port accepts a connection, which a hung process may still do.
@@ -79,14 +98,21 @@ pub(crate) struct AgentOptions {
     /// An agent runs up to 64 checks, one per tag. This flag overrides the config file's check for the same tag. The
     /// environment variable holds a single check.
     #[arg(long, env = "GOSSIP_HEALTH", hide_env_values = true, value_name = "TAG=CHECK")]
+    #[serde(skip)]
     pub(crate) health: Vec<String>,
+    /// The file's form of `health`. The flags stay unparsed, because clap would quote their secrets in an error.
+    #[arg(skip)]
+    #[serde(rename = "health", deserialize_with = "de::checks")]
+    pub(crate) file_health: Vec<Check>,
     /// Time between runs of a health check, 10ms to 1h [default: 1s]
     ///
     /// The first result sets the status. After that, it takes two consecutive results to change it.
     #[arg(long, env = "GOSSIP_HEALTH_INTERVAL", value_name = "TIME")]
+    #[serde(deserialize_with = "de::parse_some")]
     pub(crate) health_interval: Option<humantime::Duration>,
     /// Timeout for one run of a health check, 10ms to 1h [default: 2s]
     #[arg(long, env = "GOSSIP_HEALTH_TIMEOUT", value_name = "TIME")]
+    #[serde(deserialize_with = "de::parse_some")]
     pub(crate) health_timeout: Option<humantime::Duration>,
     /// Timing profile for the network [default: lan]
     #[arg(long, env = "GOSSIP_PROFILE")]
@@ -99,6 +125,7 @@ pub(crate) struct AgentOptions {
     /// much later. Detection can take six times this setting when no third member confirms the suspicion, and it grows
     /// with the logarithm of the cluster size.
     #[arg(long, env = "GOSSIP_MAX_PAUSE", value_name = "TIME")]
+    #[serde(deserialize_with = "de::parse_some")]
     pub(crate) max_pause: Option<humantime::Duration>,
     /// Time in isolation after which the agent presumes all its peers dead, up to 30 days. Disabled by default or by 0
     ///
@@ -106,22 +133,14 @@ pub(crate) struct AgentOptions {
     /// keeps them listed. Set this if a lone survivor must take over. The price is that an agent that is only cut off
     /// also drops its peers from DNS, runs its member-failed handlers and owns every shard, until it reconnects.
     #[arg(long, env = "GOSSIP_ISOLATION_TIMEOUT", value_name = "TIME")]
+    #[serde(deserialize_with = "de::parse_some")]
     pub(crate) isolation_timeout: Option<humantime::Duration>,
     /// Use TCP connections to tell a stalled member from a crashed one [default: yes]
     ///
     /// A silent member whose host accepts connections gets 6s to respond. An isolated agent presumes a member dead
     /// whose host refuses them. Turn this off if a proxy accepts connections for dead hosts, or a firewall refuses them
     /// for live ones.
-    #[arg(
-        long,
-        env = "GOSSIP_CONNECTION_EVIDENCE",
-        value_name = "yes|no",
-        value_parser = BoolishValueParser::new(),
-        hide_possible_values = true,
-        num_args = 0..=1,
-        require_equals = true,
-        default_missing_value = "yes"
-    )]
+    #[arg(long, env = "GOSSIP_CONNECTION_EVIDENCE")]
     pub(crate) connection_evidence: Option<bool>,
     /// Maximum UDP payload size, 256 to 65000 [default: 1200]
     ///
@@ -165,37 +184,20 @@ pub(crate) struct AgentOptions {
     /// Accept encryption keys distributed with `gossip seal add --shareable`
     ///
     /// This also lets anyone who steals one key install others.
-    #[arg(
-        long,
-        env = "GOSSIP_LEARN_KEYS",
-        value_name = "yes|no",
-        value_parser = BoolishValueParser::new(),
-        hide_possible_values = true,
-        num_args = 0..=1,
-        require_equals = true,
-        default_missing_value = "yes"
-    )]
+    #[arg(long, env = "GOSSIP_LEARN_KEYS")]
     pub(crate) learn_keys: Option<bool>,
     /// Encryption mode, if there is a key file [default: require]
     ///
     /// `plain` sends plaintext but can decrypt. `prefer` encrypts to members that have a key, and still accepts
     /// plaintext from the rest. `require` sends and accepts only encrypted traffic.
     #[arg(long, env = "GOSSIP_SEAL", value_name = "plain|prefer|require")]
-    pub(crate) seal: Option<String>,
+    #[serde(deserialize_with = "de::parse_some")]
+    pub(crate) seal: Option<SealMode>,
     /// Gossip over TCP streams instead of UDP, for up to about 500 members
     ///
     /// The streams use the same port, and are encrypted only with --key-file. TLS does not need this flag. An agent
     /// with streams can hold 1,900 sockets, and warns if its open-file limit is below 4,096.
-    #[arg(
-        long,
-        env = "GOSSIP_TCP",
-        value_name = "yes|no",
-        value_parser = BoolishValueParser::new(),
-        hide_possible_values = true,
-        num_args = 0..=1,
-        require_equals = true,
-        default_missing_value = "yes"
-    )]
+    #[arg(long, env = "GOSSIP_TCP")]
     pub(crate) tcp: Option<bool>,
     /// PEM file with the trusted CA certificates. Set all four --tls-* flags to gossip over mutual TLS
     ///
@@ -233,16 +235,7 @@ pub(crate) struct AgentOptions {
     ///
     /// The agent drops its per-source connection limit, and trusts the address that each peer claims. Advertise the
     /// proxy's address. The proxy must pass TCP through unchanged, without the PROXY protocol.
-    #[arg(
-        long,
-        env = "GOSSIP_BEHIND_PROXY",
-        value_name = "yes|no",
-        value_parser = BoolishValueParser::new(),
-        hide_possible_values = true,
-        num_args = 0..=1,
-        require_equals = true,
-        default_missing_value = "yes"
-    )]
+    #[arg(long, env = "GOSSIP_BEHIND_PROXY")]
     pub(crate) behind_proxy: Option<bool>,
     /// Directory that persists the node's id, known peers and shared keys across restarts
     ///
@@ -255,11 +248,13 @@ pub(crate) struct AgentOptions {
     /// Use three or five voters, and at most 15. Ordinals start at 0, and no two agents may have the same one. `gossip
     /// kv ls gossip/seat` lists the voters.
     #[arg(long, env = "GOSSIP_SEAT", value_name = "ORDINAL/COUNT")]
+    #[serde(deserialize_with = "de::parse_some")]
     pub(crate) seat: Option<Seat>,
     /// Lease duration, 100ms to 1h. Must be the same on all agents [default: 4s]
     ///
     /// A crashed holder blocks its lease for about this long, and a voter grants nothing for this long after it starts.
     #[arg(long, env = "GOSSIP_LEASE_DURATION", value_name = "TIME")]
+    #[serde(deserialize_with = "de::parse_some")]
     pub(crate) lease_duration: Option<humantime::Duration>,
     /// Path of the control socket
     ///
@@ -313,7 +308,8 @@ pub(crate) struct AgentOptions {
     /// query. SERF_TAG_* holds this agent's own tags. SERF_USER_LTIME and SERF_QUERY_LTIME are Unix times in
     /// milliseconds, so they differ between members.
     #[arg(long = "handler", value_name = "WHEN=COMMAND")]
-    pub(crate) handlers: Vec<String>,
+    #[serde(deserialize_with = "de::parse_all")]
+    pub(crate) handlers: Vec<Handler>,
     /// Log format [default: text]
     #[arg(long, env = "GOSSIP_LOG_FORMAT")]
     pub(crate) log_format: Option<LogFormat>,
@@ -337,8 +333,22 @@ impl AgentOptions {
     }
 }
 
+/// Lets a boolean setting be given as `--flag`, or as `--flag=no` to override the config file.
+fn allow_yes_or_no(arg: Arg) -> Arg {
+    let is_boolean = arg.get_value_parser().type_id() == TypeId::of::<bool>();
+    if !is_boolean || !arg.get_action().takes_values() {
+        return arg;
+    }
+    arg.value_name("yes|no")
+        .value_parser(BoolishValueParser::new())
+        .hide_possible_values(true)
+        .num_args(0..=1)
+        .require_equals(true)
+        .default_missing_value("yes")
+}
+
 /// A preset for the protocol configuration.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Profile {
     /// Most networks, from one rack to several continents
@@ -350,7 +360,7 @@ pub(crate) enum Profile {
 }
 
 /// How an agent with streams uses UDP.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Udp {
     /// Send over UDP, and accept both UDP and streams
@@ -362,7 +372,7 @@ pub(crate) enum Udp {
 }
 
 /// The log format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum LogFormat {
     /// Human-readable lines

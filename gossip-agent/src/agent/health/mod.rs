@@ -3,7 +3,7 @@
 //! A failing check withdraws its tag from the member, so the service disappears wherever tags are read, in any version
 //! of the agent. The reason travels in a key that the member owns.
 
-pub(super) mod check;
+pub(crate) mod check;
 mod probe;
 pub(super) mod state;
 mod write_first;

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gossip_tokio::{ParseKeyRingError, ParseSealModeError};
+use gossip_tokio::ParseKeyRingError;
 
-use crate::agent::handlers::handler::ParseHandlerError;
 use crate::agent::health::check::ParseCheckError;
 
 /// An error in the settings.
@@ -23,8 +22,6 @@ pub(crate) enum SettingsError {
     Duration { setting: &'static str, time: Duration, bounds: String },
     #[error("invalid `{setting}`: {value} is out of range; expected {min} to {max}")]
     Limit { setting: &'static str, value: usize, min: u64, max: u64 },
-    #[error("invalid handler")]
-    Handler(#[from] ParseHandlerError),
     #[error("invalid `health`")]
     Check(#[from] ParseCheckError),
     #[error("invalid `health`: the tag `{0}` has two checks; combine them in one exec: check")]
@@ -33,8 +30,6 @@ pub(crate) enum SettingsError {
     TooManyChecks { limit: usize },
     #[error("invalid key file {}", file.display())]
     Keys { file: PathBuf, source: ParseKeyRingError },
-    #[error("invalid `seal`")]
-    Seal(#[from] ParseSealModeError),
     #[error("`seal` has no effect without encryption keys: set `key-file` as well")]
     NoKeys,
     #[error("`{0}` has no effect without streams: set `tcp` or the TLS settings as well")]

@@ -1,103 +1,40 @@
 //! The agent's config file.
 
-use std::collections::BTreeMap;
-use std::fmt::Display;
-use std::path::{Path, PathBuf};
-use std::str::FromStr;
+use std::path::Path;
 
-use gossip_tokio::SealMode;
-use gossip_tokio::lease::Seat;
-use serde::{Deserialize, Deserializer, de::Error as _};
 use toml::Spanned;
 
 use super::error::SettingsError;
-use super::health::FileChecks;
-use crate::agent::handlers::handler::Handler;
-use crate::cli::{AgentOptions, LogFormat, Profile, Udp};
+use crate::cli::AgentOptions;
 use crate::command::into_text;
 
-/// The contents of the file. The fields have the names of the flags; those that repeat are lists, and
-/// tags are a table.
-#[derive(Clone, Debug, Default, Deserialize, PartialEq)]
-#[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
-pub(super) struct File {
-    pub(super) name: Option<String>,
-    pub(super) bind: Option<String>,
-    pub(super) advertise: Option<String>,
-    pub(super) join: Vec<String>,
-    pub(super) cluster: Option<String>,
-    pub(super) tags: BTreeMap<Spanned<String>, String>,
-    pub(super) health: FileChecks,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) health_interval: Option<humantime::Duration>,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) health_timeout: Option<humantime::Duration>,
-    pub(super) profile: Option<Profile>,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) max_pause: Option<humantime::Duration>,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) isolation_timeout: Option<humantime::Duration>,
-    pub(super) connection_evidence: Option<bool>,
-    pub(super) datagram_budget: Option<usize>,
-    pub(super) keys_max: Option<usize>,
-    pub(super) keys_max_bytes: Option<usize>,
-    pub(super) keys_max_per_member: Option<usize>,
-    pub(super) keys_max_bytes_per_member: Option<usize>,
-    pub(super) keys_max_value: Option<usize>,
-    pub(super) key_file: Option<PathBuf>,
-    pub(super) learn_keys: bool,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) seal: Option<SealMode>,
-    pub(super) tcp: bool,
-    pub(super) tls_ca: Option<PathBuf>,
-    pub(super) tls_cert: Option<PathBuf>,
-    pub(super) tls_key: Option<PathBuf>,
-    pub(super) tls_name: Option<String>,
-    pub(super) udp: Option<Udp>,
-    pub(super) behind_proxy: bool,
-    pub(super) data_dir: Option<PathBuf>,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) seat: Option<Seat>,
-    #[serde(deserialize_with = "parse_some")]
-    pub(super) lease_duration: Option<humantime::Duration>,
-    pub(super) socket: Option<PathBuf>,
-    pub(super) http: Option<String>,
-    pub(super) token: Option<String>,
-    pub(super) dns: Option<String>,
-    #[serde(deserialize_with = "parse_all")]
-    pub(super) handlers: Vec<Handler>,
-    pub(super) log_format: Option<LogFormat>,
-    pub(super) log_level: Option<String>,
+/// Reads the config file. An error names its line.
+pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
+    let text = read_text(file)?;
+    let fault = |line, message| SettingsError::File { file: file.into(), line, message };
+    let line_of = |place: usize| 1 + text.bytes().take(place).filter(|&it| it == b'\n').count();
+    if text.trim_start().starts_with('{') {
+        let message = "the config file must be TOML, not JSON, as in cluster = \"orders\"";
+        return Err(fault(1, message.into()));
+    }
+    let settings: AgentOptions = toml::from_str(&text).map_err(|error| {
+        let line = line_of(error.span().map_or(0, |span| span.start));
+        fault(line, explain_toml_error(&text, line, &error))
+    })?;
+    // Tags are public, so a misplaced token would leak to all members. Any other name gets at most a warning:
+    // a new setting must not invalidate an existing file.
+    if let Some(tag) = settings.file_tags.keys().find(|tag| tag.get_ref() == "token") {
+        let message = format!("`token`: use --tag to set a tag with this name{MISPLACED}");
+        return Err(fault(line_of(tag.span().start), message));
+    }
+    Ok(settings)
 }
 
-impl File {
-    pub(super) fn read(file: &Path) -> Result<Self, SettingsError> {
-        let text = read_text(file)?;
-        let fault = |line, message| SettingsError::File { file: file.into(), line, message };
-        let line_of = |place: usize| 1 + text.bytes().take(place).filter(|&it| it == b'\n').count();
-        if text.trim_start().starts_with('{') {
-            let message = "the config file must be TOML, not JSON, as in cluster = \"orders\"";
-            return Err(fault(1, message.into()));
-        }
-        let settings: Self = toml::from_str(&text).map_err(|error| {
-            let line = line_of(error.span().map_or(0, |span| span.start));
-            fault(line, explain_toml_error(&text, line, &error))
-        })?;
-        // Tags are public, so a misplaced token would leak to all members. Any other name gets at most a warning:
-        // a new setting must not invalidate an existing file.
-        if let Some(tag) = settings.tags.keys().find(|tag| tag.get_ref() == "token") {
-            let message = format!("`token`: use --tag to set a tag with this name{MISPLACED}");
-            return Err(fault(line_of(tag.span().start), message));
-        }
-        Ok(settings)
-    }
-
-    /// Returns the tags that are named like a setting, and may be one that was written below `[tags]`.
-    pub(super) fn ambiguous_tags(&self) -> Vec<String> {
-        let keys = self.tags.keys().map(Spanned::get_ref);
-        // The node's name works in both places.
-        keys.filter(|key| *key != "name" && AgentOptions::has_setting(key)).cloned().collect()
-    }
+/// Returns the tags that are named like a setting, and may be one that was written below `[tags]`.
+pub(super) fn ambiguous_tags(file: &AgentOptions) -> Vec<String> {
+    let keys = file.file_tags.keys().map(Spanned::get_ref);
+    // The node's name works in both places.
+    keys.filter(|key| *key != "name" && AgentOptions::has_setting(key)).cloned().collect()
 }
 
 /// Reads a hand-written text file.
@@ -158,28 +95,16 @@ fn with_likely_key(message: &str) -> String {
     }
 }
 
-fn parse_some<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(
-    deserializer: D,
-) -> Result<Option<T>, D::Error> {
-    let text = String::deserialize(deserializer)?;
-    text.parse().map(Some).map_err(D::Error::custom)
-}
-
-fn parse_all<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(
-    deserializer: D,
-) -> Result<Vec<T>, D::Error> {
-    let texts = Vec::<String>::deserialize(deserializer)?;
-    texts.iter().map(|text| text.parse().map_err(D::Error::custom)).collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use gossip_tokio::SealMode;
+
     use super::*;
 
     fn fault(text: &str) -> String {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text).unwrap();
-        let error = File::read(file.path()).unwrap_err().to_string();
+        let error = read(file.path()).unwrap_err().to_string();
         error.strip_prefix(&format!("{}, ", file.path().display())).unwrap().to_string()
     }
 
@@ -214,6 +139,13 @@ mod tests {
     }
 
     #[test]
+    fn only_settings_are_entries() {
+        for name in ["config", "check", "file-tags", "file-health"] {
+            assert!(fault(&format!("{name} = true")).contains("unknown field"), "{name}");
+        }
+    }
+
+    #[test]
     fn token_below_tags_is_refused() {
         let below = fault("cluster = \"a\"\n[tags]\nzone = \"a\"\n\ntoken = \"x\"\n");
         let advice =
@@ -231,7 +163,7 @@ mod tests {
         for name in names.chain(others) {
             let text = format!("[tags]\nname = \"a\"\nzone = \"a\"\n{name} = \"x\"\n");
             std::fs::write(file.path(), text).unwrap();
-            assert_eq!(File::read(file.path()).unwrap().ambiguous_tags(), [name]);
+            assert_eq!(ambiguous_tags(&read(file.path()).unwrap()), [name]);
         }
     }
 
@@ -246,21 +178,21 @@ mod tests {
         let text: Vec<u8> = "name = \"a\"".encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bom in [&b""[..], b"\xff\xfe"] {
             std::fs::write(file.path(), [bom, &text].concat()).unwrap();
-            let error = File::read(file.path()).unwrap_err();
+            let error = read(file.path()).unwrap_err();
             assert!(gossip_tokio::Report(&error).to_string().ends_with("save it as UTF-8"));
         }
         std::fs::write(file.path(), "\u{feff}name = \"a\"").unwrap();
-        assert_eq!(File::read(file.path()).unwrap().name.as_deref(), Some("a"));
+        assert_eq!(read(file.path()).unwrap().name.as_deref(), Some("a"));
     }
 
     /// The first release read this file, which has all of its settings.
     #[test]
     fn settings_of_the_first_release_are_known() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/agent.toml");
-        let file = File::read(&path).unwrap();
+        let file = read(&path).unwrap();
         assert_eq!((file.name.as_deref(), file.seal), (Some("anna"), Some(SealMode::Prefer)));
-        assert_eq!((file.join.len(), file.handlers.len(), file.tags.len()), (1, 1, 1));
-        assert!(file.learn_keys && file.data_dir.is_some() && file.token.is_some());
+        assert_eq!((file.join.len(), file.handlers.len(), file.file_tags.len()), (1, 1, 1));
+        assert!(file.learn_keys == Some(true) && file.data_dir.is_some() && file.token.is_some());
     }
 
     #[test]
@@ -271,6 +203,6 @@ mod tests {
         let settings = text.lines().filter_map(|line| line.strip_prefix("# ")).filter(is_setting);
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), settings.collect::<Vec<_>>().join("\n")).unwrap();
-        assert!(!File::read(file.path()).unwrap().join.is_empty());
+        assert!(!read(file.path()).unwrap().join.is_empty());
     }
 }

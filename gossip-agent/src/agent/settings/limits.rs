@@ -3,14 +3,13 @@
 use gossip_core::KeysConfig;
 
 use super::error::SettingsError;
-use super::file::File;
 use crate::api::types::Bytes;
 use crate::cli::AgentOptions;
 
 /// Applies the configured limits to those of a preset.
 pub(super) fn read(
     options: &AgentOptions,
-    file: &File,
+    file: &AgentOptions,
     mut keys: KeysConfig,
 ) -> Result<KeysConfig, SettingsError> {
     if let Some(value) = options.keys_max.or(file.keys_max) {
@@ -29,17 +28,6 @@ pub(super) fn read(
         keys.max_value = in_range("keys-max-value", value, 1, Bytes::MAX_LEN as u64)?;
     }
     Ok(keys)
-}
-
-/// Returns the name and value of each setting.
-pub(crate) fn named(keys: &KeysConfig) -> [(&'static str, usize); 5] {
-    [
-        ("keys-max", keys.max as usize),
-        ("keys-max-bytes", keys.max_bytes),
-        ("keys-max-per-member", keys.max_per_member as usize),
-        ("keys-max-bytes-per-member", keys.max_bytes_per_member),
-        ("keys-max-value", keys.max_value),
-    ]
 }
 
 fn in_range(

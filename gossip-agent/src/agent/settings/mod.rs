@@ -5,7 +5,8 @@ pub(super) mod error;
 mod file;
 pub(super) mod health;
 pub(super) mod http;
-pub(super) mod limits;
+mod limits;
+mod table;
 pub(super) mod transport;
 mod warnings;
 
@@ -20,7 +21,7 @@ use gossip_tokio::config::ConfigError;
 use gossip_tokio::{Config, KeyRing, KeysFile, SealMode};
 
 use self::error::SettingsError;
-use self::file::{File, read_text};
+use self::file::read_text;
 use self::health::HealthSettings;
 use self::transport::{TlsSettings, Transport};
 use super::handlers::handler::Handler;
@@ -79,24 +80,23 @@ impl Settings {
     /// Reads the configuration. Flags and environment variables override the file.
     pub(crate) fn read(options: &AgentOptions) -> Result<Self, SettingsError> {
         let config = options.config.clone().map(expand_tilde);
-        let file = config.as_deref().map(File::read).transpose()?.unwrap_or_default();
+        let file = config.as_deref().map(file::read).transpose()?.unwrap_or_default();
         let transport = Transport::read(options, &file)?;
         let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
         let limits = limits::read(options, &file, preset(profile).keys)?;
+        let health = HealthSettings::read(options, &file)?;
         let options = options.clone();
-        let ambiguous_tags = file.ambiguous_tags();
-        let file_tags = file.tags.into_iter().map(|(key, value)| (key.into_inner(), value));
+        let ambiguous_tags = file::ambiguous_tags(&file);
+        let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
         let tags = read_tags(&options.tags, file_tags.collect(), [options.name, file.name])?;
         let join = addresses(options.join);
-        let handlers = options.handlers.iter().map(|handler| handler.parse());
-        let handlers = handlers.collect::<Result<Vec<Handler>, _>>()?;
-        let mode = options.seal.map(|mode| mode.parse()).transpose()?.or(file.seal);
+        let mode = options.seal.or(file.seal);
         let key_file = options.key_file.or(file.key_file).map(expand_tilde);
         if mode.is_some() && key_file.is_none() {
             return Err(SettingsError::NoKeys);
         }
-        let (seal, learn_keys) =
-            (mode.unwrap_or_default(), options.learn_keys.unwrap_or(file.learn_keys));
+        let seal = mode.unwrap_or_default();
+        let learn_keys = options.learn_keys.or(file.learn_keys).unwrap_or(false);
         let keys = key_file.as_deref().map(read_keys).transpose()?.map(|keys| keys.mode(seal));
         let log_level =
             first_non_empty([options.log_level, file.log_level]).unwrap_or_else(|| "info".into());
@@ -115,12 +115,7 @@ impl Settings {
             cluster: stored_cluster(&cluster, data_dir.as_deref(), &limits).unwrap_or(cluster),
             tags,
             ambiguous_tags,
-            health: HealthSettings::read(
-                &options.health,
-                file.health,
-                options.health_interval.or(file.health_interval),
-                options.health_timeout.or(file.health_timeout),
-            )?,
+            health,
             profile,
             max_pause: read_duration("max-pause", options.max_pause.or(file.max_pause), MAX_PAUSE)?,
             isolation_timeout: read_duration(
@@ -148,7 +143,7 @@ impl Settings {
             has_file_token: file.token.is_some(),
             token: read_token([options.token, file.token]),
             dns: address([options.dns, file.dns]),
-            handlers: if handlers.is_empty() { file.handlers } else { handlers },
+            handlers: if options.handlers.is_empty() { file.handlers } else { options.handlers },
             log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
             log_level,
         })
@@ -291,7 +286,7 @@ mod tests {
     use super::*;
     use crate::cli::{Cli, Command};
 
-    fn read(arguments: &[&str], file: &str) -> Result<Settings, SettingsError> {
+    pub(super) fn read(arguments: &[&str], file: &str) -> Result<Settings, SettingsError> {
         let config = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(config.path(), file).unwrap();
         let command = ["gossip", "agent", "--config", config.path().to_str().unwrap()];
@@ -333,13 +328,21 @@ mod tests {
 
     #[test]
     fn key_limits_reach_the_configuration_if_it_accepts_them() {
+        let named = |keys: &KeysConfig| {
+            [
+                ("keys-max", keys.max as usize),
+                ("keys-max-bytes", keys.max_bytes),
+                ("keys-max-per-member", keys.max_per_member as usize),
+                ("keys-max-bytes-per-member", keys.max_bytes_per_member),
+                ("keys-max-value", keys.max_value),
+            ]
+        };
         let preset = Config::lan().keys;
         assert_eq!(read(&[], "").unwrap().config().keys, preset);
-        for (name, _) in limits::named(&preset) {
+        for (name, _) in named(&preset) {
             let flag = format!("--{name}");
             let file = format!("{name} = 2000");
-            let values =
-                |arguments: &[&str]| limits::named(&read(arguments, &file).unwrap().config().keys);
+            let values = |arguments: &[&str]| named(&read(arguments, &file).unwrap().config().keys);
             assert!(values(&[]).contains(&(name, 2_000)));
             assert!(values(&[&flag, "3000"]).contains(&(name, 3_000)));
             for value in (0..usize::BITS).map(|bits| 1_usize << bits).chain([0]) {

@@ -5,7 +5,6 @@ use std::path::PathBuf;
 use clap::ValueEnum;
 
 use super::error::SettingsError;
-use super::file::File;
 use super::first_non_empty;
 use crate::api::types;
 use crate::cli::{AgentOptions, Udp, expand_tilde};
@@ -30,11 +29,14 @@ pub(crate) struct TlsSettings {
 
 impl Transport {
     /// Returns the transport, or `None` if the agent uses no streams.
-    pub(super) fn read(options: &AgentOptions, file: &File) -> Result<Option<Self>, SettingsError> {
+    pub(super) fn read(
+        options: &AgentOptions,
+        file: &AgentOptions,
+    ) -> Result<Option<Self>, SettingsError> {
         let tls = TlsSettings::read(options, file)?;
         let udp = options.udp.or(file.udp);
-        let behind_proxy = options.behind_proxy.unwrap_or(file.behind_proxy);
-        if tls.is_some() || options.tcp.unwrap_or(file.tcp) {
+        let behind_proxy = options.behind_proxy.or(file.behind_proxy).unwrap_or(false);
+        if tls.is_some() || options.tcp.or(file.tcp).unwrap_or(false) {
             Ok(Some(Self { tls, udp: udp.unwrap_or(Udp::Off), behind_proxy }))
         } else if udp.is_some() {
             Err(SettingsError::NoStreams("udp"))
@@ -59,7 +61,7 @@ impl Transport {
 
 impl TlsSettings {
     /// Returns all four settings, or `None` if none of them is given.
-    fn read(options: &AgentOptions, file: &File) -> Result<Option<Self>, SettingsError> {
+    fn read(options: &AgentOptions, file: &AgentOptions) -> Result<Option<Self>, SettingsError> {
         let path = |flag: &Option<PathBuf>, entry: &Option<PathBuf>| {
             flag.as_ref().or(entry.as_ref()).cloned().map(expand_tilde)
         };
