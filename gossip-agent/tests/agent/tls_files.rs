@@ -121,10 +121,66 @@ fn wrong_key_is_explained() {
         ("pkey -in a.key -aes256 -passout pass:secret", "the key is encrypted"),
         ("pkey -in a.key -aes256 -passout pass:secret -traditional", "the key is encrypted"),
         ("pkey -in a.key -pubout", "no private key in PEM format"),
+        ("ec -in a.key -param_enc explicit", "as a named curve"),
         ("ecparam -genkey -name secp521r1", "ECDSA with P-256 or P-384"),
     ] {
         pki.write("key", pki.openssl(command));
         assert_refused(&pki, ["ca.pem", "a.pem", "key"], "tls-key", cause);
+    }
+}
+
+#[test]
+fn advice_restores_a_missing_public_key() {
+    let Some(pki) = Pki::new() else { return };
+    let advice = "ec -conv_form uncompressed";
+    for (curve, form) in [("prime256v1", "-no_public"), ("secp384r1", "-conv_form compressed")] {
+        pki.openssl(&format!("ecparam -genkey -name {curve} -out a.key"));
+        pki.sign("a", "ca", "-extensions member");
+        pki.openssl(&format!("ec -in a.key {form} -out sec1"));
+        pki.openssl("pkcs8 -topk8 -nocrypt -in sec1 -out pkcs8");
+        for key in ["sec1", "pkcs8"] {
+            assert_refused(&pki, ["ca.pem", "a.pem", key], "tls-key", advice);
+            pki.openssl(&format!("{advice} -in {key} -out restored"));
+            assert_accepted(&pki, ["ca.pem", "a.pem", "restored"]);
+        }
+    }
+}
+
+#[test]
+fn unsupported_signature_is_named() {
+    let Some(pki) = Pki::new() else { return };
+    pki.key("a");
+    for (key, digest, cause) in [
+        ("ec -pkeyopt ec_paramgen_curve:P-521", "sha256", "(P-521)"),
+        ("ec -pkeyopt ec_paramgen_curve:P-384", "sha512", "(ECDSA with SHA-512)"),
+        ("ec -pkeyopt ec_paramgen_curve:P-224", "sha256", "unknown key type"),
+        ("ec -pkeyopt ec_paramgen_curve:P-256", "sha224", "unknown algorithm"),
+        ("rsa:1024", "sha256", "2048 to 8192 bits"),
+    ] {
+        pki.openssl(&format!(
+            "req -x509 -nodes -newkey {key} -subj /CN=ca -keyout ca.key -out ca.pem"
+        ));
+        pki.sign("a", "ca", &format!("-extensions member -md {digest}"));
+        assert_refused(&pki, ["ca.pem", "a.pem", "a.key"], "tls-cert", cause);
+    }
+    // The CA has the subject of the RSA issuer, and a supported key of another type.
+    pki.root("ca");
+    assert_refused(&pki, ["ca.pem", "a.pem", "a.key"], "tls-cert", "not signed by a CA");
+}
+
+#[test]
+fn commented_blocks_are_ignored() {
+    let Some(pki) = Pki::new() else { return };
+    pki.root("old");
+    pki.member("a", "ca");
+    pki.member("b", "old");
+    for marker in ["#", "  # ", "; ", "// "] {
+        for (old, new, both) in [("old.pem", "ca.pem", "cas"), ("b.key", "a.key", "keys")] {
+            let old = pki.read(old).trim_end().replace('\n', &format!("\n{marker}"));
+            pki.write(both, format!("{marker}{old}\n{}", pki.read(new)));
+        }
+        assert_accepted(&pki, ["cas", "a.pem", "keys"]);
+        assert_refused(&pki, ["cas", "b.pem", "b.key"], "tls-cert", "not signed by a CA");
     }
 }
 

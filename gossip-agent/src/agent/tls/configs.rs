@@ -15,6 +15,7 @@ use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 
 use super::error::{Cause, TlsError};
+use super::explain::{self, system_time};
 use super::pem::Pem;
 use crate::agent::settings::transport::TlsSettings;
 
@@ -53,13 +54,14 @@ impl Files {
         let in_key = blame("tls-key", &settings.key);
         let provider = Arc::new(provider());
 
-        let key = self.key.private_key().map_err(in_key)?;
-        let key = provider.key_provider.load_private_key(key);
-        let key = key.map_err(|_| in_key(Cause::UnsupportedKey))?;
+        let der = self.key.private_key().map_err(in_key)?;
+        let key = provider.key_provider.load_private_key(der.clone_key());
+        let key = key.map_err(|_| in_key(explain::key(&der)))?;
         let own = CertifiedKey::new(self.cert.certificates().map_err(in_cert)?, key);
         let verifiers = Verifiers::new(&self.ca, &provider).map_err(in_ca)?;
         let verify = |time| verifiers.verify(&own.cert, &name, time);
-        verify(UnixTime::now()).map_err(|error| in_cert(explain(error, settings)))?;
+        verify(UnixTime::now())
+            .map_err(|error| in_cert(explain::certificate(error, settings, &provider)))?;
         own.keys_match().map_err(|_| in_key(Cause::KeyMismatch(settings.cert.clone())))?;
         let expiry = expiry(verify);
 
@@ -130,35 +132,7 @@ fn expiry(verify: impl Fn(UnixTime) -> Result<(), Error>) -> SystemTime {
     system_time(time)
 }
 
-/// Translates a verification error into the terms of the settings and of `openssl`.
-fn explain(error: Error, settings: &TlsSettings) -> Cause {
-    use CertificateError::*;
-    let Error::InvalidCertificate(error) = error else { return Cause::Invalid(error.to_string()) };
-    match error {
-        ExpiredContext { not_after, .. } => Cause::Expired(system_time(not_after)),
-        NotValidYetContext { not_before, .. } => Cause::NotYetValid(system_time(not_before)),
-        // A bad signature comes from another CA with the same subject.
-        UnknownIssuer | BadSignature | UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
-            Cause::UnknownIssuer(settings.ca.clone())
-        }
-        NotValidForNameContext { .. } => Cause::WrongName(settings.name.clone()),
-        InvalidPurposeContext { .. } => Cause::WrongUsage,
-        UnsupportedSignatureAlgorithmContext { .. } => Cause::UnsupportedSignature,
-        BadEncoding => Cause::DamagedPem,
-        Other(other) => match other.0.downcast_ref() {
-            Some(webpki::Error::CaUsedAsEndEntity) => Cause::IsCa,
-            Some(webpki::Error::UnsupportedCertVersion) => Cause::OldVersion,
-            _ => Cause::Invalid(other.to_string()),
-        },
-        error => Cause::Invalid(error.to_string()),
-    }
-}
-
 /// Returns a function that attributes a cause to a setting and its file.
 fn blame(setting: &'static str, file: &Path) -> impl Fn(Cause) -> TlsError + Copy {
     move |source| TlsError::File { setting, file: file.into(), source }
-}
-
-fn system_time(time: UnixTime) -> SystemTime {
-    SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs())
 }

@@ -30,8 +30,14 @@ pub(crate) enum Cause {
     Missing(&'static str),
     #[error("the key is encrypted: decrypt it with `openssl pkey`")]
     EncryptedKey,
-    #[error("the key is not RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384, or Ed25519")]
+    #[error(
+        "the key is not RSA with 2048 to 4096 bits, ECDSA with P-256 or P-384 as a named curve, or Ed25519"
+    )]
     UnsupportedKey,
+    #[error(
+        "the ECDSA key lacks its uncompressed public key: add it with `openssl ec -conv_form uncompressed`"
+    )]
+    NoPublicKey,
     #[error("the key does not match the first certificate in `tls-cert` {}", .0.display())]
     KeyMismatch(PathBuf),
     #[error("the certificate or an intermediate expired at {}", date(*.0))]
@@ -43,6 +49,12 @@ pub(crate) enum Cause {
         .0.display()
     )]
     UnknownIssuer(PathBuf),
+    #[error(
+        "the certificate is not signed by a CA in `tls-ca` {}, but by another with the same subject, or an issuer's \
+         RSA key is outside 2048 to 8192 bits",
+        .0.display()
+    )]
+    BadSignature(PathBuf),
     #[error("the certificate's subjectAltName does not include `tls-name` {0}")]
     WrongName(String),
     #[error("the certificate's extendedKeyUsage must include both serverAuth and clientAuth")]
@@ -51,8 +63,11 @@ pub(crate) enum Cause {
     IsCa,
     #[error("the certificate is not X.509 version 3: issue it with a subjectAltName")]
     OldVersion,
-    #[error("the certificate is signed with an unsupported algorithm, such as SHA-1")]
-    UnsupportedSignature,
+    #[error(
+        "the certificate or an intermediate has an unsupported signature ({0}): use P-256 or P-384 with \
+         SHA-256 or SHA-384, RSA with SHA-256 to SHA-512, or Ed25519"
+    )]
+    UnsupportedSignature(&'static str),
     #[error("the certificate is invalid: {0}")]
     Invalid(String),
 }

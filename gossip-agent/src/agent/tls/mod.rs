@@ -2,6 +2,7 @@
 
 mod configs;
 mod error;
+mod explain;
 mod pem;
 
 use std::mem;

@@ -21,9 +21,12 @@ impl Pem {
         if !fs::metadata(file)?.is_file() {
             return Err(Cause::NotAFile);
         }
+        let bytes = fs::read(file)?;
+        let text = String::from_utf8_lossy(&bytes);
+        let lines = text.split_inclusive(['\r', '\n']).filter(|line| !begins_commented_block(line));
         // The parser only sees a block that starts a line. It would skip one after a byte-order mark, or after a
         // concatenated file without a final newline.
-        Ok(Self(String::from_utf8_lossy(&fs::read(file)?).replace("-----BEGIN ", "\n-----BEGIN ")))
+        Ok(Self(lines.map(|line| line.replace("-----BEGIN ", "\n-----BEGIN ")).collect()))
     }
 
     /// Returns all certificates, at least one.
@@ -43,4 +46,10 @@ impl Pem {
             _ => Cause::DamagedPem,
         })
     }
+}
+
+/// Returns whether a line is the start of a block behind a comment marker, such as `#`, `;` or `//`.
+fn begins_commented_block(line: &str) -> bool {
+    line.split_once("-----BEGIN ")
+        .is_some_and(|(before, _)| before.trim_end().ends_with(['#', ';', '/']))
 }
