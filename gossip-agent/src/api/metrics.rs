@@ -1,12 +1,13 @@
 //! The metrics of the node, and those of the agent, in the text format that the client asks for.
 
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use axum::extract::State;
 use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
-use gossip_tokio::metrics::{Kind, Metric};
+use gossip_tokio::metrics::{Kind, Metric, Sample};
 
 use crate::agent::members::name_of;
 use crate::agent::state::Agent;
@@ -57,7 +58,7 @@ fn prefers_open_metrics(accept: &str) -> bool {
 }
 
 /// Returns what the agent knows and the node does not.
-fn agent_metrics(agent: &Agent) -> [Metric; 3] {
+fn agent_metrics(agent: &Agent) -> [Metric; 4] {
     let mut node =
         Metric::new(Kind::Info, "gossip_node", "Identity and version of this agent.", 1.0);
     node.samples[0].labels = vec![
@@ -78,7 +79,20 @@ fn agent_metrics(agent: &Agent) -> [Metric; 3] {
             "Number of failing health checks on this agent.",
             failing,
         ),
+        Metric {
+            kind: Kind::Gauge,
+            name: "gossip_tls_certificate_expiry_timestamp_seconds".into(),
+            help: "Unix time at which the TLS certificate or an intermediate expires.".into(),
+            samples: Vec::from_iter(certificate_expiry(agent)),
+        },
     ]
+}
+
+/// Returns no sample without TLS, because any value could trigger an alert.
+fn certificate_expiry(agent: &Agent) -> Option<Sample> {
+    let date = agent.transport().clone()?.certificate_expiry?;
+    let time = humantime::parse_rfc3339(&date).ok()?.duration_since(UNIX_EPOCH).ok()?;
+    Some(Sample { labels: Vec::new(), value: time.as_secs_f64() })
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use std::os::unix::fs::symlink;
 use serde_json::json;
 
 use crate::openssl::{NAME, Pki, date_in};
-use crate::running::{Agent, gossip, outcome, write_settings};
+use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
 
 /// Starts an agent with the certificate of its name.
 fn start(pki: &Pki, name: &str, ca: &str, arguments: &[&str]) -> Agent {
@@ -144,4 +144,51 @@ fn expiry_of_the_certificate_in_use_is_logged() {
     }
     let line = agent.until_logged("the TLS certificate in use expired at");
     assert!(line.contains("WARN") && line.contains("a.pem"), "{line}");
+}
+
+#[test]
+fn near_expiry_gets_a_warning() {
+    let Some(pki) = Pki::new() else { return };
+    let flags = pki.flags(["ca.pem", "a.pem", "a.key"]);
+    let check = || outcome(gossip(&["agent", "--check", "--bind", "127.0.0.1:0"]).args(&flags));
+    let options = format!("-extensions member -enddate {}", date_in(3_600));
+    pki.key("a");
+    pki.sign("a", "ca", &options);
+    assert!(!check().1.contains("expires at"), "the certificate is short-lived, but fresh");
+    let agent = start(&pki, "a", "ca.pem", &[]);
+
+    pki.sign("a", "ca", &format!("{options} -startdate 20200101000000Z"));
+    assert!(agent.until_logged("expires at").contains("WARN"));
+    let (status, text) = check();
+    assert!(status == 0 && text.contains("expires at"), "{text}");
+}
+
+#[test]
+fn expiry_gauge_follows_the_chain_in_use() {
+    let Some(pki) = Pki::new() else { return };
+    let gauge = |agent: &Agent| {
+        let name = "gossip_tls_certificate_expiry_timestamp_seconds ";
+        let page = agent.request("GET", "/metrics", "").body;
+        page.lines().find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok())
+    };
+    assert_eq!(gauge(&Agent::start("plain", &[])), None);
+
+    pki.key("a");
+    pki.sign("a", "ca", "-extensions member -enddate 99991231235959Z");
+    let agent = start(&pki, "a", "ca.pem", &[]);
+    assert_eq!(gauge(&agent), Some(253_402_300_799), "the CA's expiry is ignored");
+
+    // The intermediate was renewed, and the file still has its other certificates.
+    pki.key("intermediate");
+    let intermediates = [2060, 2080, 2070].map(|year| {
+        pki.sign(
+            "intermediate",
+            "ca",
+            &format!("-extensions authority -enddate {year}0101000000Z"),
+        );
+        pki.read("intermediate.pem")
+    });
+    pki.sign("a", "intermediate", "-extensions member -enddate 20900101000000Z");
+    pki.write("a.pem", pki.read("a.pem") + &intermediates.concat());
+    wait_for("an expiry in 2080", || (gauge(&agent) == Some(3_471_292_800)).then_some(()));
 }

@@ -11,7 +11,7 @@ use crate::dns;
 
 /// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
-    settings.tls().map(Certificates::load).transpose()?;
+    let mut certificates = settings.tls().map(Certificates::load).transpose()?;
     node::check(settings).await?;
     if let Some(address) = &settings.http {
         http::check(address, settings.token.as_deref()).await?;
@@ -23,7 +23,8 @@ pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
     for (name, _, value) in settings.table() {
         writeln!(output, "{name:<10} {value}")?;
     }
-    for warning in settings.warnings() {
+    let expiry = certificates.as_mut().and_then(Certificates::take_expiry_warning);
+    for warning in settings.warnings().into_iter().chain(expiry) {
         writeln!(output, "warning: {warning}")?;
     }
     Ok(())

@@ -2,7 +2,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
 
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
@@ -12,10 +11,11 @@ use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{VerifierBuilderError, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
-use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
+use rustls::{ClientConfig, Error, RootCertStore, ServerConfig};
 
 use super::error::{Cause, TlsError};
-use super::explain::{self, system_time};
+use super::expiry::Expiry;
+use super::explain;
 use super::pem::Pem;
 use crate::agent::settings::transport::TlsSettings;
 
@@ -31,8 +31,7 @@ pub(super) struct Files {
 pub(super) struct Configs {
     pub(super) client: ClientConfig,
     pub(super) server: ServerConfig,
-    /// The time at which the certificate or an intermediate expires.
-    pub(super) expiry: SystemTime,
+    pub(super) expiry: Expiry,
 }
 
 impl Files {
@@ -60,10 +59,10 @@ impl Files {
         let own = CertifiedKey::new(self.cert.certificates().map_err(in_cert)?, key);
         let verifiers = Verifiers::new(&self.ca, &provider).map_err(in_ca)?;
         let verify = |time| verifiers.verify(&own.cert, &name, time);
-        verify(UnixTime::now())
-            .map_err(|error| in_cert(explain::certificate(error, settings, &provider)))?;
+        let now = UnixTime::now();
+        verify(now).map_err(|error| in_cert(explain::certificate(error, settings, &provider)))?;
         own.keys_match().map_err(|_| in_key(Cause::KeyMismatch(settings.cert.clone())))?;
-        let expiry = expiry(verify);
+        let expiry = Expiry::find(now, |time| verify(time).is_ok());
 
         let own = Arc::new(SingleCertAndKey::from(own));
         let client = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -118,18 +117,6 @@ impl Verifiers {
         self.server.verify_server_cert(leaf, intermediates, name, &[], time)?;
         self.client.verify_client_cert(leaf, intermediates, time).map(drop)
     }
-}
-
-/// Returns the last moment at which a chain is valid. rustls reveals a `notAfter` only in the error for a later time.
-fn expiry(verify: impl Fn(UnixTime) -> Result<(), Error>) -> SystemTime {
-    let mut time = UnixTime::since_unix_epoch(Duration::MAX);
-    while let Err(Error::InvalidCertificate(CertificateError::ExpiredContext {
-        not_after, ..
-    })) = verify(time)
-    {
-        time = not_after;
-    }
-    system_time(time)
 }
 
 /// Returns a function that attributes a cause to a setting and its file.

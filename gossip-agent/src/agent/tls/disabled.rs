@@ -35,6 +35,10 @@ impl Certificates {
         match *self {}
     }
 
+    pub(super) fn take_expiry_warning(&mut self) -> Option<String> {
+        match *self {}
+    }
+
     pub(super) fn poll(&mut self) {
         match *self {}
     }

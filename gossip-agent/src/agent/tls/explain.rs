@@ -71,6 +71,6 @@ fn unsupported(algorithm: &[u8], fallback: &'static str) -> Cause {
     Cause::UnsupportedSignature(known.map_or(fallback, |(_, name)| name))
 }
 
-pub(super) fn system_time(time: UnixTime) -> SystemTime {
+fn system_time(time: UnixTime) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(time.as_secs())
 }

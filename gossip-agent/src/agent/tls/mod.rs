@@ -2,6 +2,7 @@
 
 mod configs;
 mod error;
+mod expiry;
 mod explain;
 mod pem;
 
@@ -13,6 +14,7 @@ use humantime::format_rfc3339_seconds as date;
 
 use self::configs::{Configs, Files};
 pub(super) use self::error::TlsError;
+use self::expiry::Expiry;
 use super::settings::transport::TlsSettings;
 
 /// The certificates that the node uses for new connections.
@@ -20,8 +22,7 @@ pub(super) struct Certificates {
     tls: Tls,
     settings: TlsSettings,
     files: Files,
-    expiry: SystemTime,
-    is_expiry_reported: bool,
+    expiry: Expiry,
     /// Why the last reload failed, if it did.
     failure: Option<Failure>,
 }
@@ -37,7 +38,7 @@ impl Certificates {
         let Configs { client, server, expiry } = files.configs(settings)?;
         let tls = Tls::new(client, server, &settings.name);
         let settings = settings.clone();
-        Ok(Self { tls, settings, files, expiry, is_expiry_reported: false, failure: None })
+        Ok(Self { tls, settings, files, expiry, failure: None })
     }
 
     /// Makes a node use TLS with these certificates, and with all that replace them.
@@ -48,7 +49,7 @@ impl Certificates {
 
     /// Returns when the certificate in use expires, in RFC 3339.
     pub(super) fn expiry(&self) -> String {
-        date(self.expiry).to_string()
+        date(self.expiry.time).to_string()
     }
 
     /// Describes the certificate in use.
@@ -65,7 +66,7 @@ impl Certificates {
         result
     }
 
-    /// Reloads files that have changed, and logs each problem once.
+    /// Reloads files that have changed, logs each problem with them once, and warns about the expiry.
     ///
     /// Comparing contents, unlike watching inodes or times, also notices a swapped symlink.
     pub(super) fn poll(&mut self) {
@@ -78,13 +79,24 @@ impl Certificates {
             }
             Err(message) => self.report_if_repeated(message),
         }
-        if SystemTime::now() > self.expiry && !mem::replace(&mut self.is_expiry_reported, true) {
-            tracing::warn!(
-                "the TLS certificate in use expired at {}, so members refuse new connections: renew `tls-cert` {}",
-                date(self.expiry),
-                self.settings.cert.display()
-            );
+        if let Some(warning) = self.take_expiry_warning() {
+            tracing::warn!("{warning}");
         }
+    }
+
+    /// Returns the warning about a near or past expiry, if one is due.
+    pub(super) fn take_expiry_warning(&mut self) -> Option<String> {
+        let now = SystemTime::now();
+        if !self.expiry.should_warn(now) {
+            return None;
+        }
+        let state = if now > self.expiry.time {
+            format!("expired at {}, so members refuse new connections", self.expiry())
+        } else {
+            format!("or an intermediate expires at {}", self.expiry())
+        };
+        let file = self.settings.cert.display();
+        Some(format!("the TLS certificate in use {state}: renew `tls-cert` {file}"))
     }
 
     /// Waits for a second poll before it warns: the first may fall between the writes of a key and its certificate.
@@ -107,7 +119,8 @@ impl Certificates {
         if has_changed {
             let Configs { client, server, expiry } = files.configs(&settings).map_err(refusal)?;
             self.tls.reload(client, server);
-            (self.files, self.expiry, self.is_expiry_reported) = (files, expiry, false);
+            self.files = files;
+            self.expiry = expiry;
         }
         self.settings = settings;
         Ok(has_changed)
