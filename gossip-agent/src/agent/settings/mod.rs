@@ -395,6 +395,21 @@ mod tests {
     }
 
     #[test]
+    fn voter_warns_of_a_lease_too_short_for_max_pause() {
+        let warning = |arguments: &[&str]| {
+            let warnings = read(arguments, "").unwrap().warnings();
+            warnings.into_iter().find(|text| text.contains("`max-pause`"))
+        };
+        let text = warning(&["--seat=0/3", "--max-pause=10s"]).unwrap();
+        assert!(text.contains("above 1s") && text.contains("`lease-duration` to 40s"), "{text}");
+        let text = warning(&["--seat=0/3", "--max-pause=16m"]).unwrap();
+        assert!(text.contains("no `lease-duration` is long enough"), "{text}");
+        assert_eq!(warning(&["--seat=0/3", "--max-pause=10s", "--lease-duration=40s"]), None);
+        assert_eq!(warning(&["--seat=0/3"]), None);
+        assert_eq!(warning(&["--max-pause=10s"]), None);
+    }
+
+    #[test]
     fn isolation_timeout_reaches_the_configuration() {
         let timeout = |arguments, file| {
             read(arguments, file).map(|it| it.config().detector.isolation_timeout)

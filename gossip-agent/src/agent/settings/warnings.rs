@@ -2,8 +2,10 @@
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use axum::http::HeaderValue;
+use humantime::format_duration;
 
 use super::{Settings, untrimmed_cluster};
 use crate::agent::handlers::handler::duplicate_queries;
@@ -12,6 +14,13 @@ use crate::cli::Udp;
 
 /// The permission bit that makes a file world-readable.
 const READABLE: u32 = 0o004;
+
+/// The ratio of the lease duration to the longest pause that a leased command survives. A healthy lease has at least
+/// 65% of its duration left, the command gets SIGTERM at 25%, and the CLI learns of a renewal with a delay.
+const LEASE_PER_PAUSE: u32 = 4;
+
+/// The longest `lease-duration`.
+const MAX_LEASE: Duration = Duration::from_secs(3_600);
 
 impl Settings {
     /// Returns a line for each setting with consequences that an operator may not expect.
@@ -109,7 +118,25 @@ impl Settings {
             format!("`{name}` is one name, not a list: for a list, write `topic:` or `query:` before each name")
         });
         let handlers = queries.chain(stars).chain(commas);
-        warnings.map(|(_, text)| text.into()).chain(tags).chain(checks).chain(handlers).collect()
+        let warnings = warnings.map(|(_, text)| text.into()).chain(self.short_lease_warning());
+        warnings.chain(tags).chain(checks).chain(handlers).collect()
+    }
+
+    /// Warns if a pause that membership tolerates would cost a lease. Only a voter knows that leases are in use.
+    fn short_lease_warning(&self) -> Option<String> {
+        let needed = self.max_pause? * LEASE_PER_PAUSE;
+        if self.seat.is_none() || self.lease_duration >= needed {
+            return None;
+        }
+        let survived = format_duration(self.lease_duration / LEASE_PER_PAUSE);
+        let advice = if needed <= MAX_LEASE {
+            format!("set `lease-duration` to {} on all agents", format_duration(needed))
+        } else {
+            "no `lease-duration` is long enough to match it".into()
+        };
+        Some(format!(
+            "despite `max-pause`, a pause above {survived} can stop a command under a lease: {advice}"
+        ))
     }
 }
 
