@@ -48,7 +48,7 @@ use members::{diagnostics, watcher};
 use reload::Reloader;
 use reload_requests::ReloadResult;
 use settings::transport::Transport;
-use settings::{Settings, check, http};
+use settings::{Settings, check, cluster, http};
 use state::Agent;
 use tls::Certificates;
 
@@ -71,8 +71,9 @@ pub(crate) fn run(options: &AgentOptions) -> ExitCode {
 
 /// Starts the node on a thread of its own, so that no load on the API delays its probes.
 fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
-    let settings = Settings::read(options)?;
+    let mut settings = Settings::read(options)?;
     let api = runtime::Builder::new_current_thread().enable_all().build()?;
+    api.block_on(cluster::restore_whitespace(&mut settings));
     if options.check {
         return api.block_on(check::check(&settings)).map(|()| ExitCode::SUCCESS);
     }

@@ -11,9 +11,9 @@ use super::health::Health;
 use super::logs::LogLevel;
 use super::node;
 use super::reload_requests::ReloadResult;
-use super::settings::Settings;
 use super::settings::health::HealthSettings;
 use super::settings::transport::TlsSettings;
+use super::settings::{Settings, cluster};
 use super::state::Agent;
 use super::tls::Certificates;
 use crate::api::types::Reloaded;
@@ -36,11 +36,14 @@ type Outcome = Result<String, String>;
 impl Reloader {
     /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
     pub(super) fn reload(&mut self) -> ReloadResult {
-        let new = Settings::read(&self.options)
+        let mut new = Settings::read(&self.options)
             .map_err(|error| {
                 format!("cannot reload the settings, so nothing changed: {}", Report(&error))
             })
             .inspect_err(|text| tracing::error!("{text}"))?;
+        if cluster::untrimmed(&new.cluster).as_ref() == Some(&self.settings.cluster) {
+            new.cluster.clone_from(&self.settings.cluster);
+        }
         let known = self.settings.warnings();
         let mut reloaded = Reloaded { warnings: new.warnings(), ..Reloaded::default() };
         reloaded.warnings.retain(|warning| !known.contains(warning));

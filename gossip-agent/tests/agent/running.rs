@@ -95,17 +95,23 @@ impl Agent {
 
     /// Starts an agent in a directory that another one may have used.
     pub(crate) fn start_in(dir: Rc<TempDir>, name: &str, arguments: &[&str]) -> Self {
+        let mut command = gossip(&["agent", "--cluster", &cluster()]);
+        Self::spawn(dir, name, command.args(arguments))
+    }
+
+    /// Starts an agent from a `gossip agent` command, which chooses the cluster.
+    pub(crate) fn spawn(dir: Rc<TempDir>, name: &str, command: &mut Command) -> Self {
         let log = std::fs::File::create(dir.path().join("log")).unwrap();
         let manager = dir.path().join(format!("manager-of-{name}"));
         let notices = UnixDatagram::bind(&manager).unwrap();
         notices.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let bind = (!arguments.contains(&"--bind")).then_some("--bind=127.0.0.1:0");
-        let child = gossip(&["agent", "--name", name])
+        let bind = command.get_args().all(|it| it != "--bind").then_some("--bind=127.0.0.1:0");
+        let child = command
+            .args(["--name", name])
             .args(bind)
             .env("GOSSIP_PROFILE", "local")
-            .args(["--cluster", &cluster(), "--socket"])
+            .arg("--socket")
             .arg(dir.path().join("socket"))
-            .args(arguments)
             .env("NOTIFY_SOCKET", manager)
             .current_dir(dir.path())
             .stderr(log)

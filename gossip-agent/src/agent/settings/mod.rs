@@ -1,6 +1,7 @@
 //! The agent's configuration, merged from flags, environment variables and the config file.
 
 pub(super) mod check;
+pub(super) mod cluster;
 pub(super) mod error;
 mod file;
 pub(super) mod health;
@@ -18,7 +19,7 @@ use std::time::Duration;
 use gossip_core::KeysConfig;
 use gossip_core::lease::{Leases, Seat};
 use gossip_tokio::config::ConfigError;
-use gossip_tokio::{Config, KeyRing, KeysFile, SealMode};
+use gossip_tokio::{Config, KeyRing, SealMode};
 
 use self::error::SettingsError;
 use self::file::read_text;
@@ -106,13 +107,12 @@ impl Settings {
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
         let data_dir = options.data_dir.or(file.data_dir).map(expand_tilde);
-        let cluster = first_non_empty([options.cluster, file.cluster]).unwrap_or_default();
         Ok(Self {
             config,
             bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
             advertise: address([options.advertise, file.advertise]),
             join: if join.is_empty() { addresses(file.join) } else { join },
-            cluster: stored_cluster(&cluster, data_dir.as_deref(), &limits).unwrap_or(cluster),
+            cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
             ambiguous_tags,
             health,
@@ -165,20 +165,6 @@ impl Settings {
             *timeout = self.max_pause.unwrap_or_default().max(*timeout);
         })
     }
-}
-
-/// Returns the value of `GOSSIP_CLUSTER` if it is `cluster` with surrounding whitespace.
-fn untrimmed_cluster(cluster: &str) -> Option<String> {
-    std::env::var("GOSSIP_CLUSTER").ok().filter(|name| name != cluster && name.trim() == cluster)
-}
-
-/// Returns the untrimmed name of the cluster if the keys file was written under it, so that an upgraded agent stays in
-/// its cluster and keeps its keys.
-fn stored_cluster(cluster: &str, data_dir: Option<&Path>, limits: &KeysConfig) -> Option<String> {
-    let name = untrimmed_cluster(cluster)?;
-    let config = Config::lan().with(|config| config.keys = limits.clone());
-    KeysFile::new(data_dir?.join("keys"), &name, &config).load().ok()??;
-    Some(name)
 }
 
 fn preset(profile: Profile) -> Config {

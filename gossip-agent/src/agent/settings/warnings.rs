@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::http::HeaderValue;
 use humantime::format_duration;
 
-use super::{Settings, untrimmed_cluster};
+use super::{Settings, cluster};
 use crate::agent::handlers::handler::duplicate_queries;
 use crate::api::is_loopback;
 use crate::cli::Udp;
@@ -42,7 +42,7 @@ impl Settings {
                 "`cluster` begins or ends with whitespace, which is part of the name",
             ),
             (
-                untrimmed_cluster(&self.cluster).is_some(),
+                cluster::untrimmed(&self.cluster).is_some(),
                 "the whitespace around GOSSIP_CLUSTER is ignored: if it is part of the name, use --cluster",
             ),
             (
