@@ -62,11 +62,12 @@ spec:
             - {containerPort: 7946, protocol: UDP}
             - {containerPort: 7946, protocol: TCP}
             - {containerPort: 7980}
-          # Makes a rolling update wait until the new agent has joined and received the keys.
+          # Makes a rolling update wait until the new agent has joined, has the keys and, if it is a voter, votes.
+          # Keep both timeouts above `lease-duration` (4s): at its timeout, `wait` succeeds if only voting is missing.
           readinessProbe:
-            exec: {command: [gossip, wait, --timeout, 3s]}
+            exec: {command: [gossip, wait, --timeout, 8s]}
             periodSeconds: 10
-            timeoutSeconds: 5
+            timeoutSeconds: 10
           resources:
             requests: {cpu: 10m, memory: 32Mi}
             limits: {memory: 256Mi}
