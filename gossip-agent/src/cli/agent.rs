@@ -253,7 +253,7 @@ pub(crate) struct AgentOptions {
     /// Lease duration, 100ms to 1h. Must be the same on all agents [default: 4s]
     ///
     /// A crashed holder blocks its lease for about this long, and a voter grants nothing for this long after it starts.
-    /// A command under a lease survives a pause of a quarter of this time, so use four times --max-pause.
+    /// A command under a lease survives a pause of an eighth of this time, so use eight times --max-pause.
     #[arg(long, env = "GOSSIP_LEASE_DURATION", value_name = "TIME")]
     #[serde(deserialize_with = "de::parse_some")]
     pub(crate) lease_duration: Option<humantime::Duration>,

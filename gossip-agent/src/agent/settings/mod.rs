@@ -387,10 +387,10 @@ mod tests {
             warnings.into_iter().find(|text| text.contains("`max-pause`"))
         };
         let text = warning(&["--seat=0/3", "--max-pause=10s"]).unwrap();
-        assert!(text.contains("above 1s") && text.contains("`lease-duration` to 40s"), "{text}");
-        let text = warning(&["--seat=0/3", "--max-pause=16m"]).unwrap();
+        assert!(text.contains("above 500ms") && text.contains("`lease-duration` to 80s"), "{text}");
+        let text = warning(&["--seat=0/3", "--max-pause=8m"]).unwrap();
         assert!(text.contains("no `lease-duration` is long enough"), "{text}");
-        assert_eq!(warning(&["--seat=0/3", "--max-pause=10s", "--lease-duration=40s"]), None);
+        assert_eq!(warning(&["--seat=0/3", "--max-pause=10s", "--lease-duration=80s"]), None);
         assert_eq!(warning(&["--seat=0/3"]), None);
         assert_eq!(warning(&["--max-pause=10s"]), None);
     }

@@ -16,8 +16,9 @@ use crate::cli::Udp;
 const READABLE: u32 = 0o004;
 
 /// The ratio of the lease duration to the longest pause that a leased command survives. A healthy lease has at least
-/// 65% of its duration left, the command gets SIGTERM at 25%, and the CLI learns of a renewal with a delay.
-const LEASE_PER_PAUSE: u32 = 4;
+/// 65% of its duration left, and the command gets SIGTERM at 25%. The time between must also cover a retried renewal
+/// and the polling of the CLI.
+const LEASE_PER_PAUSE: u32 = 8;
 
 /// The longest `lease-duration`.
 const MAX_LEASE: Duration = Duration::from_secs(3_600);
@@ -130,7 +131,7 @@ impl Settings {
         }
         let survived = format_duration(self.lease_duration / LEASE_PER_PAUSE);
         let advice = if needed <= MAX_LEASE {
-            format!("set `lease-duration` to {} on all agents", format_duration(needed))
+            format!("set `lease-duration` to {}s on all agents", needed.as_secs_f64().ceil())
         } else {
             "no `lease-duration` is long enough to match it".into()
         };
