@@ -11,6 +11,7 @@ mod page;
 mod prose;
 mod service;
 mod supervisor;
+mod text;
 mod top;
 
 use std::process::ExitCode;

@@ -5,16 +5,16 @@ use std::time::SystemTime;
 use hyper::Method;
 
 use super::members::choose;
-use super::text::{
-    Table, age, cluster_name, pairs, print_json, print_json_list, print_line, print_stderr,
-    sanitize, status,
-};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::{
     CheckStatus, Clock, HealthCheck, Info, Join, Joined, Member, STATUSES, TagChange, Why,
 };
 use crate::cli::{OneMember, Seeds, Tags};
 use crate::client::{Body, url_encode};
+use crate::text::{
+    Table, age, cluster_name, pairs, print_json, print_json_list, print_line, print_stderr,
+    sanitize, status,
+};
 
 /// Prints the agent's status.
 pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {

@@ -6,14 +6,14 @@ use console::{Term, style};
 use hyper::Method;
 
 use super::cluster::done;
-use super::text::{
-    self, Table, age, argument, member, payload, print_json, print_json_list, print_line,
-    print_stderr, raw,
-};
 use super::{CliError, Client};
 use crate::api::types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
 use crate::client::{Body, url_encode};
+use crate::text::{
+    self, Table, age, argument, member, payload, print_json, print_json_list, print_line,
+    print_stderr, raw,
+};
 
 pub(super) async fn run(command: Kv) -> Result<(), CliError> {
     match command {

@@ -6,12 +6,12 @@ use hyper::{Method, StatusCode};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::cluster::done;
-use super::text::{print_json, print_line, print_stderr, sanitize};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Ready, Reloaded};
 use crate::cli::Wait;
 use crate::client::Body;
 use crate::prose::count;
+use crate::text::{print_json, print_line, print_stderr, sanitize};
 
 /// Time between two readiness requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use hyper::Method;
 use serde::Serialize;
 
-use super::text::{
-    Table, age, millis, print_json, print_json_list, print_line, print_stderr, sanitize, short,
-    status, tag_filters, tags,
-};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::{Event, Info, Member, RoundTrip, STATUSES};
 use crate::cli::{Members, RoundTrips};
 use crate::client::Body;
+use crate::text::{
+    Table, age, duplicate_names, millis, name, print_json, print_json_list, print_line,
+    print_stderr, sanitize, status, tag_filters, tags,
+};
 
 pub(super) use reachability::reachability;
 
@@ -81,12 +81,6 @@ fn outline(member: &Member) -> ([String; 3], BTreeMap<String, String>) {
     ([&member.id, &member.status, &member.address].map(Clone::clone), member.tags.clone())
 }
 
-/// Returns the names that several members have.
-pub(crate) fn duplicate_names(members: &[Member]) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    members.iter().map(|it| &it.name).filter(|name| !names.insert(*name)).cloned().collect()
-}
-
 pub(super) fn print(
     members: &[Member],
     duplicate_names: &BTreeSet<String>,
@@ -110,16 +104,6 @@ pub(super) fn print(
         ]);
     }
     table.print()
-}
-
-/// Returns the name of a member, with its id if others have the same name.
-pub(crate) fn name(member: &Member, duplicate_names: &BTreeSet<String>) -> String {
-    let name = sanitize(&member.name);
-    if duplicate_names.contains(&member.name) {
-        format!("{name} ({})", short(&member.id))
-    } else {
-        name
-    }
 }
 
 /// Keeps the members with this name or, if there are none, those with this id prefix.

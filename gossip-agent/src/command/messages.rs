@@ -5,15 +5,15 @@ use std::time::{Duration, UNIX_EPOCH};
 use console::style;
 use hyper::Method;
 
-use super::text::{
-    argument, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
-    sanitize,
-};
 use super::{CliError, Client};
 use crate::api::types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
 use crate::client::{Body, url_encode};
 use crate::prose::count;
+use crate::text::{
+    argument, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
+    sanitize,
+};
 
 /// Prints events as they come.
 pub(super) async fn events(options: &Events) -> Result<(), CliError> {

@@ -10,19 +10,13 @@ mod members;
 mod messages;
 mod seal;
 mod selection;
-mod text;
 
 use std::process::ExitCode;
 
 use crate::cli::{ClientOptions, Command, RoundTrips};
 use crate::client::{CliError, Client};
+use crate::text::print_error;
 use crate::top;
-
-pub(crate) use members::{duplicate_names, name};
-pub(crate) use text::{
-    age, cluster_name, into_text, millis, print_error, print_json, print_stderr, quoted, sanitize,
-    tags,
-};
 
 /// Runs a command, and reports its error on the standard error.
 pub(crate) fn run(command: Command) -> ExitCode {
@@ -33,7 +27,7 @@ pub(crate) fn run(command: Command) -> ExitCode {
         Ok(code) => code,
         Err(fault) if fault.is_closed_pipe() => ExitCode::SUCCESS,
         Err(fault) => {
-            text::print_error(&fault);
+            print_error(&fault);
             ExitCode::from(fault.code())
         }
     }

@@ -6,11 +6,11 @@ use gossip_tokio::{SealKey, Suite, generate_key};
 use hyper::Method;
 
 use super::cluster::done;
-use super::text::{Table, age, print_json, print_line, read_text, sanitize};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::{self, NewSealKey, SealMode};
 use crate::cli::{KeyChoice, Seal};
 use crate::client::{Body, url_encode};
+use crate::text::{Table, age, print_json, print_line, read_text, sanitize};
 
 pub(super) async fn run(command: Seal) -> Result<(), CliError> {
     match command {

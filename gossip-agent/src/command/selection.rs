@@ -1,11 +1,13 @@
 //! Commands that choose members: by key, or by distance.
 
-use super::members::{choose, duplicate_names, print};
-use super::text::{millis, print_json, print_line, print_stderr, sanitize, tag_filters};
+use super::members::{choose, print};
 use super::{CliError, Client, ClientOptions};
 use crate::api::types::Member;
 use crate::cli::{Nearest, Owners};
 use crate::client::url_encode;
+use crate::text::{
+    duplicate_names, millis, print_json, print_line, print_stderr, sanitize, tag_filters,
+};
 
 /// Prints the owners of a shard key, primary owner first.
 pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {

@@ -17,7 +17,7 @@ use self::state::{Effect, State};
 use crate::api::types::{Event, Why};
 use crate::cli::ClientOptions;
 use crate::client::{Body, CliError, Client, url_encode};
-use crate::command::sanitize;
+use crate::text::sanitize;
 
 /// Time between two polls of the agent, and between two attempts to reach it again.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -161,7 +161,7 @@ async fn why(client: Client, id: String, sender: Sender<Update>) {
 /// Prints a line of JSON each second.
 async fn print(client: &Client, mut snapshot: Snapshot) -> Result<(), CliError> {
     loop {
-        crate::command::print_json(&snapshot)?;
+        crate::text::print_json(&snapshot)?;
         sleep(POLL_INTERVAL).await;
         snapshot = poll(client).await?;
     }

@@ -7,7 +7,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::poll::{Snapshot, Traffic};
 use crate::api::types::{Event, Member, Why};
-use crate::command::{duplicate_names, name, sanitize};
+use crate::text::{duplicate_names, name, sanitize};
 
 /// Number of events that the view keeps.
 const MAX_EVENTS: usize = 200;
@@ -149,7 +149,7 @@ impl State {
     pub(super) fn members(&self) -> Vec<&Member> {
         let filter = self.filter.to_lowercase();
         let matches = |member: &&Member| {
-            let tags = crate::command::tags(&member.tags);
+            let tags = crate::text::tags(&member.tags);
             let texts = [&member.name, &member.status, &member.address, &tags];
             texts.iter().any(|text| text.to_lowercase().contains(&filter))
         };

@@ -10,7 +10,7 @@ use ratatui::widgets::{Block, Clear, Paragraph, Row, Table, Widget, Wrap};
 
 use super::state::{Focus, State};
 use crate::api::types::{Encryption, Event, Info, Member, STATUSES};
-use crate::command::{age, cluster_name, millis, sanitize, tags};
+use crate::text::{age, cluster_name, millis, sanitize, tags};
 
 /// Width from which the addresses of all members are shown. Below it the selected member shows its own.
 const WIDE: u16 = 120;

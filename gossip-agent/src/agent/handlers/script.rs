@@ -11,8 +11,8 @@ use tokio::net::unix::pipe::{Receiver, Sender};
 use tokio::time::timeout;
 
 use crate::agent::file_limit;
-use crate::command::sanitize;
 use crate::supervisor::{Job, Options};
+use crate::text::sanitize;
 
 /// Bytes that are kept of each output, which is also the limit for a query response.
 const MAX_OUTPUT: usize = 64 << 10;

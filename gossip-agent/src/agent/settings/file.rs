@@ -6,7 +6,7 @@ use toml::Spanned;
 
 use super::error::SettingsError;
 use crate::cli::AgentOptions;
-use crate::command::into_text;
+use crate::text::into_text;
 
 /// Reads the config file. An error names its line.
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {

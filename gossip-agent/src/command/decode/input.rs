@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::capture::{Format, payload};
 use crate::client::CliError;
-use crate::command::text::{BYTE_ORDER_MARK, open, unreadable};
+use crate::text::{BYTE_ORDER_MARK, open, unreadable};
 
 pub(super) enum Input {
     /// A datagram or frames.

@@ -9,10 +9,9 @@ use gossip_tokio::KeyRing;
 use serde::Serialize;
 
 use self::input::Input;
-use super::sanitize;
-use super::text::{print_json, print_line, read_text};
 use crate::cli::{Decode, expand_tilde};
 use crate::client::CliError;
+use crate::text::{print_json, print_line, read_text, sanitize};
 
 /// Number of bytes that a line shows.
 const BYTES_PER_LINE: usize = 7;

@@ -18,11 +18,11 @@ use rustix::process::{Signal, getpid};
 use tokio::time::sleep;
 
 use self::claim::Claim;
-use super::text::{print_json, print_line, print_stderr, sanitize, short};
 use super::{CliError, Client};
 use crate::api::types::lease::Holder;
 use crate::cli::Lease;
 use crate::supervisor::{self, Signals};
+use crate::text::{print_json, print_line, print_stderr, sanitize, short};
 
 const QUIET_WAIT: Duration = Duration::from_secs(5);
 

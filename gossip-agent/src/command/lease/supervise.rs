@@ -15,8 +15,8 @@ use super::claim::Claim;
 use super::deadline::Deadline;
 use super::diagnosis::Diagnosis;
 use crate::client::CliError;
-use crate::command::text::{print_stderr, sanitize};
 use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal, requests_exit};
+use crate::text::{print_stderr, sanitize};
 
 /// Time for a command's children to finish after it has exited. A shell does not wait for a process substitution.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::api::types::{Info, Links, Probing, Reach};
 use crate::cli::ClientOptions;
 use crate::client::{CliError, Client};
-use crate::command::text::{print_json_list, print_line, sanitize};
 use crate::prose::{agree, list};
+use crate::text::{print_json_list, print_line, sanitize};
 
 /// Number of names in a list beyond which it counts the rest.
 const MAX_NAMES: usize = 8;

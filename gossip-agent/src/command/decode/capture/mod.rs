@@ -15,7 +15,7 @@ use serde::Serialize;
 use self::packet::{Datagram, Skipped, datagram};
 use super::{Explanation, Inspector};
 use crate::client::CliError;
-use crate::command::text::{print_json, print_line, print_stderr};
+use crate::text::{print_json, print_line, print_stderr};
 
 /// The format of a capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

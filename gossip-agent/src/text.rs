@@ -1,6 +1,6 @@
 //! Output of commands: lines, JSON and tables.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -10,7 +10,7 @@ use base64ct::{Base64, Encoding};
 use console::{Alignment, Term, measure_text_width, pad_str, style, truncate_str};
 use serde::Serialize;
 
-use crate::api::types::Bytes;
+use crate::api::types::{Bytes, Member};
 use crate::client::CliError;
 
 /// The gap between table columns.
@@ -20,10 +20,10 @@ const COLUMN_GAP: usize = 2;
 const MIN_COLUMN_WIDTH: usize = 6;
 
 /// Mark that some editors write before a text.
-pub(super) const BYTE_ORDER_MARK: char = '\u{feff}';
+pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// Prints a line.
-pub(super) fn print_line(line: impl Display) -> Result<(), CliError> {
+pub(crate) fn print_line(line: impl Display) -> Result<(), CliError> {
     Ok(writeln!(std::io::stdout(), "{line}")?)
 }
 
@@ -38,13 +38,29 @@ pub(crate) fn print_error(error: impl Display) {
     print_stderr(format_args!("{label} {}", sanitize(&error.to_string())));
 }
 
+/// Returns the names that several members have.
+pub(crate) fn duplicate_names(members: &[Member]) -> BTreeSet<String> {
+    let mut names = BTreeSet::new();
+    members.iter().map(|it| &it.name).filter(|name| !names.insert(*name)).cloned().collect()
+}
+
+/// Returns the name of a member, with its id if others have the same name.
+pub(crate) fn name(member: &Member, duplicate_names: &BTreeSet<String>) -> String {
+    let name = sanitize(&member.name);
+    if duplicate_names.contains(&member.name) {
+        format!("{name} ({})", short(&member.id))
+    } else {
+        name
+    }
+}
+
 /// Prints a value as a line of JSON.
 pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
     print_line(serde_json::to_string(value).expect("the types of the API are JSON"))
 }
 
 /// Prints a list as the only field of a JSON object, so that further fields can follow one day.
-pub(super) fn print_json_list(name: &str, list: &[impl Serialize]) -> Result<(), CliError> {
+pub(crate) fn print_json_list(name: &str, list: &[impl Serialize]) -> Result<(), CliError> {
     print_json(&BTreeMap::from([(name, list)]))
 }
 
@@ -66,12 +82,12 @@ pub(crate) fn quoted(text: &str) -> String {
 }
 
 /// Returns a member's name, or its short id if the agent sent no name.
-pub(super) fn member(name: Option<&str>, id: &str) -> String {
+pub(crate) fn member(name: Option<&str>, id: &str) -> String {
     name.map_or_else(|| short(id), sanitize)
 }
 
 /// Returns the prefix of an id that all commands accept in its place.
-pub(super) fn short(id: &str) -> String {
+pub(crate) fn short(id: &str) -> String {
     sanitize(id).chars().take(8).collect()
 }
 
@@ -81,7 +97,7 @@ pub(crate) fn cluster_name(name: &str) -> String {
 }
 
 /// Formats bytes for display.
-pub(super) fn payload(bytes: &Bytes) -> String {
+pub(crate) fn payload(bytes: &Bytes) -> String {
     match bytes {
         Bytes::Text(text) => sanitize(text),
         Bytes::Base64(text) => format!("base64:{text}"),
@@ -89,7 +105,7 @@ pub(super) fn payload(bytes: &Bytes) -> String {
 }
 
 /// Returns the original bytes.
-pub(super) fn raw(bytes: Bytes) -> Result<Vec<u8>, CliError> {
+pub(crate) fn raw(bytes: Bytes) -> Result<Vec<u8>, CliError> {
     match bytes {
         Bytes::Text(text) => Ok(text.into_bytes()),
         Bytes::Base64(text) => Base64::decode_vec(&text)
@@ -98,12 +114,12 @@ pub(super) fn raw(bytes: Bytes) -> Result<Vec<u8>, CliError> {
 }
 
 /// Reads an argument that may be `-`, for the standard input.
-pub(super) fn argument(text: String) -> Result<Vec<u8>, CliError> {
+pub(crate) fn argument(text: String) -> Result<Vec<u8>, CliError> {
     if text == "-" { read(Path::new("-")) } else { Ok(text.into_bytes()) }
 }
 
 /// Opens a file, or the standard input for `-`.
-pub(super) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
+pub(crate) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
     if path == Path::new("-") {
         return Ok(Box::new(std::io::stdin()));
     }
@@ -124,7 +140,7 @@ fn read(path: &Path) -> Result<Vec<u8>, CliError> {
 }
 
 /// Reads a text from a file, or from the standard input for `-`.
-pub(super) fn read_text(path: &Path) -> Result<String, CliError> {
+pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
     // A file of this size is the wrong argument, not a value that the agent would refuse.
     let bytes = read(path).map_err(|error| CliError::Usage(error.to_string()))?;
     into_text(bytes).map_err(|error| unreadable(path, &error))
@@ -139,12 +155,12 @@ pub(crate) fn into_text(bytes: Vec<u8>) -> io::Result<String> {
     }
 }
 
-pub(super) fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
+pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
     CliError::Usage(format!("cannot read {}: {error}", path.display()))
 }
 
 /// Reads `KEY=VALUE` pairs.
-pub(super) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, CliError> {
+pub(crate) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, CliError> {
     let pair = |text: &String| match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => {
@@ -155,7 +171,7 @@ pub(super) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, CliErr
 }
 
 /// Reads tag filters: `KEY=VALUE`, or `KEY` for any value. The last value of a key counts.
-pub(super) fn tag_filters(texts: &[String]) -> Result<BTreeMap<String, Option<String>>, CliError> {
+pub(crate) fn tag_filters(texts: &[String]) -> Result<BTreeMap<String, Option<String>>, CliError> {
     let (keys, with_values): (Vec<_>, Vec<_>) =
         texts.iter().cloned().partition(|text| !text.is_empty() && !text.contains('='));
     let with_values = pairs(&with_values)?.into_iter().map(|(key, value)| (key, Some(value)));
@@ -188,7 +204,7 @@ pub(crate) fn millis(ms: f64) -> String {
 }
 
 /// Returns a status in its colour, if the output has colours.
-pub(super) fn status(status: &str) -> String {
+pub(crate) fn status(status: &str) -> String {
     let styled = style(sanitize(status));
     let styled = match status {
         "up" => styled.green(),
@@ -200,21 +216,21 @@ pub(super) fn status(status: &str) -> String {
 }
 
 /// A table that fits the terminal. Elsewhere its cells are complete.
-pub(super) struct Table {
+pub(crate) struct Table {
     /// The first row has the titles.
     rows: Vec<Vec<String>>,
 }
 
 impl Table {
-    pub(super) fn new<const N: usize>(titles: [&str; N]) -> Self {
+    pub(crate) fn new<const N: usize>(titles: [&str; N]) -> Self {
         Self { rows: vec![titles.map(|title| style(title).bold().to_string()).into()] }
     }
 
-    pub(super) fn row<const N: usize>(&mut self, cells: [String; N]) {
+    pub(crate) fn row<const N: usize>(&mut self, cells: [String; N]) {
         self.rows.push(cells.into());
     }
 
-    pub(super) fn print(&self) -> Result<(), CliError> {
+    pub(crate) fn print(&self) -> Result<(), CliError> {
         let width = Term::stdout().size_checked().map(|(_, width)| width.into());
         print_line(self.lines(width.unwrap_or(usize::MAX)).join("\n"))
     }
