@@ -28,4 +28,28 @@ impl Deadline {
             end: asked.after(remaining),
         }
     }
+
+    /// Applies a renewal, unless it ends earlier. That happens when the agent stalls before it responds, which counts
+    /// against the deadline twice.
+    pub(super) fn extend(&mut self, renewed: Self) {
+        if self.end.since(renewed.end).is_zero() {
+            *self = renewed;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn late_response_does_not_shorten_the_deadline() {
+        let second = Duration::from_secs(1);
+        let start = Moment::now();
+        let mut deadline = Deadline::new(start, 3 * second, 4 * second);
+        deadline.extend(Deadline::new(start.after(second), second, 4 * second));
+        assert_eq!(deadline.end, start.after(3 * second));
+        deadline.extend(Deadline::new(start.after(second), 3 * second, 4 * second));
+        assert_eq!(deadline.end, start.after(4 * second));
+    }
 }

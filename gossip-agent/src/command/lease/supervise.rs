@@ -179,13 +179,13 @@ impl Run {
 
     fn on_renewal(&mut self, renewed: Result<Deadline, String>) {
         match renewed {
-            Ok(deadline) if self.kill_at.is_some() => self.deadline = deadline,
+            Ok(deadline) if self.kill_at.is_some() => self.deadline.extend(deadline),
             // The watchdog may have acted on the old deadline.
             Ok(_) if self.deadline.kill.has_passed() => {}
             Ok(deadline) => {
                 self.diagnosis.on_response(deadline.asked);
-                self.job.kill_at(deadline.kill);
-                self.deadline = deadline;
+                self.deadline.extend(deadline);
+                self.job.kill_at(self.deadline.kill);
             }
             Err(reason) => self.stop(reason),
         }
