@@ -57,6 +57,17 @@ fn idle_publisher_accepts_each_burst() {
 }
 
 #[test]
+fn buffered_small_messages_do_not_refuse_a_large_one_below_three_quarters_of_the_window() {
+    let config = Config::lan().with(|config| {
+        config.broadcast.max_payload = 20_000;
+        config.broadcast.window_bytes = 128 << 10;
+    });
+    let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &config);
+    publish(&mut sim, (70, 1_000));
+    assert_eq!(sim.publish(0, Topic::new("bulk"), &[7; 4_000], Order::Fifo).err(), None);
+}
+
+#[test]
 fn leave_waits_for_a_burst_that_takes_longer_than_the_window() {
     let mut cluster = cluster(0.128);
     publish(&mut cluster, (27, 20_000));

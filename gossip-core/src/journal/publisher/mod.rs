@@ -145,6 +145,11 @@ impl Publisher {
         !self.queue.is_empty()
     }
 
+    /// Returns whether the buffer holds a payload of more than one datagram.
+    pub(crate) fn has_fragments(&self) -> bool {
+        self.pieces > self.queue.len()
+    }
+
     pub(crate) fn large(&self) -> Option<&LargePayload> {
         self.large.as_deref()
     }
@@ -211,8 +216,7 @@ impl Publisher {
     fn may_overtake(&self, topic: Topic) -> bool {
         let buffered = self.large().map(|large| &large.message).into_iter().chain(&self.queue);
         let mut payloads = buffered.filter(|message| message.pieces > 1);
-        let has_fragments = self.pieces > self.queue.len();
-        has_fragments
+        self.has_fragments()
             && self.urgent < 2 * CAPACITY
             && payloads.all(|message| message.topic != topic)
     }

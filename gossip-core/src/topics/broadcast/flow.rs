@@ -95,7 +95,7 @@ impl Broadcast {
     pub(super) fn exceeds_credit<A: Address>(&self, cx: &Context<'_, A>) -> bool {
         let limit = match self.publisher.large() {
             Some(_) => self.in_flight_limit(cx),
-            None if self.publisher.has_queue() => cx.config.broadcast.window_bytes / 2,
+            None if self.publisher.has_fragments() => cx.config.broadcast.window_bytes / 2,
             None => return false,
         };
         let unconfirmed = self.retention.unconfirmed_bytes;
