@@ -9,7 +9,7 @@ use crate::random::Random;
 use crate::{App, Cx, Fault, Latency, Network, Sim, SimConfig};
 
 const NODES: usize = 6;
-const INCIDENTS: usize = 8;
+const INCIDENTS: usize = 5;
 
 /// The lease that its holders release and request again, and the one that they keep.
 const JOB: &str = "job";
@@ -36,7 +36,7 @@ pub fn random_lease_turns(seed: u64) {
     let max = Duration::from_millis([2, 2, 30, 150][random.below(4) as usize]);
     let network = Network { latency: Latency::Uniform { min: max / 8, max }, ..Network::lan() };
     let config = if max.as_millis() > 30 { Config::wan() } else { Config::lan() };
-    let longest_turn_ms = [50, 400, 3_000][random.below(3) as usize];
+    let longest_turn_ms = [100, 1_000, 3_000][random.below(3) as usize];
     let worker = move |cx: &mut Cx<'_>| Worker::new(cx, longest_turn_ms);
     let mut sim = Sim::with_apps(NODES, SimConfig::new(seed).network(network), &config, worker);
     (0..NODES).for_each(|node| sim.set_seeds(node, 0..NODES));

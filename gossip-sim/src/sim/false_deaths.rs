@@ -34,6 +34,9 @@ impl Sim {
         if let Some(paths) = &mut self.clear_paths {
             paths.is_current = false;
         }
+        if let Some(liveness) = &mut self.lease_liveness {
+            liveness.sample_at = self.now;
+        }
     }
 
     /// Forgets what has disturbed the previous process of a node.

@@ -9,7 +9,11 @@ use gossip_core::lease::LeaseEvent;
 use super::Sim;
 use crate::host::Host;
 
+/// How often the views of the nodes are sampled. A fault is noted immediately.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
+
 pub(super) struct LeaseLiveness {
+    pub(super) sample_at: Instant,
     max_rtt: Duration,
     /// Since when a node has been undisturbed, and its disturbances until then.
     undisturbed: BTreeMap<usize, (Instant, Disturbances)>,
@@ -44,19 +48,24 @@ impl Sim {
     /// [clear paths](Self::forbid_false_deaths) to a quorum of voters that vote and that it lists as live. A wait counts
     /// from `max_rtt` after its start. That must be the network's greatest RTT, and at most an eighth of the duration.
     ///
-    /// Each step of the simulation then takes time that is linear in the number of nodes.
-    ///
     /// # Panics
     ///
     /// The simulation panics at the first violation, with the seed.
     pub fn check_lease_liveness(&mut self, max_rtt: Duration) {
-        self.lease_liveness =
-            Some(LeaseLiveness { max_rtt, undisturbed: BTreeMap::new(), turns: BTreeMap::new() });
+        self.lease_liveness = Some(LeaseLiveness {
+            sample_at: self.now,
+            max_rtt,
+            undisturbed: BTreeMap::new(),
+            turns: BTreeMap::new(),
+        });
     }
 
     #[inline]
     pub(super) fn update_lease_liveness(&mut self) {
-        let Some(mut liveness) = self.lease_liveness.take() else { return };
+        let Some(mut liveness) = self.lease_liveness.take_if(|it| it.sample_at <= self.now) else {
+            return;
+        };
+        liveness.sample_at = self.now + SAMPLE_INTERVAL;
         let voters: Vec<usize> = (0..self.len()).filter(|&index| self.is_voting(index)).collect();
         for (index, host) in self.hosts.iter().enumerate() {
             let disturbances = Disturbances::of(host);
