@@ -6,7 +6,7 @@ use std::rc::Rc;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::running::{Agent, gossip, outcome, write_settings};
+use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
 
 #[test]
 fn agent_is_ready_once_it_has_joined_and_has_the_keys() {
@@ -36,6 +36,24 @@ fn agent_is_ready_once_it_has_joined_and_has_the_keys() {
     assert_eq!(seed.run(&["leave"]).0, 0);
     new.until("left", 1);
     assert_eq!(new.run(&["wait", "--timeout", "0"]), (0, "the agent is ready\n".into()));
+}
+
+#[test]
+fn voter_is_not_ready_before_it_votes_but_wait_succeeds_with_a_warning() {
+    let seed = Agent::start("seed", &[]);
+    let voter = Agent::start(
+        "voter",
+        &["--seat", "0/1", "--lease-duration", "1h", "--join", &seed.address()],
+    );
+    wait_for("the join", || {
+        (voter.request("GET", "/v1/ready?voting=false", "").status == 200).then_some(())
+    });
+    let (status, text) = voter.run(&["wait", "--timeout", "200ms"]);
+    assert!(status == 0 && text.contains("warning: the agent does not vote yet"), "{text}");
+    assert_eq!(voter.request("GET", "/v1/ready?cache=1", "").status, 503);
+
+    let (_, text) = voter.run(&["lease", "job", "--timeout", "500ms", "--", "true"]);
+    assert!(text.contains("a quorum needs 1 of 1 voters (seats [0] are"), "{text}");
 }
 
 #[test]
