@@ -16,8 +16,8 @@
 //! | Level | Content |
 //! | --- | --- |
 //! | `ERROR` | A panic on the driver's thread, or a new epoch that cannot be stored |
-//! | `WARN` | Each [`Warning`], suspicions of this node, isolation, clock skew, a full member list or store, id conflicts, lost events, file errors, a missing cluster name |
-//! | `INFO` | Startup with all addresses, and membership changes |
+//! | `WARN` | Each [`Warning`], suspicions of this node, isolation, clock skew, a full member list or store, id conflicts, lost events, lost leases, file errors, a missing cluster name |
+//! | `INFO` | Startup with all addresses, membership changes and clock steps |
 //! | `DEBUG` | Key changes, swarm peers, gaps on topics, slow subscribers, rejected packets and connections, failed requests, socket errors, repeated warnings |
 //! | `TRACE` | Every packet |
 //!
