@@ -15,7 +15,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use self::parked::Parked;
-use crate::api::types::lease::{Grant, MAX_WAIT};
+use crate::api::types::lease::Grant;
 
 /// The lease settings of an agent, and its promises to clients.
 pub(crate) struct Leases {
@@ -81,9 +81,7 @@ impl Leases {
                 () = self.until(|state| state.is_closed) => return Err(Refusal::Leaving),
                 lease = &mut place => lease?,
                 () = sleep_until(deadline) => {
-                    if wait == MAX_WAIT {
-                        self.parked.insert(name, place);
-                    }
+                    self.parked.insert(name, place, wait);
                     return Ok(None);
                 }
             };
@@ -202,6 +200,7 @@ async fn expire(state: Arc<watch::Sender<State>>, name: String, id: String) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::types::lease::MAX_WAIT;
 
     const DURATION: Duration = Duration::from_millis(500);
 
@@ -211,16 +210,15 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn client_keeps_its_place_between_waits_of_maximum_length() {
+    async fn client_keeps_its_place_between_waits() {
         let leases = Leases::default();
         let gossip = gossip_tokio::bind("127.0.0.1:0").cluster("test").start().await.unwrap();
-        for (wait, places) in
-            [(DURATION, 0), (MAX_WAIT, 1), (MAX_WAIT, 1), (DURATION, 0), (MAX_WAIT, 1)]
-        {
+        for wait in [DURATION, MAX_WAIT, MAX_WAIT] {
             assert!(leases.acquire(&gossip, "job", wait).await.unwrap().is_none());
-            assert_eq!(gossip.lease_status().waiting, places);
+            assert_eq!(gossip.lease_status().waiting, 1);
         }
-        leases.acquire(&gossip, "other", 4 * DURATION).await.unwrap();
+        tokio::time::advance(MAX_WAIT).await;
+        tokio::task::yield_now().await;
         assert_eq!(gossip.lease_status().waiting, 0, "the client has not returned");
     }
 

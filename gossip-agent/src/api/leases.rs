@@ -96,7 +96,7 @@ fn quorum_fault(agent: &Agent) -> Option<String> {
 /// Waits for the lease, and returns 409 if `wait_ms` expires first. The wait counts against `remaining_ms`, so renew
 /// once before you start the work, and then about 16 times per `duration_ms`.
 ///
-/// After a wait of the maximum length, repeat the request within a second to keep your place in the queue.
+/// After a 409, repeat the request within `wait_ms` (at most a second) to keep your place in the queue.
 #[utoipa::path(
     post,
     path = "/v1/leases/{*name}",
@@ -117,9 +117,9 @@ pub(super) async fn acquire(
     }
     let grant = agent.leases.acquire(&agent.gossip, &name, wait).await?;
     grant.map(Json).ok_or_else(|| {
-        let reason =
-            quorum_fault(&agent).unwrap_or("the lease is taken, or the wait was too short".into());
-        ApiError::new(StatusCode::CONFLICT, format!("{reason}: try again"))
+        let reason = quorum_fault(&agent)
+            .unwrap_or("the lease is taken, or the wait was too short: try again".into());
+        ApiError::new(StatusCode::CONFLICT, reason)
     })
 }
 

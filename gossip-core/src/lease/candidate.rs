@@ -24,9 +24,12 @@ use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 /// Number of durations without a quorum after which a candidate warns.
 const WARN_AFTER: u32 = 3;
 
-/// Numbers of open rounds at which attempts and releases wait, and so gather in fewer requests.
+/// Numbers of rounds without a quorum at which attempts and releases wait, and so gather in fewer requests.
 const MAX_ROUNDS_TO_ATTEMPT: usize = 8;
 const MAX_ROUNDS_TO_RELEASE: usize = 32;
+
+/// Number of rounds that a quorum has answered, and that keep retransmitting to the other voters.
+const MAX_ANSWERED_ROUNDS: usize = 32;
 
 // A release that left after a later attempt would cancel the grants of that attempt.
 const _: () = assert!(MAX_ROUNDS_TO_ATTEMPT <= MAX_ROUNDS_TO_RELEASE);
@@ -136,6 +139,13 @@ impl Candidate {
         if let Some(wanted) = self.wanted.get_mut(&name) {
             wanted.on_offer(now);
         }
+        // The offer would expire while an earlier attempt waits for a silent voter.
+        let timeout = (2 * self.rtt).max(self.duration / 8);
+        for round in &mut self.rounds {
+            if round.tallies.iter().any(|it| it.name == name && it.is_open_attempt()) {
+                round.give_up_at.get_or_insert(round.asked.monotonic + timeout);
+            }
+        }
     }
 
     /// Returns the voters that answered the last round, if it is recent and they are no quorum.
@@ -151,16 +161,21 @@ impl Candidate {
         requests.chain(rounds).chain(self.release_at.filter(|_| self.may_release())).min()
     }
 
+    fn unanswered_rounds(&self) -> usize {
+        self.rounds.iter().filter(|round| round.rtt.is_none()).count()
+    }
+
     fn may_attempt(&self) -> bool {
-        self.rounds.len() < MAX_ROUNDS_TO_ATTEMPT
+        self.unanswered_rounds() < MAX_ROUNDS_TO_ATTEMPT
     }
 
     fn may_release(&self) -> bool {
-        self.rounds.len() < MAX_ROUNDS_TO_RELEASE
+        self.unanswered_rounds() < MAX_ROUNDS_TO_RELEASE
     }
 
     pub(super) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.expire(cx);
+        self.limit_answered_rounds(cx);
         for index in 0..self.rounds.len() {
             let round = &mut self.rounds[index];
             if round.give_up_at.is_some_and(|at| at <= cx.now.monotonic) {
@@ -174,6 +189,18 @@ impl Candidate {
         let config = cx.node.config();
         for items in message::batches(&releases, config).chain(message::batches(&items, config)) {
             self.begin_round(cx, items);
+        }
+    }
+
+    /// Cancels the oldest rounds that only wait for a silent voter.
+    fn limit_answered_rounds<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let is_answered =
+            |round: &&Round| round.rtt.is_some() && round.tallies.iter().all(|it| it.is_closed);
+        while let Some(&Round { query: Some(query), .. }) =
+            self.rounds.iter().filter(is_answered).nth_back(MAX_ANSWERED_ROUNDS)
+        {
+            cx.node.cancel_query(query);
+            self.end_round(cx, query);
         }
     }
 
@@ -207,7 +234,7 @@ impl Candidate {
             return Vec::new();
         }
         let term = now.wall.max(self.last_term.saturating_add(1));
-        let may_enqueue = cx.directory.all_queue_waiters(cx.node);
+        let may_enqueue = cx.directory.voters_support_queues(cx.node);
         let soon = now.monotonic + self.duration / 8;
         let attempt =
             |(&name, wanted): (&NameHash, &mut Wanted)| (name, wanted.attempt(term, may_enqueue));
@@ -333,11 +360,12 @@ impl Candidate {
         let jitter = self.jitter();
         for tally in round.tallies.iter().filter(|tally| tally.is_open_attempt()) {
             let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
-            if let Some(retry) = tally.retry(now) {
+            if let Some(mut retry) = tally.retry(now) {
+                wanted.defer_future_term(cx.now, self.duration, &mut retry);
                 wanted.on_refused(now, tally, retry, jitter);
                 wanted.warn_at = Some(now + self.duration * WARN_AFTER);
             } else {
-                wanted.on_no_quorum(now + self.duration / 8 + jitter);
+                wanted.on_no_quorum(now, self.duration / 8 + jitter);
                 if wanted.warn_at.take_if(|at| *at <= now).is_some() {
                     let name = wanted.name.to_string();
                     let count = cx.directory.count(cx.node);

@@ -49,7 +49,7 @@ impl Directory {
     }
 
     /// Returns whether all live voters keep queues. An older voter declines a request to enqueue.
-    pub(super) fn all_queue_waiters<A: Address>(&self, node: &Node<A>) -> bool {
+    pub(super) fn voters_support_queues<A: Address>(&self, node: &Node<A>) -> bool {
         self.seats(node).filter_map(|(id, _)| node.member(&id)).all(|it| it.claim.queues_waiters())
     }
 

@@ -1,7 +1,7 @@
 //! A voter's decisions: which leases it has granted, to whom, and who is next.
 //!
-//! Fencing tokens follow the wall clock, so a restarted voter can start above the tokens that it has forgotten. For the
-//! same reason, it refuses a token from a clock that is far ahead of its own.
+//! Fencing tokens do not outrun the wall clock, so a restarted voter can start above those that it has forgotten. To
+//! keep it so, it refuses a token from a clock that is far ahead of its own.
 //!
 //! A free lease is offered to its first waiter, and reserved for a quarter of the duration.
 
@@ -25,6 +25,8 @@ pub(super) struct Grants {
     sweep_at: Instant,
     /// When all grants that this voter may have forgotten have ended. Their terms are below this wall clock.
     silent_until: Clocks,
+    /// The terms from before the start are below this, even if the clock has been set back since.
+    start_term: u64,
     /// The greatest term of the evicted grants.
     evicted_term: u64,
     /// The offers to send, by member.
@@ -52,10 +54,12 @@ impl Grants {
             queues: Queues::default(),
             sweep_at: now.monotonic,
             silent_until: now,
+            start_term: 0,
             evicted_term: 0,
             offers: BTreeMap::new(),
         };
         this.fall_silent(now);
+        this.start_term = this.silent_until.wall;
         this
     }
 
@@ -89,11 +93,9 @@ impl Grants {
         }
         let decide = |&(name, action): &Item| {
             let decision = match action {
-                Action::Acquire { .. } | Action::Renew { .. } => {
-                    self.grant(now, request, name, action)
-                }
-                Action::Enqueue { ticket, .. } => {
-                    self.enqueue(now, from, request, name, action, ticket)
+                Action::Renew { .. } => self.grant(now, request, name, action),
+                Action::Acquire { .. } | Action::Enqueue { .. } => {
+                    self.enqueue(now, from, request, name, action)
                 }
                 Action::Release | Action::Yield { .. } => {
                     self.release(now.monotonic, request, name, action)
@@ -106,6 +108,15 @@ impl Grants {
         items.iter().map(decide).collect()
     }
 
+    /// Looks at another member's request. If its clock agrees with this one, a later start time was a wrong reading.
+    pub(super) fn compare_clocks(&mut self, now: Clocks, items: &[Item]) {
+        if let Some(&(_, Action::Enqueue { term, is_from_clock: true, .. })) = items.last()
+            && term.abs_diff(now.wall) <= clock_tolerance(self.duration)
+        {
+            self.start_term = self.start_term.min(now.wall);
+        }
+    }
+
     /// Removes a member that has died or left from the queues. Its grants stay, because it may be alive.
     pub(super) fn on_gone(&mut self, now: Instant, member: NodeId) {
         for name in self.queues.remove_member(member) {
@@ -113,6 +124,8 @@ impl Grants {
         }
     }
 
+    /// Queues a candidate, and grants the lease if it is first. An older candidate has a place so that it does not starve.
+    /// It need not be first, because it cannot make the voters agree on its ticket.
     fn enqueue(
         &mut self,
         now: Clocks,
@@ -120,9 +133,12 @@ impl Grants {
         request: &Request,
         name: NameHash,
         action: Action,
-        ticket: Option<u64>,
     ) -> Decision {
         let &Request { process, number, .. } = request;
+        let ticket = match action {
+            Action::Enqueue { ticket, .. } => ticket,
+            _ => self.queues.ticket_of(now.monotonic, name, process),
+        };
         let ticket = ticket.unwrap_or_else(|| self.queues.next_ticket(now.monotonic, name));
         // This allows for the jitter, an RTT and a retransmission.
         let expiry = now.monotonic + self.duration / 2;
@@ -132,9 +148,9 @@ impl Grants {
             Some(first.expiry.saturating_duration_since(now.monotonic).min(self.duration / 4))
         });
         self.queues.insert(name, Waiter { expiry: expiry + wait.unwrap_or_default(), ..waiter });
-        match wait {
-            Some(wait) => Decision::Queued { wait: millis(wait), ticket },
-            None => self.grant(now, request, name, action),
+        match (action, wait) {
+            (Action::Enqueue { .. }, Some(wait)) => Decision::Queued { wait: millis(wait), ticket },
+            _ => self.grant(now, request, name, action),
         }
     }
 
@@ -171,7 +187,7 @@ impl Grants {
         }
         let previous_term = last.map_or(self.evicted_term, |last| last.term);
         // The wall clock is behind the end of the silence only if it was corrected since.
-        let greatest = previous_term.max(self.silent_until.wall.min(now.wall));
+        let greatest = previous_term.max(self.start_term).max(self.silent_until.wall.min(now.wall));
         if !self.accepts_term(now, action, greatest) {
             return Decision::StaleTerm { greatest };
         }
@@ -193,7 +209,7 @@ impl Grants {
             Action::Renew { .. } => true,
             Action::Enqueue { term, is_from_clock: true, .. } if now.wall > 0 => {
                 let lead = term.saturating_sub(now.wall);
-                term > greatest && lead <= millis(self.duration / 2).into()
+                term > greatest && lead <= clock_tolerance(self.duration)
             }
             _ => action.term() > Some(greatest),
         }
@@ -208,7 +224,7 @@ impl Grants {
         action: Action,
     ) -> Decision {
         if action == Action::Release {
-            self.queues.remove(name, request.process, request.number);
+            self.queues.withdraw(now, name, request);
         }
         if let Some(grant) = self.grants.get_mut(&name)
             && grant.process == request.process
@@ -246,6 +262,11 @@ impl Grants {
             now < grant.end
         });
     }
+}
+
+/// Returns by how many milliseconds a term may be ahead of a wall clock.
+pub(super) fn clock_tolerance(duration: Duration) -> u64 {
+    millis(duration / 2).into()
 }
 
 /// Rounds up to the milliseconds that the wire carries.

@@ -88,7 +88,7 @@ pub(super) enum Decision {
     Refused {
         wait: u32,
     },
-    /// Not granted, because the term must exceed `greatest`.
+    /// Not granted, because the term does not exceed `greatest`, or is too far ahead of the voter's clock.
     StaleTerm {
         greatest: u64,
     },

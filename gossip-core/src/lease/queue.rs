@@ -7,7 +7,7 @@
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-use super::message::NameHash;
+use super::message::{NameHash, Request};
 use crate::{Instant, NodeId};
 
 /// The ticket for an empty queue.
@@ -46,6 +46,13 @@ impl Queues {
         waiters.filter(move |waiter| now < waiter.expiry)
     }
 
+    pub(super) fn ticket_of(&self, now: Instant, name: NameHash, process: u64) -> Option<u64> {
+        self.0
+            .get(&(name, process))
+            .filter(|waiter| now < waiter.expiry)
+            .map(|waiter| waiter.ticket)
+    }
+
     pub(super) fn next_ticket(&self, now: Instant, name: NameHash) -> u64 {
         let last = self.waiters(now, name).map(|waiter| waiter.ticket).max();
         last.map_or(FIRST_TICKET, |ticket| ticket.saturating_add(1))
@@ -76,10 +83,13 @@ impl Queues {
         }
     }
 
-    /// Removes a waiter, unless a later request has overtaken the one with this number.
-    pub(super) fn remove(&mut self, name: NameHash, process: u64, number: u64) {
-        if self.0.get(&(name, process)).is_some_and(|known| known.number < number) {
-            self.0.remove(&(name, process));
+    /// Ends a wait, unless a later request has overtaken this one. The entry stays, to reject delayed requests.
+    pub(super) fn withdraw(&mut self, now: Instant, name: NameHash, request: &Request) {
+        if let Some(waiter) = self.0.get_mut(&(name, request.process))
+            && waiter.number < request.number
+        {
+            waiter.number = request.number;
+            waiter.expiry = now;
         }
     }
 

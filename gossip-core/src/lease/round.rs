@@ -39,13 +39,13 @@ pub(super) struct Tally {
     pub(super) granted: Votes,
     /// The seats that have granted or refused.
     pub(super) decided: Votes,
-    /// What each of them needs to grant the next attempt, the least demanding first.
+    /// What each of them needs to grant the next attempt.
     conditions: Vec<Condition>,
     /// The greatest ticket that a voter has proposed.
     pub(super) ticket: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug)]
 struct Condition {
     /// When the lease may be free, unless it is.
     free_at: Option<Instant>,
@@ -59,6 +59,8 @@ struct Condition {
 pub(super) struct Retry {
     pub(super) at: Instant,
     pub(super) term: Option<u64>,
+    /// Whether a whole quorum has refused the term.
+    pub(super) is_stale_at_quorum: bool,
 }
 
 impl Tally {
@@ -74,15 +76,27 @@ impl Tally {
         }
     }
 
-    /// Returns the conditions of the least demanding quorum, so that a minority with wrong clocks does not set the term.
-    /// Returns `None` if no quorum has decided.
+    /// Returns what the next attempt needs, or `None` if no quorum has decided.
     pub(super) fn retry(&self, now: Instant) -> Option<Retry> {
+        Some(Retry {
+            at: self.least_for_quorum(|it| it.free_at)?.unwrap_or(now),
+            term: self.least_for_quorum(|it| it.term)?,
+            is_stale_at_quorum: self.is_quorum(|it| it.term.is_some()),
+        })
+    }
+
+    /// Returns the least value that meets the demands of a quorum.
+    fn least_for_quorum<T: Ord>(&self, demand: fn(&Condition) -> T) -> Option<T> {
+        let values = self.conditions.iter().map(demand);
+        values.filter(|value| self.is_quorum(|it| demand(it) <= *value)).min()
+    }
+
+    fn is_quorum(&self, includes: impl Fn(&Condition) -> bool) -> bool {
         let mut votes = Votes::default();
-        let last = self.conditions.iter().find(|condition| {
+        for condition in self.conditions.iter().filter(|it| includes(it)) {
             votes.insert(condition.seat);
-            votes.is_majority()
-        })?;
-        Some(Retry { at: last.free_at.unwrap_or(now), term: last.term })
+        }
+        votes.is_majority()
     }
 
     /// Returns whether this is an attempt to acquire the lease that has neither succeeded nor failed.
@@ -129,7 +143,6 @@ impl Round {
             }
             tally.decided.insert(seat);
             tally.conditions.push(condition);
-            tally.conditions.sort_unstable();
         }
     }
 }

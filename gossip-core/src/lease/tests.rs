@@ -140,6 +140,32 @@ fn free_lease_is_reserved_for_the_first_waiter_until_its_offer_expires() {
 }
 
 #[test]
+fn older_candidate_has_a_place_and_a_withdrawn_one_does_not_return() {
+    let seat = &mut seat();
+    assert_eq!(ask(seat, 5_000, (1, 1), enqueue(0, None)), Decision::Granted);
+    ask(seat, 5_000, (2, 1), enqueue(1, None));
+    assert!(is_refused(ask(seat, 5_000, (3, 1), acquire(1))));
+    ask(seat, 5_000, (2, 3), Action::Release);
+    ask(seat, 5_000, (2, 2), enqueue(1, Some(2)));
+    ask(seat, 5_100, (1, 2), Action::Release);
+    assert_eq!(take_offers(seat), [member(3)]);
+    assert!(matches!(ask(seat, 5_100, (1, 3), enqueue(1, None)), Decision::Queued { .. }));
+    assert_eq!(ask(seat, 5_300, (3, 2), acquire(1)), Decision::Granted);
+}
+
+#[test]
+fn clock_that_steps_back_does_not_lower_the_least_term() {
+    let seat = &mut seat();
+    let behind = |millis| Clocks::new(at(millis).monotonic, at(millis).wall - 60_000);
+    seat.fall_silent(behind(5_000));
+    let action = Action::Enqueue { term: at(9_000).wall, is_from_clock: true, ticket: None };
+    let items = [(NameHash::new(NAME), action)];
+    seat.compare_clocks(behind(9_000), &items);
+    let decisions = seat.decide(behind(9_000), member(1), &Request::default(), &items);
+    assert_eq!(decisions.unwrap(), [Decision::StaleTerm { greatest: at(4_000).wall }]);
+}
+
+#[test]
 fn yield_restores_the_term_only_for_the_request_that_it_names() {
     let seat = &mut seat();
     assert_eq!(ask(seat, 5_000, (1, 1), enqueue(5, None)), Decision::Granted);

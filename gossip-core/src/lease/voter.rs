@@ -72,6 +72,9 @@ impl Voter {
             return None;
         }
         self.reported_conflict = None;
+        if from != cx.node.local().id() {
+            self.grants.compare_clocks(cx.now, items);
+        }
         let decisions = self.grants.decide(cx.now, from, request, items);
         self.send_offers(cx);
         let reply = Reply { ordinal: seat.ordinal() as u8, count: seat.count() as u8 };

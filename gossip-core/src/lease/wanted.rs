@@ -2,11 +2,13 @@
 
 use alloc::boxed::Box;
 use alloc::string::ToString;
+use core::mem;
 use core::time::Duration;
 
+use super::grants::clock_tolerance;
 use super::message::Action;
 use super::round::{Retry, Tally};
-use super::{Context, LeaseEvent, Tenure, directory};
+use super::{Clocks, Context, LeaseEvent, Tenure, directory};
 use crate::{Address, Instant};
 
 #[derive(Clone, Debug)]
@@ -21,10 +23,14 @@ pub(super) struct Wanted {
     ticket: Option<u64>,
     /// The term for the next attempt, if the voters have refused the wall clock's.
     next_term: Option<u64>,
+    /// When a minority of the voters first demanded a term from the future.
+    future_term_since: Option<Instant>,
     /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
     is_vacated: bool,
     /// Whether a voter has offered the lease since the last request.
     has_offer: bool,
+    /// Whether the last attempt has missed the quorum.
+    has_missed_quorum: bool,
 }
 
 impl Wanted {
@@ -36,8 +42,10 @@ impl Wanted {
             warn_at: Some(warn_at),
             ticket: None,
             next_term: None,
+            future_term_since: None,
             is_vacated: false,
             has_offer: false,
+            has_missed_quorum: false,
         }
     }
 
@@ -77,6 +85,19 @@ impl Wanted {
         }
     }
 
+    /// Drops a term from the future that only a minority demands, until the other voters have had time to restart.
+    pub(super) fn defer_future_term(&mut self, now: Clocks, duration: Duration, retry: &mut Retry) {
+        let is_future = retry.term > Some(now.wall.saturating_add(clock_tolerance(duration)));
+        if is_future
+            && now.wall > 0
+            && !retry.is_stale_at_quorum
+            && now.monotonic < *self.future_term_since.get_or_insert(now.monotonic) + 3 * duration
+        {
+            retry.term = None;
+            retry.at = retry.at.max(now.monotonic + duration / 8);
+        }
+    }
+
     /// Plans the next attempt after a quorum has decided against this one.
     pub(super) fn on_refused(
         &mut self,
@@ -85,6 +106,7 @@ impl Wanted {
         retry: Retry,
         jitter: Duration,
     ) {
+        self.has_missed_quorum = false;
         self.next_term = retry.term;
         self.ask_at = Some(if self.is_vacated { now } else { retry.at.max(now) } + jitter);
         let Action::Enqueue { is_from_clock, ticket, .. } = tally.action else { return };
@@ -96,11 +118,15 @@ impl Wanted {
         }
     }
 
-    /// Plans the next attempt after no quorum has decided. It goes to the back of the queues, because a candidate that
-    /// cannot win would block the voters that it reaches.
-    pub(super) fn on_no_quorum(&mut self, ask_at: Instant) {
-        self.ticket = None;
-        self.ask_at = Some(ask_at);
+    /// Plans the next attempt after no quorum has decided.
+    ///
+    /// One miss is normal when the next voter of a rolling restart stops. After another, the candidate goes to the back
+    /// of the queues, because it would block the voters that it reaches.
+    pub(super) fn on_no_quorum(&mut self, now: Instant, backoff: Duration) {
+        if mem::replace(&mut self.has_missed_quorum, true) {
+            self.ticket = None;
+        }
+        self.ask_at = Some(if self.ticket.is_some() { now } else { now + backoff });
     }
 
     /// Begins or extends the tenure.
@@ -124,6 +150,7 @@ impl Wanted {
         self.tenure = Some(tenure);
         self.ask_at = Some(renew_at);
         self.ticket = None;
+        self.future_term_since = None;
     }
 
     /// Ends the tenure, if there is one.

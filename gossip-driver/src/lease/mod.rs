@@ -85,10 +85,9 @@ impl LeaseHandle {
     ///
     /// Members take turns in FIFO order, and so do the callers on one member.
     ///
-    /// There is no timeout: the call waits while another
-    /// member holds the lease, while the cluster is at its limit of 1,024 held leases, or while no quorum of voters
-    /// responds. The last two cases are reported as a [`Warning::Lease`](crate::Warning::Lease) after three lease
-    /// durations.
+    /// There is no timeout: the call waits while another member holds the lease, while the cluster is at its limit of
+    /// 1,024 held leases, or while no quorum of voters responds. The last two cases are reported as a
+    /// [`Warning::Lease`](crate::Warning::Lease) after three lease durations.
     ///
     /// Voters grant nothing for one lease duration after they start, so the first acquisition in a new cluster takes
     /// that long.

@@ -39,7 +39,7 @@ struct Waiter {
     deadline: Instant,
     /// Set once the members have converged: an earlier barrier could be passed among newcomers that lack the keys.
     barrier: Option<Barrier>,
-    /// Whether only the vote is missing.
+    /// Whether the wait has succeeded apart from the vote.
     has_succeeded: bool,
 }
 

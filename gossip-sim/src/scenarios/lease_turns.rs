@@ -65,6 +65,9 @@ fn run_incident(sim: &mut Sim, random: &mut Random) {
         _ => Fault::WallClock { node, ahead: 7_200 },
     };
     sim.apply(&fault);
+    if matches!(fault, Fault::WallClock { .. }) && random.below(2) == 0 {
+        sim.restart(node);
+    }
     sim.run_for(Duration::from_millis(random.below(15_000)));
     sim.end_faults();
 }

@@ -89,6 +89,7 @@ impl Sim {
     /// [bandwidth limits](Self::set_access), and corrects clock rates and wall clocks. Paused nodes resume, and nodes
     /// that crashed or left restart. Nodes that moved keep their new addresses.
     pub fn end_faults(&mut self) {
+        self.on_disturbance();
         self.links.reset(self.config.network);
         self.links.accesses.reset(self.now.as_micros());
         self.links.shared.reset(self.now.as_micros());

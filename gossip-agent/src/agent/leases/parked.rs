@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
-/// Time in which a client must repeat its request.
-const TIMEOUT: Duration = Duration::from_secs(1);
+/// Longest time in which a client must repeat its request.
+const MAX_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The places whose requests have timed out, oldest first.
 pub(super) struct Parked<T>(Arc<Mutex<Vec<Entry<T>>>>);
@@ -22,8 +22,9 @@ impl<T: Send + 'static> Parked<T> {
         Self(Arc::default())
     }
 
-    pub(super) fn insert(&self, name: &str, place: T) {
-        let expiry = Instant::now() + TIMEOUT;
+    /// Keeps a place for no longer than its client has `waited`, because it blocks the lease when its turn comes.
+    pub(super) fn insert(&self, name: &str, place: T, waited: Duration) {
+        let expiry = Instant::now() + waited.min(MAX_TIMEOUT);
         self.entries().push(Entry { name: name.into(), expiry, place });
         let this = Self(Arc::clone(&self.0));
         tokio::spawn(async move {

@@ -6,7 +6,7 @@ use super::{NAME, T, acquire, cluster, release, run_until_held_by};
 
 fn take_turn(sim: &mut Sim, node: usize) {
     acquire(sim, node, NAME);
-    run_until_held_by(sim, node, 2 * T);
+    run_until_held_by(sim, node, 5 * T);
     release(sim, node, NAME);
     sim.run_for(2 * T);
 }
@@ -23,10 +23,24 @@ fn corrected_clock_of_a_candidate_or_a_voter_does_not_lower_later_tokens() {
         sim.apply(&Fault::WallClock { node, ahead: 0 });
         // Now every quorum includes voter 0.
         sim.crash(1);
+        take_turn(&mut sim, 3);
         take_turn(&mut sim, node);
         (0..3).for_each(|voter| sim.restart(voter));
         take_turn(&mut sim, 3);
     }
+}
+
+#[test]
+fn restart_of_a_voter_does_not_let_a_wrong_clock_set_the_token() {
+    let mut sim = cluster(3);
+    sim.apply(&Fault::WallClock { node: 0, ahead: 7_200 });
+    sim.restart(0);
+    sim.run_for(2 * T);
+    sim.restart(1);
+    take_turn(&mut sim, 4);
+    sim.end_faults();
+    (0..3).for_each(|voter| sim.restart(voter));
+    take_turn(&mut sim, 3);
 }
 
 #[test]
