@@ -365,7 +365,7 @@ impl Candidate {
                 wanted.on_refused(now, tally, retry, jitter);
                 wanted.warn_at = Some(now + self.duration * WARN_AFTER);
             } else {
-                wanted.on_no_quorum(now, self.duration / 8 + jitter);
+                wanted.on_no_quorum(now, tally, self.duration / 8 + jitter);
                 if wanted.warn_at.take_if(|at| *at <= now).is_some() {
                     let name = wanted.name.to_string();
                     let count = cx.directory.count(cx.node);

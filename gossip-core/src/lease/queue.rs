@@ -1,8 +1,8 @@
 //! The order in which a voter serves the waiters of each lease. Safety does not depend on it.
 //!
 //! All voters must use the same order, or each could wait for a different candidate. They agree as in Skeen's total
-//! order multicast: each proposes a ticket above all in its queue, and the candidate presents the greatest proposal from
-//! then on. A restarted voter therefore learns the order from the waiters.
+//! order multicast: each proposes a ticket above all in its queue, and the candidate from then on presents the least
+//! that satisfies a quorum. A restarted voter therefore learns the order from the waiters.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;

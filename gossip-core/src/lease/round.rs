@@ -41,8 +41,6 @@ pub(super) struct Tally {
     pub(super) decided: Votes,
     /// What each of them needs to grant the next attempt.
     conditions: Vec<Condition>,
-    /// The greatest ticket that a voter has proposed.
-    pub(super) ticket: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +49,7 @@ struct Condition {
     free_at: Option<Instant>,
     /// The least acceptable term, if the voter has refused the proposed one.
     term: Option<u64>,
+    ticket: u64,
     seat: Seat,
 }
 
@@ -72,7 +71,6 @@ impl Tally {
             granted: Votes::default(),
             decided: Votes::default(),
             conditions: Vec::new(),
-            ticket: FIRST_TICKET,
         }
     }
 
@@ -83,6 +81,12 @@ impl Tally {
             term: self.least_for_quorum(|it| it.term)?,
             is_stale_at_quorum: self.is_quorum(|it| it.term.is_some()),
         })
+    }
+
+    /// Returns the ticket that the answers propose. A late answer has later waiters ahead, so a quorum suffices.
+    pub(super) fn ticket(&self) -> Option<u64> {
+        let greatest = self.conditions.iter().map(|it| it.ticket).max();
+        self.least_for_quorum(|it| it.ticket).or(greatest)
     }
 
     /// Returns the least value that meets the demands of a quorum.
@@ -128,13 +132,13 @@ impl Round {
         }
         let after = |wait: u32| Some(now + Duration::from_millis(wait.into()).min(max_wait));
         for (tally, decision) in self.tallies.iter_mut().zip(decisions) {
-            let mut condition = Condition { free_at: None, term: None, seat };
+            let mut condition = Condition { free_at: None, term: None, ticket: FIRST_TICKET, seat };
             match decision {
                 Decision::Granted => tally.granted.insert(seat),
                 Decision::Refused { wait } => condition.free_at = after(wait),
                 Decision::Queued { wait, ticket } => {
                     condition.free_at = after(wait);
-                    tally.ticket = tally.ticket.max(ticket);
+                    condition.ticket = ticket;
                 }
                 Decision::StaleTerm { greatest } => {
                     condition.term = Some(greatest.saturating_add(1))

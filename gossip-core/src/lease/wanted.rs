@@ -110,7 +110,7 @@ impl Wanted {
         self.next_term = retry.term;
         self.ask_at = Some(if self.is_vacated { now } else { retry.at.max(now) } + jitter);
         let Action::Enqueue { is_from_clock, ticket, .. } = tally.action else { return };
-        self.ticket = ticket.or(Some(tally.ticket));
+        self.ticket = ticket.or(tally.ticket());
         // The voters disagree on the order until they have seen the ticket.
         let is_split = ticket.is_none() && tally.granted.len() > 0;
         if self.has_offer || is_split || (is_from_clock && retry.term.is_some()) {
@@ -122,11 +122,16 @@ impl Wanted {
     ///
     /// One miss is normal when the next voter of a rolling restart stops. After another, the candidate goes to the back
     /// of the queues, because it would block the voters that it reaches.
-    pub(super) fn on_no_quorum(&mut self, now: Instant, backoff: Duration) {
+    pub(super) fn on_no_quorum(&mut self, now: Instant, tally: &Tally, backoff: Duration) {
+        self.ask_at = Some(now + backoff);
         if mem::replace(&mut self.has_missed_quorum, true) {
             self.ticket = None;
+        } else if let Action::Enqueue { ticket, .. } = tally.action
+            && let Some(proposed) = tally.ticket()
+        {
+            self.ticket = ticket.or(Some(proposed));
+            self.ask_by(now);
         }
-        self.ask_at = Some(if self.ticket.is_some() { now } else { now + backoff });
     }
 
     /// Begins or extends the tenure.
@@ -151,6 +156,7 @@ impl Wanted {
         self.ask_at = Some(renew_at);
         self.ticket = None;
         self.future_term_since = None;
+        self.has_missed_quorum = false;
     }
 
     /// Ends the tenure, if there is one.
