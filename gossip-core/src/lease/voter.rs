@@ -56,11 +56,13 @@ impl Voter {
         items: &[Item],
     ) -> Option<Vec<u8>> {
         if cx.now.monotonic < self.grants.silent_until() {
-            // Otherwise a waiter could take this vote from the holder, just as the next voter restarts.
-            let mut of_holders = items.to_vec();
-            of_holders
-                .retain(|(_, action)| matches!(action, Action::Renew { .. } | Action::Release));
-            self.grants.decide(cx.now, from, request, &of_holders);
+            // Learn the holders and the queues, or a waiter could take this vote just as the next voter restarts.
+            let mut known = items.to_vec();
+            known.retain(|(_, action)| {
+                !matches!(action, Action::Acquire { .. } | Action::Enqueue { ticket: None, .. })
+            });
+            self.grants.decide(cx.now, from, request, &known);
+            self.grants.offers.clear();
             return None;
         }
         let seat = self.seat;

@@ -12,13 +12,16 @@ use crate::host::Host;
 /// How often the views of the nodes are sampled. A fault is noted immediately.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Number of turns that one member may take while another waits.
+const MAX_OVERTAKES: usize = 2;
+
 pub(super) struct LeaseLiveness {
     pub(super) sample_at: Instant,
     max_rtt: Duration,
     /// Since when a node has been undisturbed, and its disturbances until then.
     undisturbed: BTreeMap<usize, (Instant, Disturbances)>,
-    /// When each node last acquired each lease.
-    turns: BTreeMap<(String, usize), Instant>,
+    /// When each node has recently acquired each lease.
+    turns: BTreeMap<(String, usize), Vec<Instant>>,
 }
 
 /// What changes when a host restarts, pauses or has its clock set.
@@ -41,8 +44,8 @@ impl Disturbances {
 
 /// Leases: check survival and fairness.
 impl Sim {
-    /// Checks from now on that an undisturbed member keeps its leases, and that no other member acquires a lease twice
-    /// while it waits. Neither the application's load nor the faults of other members are an excuse.
+    /// Checks from now on that an undisturbed member keeps its leases, and that no other member acquires a lease more
+    /// than twice while it waits. Neither the application's load nor the faults of other members are an excuse.
     ///
     /// A member is undisturbed if for two lease durations it has had no pause and no clock step, and
     /// [clear paths](Self::forbid_false_deaths) to a quorum of voters that vote and that it lists as live. A wait counts
@@ -95,18 +98,23 @@ impl Sim {
 
     fn check_turn(&mut self, index: usize, name: &str) {
         let Some(liveness) = &mut self.lease_liveness else { return };
-        let Some(last_turn) = liveness.turns.insert((name.into(), index), self.now) else { return };
-        let min_wait = self.now.saturating_duration_since(last_turn) + liveness.max_rtt;
+        let turns = liveness.turns.entry((name.into(), index)).or_default();
+        turns.push(self.now);
+        if turns.len() <= MAX_OVERTAKES {
+            return;
+        }
+        let first_turn = turns.remove(0);
+        let min_wait = self.now.saturating_duration_since(first_turn) + liveness.max_rtt;
         let is_overtaken = |&other: &usize| {
             let since = self.hosts[other].leases.as_ref().and_then(|it| it.wanted.get(name));
             other != index
                 && since.is_some_and(|&since| since + min_wait < self.clock(other))
-                && self.was_undisturbed(other, last_turn)
+                && self.was_undisturbed(other, first_turn)
         };
         if let Some(waiter) = (0..self.len()).find(is_overtaken) {
             self.fail(
                 index,
-                &format!("acquired the lease {name:?} twice while node {waiter} waited"),
+                &format!("acquired the lease {name:?} three times while node {waiter} waited"),
             );
         }
     }

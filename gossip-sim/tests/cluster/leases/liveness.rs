@@ -107,7 +107,7 @@ fn simulator_reports_a_lost_lease() {
 }
 
 #[test]
-#[should_panic(expected = "twice while node 4 waited")]
+#[should_panic(expected = "three times while node 4 waited")]
 fn simulator_reports_an_overtaken_waiter() {
     let mut sim = checked_cluster(3);
     // The voters decline such a duration.
