@@ -99,8 +99,8 @@ pub(crate) enum Command {
     /// An agent is ready once it has joined its cluster and received the key-value store. Until then, `gossip members`
     /// and `gossip kv get` may return incomplete data. The agent does not have to be running when you start waiting.
     ///
-    /// An agent with a --seat must also have begun to vote, which takes one --lease-duration. If only that is missing at
-    /// the timeout, this command prints a warning and succeeds.
+    /// An agent with a --seat and other seeds must also have begun to vote, which takes one --lease-duration. If only
+    /// that is missing at the timeout, this command prints a warning and succeeds.
     ///
     /// An agent stays ready while members and keys change, and when it is isolated or loses its last peer. It stops
     /// being ready when it leaves. Health checks do not affect readiness.

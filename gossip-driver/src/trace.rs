@@ -74,7 +74,7 @@ impl Entry {
             Self::ClockStep => info!(%node, "{}", LeaseLoss::ClockStep),
             Self::LeaseLost { name, loss } => warn!(%node, "lost the lease {name:?}: {loss}"),
             Self::ReadyWithoutVote => {
-                warn!(%node, "ready, but not voting yet: restarting another voter now can end leases");
+                warn!(%node, "ready, but not voting yet: restarting another voter now can cost the quorum");
             }
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");

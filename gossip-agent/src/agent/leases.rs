@@ -31,6 +31,7 @@ struct State {
     promises: HashMap<String, Promise>,
     /// Whether the agent is leaving, and so makes no more promises.
     is_closed: bool,
+    lost: u64,
 }
 
 /// A lease, and the time until which its client may act.
@@ -116,13 +117,28 @@ impl Leases {
         result
     }
 
-    /// Releases a lease whose client has stopped its work.
-    pub(crate) fn release(&self, name: &str, id: &str) -> Result<(), Refusal> {
-        if !self.state.send_if_modified(|state| state.remove(name, id)) {
-            return Err(Refusal::Unknown);
+    /// Releases a lease whose client has stopped its work. `loss` is the client's reason if it had to stop early.
+    pub(crate) fn release(&self, name: &str, id: &str, loss: Option<&str>) -> Result<(), Refusal> {
+        let mut removed = None;
+        self.state.send_if_modified(|state| {
+            removed = state.remove(name, id);
+            removed.is_some()
+        });
+        let node_loss = removed.ok_or(Refusal::Unknown)?.lease.loss().map(|loss| loss.to_string());
+        let is_leaving = self.state.borrow().is_closed;
+        match loss.or(node_loss.as_deref()) {
+            Some(reason) if !is_leaving => {
+                self.state.send_modify(|state| state.lost += 1);
+                tracing::warn!("a client lost the lease {name:?}: {}", reason.escape_debug());
+            }
+            _ => tracing::info!("a client released the lease {name:?}"),
         }
-        tracing::info!("a client released the lease {name:?}");
         Ok(())
+    }
+
+    /// Returns the number of leases that clients have lost or let expire.
+    pub(crate) fn lost(&self) -> u64 {
+        self.state.borrow().lost
     }
 
     /// Refuses further promises, which signals the clients to stop.
@@ -161,8 +177,9 @@ impl State {
         self.promises.get_mut(name).filter(|promise| promise.id == id)
     }
 
-    fn remove(&mut self, name: &str, id: &str) -> bool {
-        self.promise(name, id).is_some() && self.promises.remove(name).is_some()
+    fn remove(&mut self, name: &str, id: &str) -> Option<Promise> {
+        self.promise(name, id)?;
+        self.promises.remove(name)
     }
 }
 
@@ -187,9 +204,10 @@ async fn expire(state: Arc<watch::Sender<State>>, name: String, id: String) {
         let mut until = None;
         let has_expired = state.send_if_modified(|state| {
             until = state.promise(&name, &id).map(|promise| promise.until);
-            until.is_some_and(|until| until <= Instant::now()) && state.remove(&name, &id)
+            until.is_some_and(|until| until <= Instant::now()) && state.remove(&name, &id).is_some()
         });
         if has_expired {
+            state.send_modify(|state| state.lost += 1);
             return tracing::warn!("the lease {name:?} expired before its client released it");
         }
         let Some(until) = until else { return };
@@ -233,7 +251,7 @@ mod tests {
         assert!(leases.renew("job", &first.id).is_err());
         let second = leases.acquire(&after, "job", MAX_WAIT).await.unwrap().unwrap();
         assert!(Instant::now() >= until);
-        assert!(matches!(leases.release("job", &first.id), Err(Refusal::Unknown)));
-        leases.release("job", &second.id).unwrap();
+        assert!(matches!(leases.release("job", &first.id, None), Err(Refusal::Unknown)));
+        leases.release("job", &second.id, None).unwrap();
     }
 }

@@ -101,9 +101,14 @@ impl Agent {
         } else if gossip.is_ready() {
             None
         } else if gossip.lease_status().delays_readiness {
-            Some(
-                "the agent does not vote yet: that takes one lease-duration, and a seat without a conflict",
-            )
+            let seats = gossip.read(gossip_core::lease::Leases::seats);
+            let mut others = seats.iter().filter(|(member, _)| *member != gossip.id());
+            if self.leases.seat.is_some_and(|own| others.any(|(_, seat)| own.conflicts_with(*seat)))
+            {
+                Some("the agent does not vote: its seat conflicts with that of another member")
+            } else {
+                Some("the agent does not vote yet: that takes one lease-duration")
+            }
         } else if gossip.read(|node| node.live_peer_count()) == 0 {
             Some("no other member is live: the log explains why each seed failed")
         } else if gossip.read(|node| node.keys().is_refusing()) {

@@ -42,6 +42,17 @@ pub(super) struct Client {
     id: String,
 }
 
+/// The client that releases a lease.
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct Release {
+    /// The `id` returned when the lease was acquired.
+    id: String,
+    /// Why the work was stopped early, if renewals failed. The agent logs this, and counts the lease as lost.
+    lost: Option<String>,
+}
+
 /// Show the holder of a lease
 ///
 /// The result is a hint and can be stale. Returns 404 if no live member announces that it holds the lease.
@@ -152,15 +163,15 @@ pub(super) async fn renew(
 #[utoipa::path(
     delete,
     path = "/v1/leases/{*name}",
-    params(Lease, Client),
+    params(Lease, Release),
     responses((status = 204))
 )]
 pub(super) async fn release(
     State(agent): State<Arc<Agent>>,
     Name(Lease { name }): Name<Lease>,
-    Options(Client { id }): Options<Client>,
+    Options(Release { id, lost }): Options<Release>,
 ) -> ApiResult<StatusCode> {
-    agent.leases.release(&name, &id)?;
+    agent.leases.release(&name, &id, lost.as_deref())?;
     Ok(StatusCode::NO_CONTENT)
 }
 

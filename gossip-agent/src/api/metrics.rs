@@ -58,7 +58,7 @@ fn prefers_open_metrics(accept: &str) -> bool {
 }
 
 /// Returns what the agent knows and the node does not.
-fn agent_metrics(agent: &Agent) -> [Metric; 4] {
+fn agent_metrics(agent: &Agent) -> [Metric; 5] {
     let mut node =
         Metric::new(Kind::Info, "gossip_node", "Identity and version of this agent.", 1.0);
     node.samples[0].labels = vec![
@@ -78,6 +78,12 @@ fn agent_metrics(agent: &Agent) -> [Metric; 4] {
             "gossip_health_checks_failing",
             "Number of failing health checks on this agent.",
             failing,
+        ),
+        Metric::new(
+            Kind::Counter,
+            "gossip_client_leases_lost",
+            "Leases that clients have lost, had to give up early, or let expire.",
+            agent.leases.lost() as f64,
         ),
         Metric {
             kind: Kind::Gauge,

@@ -33,7 +33,7 @@ pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
             && let Ok(Ok(ready)) = probe(&client, "/v1/ready?voting=false", Duration::ZERO).await
         {
             print_stderr(format!(
-                "warning: {}; restarting another voter now can end leases",
+                "warning: {}; restarting another voter now can cost the quorum",
                 sanitize(reason)
             ));
             answer = Ok(Ok(ready));

@@ -313,6 +313,8 @@ fn holder_without_majority_gets_sigterm_first() {
     assert_eq!(cli.wait().code(), Some(125));
     assert_eq!(job.file("signals"), "TERM\n");
     job.until_written("errors", "no quorum of voters");
+    let metrics = agent.request("GET", "/metrics", "").body;
+    assert!(metrics.contains("\ngossip_client_leases_lost_total 1\n"), "{metrics}");
 }
 
 /// An agent loses a lease early when its wall clock jumps, so a mock stands in for it.

@@ -50,7 +50,7 @@ pub struct LeaseStatus {
     /// The ordinals of the voters that did not vote, if this node's last request has missed the quorum. See
     /// [`Leases::missing_voters`](gossip_core::lease::Leases::missing_voters).
     pub missing_voters: Option<Vec<usize>>,
-    /// The number of live voters, and of seats.
+    /// The number of seats with a live voter, and of all seats.
     pub(crate) voters: usize,
     pub(crate) seats: usize,
 }

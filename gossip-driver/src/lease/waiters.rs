@@ -1,10 +1,10 @@
 //! The callers on this node that hold leases or wait for them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::mem::take;
 
 use gossip_core::Instant;
-use gossip_core::lease::{Clocks, LeaseError, Leases};
+use gossip_core::lease::{Clocks, LeaseError, Leases, Seat};
 
 use super::{LeaseLoss, LeaseStatus};
 use crate::Node;
@@ -141,7 +141,8 @@ impl LeaseWaiters {
     pub(super) fn status(&self, node: &Node, now: Clocks, delays_readiness: bool) -> LeaseStatus {
         let held = self.queues.values().filter(|queue| queue.is_claimed).count();
         let callers: usize = self.queues.values().map(|queue| queue.tickets.len()).sum();
-        let counts = || self.machine.voters(node).map(|(_, seat)| seat.count());
+        let seats = || self.machine.voters(node).map(|(_, seat)| seat);
+        let ordinals: BTreeSet<usize> = seats().map(Seat::ordinal).collect();
         LeaseStatus {
             held,
             waiting: callers - held,
@@ -150,8 +151,8 @@ impl LeaseWaiters {
             is_abstaining: self.is_abstaining(node, now.monotonic),
             delays_readiness,
             missing_voters: self.machine.missing_voters(node, now),
-            voters: counts().count(),
-            seats: counts().max().unwrap_or(0),
+            voters: ordinals.len(),
+            seats: seats().map(Seat::count).max().unwrap_or(0),
         }
     }
 }

@@ -38,7 +38,7 @@
 //! | `gossip_streams_outgoing`, `gossip_streams_incoming` | Open datagram streams |
 //! | `gossip_streams_queued_bytes` | Bytes queued on outgoing streams |
 //! | `gossip_leases_held`, `gossip_leases_waiting` | Callers on this node that hold a lease, and that wait for one |
-//! | `gossip_leases_voters`, `gossip_leases_seats` | Live voters, and the number that they expect |
+//! | `gossip_leases_voters`, `gossip_leases_seats` | Seats with a live voter, and all seats |
 //! | `gossip_leases_abstaining` | 1 if this node is a voter that currently grants nothing |
 //! | `gossip_leases_no_quorum` | 1 if this node's lease requests reach no quorum |
 //!
@@ -135,7 +135,7 @@ impl MetricsSnapshot {
             ),
             ("gossip_leases_held", "Number of leases that this node holds.", leases.held),
             ("gossip_leases_waiting", "Number of callers that wait for a lease.", leases.waiting),
-            ("gossip_leases_voters", "Number of live voters.", leases.voters),
+            ("gossip_leases_voters", "Number of seats with a live voter.", leases.voters),
             ("gossip_leases_seats", "Number of seats, according to the live voters.", leases.seats),
             (
                 "gossip_leases_abstaining",

@@ -96,6 +96,16 @@ impl Claim {
         let _ = timeout(ANSWER_TIMEOUT, release).await;
     }
 
+    /// Releases the lease, and tells the agent why the command was stopped.
+    pub(super) async fn release_lost(&self, reason: &str) {
+        let path = format!("{}&lost={}", self.path, url_encode(reason));
+        let release = self.client.request_unit(Method::DELETE, &path, Body::None);
+        // An older agent refuses the parameter.
+        if let Ok(Err(CliError::Refused(_))) = timeout(ANSWER_TIMEOUT, release).await {
+            self.release().await;
+        }
+    }
+
     async fn attempt(
         client: &Client,
         name: &str,

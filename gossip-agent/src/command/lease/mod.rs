@@ -9,7 +9,6 @@ mod diagnosis;
 mod supervise;
 
 use std::convert::Infallible;
-use std::future::pending;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitCode, ExitStatus};
 use std::time::Duration;
@@ -46,12 +45,17 @@ pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
     supervise::run(&claim, deadline, &options.command, terminate).await.map(exit_like)
 }
 
-/// Prints once why the lease is taking longer than voters need after startup.
+/// Prints why the lease is taking longer than voters need after startup, and again whenever the reason changes.
 async fn explain_wait(client: &Client, name: &str) -> Infallible {
-    sleep(QUIET_WAIT).await;
-    let reason = claim::reason_to_wait(client, name).await;
-    print_stderr(format_args!("waiting for the lease {name:?}: {}", sanitize(&reason)));
-    pending().await
+    let mut printed = String::new();
+    loop {
+        sleep(QUIET_WAIT).await;
+        let reason = claim::reason_to_wait(client, name).await;
+        if reason != printed {
+            print_stderr(format_args!("waiting for the lease {name:?}: {}", sanitize(&reason)));
+            printed = reason;
+        }
+    }
 }
 
 async fn print_holder(client: &Client, options: &Lease) -> Result<(), CliError> {

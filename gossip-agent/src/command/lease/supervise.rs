@@ -56,11 +56,12 @@ pub(super) async fn run(
     if !run.job.is_gone() {
         return Err(CliError::LeaseOutlived { name: claim.name.clone() });
     }
-    claim.release().await;
-    match run.loss {
-        Some(reason) => Err(CliError::LeaseLost { name: claim.name.clone(), reason }),
-        None => run.job.wait().await.map_err(CliError::Supervisor),
+    if let Some(reason) = run.loss {
+        claim.release_lost(&reason).await;
+        return Err(CliError::LeaseLost { name: claim.name.clone(), reason });
     }
+    claim.release().await;
+    run.job.wait().await.map_err(CliError::Supervisor)
 }
 
 impl Run {
