@@ -228,7 +228,7 @@ pub(crate) enum Command {
     Owners(Owners),
     /// Run a command on one member at a time, or show who holds a lease
     ///
-    /// Waits for the lease, runs the command, and releases the lease once the command and its children have exited. A
+    /// Waits for the lease, runs the command, and releases the lease once the command's process group has exited. A
     /// quorum of voters grants leases, so start three or five agents with --seat. Any agent can hold a lease. After
     /// waiting for 5s, the CLI prints the reason.
     ///
@@ -236,9 +236,9 @@ pub(crate) enum Command {
     /// information can be stale.
     ///
     /// The command runs in its own process group, without a shell. GOSSIP_LEASE_NAME holds the lease name, and
-    /// GOSSIP_LEASE_TERM holds a fencing token that increases with each holder. The CLI forwards SIGTERM, SIGINT and
-    /// SIGQUIT to all of the command's descendants, SIGHUP to its process group, and SIGUSR1 and SIGUSR2 to the command
-    /// alone. It also hands over the terminal.
+    /// GOSSIP_LEASE_TERM holds a fencing token that increases with each holder. The CLI forwards SIGTERM to all of the
+    /// command's descendants, SIGINT and SIGQUIT to those in its session, SIGHUP to its process group, and SIGUSR1 and
+    /// SIGUSR2 to the command alone. It also hands over the terminal.
     ///
     /// Mutual exclusion requires unique seats, clocks that run at nearly the same rate, and a SIGKILL that arrives in
     /// time. The SIGKILL misses processes that run as another user. It also misses those that left the process group

@@ -66,14 +66,16 @@ Example, for three replicas in different zones:
   gossip owners job-7 --count 3 --apart zone";
 
 pub(super) const LEASE: &str = "\
-Signals sent to the command and its descendants (times are for the default 4s lease):
+Signals sent to the command and, on Linux, its descendants (times are for the default 4s lease):
   Renewals fail                 SIGTERM 1/4 of the duration before expiry (1s), and
                                 SIGKILL 1/16 before expiry (250ms)
   The agent leaves or restarts  SIGTERM immediately, and SIGKILL within one duration
   The agent loses the lease     SIGTERM immediately, and SIGKILL within one duration
-  Children outlive the command  SIGTERM after 5s, and SIGKILL within one duration
   The CLI is suspended          SIGKILL from a watchdog, 1/16 of the duration before expiry
   The CLI is killed             SIGKILL immediately
+
+After the command's own exit, its process group has 5s to finish, and other descendants keep
+running without the lease. If a signal asked it to exit, its children get SIGTERM and have 90s.
 
 The exit status is the command's own, 128 plus the signal that killed it, or:
   1-3  As for other commands, if the command has not started yet

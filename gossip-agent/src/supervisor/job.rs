@@ -58,6 +58,7 @@ pub(crate) struct Job {
     unguarded: Option<Tree>,
     scope: Scope,
     status: Option<ExitStatus>,
+    was_interrupted: bool,
     is_gone: bool,
 }
 
@@ -77,6 +78,7 @@ impl Job {
             unguarded: None,
             scope: Scope::All,
             status: None,
+            was_interrupted: false,
             is_gone: false,
         })
     }
@@ -84,6 +86,11 @@ impl Job {
     /// Returns the command's exit status. It may have left other processes behind.
     pub(crate) fn status(&self) -> Option<ExitStatus> {
         self.status
+    }
+
+    /// Returns whether the command has exited because a signal asked it to.
+    pub(crate) fn was_interrupted(&self) -> bool {
+        self.was_interrupted
     }
 
     /// Returns whether all processes of the job have exited.
@@ -118,8 +125,9 @@ impl Job {
             match report? {
                 Report::Suspended(raw) => return Signal::from_named_raw(raw).map(Event::Suspended),
                 Report::Expired => return Some(Event::Expired),
-                Report::Exited { status, scope } => {
+                Report::Exited { status, was_interrupted, scope } => {
                     self.status = Some(ExitStatus::from_raw(status));
+                    self.was_interrupted = was_interrupted;
                     self.scope = scope;
                 }
                 Report::Gone => self.is_gone = true,
@@ -142,8 +150,8 @@ impl Job {
         self.status.ok_or_else(watchdog_exited)
     }
 
-    /// Sends SIGTERM, SIGINT or SIGQUIT to the whole job, SIGUSR1 or SIGUSR2 to the command, and any other signal to
-    /// its process group.
+    /// Sends SIGTERM to the whole job, SIGINT or SIGQUIT to all but its daemons, SIGUSR1 or SIGUSR2 to the command, and
+    /// any other signal to its process group.
     pub(crate) fn signal(&self, signal: Signal) {
         self.request(&Request::Signal(signal.as_raw()));
     }

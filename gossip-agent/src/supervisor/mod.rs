@@ -7,6 +7,7 @@
 mod channel;
 #[cfg_attr(not(target_os = "linux"), path = "descendants_unsupported.rs")]
 mod descendants;
+mod interruption;
 mod job;
 mod launcher;
 mod moment;
@@ -26,7 +27,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 pub(crate) use self::job::{Event, Job, Options};
 pub(crate) use self::moment::{Moment, TICK};
-pub(crate) use self::signals::{Signals, requests_exit};
+pub(crate) use self::signals::Signals;
 pub(crate) use self::terminal::Terminal;
 
 /// Runs the launcher or the watchdog, if this process was started as one.

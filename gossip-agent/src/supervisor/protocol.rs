@@ -35,7 +35,7 @@ pub(super) enum Report {
     /// The deadline has passed, and SIGKILL follows.
     Expired,
     /// The command has exited, and the processes in `scope` still belong to the job.
-    Exited { status: i32, scope: Scope },
+    Exited { status: i32, was_interrupted: bool, scope: Scope },
     /// No process of the job is left.
     Gone,
 }

@@ -17,15 +17,15 @@ pub(super) enum Scope {
 }
 
 impl Scope {
-    /// Returns what remains of a job whose command exited without being asked to.
-    pub(super) fn after(status: ExitStatus) -> Self {
+    /// Returns what remains of a job whose command exited before the job was terminated.
+    pub(super) fn after(status: ExitStatus, was_interrupted: bool) -> Self {
         match status.signal().map(Signal::from_named_raw) {
             // It may have left other processes behind on purpose.
-            None => Self::Group,
+            None if !was_interrupted => Self::Group,
             // A terminal sends these directly to the command.
             Some(Some(Signal::INT | Signal::QUIT | Signal::HUP)) => Self::All,
             // It may have been waiting for a step in another group, as under timeout(1).
-            Some(_) => Self::Session,
+            _ => Self::Session,
         }
     }
 }

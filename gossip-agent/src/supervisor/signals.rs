@@ -6,11 +6,6 @@ use futures_util::future::select_all;
 use rustix::process::Signal;
 use tokio::signal::unix::{self, SignalKind};
 
-/// Returns whether a signal asks a program to exit. The other forwarded signals usually make it reload something.
-pub(crate) fn requests_exit(signal: Signal) -> bool {
-    matches!(signal, Signal::TERM | Signal::INT | Signal::QUIT)
-}
-
 /// The signals that this process handles.
 pub(crate) struct Signals(Vec<(Signal, unix::Signal)>);
 

@@ -2,6 +2,7 @@
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
+use std::time::Instant;
 
 use rustix::io::Errno;
 use rustix::process::{
@@ -10,21 +11,23 @@ use rustix::process::{
 };
 
 use super::descendants::Descendants;
+use super::interruption;
 use super::protocol::Report;
 use super::scope::Scope;
-use super::signals::requests_exit;
 
 /// A command and its descendants.
 pub(super) struct Tree {
     /// The id of the command, and of its process group.
     leader: Pid,
-    /// Decided by whichever comes first: a request to exit, or the command's own exit.
+    /// Decided by whichever comes first: SIGTERM or SIGKILL for the job, or the command's own exit.
     scope: Option<Scope>,
     pub(super) has_exited: bool,
     /// Once the group is empty, its id may be reused.
     is_group_gone: bool,
     has_children: bool,
     is_terminating: bool,
+    /// When the last of [`interruption::SIGNALS`] was sent.
+    signaled_at: Option<Instant>,
 }
 
 impl Tree {
@@ -37,6 +40,7 @@ impl Tree {
             is_group_gone: false,
             has_children: true,
             is_terminating: false,
+            signaled_at: None,
         }
     }
 
@@ -77,8 +81,15 @@ impl Tree {
     /// Sends a signal to the processes for which it is meant, and lets suspended processes handle it.
     pub(super) fn signal(&mut self, signal: Signal) {
         self.is_terminating |= signal == Signal::TERM;
+        if interruption::SIGNALS.contains(&signal) {
+            self.signaled_at = Some(Instant::now());
+        }
         match signal {
-            _ if requests_exit(signal) => self.signal_job(&[signal, Signal::CONT]),
+            Signal::TERM => self.signal_job(&[signal, Signal::CONT]),
+            // The command may carry on, and still need its daemons.
+            Signal::INT | Signal::QUIT => {
+                self.signal_scope(self.scope.unwrap_or(Scope::Session), &[signal, Signal::CONT]);
+            }
             // Their meaning is specific to the command, and they would kill its children.
             Signal::USR1 | Signal::USR2 => self.signal_command(signal),
             Signal::CONT => self.signal_group(&[signal]),
@@ -106,11 +117,18 @@ impl Tree {
             return Report::Suspended(signal);
         }
         self.has_exited = true;
-        Report::Exited { status: raw, scope: *self.scope.get_or_insert(Scope::after(status)) }
+        let was_interrupted =
+            interruption::explains(status, self.signaled_at.map(|at| at.elapsed()));
+        let scope = *self.scope.get_or_insert(Scope::after(status, was_interrupted));
+        Report::Exited { status: raw, was_interrupted, scope }
     }
 
     fn signal_job(&mut self, signals: &[Signal]) {
         let scope = *self.scope.get_or_insert(Scope::All);
+        self.signal_scope(scope, signals);
+    }
+
+    fn signal_scope(&self, scope: Scope, signals: &[Signal]) {
         if scope == Scope::Group {
             return self.signal_group(signals);
         }

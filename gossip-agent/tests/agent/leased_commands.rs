@@ -25,6 +25,12 @@ const STUBBORN: &str = if cfg!(target_os = "linux") {
 const OBEDIENT: &str =
     "for s in TERM HUP; do trap \"echo $s >> signals; exit 7\" $s; done; sleep 60 & started; wait";
 
+/// Starts a process in another session.
+const DAEMON: &str = "mkfifo up; setsid sh -c 'echo $$ > up; exec sleep 60' & cat up > daemon";
+
+/// Starts a process in another process group.
+const STEP: &str = "mkfifo up; timeout 60 sh -c 'echo $$ > up; exec sleep 60' & cat up > step";
+
 /// What each script begins with.
 const PRELUDE: &str = "exec 9>> lock; flock -n 9 || touch overlap
 started() { echo $GOSSIP_LEASE_TERM >> terms; }";
@@ -63,6 +69,12 @@ impl Job {
         });
         assert!(terms.is_sorted_by(|a, b| a < b), "{terms:?}");
         assert!(!self.0.path().join("overlap").exists(), "command {count} met an earlier one");
+    }
+
+    /// Kills the process whose id is in a file, and returns whether it was still running.
+    fn kill(&self, name: &str) -> bool {
+        let id = Pid::from_raw(self.file(name).trim().parse().unwrap()).unwrap();
+        kill_process(id, Signal::KILL).is_ok()
     }
 
     fn file(&self, name: &str) -> String {
@@ -123,6 +135,8 @@ fn healthy_lease_leaves_command_alone() {
         starts_shell_job_in_foreground(&agent);
         continues_in_background(&agent);
         spares_daemon_unless_signaled(&agent);
+        stops_step_of_interrupted_command(&agent);
+        forgets_handled_signal(&agent);
     }
 }
 
@@ -165,18 +179,47 @@ fn forwards_user_signals_to_command_alone(agent: &Agent) {
 }
 
 fn spares_daemon_unless_signaled(agent: &Agent) {
-    for (end, survives) in [("exit", true), ("kill -9 $$", true), ("kill $PPID; wait", false)] {
+    for (end, survives) in
+        [("exit", true), ("exit 130", true), ("kill -9 $$", true), ("kill $PPID; wait", false)]
+    {
         let job = Job::new();
-        let daemon = "mkfifo up; setsid sh -c 'echo $$ > up; exec sleep 60' & cat up > daemon";
-        job.queue(agent, &format!("{daemon}; {end}")).wait();
-        let daemon = Pid::from_raw(job.file("daemon").trim().parse().unwrap()).unwrap();
-        assert_eq!(kill_process(daemon, Signal::KILL).is_ok(), survives, "{end}");
+        job.queue(agent, &format!("{DAEMON}; {end}")).wait();
+        assert_eq!(job.kill("daemon"), survives, "{end}");
     }
     // A step under timeout(1) is no daemon.
     let job = Job::new();
     job.queue(agent, "started; timeout 60 sh -c \"kill -9 $$; exec sleep 60\"; exit").wait();
     job.queue(agent, "started").wait();
     job.until_started(2);
+}
+
+fn stops_step_of_interrupted_command(agent: &Agent) {
+    for (end, code, survives) in [
+        ("exit 1", 1, true),
+        ("trap 'exit 130' INT; kill -INT 0", 130, false),
+        ("exit 143", 143, false),
+        ("trap 'exit 1' HUP; kill -HUP $PPID; wait", 1, false),
+    ] {
+        let job = Job::new();
+        assert_eq!(job.queue(agent, &format!("{STEP}; {end}")).wait().code(), Some(code));
+        assert_eq!(job.kill("step"), survives, "{end}");
+    }
+}
+
+fn forgets_handled_signal(agent: &Agent) {
+    for signal in [Signal::INT, Signal::QUIT] {
+        let job = Job::new();
+        let script = format!(
+            "{DAEMON}; trap 'handled=1' INT QUIT; started; until [ $handled ]; do :; done
+            (while kill -0 $$; do :; done; seq 1000000 | tail -1 > output) &"
+        );
+        let mut cli = job.queue(agent, &script);
+        job.until_started(1);
+        cli.signal(signal);
+        assert!(cli.wait().success());
+        assert!(job.kill("daemon"));
+        assert_eq!(job.file("output"), "1000000\n");
+    }
 }
 
 fn shows_holder_and_times_out(agent: &Agent) {
@@ -230,7 +273,7 @@ fn lines_read_from_terminal(agent: &Agent, script: &str) -> String {
 }
 
 #[test]
-fn children_get_a_grace_period_and_no_limit_after_a_signal() {
+fn children_get_a_grace_period_and_more_time_after_a_signal() {
     let agent = only_seat("3s");
     let job = Job::new();
     let mut signaled =
@@ -246,6 +289,7 @@ fn children_get_a_grace_period_and_no_limit_after_a_signal() {
     let name = if cfg!(target_os = "linux") { "sleep (" } else { "process group" };
     job.until_written("errors", &format!("warning: stopping {name}"));
 
+    job.until_written("errors", "waiting up to 90s for ");
     assert_eq!(signaled.0.try_wait().unwrap(), None);
     std::fs::write(job.0.path().join("go"), "all").unwrap();
     assert_eq!(signaled.wait().code(), Some(143));

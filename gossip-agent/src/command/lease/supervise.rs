@@ -3,7 +3,6 @@
 use std::ffi::OsString;
 use std::io::{self, stderr, stdin, stdout};
 use std::os::fd::AsFd;
-use std::os::unix::process::ExitStatusExt;
 use std::pin::pin;
 use std::process::ExitStatus;
 use std::time::{Duration, Instant};
@@ -15,11 +14,14 @@ use super::claim::Claim;
 use super::deadline::Deadline;
 use super::diagnosis::Diagnosis;
 use crate::client::CliError;
-use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal, requests_exit};
+use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal};
 use crate::text::{print_stderr, sanitize};
 
 /// Time for a command's children to finish after it has exited. A shell does not wait for a process substitution.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
+
+/// Replaces the grace period after a request to exit, because a shutdown may be slow. It is systemd's default.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// A command that has started, and the state of its lease.
 struct Run {
@@ -30,8 +32,9 @@ struct Run {
     diagnosis: Diagnosis,
     /// When the command exited.
     exited_at: Option<Instant>,
-    /// Whether a signal has asked the job to exit. Its sender decides how long that may take.
-    is_signaled: bool,
+    /// Whether SIGTERM was forwarded.
+    is_terminated: bool,
+    has_explained_wait: bool,
     /// When SIGKILL follows the SIGTERM that was sent. Later renewals do not move it.
     kill_at: Option<Moment>,
     /// Why the command was stopped.
@@ -94,7 +97,8 @@ impl Run {
             deadline,
             diagnosis,
             exited_at: None,
-            is_signaled: false,
+            is_terminated: false,
+            has_explained_wait: false,
             kill_at: None,
             loss: None,
         })
@@ -121,7 +125,7 @@ impl Run {
                 // A service manager signals this process and the command together.
                 biased;
                 signal = self.signals.recv() => {
-                    self.is_signaled |= requests_exit(signal);
+                    self.is_terminated |= signal == Signal::TERM;
                     self.job.signal(signal);
                 }
                 renewed = &mut renewal => {
@@ -154,15 +158,26 @@ impl Run {
     fn wind_down(&mut self, status: ExitStatus) {
         // Ctrl-C must reach this process again.
         self.terminal = None;
-        let exited_at = *self.exited_at.get_or_insert_with(Instant::now);
-        // Ctrl-C bypasses this process while the command has the terminal.
-        if self.is_signaled || status.signal() == Some(Signal::INT.as_raw()) {
-            // A shell's background processes ignore SIGINT and SIGQUIT.
-            self.job.terminate();
+        let waited = self.exited_at.get_or_insert_with(Instant::now).elapsed();
+        if self.is_terminated || self.job.was_interrupted() {
+            self.shut_down(waited);
         } else if status.code().is_none() {
             self.stop(format!("the command was killed ({status})"));
-        } else if exited_at.elapsed() >= GRACE_PERIOD {
+        } else if waited >= GRACE_PERIOD {
             self.stop(format!("the grace period of {GRACE_PERIOD:?} is over"));
+        }
+    }
+
+    /// Lets the rest of an interrupted job shut down.
+    fn shut_down(&mut self, waited: Duration) {
+        // A shell's background processes ignore SIGINT and SIGQUIT.
+        self.job.terminate();
+        if waited >= SHUTDOWN_TIMEOUT {
+            self.stop(format!("the shutdown timeout of {SHUTDOWN_TIMEOUT:?} is over"));
+        } else if waited >= GRACE_PERIOD && !self.has_explained_wait {
+            self.has_explained_wait = true;
+            let names = sanitize(&self.job.describe());
+            print_stderr(format_args!("waiting up to {SHUTDOWN_TIMEOUT:?} for {names} to exit"));
         }
     }
 
