@@ -44,7 +44,7 @@ pub(crate) enum Event {
     Unguarded,
 }
 
-/// A command and its descendants. Dropping it stops them in the background.
+/// A command and its descendants. Dropping it stops them in the background, but daemons only if it has a deadline.
 ///
 /// Its thread must also run [the reaper](super::spawn_reaper).
 pub(crate) struct Job {

@@ -97,6 +97,13 @@ impl Tree {
         }
     }
 
+    /// Excludes the processes in other sessions from the job.
+    pub(super) fn spare_daemons(&mut self) {
+        if self.scope != Some(Scope::Group) {
+            self.scope = Some(Scope::Session);
+        }
+    }
+
     /// Sends SIGTERM unless that was done: many programs skip their cleanup at the second one.
     pub(super) fn terminate(&mut self) {
         if !self.is_terminating {

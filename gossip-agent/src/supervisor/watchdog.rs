@@ -142,6 +142,8 @@ impl Watchdog {
 
     async fn stop_abandoned_job(&mut self) {
         if self.deadline.is_none() {
+            // One of them may be restarting the owner.
+            self.tree.spare_daemons();
             let _ = timeout(TERMINATE_TIMEOUT, self.until_gone(Tree::terminate)).await;
         }
         let _ = timeout(KILL_TIMEOUT, self.until_gone(Tree::kill)).await;

@@ -29,6 +29,10 @@ fn is_running(id: Pid) -> bool {
     test_kill_process(id).is_ok()
 }
 
+fn until_gone(id: Pid) {
+    wait_for("the end of the process", || (!is_running(id)).then_some(()));
+}
+
 #[test]
 fn command_gets_input_and_variables_except_notify_socket() {
     let agent = with_handler("echo $GOSSIP_EVENT $NOTIFY_SOCKET; cat");
@@ -89,7 +93,7 @@ fn run_is_stopped_if_agent_is_killed() {
     let shell = pid(&agent, "shell");
     agent.signal(Signal::KILL);
     pid(&agent, "cleaned");
-    wait_for("the SIGKILL", || (!is_running(shell)).then_some(()));
+    until_gone(shell);
 }
 
 #[test]
@@ -127,6 +131,22 @@ fn agent_reaps_children_that_it_did_not_start() {
     wait_for("the inner agent", || outer.dir.path().join("inner.sock").exists().then_some(()));
     let child = pid(&outer, "child");
     kill_process(child, Signal::KILL).unwrap();
-    wait_for("the end of the zombie", || (!is_running(child)).then_some(()));
+    until_gone(child);
     assert!(is_running(pid(&outer, "inner")));
+}
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs setsid(1)")]
+fn daemon_survives_the_agent() {
+    let script = "trap '' TERM; echo $$ > shell; mkfifo go
+        setsid sh -c 'echo $$ > daemon; read line <> go; echo $$ > survived'; exit";
+    for signal in [Signal::TERM, Signal::KILL] {
+        let agent = with_check(script, "1m", &[]);
+        pid(&agent, "daemon");
+        agent.signal(signal);
+        until_gone(pid(&agent, "shell"));
+        assert!(is_running(pid(&agent, "daemon")));
+        std::fs::write(agent.dir.path().join("go"), "\n").unwrap();
+        pid(&agent, "survived");
+    }
 }
