@@ -23,7 +23,7 @@ pub(super) enum Request {
     Signal(i32),
     Terminate,
     KillAt(Moment),
-    /// Exit, and leave the remaining processes running.
+    /// Leave the remaining processes running.
     Detach,
 }
 

@@ -39,6 +39,9 @@ struct Watchdog {
 
 /// Runs the job that `owner` sends to the standard input.
 pub(super) fn run(owner: Pid) -> ExitCode {
+    // Otherwise `ps` and `top` show `exe`.
+    #[cfg(target_os = "linux")]
+    let _ = std::fs::write("/proc/self/comm", NAME);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = runtime.and_then(|runtime| runtime.block_on(serve(owner)));
     result.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
@@ -59,6 +62,7 @@ async fn serve(owner: Pid) -> io::Result<()> {
     if watchdog.watch(leader, &mut signals).await.is_err() {
         watchdog.stop_abandoned_job().await;
     }
+    watchdog.linger(&mut signals).await?;
     // The command may have sent a signal just before it exited.
     while let Ok(signal) = timeout(Duration::from_millis(1), signals.recv()).await {
         watchdog.relay(signal);
@@ -118,6 +122,27 @@ impl Watchdog {
         }
     }
 
+    /// Relays signals for the processes that the job has left running, until they or the owner have exited.
+    async fn linger(&mut self, signals: &mut Signals) -> io::Result<()> {
+        let mut exits = signal(SignalKind::child())?;
+        // Elsewhere this process adopts no orphans.
+        #[cfg(target_os = "linux")]
+        rustix::process::set_parent_process_death_signal(Some(Signal::CHILD))?;
+        self.tree.reap();
+        while self.tree.has_children && self.has_owner() {
+            tokio::select! {
+                signal = signals.recv() => self.relay(signal),
+                _ = exits.recv() => {}
+            }
+            self.tree.reap();
+        }
+        Ok(())
+    }
+
+    fn has_owner(&self) -> bool {
+        getppid() == Some(self.owner)
+    }
+
     fn is_overdue(&self) -> bool {
         self.has_expired || self.deadline.is_some_and(Moment::has_passed)
     }
@@ -135,7 +160,7 @@ impl Watchdog {
 
     /// Passes a signal on to the owner, which a script addresses as `$PPID`.
     fn relay(&self, signal: Signal) {
-        if getppid() == Some(self.owner) {
+        if self.has_owner() {
             let _ = kill_process(self.owner, signal);
         }
     }

@@ -150,3 +150,27 @@ fn daemon_survives_the_agent() {
         pid(&agent, "survived");
     }
 }
+
+#[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
+fn watchdog_relays_until_background_process_or_agent_exits() {
+    let script = "mkfifo go; echo $PPID > watchdog; cat /proc/$PPID/comm
+        (cat go; kill -HUP $PPID; exec sleep 60) > /dev/null 2>&1 & echo $! > child";
+    for agent_exits in [false, true] {
+        let agent = with_handler(script);
+        assert_eq!(query(&agent)["payload"]["text"], "job-watchdog\n");
+        std::fs::write(agent.dir.path().join("go"), "").unwrap();
+        assert!(agent.next_notification().starts_with("RELOADING=1"));
+        let watchdog = pid(&agent, "watchdog");
+        if agent_exits {
+            agent.signal(Signal::KILL);
+            let directory = format!("/proc/{}/cwd", watchdog.as_raw_pid());
+            // In a container, process 1 may leave it a zombie.
+            wait_for("the watchdog's exit", || std::fs::read_link(&directory).err());
+        }
+        kill_process(pid(&agent, "child"), Signal::KILL).expect("it is still running");
+        if !agent_exits {
+            until_gone(watchdog);
+        }
+    }
+}
