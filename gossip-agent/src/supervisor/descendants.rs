@@ -15,6 +15,19 @@ pub(super) fn adopt() -> bool {
     set_child_subreaper(Some(getpid())).is_ok()
 }
 
+/// The descendants that this process had before it started a job.
+pub(super) struct Bystanders(Vec<Stat>);
+
+impl Bystanders {
+    pub(super) fn list() -> Self {
+        Self(scan(getpid(), None))
+    }
+
+    fn contains(&self, process: &Stat) -> bool {
+        self.0.iter().any(|known| known.pid == process.pid && known.starttime == process.starttime)
+    }
+}
+
 /// A snapshot of the descendants of a process.
 pub(super) struct Descendants {
     processes: Vec<Stat>,
@@ -24,14 +37,14 @@ pub(super) struct Descendants {
 
 impl Descendants {
     /// Lists the descendants of `root` that are in the scope of the command `leader`.
-    pub(super) fn list(root: Pid, leader: Pid, scope: Scope) -> Self {
+    pub(super) fn list(root: Pid, leader: Pid, scope: Scope, except: Option<&Bystanders>) -> Self {
         let group = leader.as_raw_pid();
         let own = Process::myself().and_then(|process| process.stat());
         // If /proc belongs to another PID namespace, its ids would address unrelated processes.
         let Some(own) = own.ok().filter(|own| own.pid == getpid().as_raw_pid()) else {
             return Self { processes: Vec::new(), group };
         };
-        let mut processes = scan(root);
+        let mut processes = scan(root, except);
         processes.retain(|process| match scope {
             Scope::Group => process.pgrp == group,
             Scope::Session => process.session == own.session,
@@ -57,8 +70,8 @@ impl Descendants {
     }
 }
 
-/// Returns all descendants of a process, parents before their children.
-fn scan(root: Pid) -> Vec<Stat> {
+/// Returns the descendants of a process, parents first. It skips bystanders and their descendants.
+fn scan(root: Pid, except: Option<&Bystanders>) -> Vec<Stat> {
     let mut children: HashMap<i32, Vec<Stat>> = HashMap::new();
     for process in all_processes().into_iter().flatten().flat_map(|process| process?.stat()) {
         children.entry(process.ppid).or_default().push(process);
@@ -66,6 +79,9 @@ fn scan(root: Pid) -> Vec<Stat> {
     let mut unvisited = children.remove(&root.as_raw_pid()).unwrap_or_default();
     let mut found = Vec::new();
     while let Some(parent) = unvisited.pop() {
+        if except.is_some_and(|bystanders| bystanders.contains(&parent)) {
+            continue;
+        }
         let children = children.remove(&parent.pid).into_iter().flatten();
         // An older child belongs to an earlier process with the same id.
         unvisited.extend(children.filter(|child| child.starttime >= parent.starttime));
@@ -100,7 +116,8 @@ mod tests {
     #[test]
     fn reused_id_gets_no_signal() {
         let mut child = Command::new("sleep").arg("60").spawn().unwrap();
-        let current = scan(getpid()).into_iter().find(|it| it.pid as u32 == child.id()).unwrap();
+        let current =
+            scan(getpid(), None).into_iter().find(|it| it.pid as u32 == child.id()).unwrap();
         let mut earlier = current.clone();
         earlier.starttime -= 1;
         send(&earlier, Signal::KILL);

@@ -8,11 +8,24 @@ pub(super) fn adopt() -> bool {
     false
 }
 
+pub(super) struct Bystanders;
+
+impl Bystanders {
+    pub(super) fn list() -> Self {
+        Self
+    }
+}
+
 /// A snapshot that is always empty.
 pub(super) struct Descendants;
 
 impl Descendants {
-    pub(super) fn list(_root: Pid, _leader: Pid, _scope: Scope) -> Self {
+    pub(super) fn list(
+        _root: Pid,
+        _leader: Pid,
+        _scope: Scope,
+        _except: Option<&Bystanders>,
+    ) -> Self {
         Self
     }
 

@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
 use tokio::time::{sleep, timeout};
 
 use super::channel::Channel;
-use super::descendants::{self, Descendants};
+use super::descendants::{self, Bystanders, Descendants};
 use super::moment::{Moment, TICK};
 use super::protocol::{Report, Request, Start, Started};
 use super::reexec;
@@ -52,8 +52,9 @@ pub(crate) struct Job {
     pub(super) leader: Pid,
     watchdog: Pid,
     channel: Channel,
-    /// Whether this process inherits the job, and nothing else, if the watchdog is killed.
+    /// Whether this process inherits the job if the watchdog is killed.
     is_heir: bool,
+    bystanders: Option<Bystanders>,
     /// The job, after its watchdog was killed.
     unguarded: Option<Tree>,
     scope: Scope,
@@ -65,7 +66,8 @@ pub(crate) struct Job {
 impl Job {
     pub(crate) async fn spawn(options: Options<'_>) -> io::Result<Self> {
         let Options { command, env, env_remove, stdio, deadline } = options;
-        let is_heir = deadline.is_some() && !may_have_other_children() && descendants::adopt();
+        let is_heir = deadline.is_some() && descendants::adopt();
+        let bystanders = (is_heir && may_have_other_children()).then(Bystanders::list);
         let (socket, watchdog) = spawn_watchdog(env, env_remove)?;
         let mut channel = Channel::connect(socket, stdio, &Start { command, deadline })?;
         let started: Started = channel.recv().await.map_err(|_| watchdog_exited())?;
@@ -75,6 +77,7 @@ impl Job {
             watchdog,
             channel,
             is_heir,
+            bystanders,
             unguarded: None,
             scope: Scope::All,
             status: None,
@@ -100,7 +103,7 @@ impl Job {
 
     /// Names the remaining processes, for a message.
     pub(crate) fn describe(&self) -> String {
-        let names = Descendants::list(self.watchdog, self.leader, self.scope).names();
+        let names = Descendants::list(self.watchdog, self.leader, self.scope, None).names();
         if names.is_empty() {
             format!("process group {}", self.leader.as_raw_pid())
         } else {
@@ -119,7 +122,7 @@ impl Job {
             }
             let Ok(report) = self.channel.try_recv() else {
                 let scope = if self.is_heir { self.scope } else { Scope::Group };
-                self.unguarded = Some(Tree::inherit(self.leader, scope));
+                self.unguarded = Some(Tree::inherit(self.leader, scope, self.bystanders.take()));
                 return Some(Event::Unguarded);
             };
             match report? {

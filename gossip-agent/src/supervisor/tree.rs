@@ -10,7 +10,7 @@ use rustix::process::{
     wait,
 };
 
-use super::descendants::Descendants;
+use super::descendants::{Bystanders, Descendants};
 use super::interruption;
 use super::protocol::Report;
 use super::scope::Scope;
@@ -21,6 +21,8 @@ pub(super) struct Tree {
     leader: Pid,
     /// Decided by whichever comes first: SIGTERM or SIGKILL for the job, or the command's own exit.
     scope: Option<Scope>,
+    /// `None` if all descendants of this process come from the command.
+    bystanders: Option<Bystanders>,
     pub(super) has_exited: bool,
     /// Once the group is empty, its id may be reused.
     is_group_gone: bool,
@@ -36,6 +38,7 @@ impl Tree {
         Self {
             leader,
             scope: (!is_subreaper).then_some(Scope::Group),
+            bystanders: None,
             has_exited: false,
             is_group_gone: false,
             has_children: true,
@@ -45,8 +48,8 @@ impl Tree {
     }
 
     /// Takes over a job from a watchdog that was killed, and that may have reaped the command.
-    pub(super) fn inherit(leader: Pid, scope: Scope) -> Self {
-        Self { scope: Some(scope), has_exited: true, ..Self::new(leader, true) }
+    pub(super) fn inherit(leader: Pid, scope: Scope, bystanders: Option<Bystanders>) -> Self {
+        Self { scope: Some(scope), bystanders, has_exited: true, ..Self::new(leader, true) }
     }
 
     /// Reaps all exited children of this process, and returns what happened to the command.
@@ -69,12 +72,12 @@ impl Tree {
 
     /// Returns whether all processes of the job had exited at the last [`Self::reap`].
     pub(super) fn is_gone(&self) -> bool {
-        match self.scope {
+        match self.scope.unwrap_or(Scope::All) {
             _ if !self.is_group_gone => false,
-            Some(Scope::Group) => true,
-            Some(Scope::Session) => self.descendants(Scope::Session).is_empty(),
+            Scope::Group => true,
             // Unlike a scan, this cannot miss a process that forks.
-            Some(Scope::All) | None => !self.has_children,
+            Scope::All if self.bystanders.is_none() => !self.has_children,
+            scope => self.descendants(scope).is_empty(),
         }
     }
 
@@ -163,6 +166,6 @@ impl Tree {
     }
 
     fn descendants(&self, scope: Scope) -> Descendants {
-        Descendants::list(getpid(), self.leader, scope)
+        Descendants::list(getpid(), self.leader, scope, self.bystanders.as_ref())
     }
 }

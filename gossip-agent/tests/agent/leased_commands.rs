@@ -137,6 +137,7 @@ fn healthy_lease_leaves_command_alone() {
         spares_daemon_unless_signaled(&agent);
         stops_step_of_interrupted_command(&agent);
         forgets_handled_signal(&agent);
+        inherits_job_but_spares_other_children(&agent);
     }
 }
 
@@ -220,6 +221,17 @@ fn forgets_handled_signal(agent: &Agent) {
         assert!(job.kill("daemon"));
         assert_eq!(job.file("output"), "1000000\n");
     }
+}
+
+fn inherits_job_but_spares_other_children(agent: &Agent) {
+    let job = Job::new();
+    let wrapper = r#"sleep 60 & echo $! > bystander; exec "$0" lease job -- sh -c "$1""#;
+    let script = format!("{STEP}; kill -9 $PPID; wait");
+    let mut command = Command::new("sh");
+    command.args(["-c", wrapper, env!("CARGO_BIN_EXE_gossip"), &script]);
+    assert_eq!(job.spawn(command.env("GOSSIP_AGENT", agent.socket())).wait().code(), Some(125));
+    assert!(!job.kill("step"));
+    assert!(job.kill("bystander"));
 }
 
 fn shows_holder_and_times_out(agent: &Agent) {
