@@ -38,6 +38,8 @@ pub(crate) struct Options<'a> {
 pub(crate) enum Event {
     /// A signal has suspended the command.
     Suspended(Signal),
+    /// The watchdog has received a signal. Without a deadline, the owner gets the signal itself instead.
+    Signaled(Signal),
     /// The job is being killed, because its deadline has passed.
     Expired,
     /// The job is being killed, because its watchdog has exited.
@@ -127,6 +129,7 @@ impl Job {
             };
             match report? {
                 Report::Suspended(raw) => return Signal::from_named_raw(raw).map(Event::Suspended),
+                Report::Signaled(raw) => return Signal::from_named_raw(raw).map(Event::Signaled),
                 Report::Expired => return Some(Event::Expired),
                 Report::Exited { status, was_interrupted, scope } => {
                     self.status = Some(ExitStatus::from_raw(status));

@@ -32,6 +32,8 @@ pub(super) enum Request {
 pub(super) enum Report {
     /// A signal has suspended the command.
     Suspended(i32),
+    /// The watchdog has received a signal.
+    Signaled(i32),
     /// The deadline has passed, and SIGKILL follows.
     Expired,
     /// The command has exited, and the processes in `scope` still belong to the job.

@@ -35,6 +35,8 @@ struct Watchdog {
     tree: Tree,
     deadline: Option<Moment>,
     has_expired: bool,
+    /// Whether the owner needs to tell relayed signals from its own.
+    reports_signals: bool,
 }
 
 /// Runs the job that `owner` sends to the standard input.
@@ -57,8 +59,14 @@ async fn serve(owner: Pid) -> io::Result<()> {
         Err(error) => return channel.send(&Started::Err(error.to_string())),
     };
     let tree = Tree::new(leader, is_subreaper);
-    let mut watchdog =
-        Watchdog { owner, channel, tree, deadline: start.deadline, has_expired: false };
+    let mut watchdog = Watchdog {
+        owner,
+        channel,
+        tree,
+        deadline: start.deadline,
+        has_expired: false,
+        reports_signals: start.deadline.is_some(),
+    };
     if watchdog.watch(leader, &mut signals).await.is_err() {
         watchdog.stop_abandoned_job().await;
     }
@@ -160,7 +168,9 @@ impl Watchdog {
 
     /// Passes a signal on to the owner, which a script addresses as `$PPID`.
     fn relay(&self, signal: Signal) {
-        if self.has_owner() {
+        if self.reports_signals {
+            let _ = self.channel.send(&Report::Signaled(signal.as_raw()));
+        } else if self.has_owner() {
             let _ = kill_process(self.owner, signal);
         }
     }

@@ -6,6 +6,7 @@
 mod claim;
 mod deadline;
 mod diagnosis;
+mod duplicates;
 mod supervise;
 
 use std::convert::Infallible;

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use super::claim::Claim;
 use super::deadline::Deadline;
 use super::diagnosis::Diagnosis;
+use super::duplicates::{Duplicates, Recipient};
 use crate::client::CliError;
 use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal};
 use crate::text::{print_stderr, sanitize};
@@ -28,6 +29,7 @@ struct Run {
     job: Job,
     terminal: Option<Terminal>,
     signals: Signals,
+    duplicates: Duplicates,
     deadline: Deadline,
     diagnosis: Diagnosis,
     /// When the command exited.
@@ -94,6 +96,7 @@ impl Run {
             job,
             terminal,
             signals,
+            duplicates: Duplicates::default(),
             deadline,
             diagnosis,
             exited_at: None,
@@ -124,10 +127,7 @@ impl Run {
             tokio::select! {
                 // A service manager signals this process and the command together.
                 biased;
-                signal = self.signals.recv() => {
-                    self.is_terminated |= signal == Signal::TERM;
-                    self.job.signal(signal);
-                }
+                signal = self.signals.recv() => self.forward(signal, Recipient::Cli),
                 renewed = &mut renewal => {
                     self.on_renewal(renewed);
                     renewal.set(claim.next_renewal());
@@ -135,6 +135,13 @@ impl Run {
                 () = self.job.changed() => {}
                 () = sleep(self.kill_at.unwrap_or(self.deadline.terminate).next_check()) => {}
             }
+        }
+    }
+
+    fn forward(&mut self, signal: Signal, recipient: Recipient) {
+        if self.duplicates.admit(signal, recipient, Instant::now()) {
+            self.is_terminated |= signal == Signal::TERM;
+            self.job.signal(signal);
         }
     }
 
@@ -188,6 +195,7 @@ impl Run {
                     self.job.signal(Signal::CONT);
                 }
             }
+            Event::Signaled(signal) => self.forward(signal, Recipient::Watchdog),
             Event::Expired => self.expire(),
             Event::Unguarded => self.stop("its watchdog process has exited".into()),
         }
