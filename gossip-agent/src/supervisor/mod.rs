@@ -32,7 +32,7 @@ pub(crate) use self::terminal::Terminal;
 
 /// Runs the launcher or the watchdog, if this process was started as one.
 pub(crate) fn run_subprocess() -> Option<ExitCode> {
-    let mut arguments = std::env::args_os();
+    let mut arguments = std::env::args_os().skip(1);
     match arguments.next()?.to_str()? {
         launcher::NAME => launcher::run(reexec::read_parent(&mut arguments)?, arguments),
         watchdog::NAME => Some(watchdog::run(reexec::read_parent(&mut arguments)?)),

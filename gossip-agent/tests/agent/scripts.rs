@@ -174,3 +174,15 @@ fn watchdog_relays_until_background_process_or_agent_exits() {
         }
     }
 }
+
+#[test]
+#[cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
+fn handler_runs_if_agent_was_started_through_the_dynamic_loader() {
+    let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
+    let loader = maps.split_whitespace().find(|word| word.contains("/ld-")).unwrap();
+    let mut command = std::process::Command::new(loader);
+    command.args(["--library-path", "", env!("CARGO_BIN_EXE_gossip"), "agent"]);
+    command.args(["--cluster", &crate::running::cluster(), "--handler", "query:q=echo ok"]);
+    let agent = Agent::spawn(tempfile::tempdir().unwrap().into(), "first", &mut command);
+    assert_eq!(query(&agent)["payload"]["text"], "ok\n");
+}
