@@ -88,8 +88,8 @@ pub(crate) struct AgentOptions {
     /// `http://HOST:PORT/PATH` passes if a GET returns a status from 200 to 399. Redirects are not followed. For TLS or
     /// credentials, use `exec:curl --fail`.
     ///
-    /// `exec:COMMAND` passes if the command exits with status 0. It runs with `sh -c` as the agent's user, and may
-    /// write up to 64 KiB. A background process that keeps its output open causes a timeout.
+    /// `exec:COMMAND` passes if the command exits with status 0. It runs with `sh -c` as the agent's user. A
+    /// background process that keeps its output open causes a timeout.
     ///
     /// The tag is withdrawn from startup until the check's first result, and whenever it is failing. The member stays
     /// up with its other tags. The failure reason, up to 200 characters, is published to all members in the key
@@ -298,9 +298,9 @@ pub(crate) struct AgentOptions {
     /// GOSSIP_MEMBER_ADDRESS, GOSSIP_MEMBER_STATUS and one variable per tag, such as GOSSIP_TAG_ZONE.
     ///
     /// Each handler processes events and messages one at a time, and up to four queries concurrently. A run is killed
-    /// after 30s or 64 KiB of output. A slow handler never blocks the node: up to 16,384 events and 16 MiB of messages
-    /// are queued, and any overflow is logged. A reload keeps the queue. On shutdown, the agent waits up to 15s for its
-    /// handlers.
+    /// after 30s, or when its output for a query exceeds 64 KiB. A slow handler never blocks the node: up to 16,384
+    /// events and 16 MiB of messages are queued, and any overflow is logged. A reload keeps the queue. On shutdown, the
+    /// agent waits up to 15s for its handlers.
     ///
     /// Prefix WHEN with `serf:` to run a Serf handler unchanged, with Serf's event names, variables and input, as in
     /// `serf:member-join,user:deploy=./handler.sh`. `serf:*` matches all member events, but user events and queries

@@ -62,6 +62,8 @@ fn check_failure_has_a_reason() {
         ("sleep 60 & sleep 60", "200ms", "killed after a timeout of 200ms"),
         ("exec >&- 2>&-; sleep 60", "200ms", "killed after a timeout of 200ms"),
         ("yes", "200ms", "killed after a timeout of 200ms"),
+        // Excess output is rate limited.
+        ("head -c 50000000 /dev/zero", "1s", "killed after a timeout of 1s"),
         ("seq 100000; echo no disk; exit 3", "20s", "no disk (exit status: 3)"),
         ("fi", "20s", "fi"),
     ] {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::TryFutureExt;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::unix::pipe::{Receiver, Sender};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::agent::file_limit;
 use crate::supervisor::{Job, Options};
@@ -16,6 +16,9 @@ use crate::text::sanitize;
 
 /// Bytes that are kept of each output, which is also the limit for a query response.
 const MAX_OUTPUT: usize = 64 << 10;
+
+/// Pause between reads beyond [`MAX_OUTPUT`], so that runaway output cannot occupy the thread of the API.
+const READ_PAUSE: Duration = Duration::from_millis(5);
 
 /// A reason why a run failed.
 #[derive(Debug, thiserror::Error)]
@@ -57,8 +60,9 @@ struct Pipes {
 impl Script<'_> {
     /// Runs the command and returns its output. The timeout stops its job, and so does dropping the future.
     pub(crate) async fn run(self) -> Result<Vec<u8>, ScriptError> {
+        let deadline = Instant::now() + self.timeout;
         let timed_out = |_| ScriptError::Timeout(self.timeout);
-        let spawned = timeout(self.timeout, self.spawn()).await.map_err(timed_out)?;
+        let spawned = timeout_at(deadline, self.spawn()).await.map_err(timed_out)?;
         let (mut job, pipes) = spawned.map_err(ScriptError::Start)?;
         // The outputs stay open while the job stops, so that SIGPIPE does not end its cleanup.
         let Pipes { stdin, mut stdout, mut stderr } = pipes;
@@ -72,7 +76,7 @@ impl Script<'_> {
             )
         };
         let ((), output, errors, status) =
-            match timeout(self.timeout, finish).await.map_err(timed_out) {
+            match timeout_at(deadline, finish).await.map_err(timed_out) {
                 Ok(Ok(finished)) => finished,
                 Ok(Err(error)) | Err(error) => {
                     job.stop().await;
@@ -123,10 +127,14 @@ impl Script<'_> {
         let mut bytes = Vec::new();
         while pipe.read_buf(&mut bytes).await? > 0 {
             let excess = bytes.len().saturating_sub(MAX_OUTPUT);
-            if excess > 0 && self.is_response {
+            if excess == 0 {
+                continue;
+            }
+            if self.is_response {
                 return Err(ScriptError::Output);
             }
             bytes.drain(..excess);
+            sleep(READ_PAUSE).await;
         }
         Ok(bytes)
     }
