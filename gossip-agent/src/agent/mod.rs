@@ -73,7 +73,7 @@ pub(crate) fn run(options: &AgentOptions) -> ExitCode {
 fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
     let mut settings = Settings::read(options)?;
     let api = runtime::Builder::new_current_thread().enable_all().build()?;
-    api.block_on(cluster::restore_whitespace(&mut settings));
+    api.block_on(cluster::restore_whitespace(&mut settings, options));
     if options.check {
         return api.block_on(check::check(&settings)).map(|()| ExitCode::SUCCESS);
     }

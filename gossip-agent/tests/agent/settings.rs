@@ -89,6 +89,7 @@ fn cluster_variable_keeps_the_whitespace_that_its_keys_file_has() {
     let mut command = gossip(&["agent", "--check", "--bind", "127.0.0.1:0", "--data-dir"]);
     let (_, text) = outcome(command.arg(dir.path()).env("GOSSIP_CLUSTER", "orders\r"));
     assert!(text.contains(" orders\r\n") && text.contains("part of the name\n"), "{text:?}");
+    assert_eq!(outcome(command.args(["--cluster", "orders"])).1, text);
 }
 
 #[test]
@@ -113,6 +114,9 @@ fn cluster_variable_keeps_the_whitespace_that_its_seeds_have() {
         seed.until("up", 2);
         assert_eq!(agent.get("/v1/info")["cluster"], **name);
         assert_eq!(agent.run(&["reload"]), (0, "nothing changed\n".into()));
+
+        let explicit = start(&[&key, "--join", &seed.address(), "--cluster", &cluster()]);
+        assert_eq!(explicit.get("/v1/info")["cluster"], cluster());
 
         let rejected = start(&[&wrong_key, "--join", &seed.address()]);
         assert_eq!(rejected.get("/v1/info")["cluster"], cluster());

@@ -17,7 +17,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::{Settings, http};
-use crate::cli::Udp;
+use crate::cli::{AgentOptions, Udp};
 
 /// The port of a seed that names none.
 const PORT: u16 = 7946;
@@ -31,14 +31,18 @@ pub(crate) fn untrimmed(cluster: &str) -> Option<String> {
 }
 
 /// Switches to the untrimmed name if the keys file has it or, without such a file, if the seeds accept only that name.
-pub(crate) async fn restore_whitespace(settings: &mut Settings) {
+///
+/// The keys file even overrides `--cluster`, because it opens under no other name. The seeds do not.
+pub(crate) async fn restore_whitespace(settings: &mut Settings, options: &AgentOptions) {
     let trimmed = &settings.cluster;
     let Some(untrimmed) = untrimmed(trimmed) else { return };
     if is_stored(settings, trimmed) {
         return;
     }
     if is_stored(settings, &untrimmed)
-        || (is_accepted(settings, &untrimmed).await && !is_accepted(settings, trimmed).await)
+        || (!options.has_cluster_flag
+            && is_accepted(settings, &untrimmed).await
+            && !is_accepted(settings, trimmed).await)
     {
         settings.cluster = untrimmed;
     }
