@@ -1,6 +1,7 @@
 //! The agent's settings. Each field declares a flag, its environment variable and its entry in the config file.
 
 mod de;
+mod handler_parser;
 
 use std::any::TypeId;
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use gossip_tokio::lease::Seat;
 use serde::Deserialize;
 use toml::Spanned;
 
+use self::handler_parser::HandlerParser;
 use crate::agent::handlers::handler::Handler;
 use crate::agent::health::check::Check;
 
@@ -312,7 +314,7 @@ pub(crate) struct AgentOptions {
     /// member uses. Its response to a query is its standard output and standard error, and empty output declines the
     /// query. SERF_TAG_* holds this agent's own tags. SERF_USER_LTIME and SERF_QUERY_LTIME are Unix times in
     /// milliseconds, so they differ between members.
-    #[arg(long = "handler", value_name = "WHEN=COMMAND")]
+    #[arg(long = "handler", value_name = "WHEN=COMMAND", value_parser = HandlerParser)]
     #[serde(deserialize_with = "de::parse_all")]
     pub(crate) handlers: Vec<Handler>,
     /// Log format [default: text]

@@ -155,6 +155,15 @@ fn check_prints_settings_or_their_fault() {
 }
 
 #[test]
+fn invalid_handler_is_refused_without_its_command() {
+    let (status, text) =
+        outcome(&mut gossip(&["agent", "--check", "--handler", "member-fail=echo SECRET"]));
+    assert_eq!(status, 2);
+    assert!(text.starts_with("error: invalid handler: unknown event `member-fail`"), "{text}");
+    assert!(!text.contains("SECRET"), "{text}");
+}
+
+#[test]
 fn datagram_budget_out_of_range_is_refused() {
     for bytes in ["255", "65001"] {
         let mut command = gossip(&["agent", "--check"]);
