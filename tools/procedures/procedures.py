@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable
+from pathlib import Path
 
 from deployment import Deployment
 from machine import SERVICE_PORT, Machine
@@ -13,19 +14,17 @@ from testbed.system import Failure, wait_for
 KEY_UNUSED_SECONDS = 5
 
 
+def restart(deployment: Deployment, program: Path | None = None) -> None:
+    """upgrades.md, "Upgrade or restart"."""
+    for machine in deployment.rolling_order():
+        machine.program = program or machine.program
+        machine.leave()
+        start_and_wait(machine)
+
+
 def upgrade(deployment: Deployment) -> None:
-    """upgrades.md, "Upgrade or restart"."""
-    for machine in deployment.rolling_order():
-        machine.program = deployment.setup.agent
-        machine.leave()
-        start_and_wait(machine)
-
-
-def restart(deployment: Deployment) -> None:
-    """upgrades.md, "Upgrade or restart"."""
-    for machine in deployment.rolling_order():
-        machine.leave()
-        start_and_wait(machine)
+    """A restart with the new binary."""
+    restart(deployment, deployment.setup.agent)
 
 
 def replace_machines(deployment: Deployment) -> None:
