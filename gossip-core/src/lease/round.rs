@@ -141,7 +141,7 @@ impl Round {
                     condition.ticket = ticket;
                 }
                 Decision::StaleTerm { greatest } => {
-                    condition.term = Some(greatest.saturating_add(1))
+                    condition.term = Some(greatest.saturating_add(1));
                 }
                 Decision::Full | Decision::Released => continue,
             }

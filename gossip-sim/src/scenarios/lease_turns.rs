@@ -69,6 +69,10 @@ fn run_incident(sim: &mut Sim, random: &mut Random) {
         sim.restart(node);
     }
     sim.run_for(Duration::from_millis(random.below(15_000)));
+    if fault == Fault::Leave(node) {
+        // It may still be leaving, and so count as present.
+        sim.restart(node);
+    }
     sim.end_faults();
 }
 
