@@ -38,6 +38,7 @@ impl Exporter {
             &Default::default(),
             &Default::default(),
             &Default::default(),
+            &Default::default(),
         );
         let mut values = Vec::new();
         for metric in list(&snapshot) {
@@ -121,6 +122,7 @@ mod tests {
             &connections,
             &SocketStats::default(),
             &Default::default(),
+            &Default::default(),
         );
         let listed = list(&snapshot);
         let samples = listed.iter().flat_map(|metric| &metric.samples).map(|sample| sample.value);
@@ -150,6 +152,7 @@ mod tests {
                 0,
                 &connections,
                 &sockets,
+                &Default::default(),
                 &Default::default(),
             ),
         );

@@ -13,7 +13,7 @@ fn holding() -> (Nodes, Lease) {
     ];
     let pending = gossip(&nodes, 0).lease("job").acquire();
     run(&nodes, 2 * DURATION);
-    let lease = pending.now_or_never().unwrap().unwrap();
+    let lease = pending.wait().unwrap();
     assert_eq!(lease.loss(), None);
     (nodes, lease)
 }
