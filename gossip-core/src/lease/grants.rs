@@ -124,7 +124,7 @@ impl Grants {
         }
     }
 
-    /// Queues a candidate, and grants the lease if it is first. An older candidate has a place so that it does not starve.
+    /// Queues a candidate, and grants the lease if it is first. An older candidate has a place, or it would starve.
     /// It need not be first, because it cannot make the voters agree on its ticket.
     fn enqueue(
         &mut self,

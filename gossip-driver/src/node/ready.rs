@@ -36,7 +36,7 @@ impl Gossip {
     /// member has joined, also for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good.
     /// Nodes that list each other as seeds form a cluster without this delay.
     ///
-    /// A [voter](crate::Builder::seat) with other seeds also waits until it votes, one lease duration after its start, so
+    /// A [voter](crate::Builder::seat) with other seeds also waits until it votes, a lease duration after its start, so
     /// that a rolling restart keeps the quorum. If only that is missing at the timeout, it logs a warning and is ready
     /// from then on, also for [`is_ready`](Self::is_ready). So choose a `timeout` above the lease duration.
     ///

@@ -48,7 +48,7 @@ impl Sim {
     /// than twice while it waits. Neither the application's load nor the faults of other members are an excuse.
     ///
     /// A member is undisturbed if for two lease durations it has had no pause and no clock step, and
-    /// [clear paths](Self::forbid_false_deaths) to a quorum of voters that vote and that it lists as live. A wait counts
+    /// [clear paths](Self::forbid_false_deaths) to a quorum of active voters that it lists as live. A wait counts
     /// from `max_rtt` after its start. That must be the network's greatest RTT, and at most an eighth of the duration.
     ///
     /// # Panics

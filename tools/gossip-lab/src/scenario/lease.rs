@@ -22,7 +22,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// The stream of randomness that chooses the moments.
 const STREAM: u64 = u64::MAX;
 
-/// Measures five candidates, three of them voters, and runs [`random_leases`] and [`random_lease_turns`] with many seeds.
+/// Measures five candidates, three of them voters, and runs [`random_leases`] and [`random_lease_turns`] per seed.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Lease {
     /// Number of runs with random faults, starting at --seed.
