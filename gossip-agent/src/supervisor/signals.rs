@@ -15,7 +15,7 @@ impl Signals {
         Ok(Self(vec![(Signal::TERM, unix::signal(SignalKind::terminate())?)]))
     }
 
-    /// Handles the other forwarded signals too. A later child no longer inherits that one is ignored, as under `nohup`.
+    /// Handles the other forwarded signals too. Children started after this do not inherit `SIG_IGN` from `nohup`.
     pub(crate) fn and_others(mut self) -> io::Result<Self> {
         for signal in [Signal::INT, Signal::QUIT, Signal::HUP, Signal::USR1, Signal::USR2] {
             self.0.push((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));

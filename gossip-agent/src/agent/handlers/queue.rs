@@ -30,7 +30,7 @@ pub(super) struct Queue {
     agent: Arc<Agent>,
     handler: Handler,
     events: Receiver<Arc<Event>>,
-    /// The events that were received and not yet returned, with the time of their receipt.
+    /// The events that were received and not yet returned, with their arrival times.
     deferred: VecDeque<(Arc<Event>, Instant)>,
 }
 
