@@ -1,8 +1,9 @@
-//! Node configuration and its three presets.
+//! Node configuration and its presets.
 
 use core::time::Duration;
 
 use crate::ConfigError;
+use crate::wire::MIN_BUDGET;
 
 const MILLI: Duration = Duration::from_millis(1);
 const CENTI: Duration = Duration::from_millis(10);
@@ -14,7 +15,8 @@ const HOUR: Duration = Duration::from_secs(3_600);
 ///
 /// Start from one of the presets, [`lan`](Self::lan), [`wan`](Self::wan) or [`local`](Self::local), and change
 /// individual settings with [`with`](Self::with). Each field documents its valid range and its value in each preset.
-/// Give all nodes of a cluster the same limits. Their timeouts and intervals may differ.
+/// For microcontrollers, start from [`embedded`](Self::embedded). Give all nodes of a cluster the same limits. Their
+/// timeouts and intervals may differ.
 ///
 /// The presets use the probe timings of HashiCorp memberlist, with a failure detector that marks members as dead
 /// sooner. For comparison, [`Config::lifeguard`] selects memberlist's detector and [`Config::swim`] selects plain SWIM.
@@ -36,13 +38,15 @@ const HOUR: Duration = Duration::from_secs(3_600);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Config {
-    /// The maximum size of an outgoing datagram in bytes, excluding IP and UDP headers. Range: 256 to 65,000, and at
-    /// least 640 in signed mode.
+    /// The maximum size of an outgoing datagram in bytes, excluding IP and UDP headers. Range: 116 to 65,000.
+    ///
+    /// The minimum depends on the [attached protocols](crate::NodeBuilder): 116 for membership, 156 with encryption, 244
+    /// with keys or topics, and 640 in signed mode.
     ///
     /// Keep it below the path MTU, because a fragmented datagram is lost if any fragment is lost. If the path drops
     /// full-size datagrams, large messages become gaps and the sender reports
-    /// [`LargeDatagramsLost`](crate::DetectorEvent::LargeDatagramsLost). 44 of these bytes are always reserved for
-    /// encryption.
+    /// [`LargeDatagramsLost`](crate::DetectorEvent::LargeDatagramsLost). A budget that allows encryption reserves 44
+    /// bytes for it, even in plaintext.
     ///
     /// With jumbo frames or a stream transport, 8,900 cuts the CPU time of large messages to about a third. Set it on
     /// all members, because a relay cannot forward a fragment that exceeds its own budget.
@@ -202,6 +206,13 @@ pub struct BroadcastConfig {
     ///
     /// Presets: 30 s.
     pub hold: Duration,
+    /// The minimum retransmission timeout (RTO), which otherwise follows the measured RTT. Range: 10 ms to 1 min.
+    ///
+    /// On a slow shared link, the RTT grows a hundredfold when all members send at once. Set this to the queueing delay
+    /// of such a burst, or spurious retransmissions can keep the link full.
+    ///
+    /// Presets: 10 ms.
+    pub min_rto: Duration,
 }
 
 /// Failure detector settings.
@@ -335,7 +346,7 @@ pub struct RepairConfig {
     ///
     /// Presets: LAN 200 ms, WAN 1 s, local 100 ms.
     pub interval: Duration,
-    /// The rate limit for anti-entropy over datagrams, in bytes per second. Range: 64 KiB to 1 GiB.
+    /// The rate limit for anti-entropy over datagrams, in bytes per second. Range: 16 to 1 GiB.
     ///
     /// Data that cannot be sent in time is dropped, and the receiver requests it again. A higher limit helps nodes that
     /// are far behind, and speeds up joins in clusters of thousands. A lower limit causes less loss on slow paths and
@@ -428,6 +439,15 @@ pub struct QueuesConfig {
     ///
     /// Presets: 2^14.
     pub max_transmits: usize,
+    /// The maximum number of pending operations of each kind. Range: 16 to 1,024.
+    ///
+    /// This bounds open queries and calls in each direction, cached responses, relayed probes and retransmission
+    /// requests. Beyond it, commands fail with [`Busy`](crate::CommandError::Busy) and peers retry. The packets in flight
+    /// and the history that detects duplicate queries and replays from restarted members shrink with it, so lower it
+    /// only to save memory on a slow link.
+    ///
+    /// Presets: 2^10.
+    pub max_pending: usize,
 }
 
 impl Config {
@@ -465,6 +485,7 @@ impl Config {
                 window_bytes: 8 << 20,
                 max_origins: 1 << 12,
                 hold: Duration::from_secs(30),
+                min_rto: CENTI,
             },
             detector: DetectorConfig {
                 kind: DetectorKind::Rings,
@@ -497,7 +518,11 @@ impl Config {
                 max_frame: 1 << 20,
                 max_in_flight: 64,
             },
-            queues: QueuesConfig { max_events: 1 << 16, max_transmits: 1 << 14 },
+            queues: QueuesConfig {
+                max_events: 1 << 16,
+                max_transmits: 1 << 14,
+                max_pending: 1 << 10,
+            },
         }
     }
 
@@ -549,6 +574,56 @@ impl Config {
         config
     }
 
+    /// Returns the preset for up to 16 microcontrollers on a slow shared link with frames of `mtu` bytes.
+    ///
+    /// The [minimum MTU](Self::datagram_budget) depends on the attached protocols. The node uses no streams, so each
+    /// value, call and response must fit in a frame. It differs from [`wan`](Self::wan) as follows:
+    ///
+    /// | | Limits | Times and rates |
+    /// | --- | --- | --- |
+    /// | Membership | 16 members | a probe every 10 s, rumours to 2 members every 2 s |
+    /// | Keys | 64 keys of 4 KiB in total, 4 per member | tombstones for 10 min |
+    /// | Topics | 1 KiB per message, a 6 KiB retransmit buffer, 32 publishers | retransmission for 2 min |
+    /// | Queues | 64 events, 32 transmits, 16 pending operations | anti-entropy at 256 B/s |
+    ///
+    /// The times suit a bus of 38,400 baud. On a slower one, lengthen them in proportion or use fewer nodes.
+    #[must_use]
+    pub const fn embedded(mtu: usize) -> Self {
+        let mut config = Self::wan();
+        config.datagram_budget = mtu;
+        config.leave_timeout = Duration::from_secs(30);
+        config.members.max = 16;
+        config.keys.max = 64;
+        config.keys.max_bytes = 4 << 10;
+        config.keys.max_per_member = 4;
+        config.keys.max_bytes_per_member = 1 << 10;
+        config.keys.grace = Duration::from_secs(600);
+        config.broadcast = BroadcastConfig {
+            max_payload: 1 << 10,
+            window: Duration::from_secs(120),
+            window_bytes: 6 << 10,
+            max_origins: 32,
+            hold: Duration::from_secs(120),
+            min_rto: Duration::from_secs(5),
+        };
+        config.detector.probe_interval = Duration::from_secs(10);
+        config.detector.probe_timeout = Duration::from_secs(6);
+        config.detector.indirect_probes = 2;
+        config.detector.suspicion_timeout = Duration::from_secs(20);
+        config.rumors = RumorsConfig {
+            interval: Duration::from_secs(2),
+            fanout: 2,
+            coalesce_delay: Duration::from_millis(200),
+        };
+        config.repair = RepairConfig { interval: Duration::from_secs(5), bytes_per_second: 256 };
+        config.join = JoinConfig { timeout: MINUTE, reconnect_interval: MINUTE };
+        config.requests.enabled = false;
+        config.requests.max_frame = 4 << 10;
+        config.requests.max_in_flight = 1;
+        config.queues = QueuesConfig { max_events: 64, max_transmits: 32, max_pending: 16 };
+        config
+    }
+
     /// Selects SWIM with Lifeguard's three extensions, as in memberlist, with alpha = 5 and beta = 6 (Dadgar et al.,
     /// arXiv 1707.00788).
     #[must_use]
@@ -591,7 +666,7 @@ impl Config {
         let Self {
             members, keys, broadcast, detector, rumors, repair, join, requests, queues, ..
         } = self;
-        check(self.datagram_budget, 256..=65_000, "datagram_budget", "256 to 65,000")?;
+        check(self.datagram_budget, MIN_BUDGET..=65_000, "datagram_budget", "116 to 65,000")?;
         check(self.leave_timeout, Duration::ZERO..=HOUR, "leave_timeout", "0 to 1 h")?;
         check(members.max, 2..=1 << 24, "members.max", "2 to 2^24")?;
         check(members.retention, SECOND..=720 * HOUR, "members.retention", "1 s to 30 days")?;
@@ -644,12 +719,7 @@ impl Config {
             "0 to rumors.interval",
         )?;
         check(repair.interval, CENTI..=HOUR, "repair.interval", "10 ms to 1 h")?;
-        check(
-            repair.bytes_per_second,
-            1 << 16..=1 << 30,
-            "repair.bytes_per_second",
-            "64 KiB to 1 GiB",
-        )?;
+        check(repair.bytes_per_second, 16..=1 << 30, "repair.bytes_per_second", "16 to 1 GiB")?;
         check(join.timeout, CENTI..=HOUR, "join.timeout", "10 ms to 1 h")?;
         check(join.reconnect_interval, CENTI..=HOUR, "join.reconnect_interval", "10 ms to 1 h")?;
         check(requests.timeout, CENTI..=10 * MINUTE, "requests.timeout", "10 ms to 10 min")?;
@@ -682,14 +752,16 @@ impl BroadcastConfig {
             "4 KiB to 2^40",
         )?;
         check(self.max_origins, 2..=1 << 20, "broadcast.max_origins", "2 to 2^20")?;
-        check(self.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h")
+        check(self.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h")?;
+        check(self.min_rto, CENTI..=MINUTE, "broadcast.min_rto", "10 ms to 1 min")
     }
 }
 
 impl QueuesConfig {
     pub(crate) fn validate(&self) -> Result<(), ConfigError> {
         check(self.max_events, 16..=1 << 24, "queues.max_events", "16 to 2^24")?;
-        check(self.max_transmits, 16..=1 << 20, "queues.max_transmits", "16 to 2^20")
+        check(self.max_transmits, 16..=1 << 20, "queues.max_transmits", "16 to 2^20")?;
+        check(self.max_pending, 16..=1_024, "queues.max_pending", "16 to 1,024")
     }
 }
 
@@ -783,7 +855,7 @@ mod tests {
     fn documentation_of_fields_states_preset_values() {
         let documentation = documentation();
         let [lan, wan, local] = [Config::lan(), Config::wan(), Config::local()].map(|c| values(&c));
-        assert_eq!(lan.len(), 40, "all fields are found");
+        assert_eq!(lan.len(), 42, "all fields are found");
         for (field, lan) in &lan {
             let [lan, wan, local] =
                 [lan, &wan[field], &local[field]].map(|value| prose(&field.1, value));
@@ -799,7 +871,7 @@ mod tests {
 
     #[test]
     fn presets_are_valid() {
-        for preset in [Config::local(), Config::lan(), Config::wan()] {
+        for preset in [Config::local(), Config::lan(), Config::wan(), Config::embedded(116)] {
             assert_eq!(preset.validate(), Ok(()));
             assert_eq!(preset.clone().lifeguard().validate(), Ok(()));
             assert_eq!(preset.swim().validate(), Ok(()));

@@ -397,9 +397,9 @@ impl FromStr for SealKeyId {
     }
 }
 
-/// Returns whether the encoded address is within its limit.
-pub(crate) fn fits(address: &impl Serialize) -> bool {
-    postcard::to_slice(address, &mut [0; MAX_ADDRESS]).is_ok()
+/// Returns the size of an address on the wire, or `usize::MAX` if it exceeds [`MAX_ADDRESS`].
+pub(crate) fn encoded_len(address: &impl Serialize) -> usize {
+    postcard::to_slice(address, &mut [0; MAX_ADDRESS]).map_or(usize::MAX, |bytes| bytes.len())
 }
 
 #[cfg(test)]

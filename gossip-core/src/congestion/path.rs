@@ -21,8 +21,8 @@ use crate::util::hash::HashKey;
 /// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
 const TARGET_DELAY: Micros = 20 * MILLISECOND;
 
-/// The longest timeout that backoff leads to.
-const MAX_BACKOFF: Micros = SECOND;
+/// The longest timeout that backoff leads to, as a multiple of the minimum RTO.
+const MAX_BACKOFF: u64 = 100;
 
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
 const COLD_START_GRACE: Micros = 300 * MILLISECOND;
@@ -316,12 +316,13 @@ impl<T: Copy> Path<T> {
         let progress_at = [&self.window, &uplink.window]
             .map(|window| if window.largest_acked < number { window.acked_at } else { at });
         let is_cold = micros_between(self.window.acked_at, at) > COLD_AFTER && self.timeouts == 0;
-        let timeout = self.rtt.probe_timeout() * if is_bulk { 3 } else { 2 } / 2;
+        let timeout =
+            self.rtt.probe_timeout().max(uplink.min_rto) * if is_bulk { 3 } else { 2 } / 2;
         // A few timeouts in a row are common under heavy loss, and a small packet is cheap to repeat.
         let prompt_tries = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
         // A duty moves from path to path, so each packet also has a backoff of its own.
         let doublings = self.backoff.max(tries).saturating_sub(prompt_tries);
-        let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF);
+        let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF * uplink.min_rto);
         let mut wait = timeout.max(backed_off);
         // Fragments that have overflowed a queue together must not return together.
         let jitter = |range: Micros| HashKey::new(at.as_micros(), number).hash(&[]) % range.max(1);

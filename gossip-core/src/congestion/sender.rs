@@ -16,13 +16,10 @@ use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, micros, micros
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::util::queue;
-use crate::{Instant, time};
+use crate::{BroadcastConfig, Instant, time};
 
-/// Bytes of the journal's window for each packet that may wait or be in flight, and the bounds of their number. What
-/// finds no room comes by request.
+/// Bytes of the journal's window for each packet that may wait or be in flight. What finds no room comes by request.
 const BYTES_PER_PACKET: usize = 256;
-const MIN_CAPACITY: usize = 1 << 12;
-const MAX_CAPACITY: usize = 1 << 15;
 
 /// The packets of one member. Its host names peers by a `P`, and routes packets by a `T`.
 #[derive(Clone, Debug)]
@@ -54,11 +51,23 @@ pub(crate) struct Sender<P, T> {
 }
 
 impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
-    /// Creates a sender whose memory is in proportion to `window_bytes`.
-    pub(crate) fn new(datagram_budget: usize, window_bytes: usize, secret: HashKey) -> Self {
+    /// Creates a sender whose memory is in proportion to `window_bytes`, within bounds that `max_pending` sets.
+    pub(crate) fn new(
+        datagram_budget: usize,
+        config: &BroadcastConfig,
+        max_pending: usize,
+        secret: HashKey,
+    ) -> Self {
+        let capacity =
+            (config.window_bytes / BYTES_PER_PACKET).clamp(4 * max_pending, 32 * max_pending);
+        let uplink = Uplink::new(datagram_budget as u64, micros(config.min_rto));
+        Self::with_capacity(uplink, capacity, secret)
+    }
+
+    fn with_capacity(uplink: Uplink, capacity: usize, secret: HashKey) -> Self {
         Self {
-            uplink: Uplink::new(datagram_budget as u64),
-            capacity: (window_bytes / BYTES_PER_PACKET).clamp(MIN_CAPACITY, MAX_CAPACITY),
+            uplink,
+            capacity,
             paths: Vec::new(),
             outstanding: Outstanding::new(secret),
             ready: BinaryHeap::new(),
@@ -366,9 +375,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.unsent.retain(|(_, packet)| packet.since + lifetime > now);
         self.paths.retain(|(_, path)| !path.is_empty() || now < path.used_at + lifetime / 2);
         if self.paths.is_empty() {
-            let datagram_size = self.uplink.window.datagram_size as usize;
-            *self =
-                Self::new(datagram_size, self.capacity * BYTES_PER_PACKET, self.outstanding.secret);
+            let uplink = Uplink::new(self.uplink.window.datagram_size, self.uplink.min_rto);
+            *self = Self::with_capacity(uplink, self.capacity, self.outstanding.secret);
         }
     }
 

@@ -23,7 +23,16 @@ fn id(sequence: u32) -> PacketId {
 impl Bench {
     fn new() -> Self {
         let now = Instant::from_micros(100 * SECOND);
-        Self { sender: Sender::new(DATAGRAM, 8 << 20, HashKey::new(1, 2)), now, last: 0 }
+        Self {
+            sender: Sender::new(
+                DATAGRAM,
+                &crate::Config::lan().broadcast,
+                1_024,
+                HashKey::new(1, 2),
+            ),
+            now,
+            last: 0,
+        }
     }
 
     fn packet(&mut self, is_bulk: bool) -> Packet<u32> {

@@ -41,7 +41,8 @@ pub(super) struct Uplink {
     pub(super) window: CongestionWindow,
     /// Packet numbers count from 1, over all peers.
     pub(super) next_number: u64,
-    /// The shortest timeout on any path. Paths with little traffic would each learn of a shared queue too late.
+    pub(super) min_rto: Micros,
+    /// Raises the timeout of all paths. Paths with little traffic would each learn of a shared queue too late.
     pub(super) lateness: Lateness,
     pacer: Pacer,
     /// When the pacer lets the next packet go, if one waits for that.
@@ -55,10 +56,11 @@ pub(super) struct Uplink {
 }
 
 impl Uplink {
-    pub(super) fn new(datagram_size: u64) -> Self {
+    pub(super) fn new(datagram_size: u64, min_rto: Micros) -> Self {
         Self {
             window: CongestionWindow::new(datagram_size),
             next_number: 1,
+            min_rto,
             lateness: Lateness::default(),
             pacer: Pacer::default(),
             paced_until: None,

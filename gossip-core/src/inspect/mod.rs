@@ -61,7 +61,7 @@ impl Inspector {
             [HashKey::of_cluster(name), HashKey::of_signed_cluster(name), swarm, signed_swarm]
                 .map(HashKey::mark)
         });
-        Self { stamps, seal: Seal::new(ring, &[0; 32], b"", HashKey::new(0, 0), 1) }
+        Self { stamps, seal: Seal::new(ring, &[0; 32], b"", HashKey::new(0, 0), 1, 1) }
     }
 
     /// Returns `true` if the bytes look like a datagram of this cluster, or of any cluster if no name was given.

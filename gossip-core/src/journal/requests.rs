@@ -33,10 +33,6 @@ const TRIES_PER_HOLD: u32 = 48;
 /// Number of requests for an origin that is known only from a [`Have`].
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
 
-/// Number of origins with open requests beyond which a member ignores a [`Have`] of an unknown origin. One peer can
-/// take a sixteenth of that.
-const MAX_WANTS: usize = 1_024;
-
 impl<P: Copy + Eq> Journal<P> {
     /// Returns the age in milliseconds from which on this member needs no message. It allows for an unmeasured RTT.
     pub(super) fn max_age(&self, host: &impl Host) -> u32 {
@@ -154,7 +150,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
         let (source, announced) = (Some(from), have.high);
         let share = || self.wants.values().filter(|want| want.source == source).count();
-        let has_room = || self.wants.len() < MAX_WANTS && share() < MAX_WANTS / 16;
+        let has_room = || self.wants.len() < self.max_pending && share() < self.max_pending / 16;
         let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
         match known.or_else(|| has_room().then_some((now + wait, Want::new(now)))) {
             Some((at, want)) => self.wants.set(name, at, Want { source, announced, ..want }),

@@ -68,7 +68,8 @@ impl Member {
         let mut host = Application { now, limits, stats: Default::default(), gaps: Vec::new() };
         let (own, format) = (Name { short: ShortId(0), ..ORIGIN }, Format::new(0, 0, 1_200));
         let (window, secret) = (host.limits.window, HashKey::new(1, 2));
-        let mut journal = Journal::new(Instant::ORIGIN, own, (format, TOPIC), window, secret);
+        let mut journal =
+            Journal::new(Instant::ORIGIN, own, (format, TOPIC), window, 1_024, secret);
         journal.insert_origin(&mut host, ORIGIN, author());
         Self { host, journal }
     }

@@ -13,7 +13,7 @@ use crate::membership::Membership;
 use crate::signed::Signature;
 use crate::time::WallTime;
 use crate::util::rng::Rng;
-use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::wire::max_body;
 use crate::{Address, CommandError, MAX_KEY, NodeId, Scope};
 
 impl ReplicatedKeys {
@@ -60,8 +60,8 @@ impl ReplicatedKeys {
         };
         let is_signed = base.state.table.proofs.is_some();
         let signature = if is_signed { size_of::<Signature>() } else { 0 };
-        let rest = SEAL + ENVELOPE + HEADER + 1 + KeyRecord::OVERHEAD + signature + key;
-        whole.checked_sub(rest)
+        let rest = 1 + KeyRecord::OVERHEAD + signature + key;
+        max_body(whole).checked_sub(rest)
     }
 
     fn on_written<A: Address>(

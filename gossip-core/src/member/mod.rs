@@ -14,6 +14,7 @@ mod addresses;
 mod annotations;
 mod changes;
 mod groups;
+pub(crate) mod limits;
 mod merge;
 pub(crate) mod message;
 mod peers;

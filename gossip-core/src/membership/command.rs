@@ -4,12 +4,12 @@ use alloc::vec::Vec;
 
 use super::Membership;
 use super::protocol::{Notice, Protocols};
-use crate::id::fits;
+use crate::id::encoded_len;
+use crate::member::limits::{max_address, max_meta};
 use crate::member::{Accusation, Level, Phase};
-use crate::signed::RECORD_PROOF;
 use crate::transport::draft::Draft;
 use crate::transport::requests::RequestKind;
-use crate::{Address, CommandError, Config, JoinId, MAX_ADDRESS, MAX_META, NodeId, Tags};
+use crate::{Address, CommandError, JoinId, NodeId, Tags};
 
 impl<A: Address> Membership<A> {
     pub(crate) fn join(&mut self, seeds: Vec<A>) -> JoinId {
@@ -67,7 +67,9 @@ impl<A: Address> Membership<A> {
     }
 
     pub(crate) fn set_meta(&mut self, meta: &[u8]) -> Result<(), CommandError> {
-        let limit = max_meta(&self.state.config, self.state.table.proofs.is_some());
+        let table = &self.state.table;
+        let address = table.local().member.address();
+        let limit = max_meta(&self.state.config, address, table.proofs.is_some());
         if meta.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
@@ -87,8 +89,11 @@ impl<A: Address> Membership<A> {
     }
 
     pub(crate) fn set_address(&mut self, address: A) -> Result<(), CommandError> {
-        if !fits(&address) {
-            return Err(CommandError::TooLarge { limit: MAX_ADDRESS });
+        // The next claim may still carry the previous metadata.
+        let meta_len = self.meta().len().max(self.state.table.local().member.claim.meta.len());
+        let limit = max_address(&self.state.config, meta_len);
+        if encoded_len(&address) > limit {
+            return Err(CommandError::TooLarge { limit });
         }
         if !address.is_assignable() {
             return Err(CommandError::NotAssignable);
@@ -127,27 +132,4 @@ impl<A: Address> Membership<A> {
             Ok(())
         }
     }
-}
-
-impl Config {
-    /// Returns the maximum metadata size in bytes, for a node that does not use signed mode.
-    ///
-    /// This is [`MAX_META`], or less if [`datagram_budget`](Self::datagram_budget) is small.
-    #[must_use]
-    pub fn max_meta(&self) -> usize {
-        max_meta(self, false)
-    }
-}
-
-/// Returns the number of bytes of metadata that fit into a datagram with the rest of a record.
-pub(crate) fn max_meta(config: &Config, is_signed: bool) -> usize {
-    use crate::wire::{ENVELOPE, HEADER, SEAL};
-    // The largest record without address and metadata.
-    const REST: usize = 78;
-    let proof = if is_signed { RECORD_PROOF } else { 0 };
-    MAX_META.min(
-        config
-            .datagram_budget
-            .saturating_sub(SEAL + ENVELOPE + HEADER + REST + MAX_ADDRESS + proof),
-    )
 }

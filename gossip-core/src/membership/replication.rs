@@ -212,12 +212,10 @@ impl Replication {
                 content: Content::Answer { records, wants, more },
             }) => {
                 write_want(writer, *set, wants, &mut cx.transport.scratch);
-                let whole = writer.len() + writer.room();
-                writer.limit(whole.saturating_sub(SYNC_END_LEN));
-                let more = self.rumors.write_records(cx, view, records, writer)
-                    || !wants.is_empty()
-                    || *more;
-                writer.limit(whole);
+                let has_rest = writer.with_reserve(SYNC_END_LEN, |writer| {
+                    self.rumors.write_records(cx, view, records, writer)
+                });
+                let more = has_rest || !wants.is_empty() || *more;
                 writer.put(set.kind(SYNC_END), &SyncEnd { digest: view.digest(), more });
                 false
             }

@@ -4,11 +4,11 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::attached::{Attached, Attachments};
-use crate::id::{ShortId, fits};
+use crate::id::{ShortId, encoded_len};
 use crate::keys::ReplicatedKeys;
+use crate::member::limits::{max_address, max_meta};
 use crate::member::{Claim, Group, Phase, Table, VERSIONS};
 use crate::membership::Membership;
-use crate::membership::command::max_meta;
 use crate::membership::context::State;
 use crate::seal::Seal;
 use crate::signed::Proofs;
@@ -16,9 +16,11 @@ use crate::time::WallTime;
 use crate::topics::Topics;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
-use crate::{
-    Address, Config, ConfigError, Incarnation, Instant, KeyRing, Local, MAX_ADDRESS, Member, Node,
-};
+use crate::wire::MIN_ENCRYPTED_BUDGET;
+use crate::{Address, Config, ConfigError, Incarnation, Instant, KeyRing, Local, Member, Node};
+
+/// The smallest datagram that holds any message of keys and topics, with encryption.
+const MIN_DATA_BUDGET: usize = 244;
 
 /// The smallest datagram that holds any signed record without metadata.
 const MIN_SIGNED_BUDGET: usize = 640;
@@ -152,6 +154,7 @@ impl<A: Address> NodeBuilder<A> {
                 &setup.process,
                 table.secret,
                 config.members.max as usize,
+                config.queues.max_pending,
             );
             seal.on_keyring_changed(&mut node.membership);
             node.attached.attach_seal(seal);
@@ -168,8 +171,8 @@ impl<A: Address> NodeBuilder<A> {
     // This stack frame holds the whole membership state, so it must not be merged into a firmware's main loop.
     #[inline(never)]
     pub fn build(self, now: Instant, entropy: [u8; 32]) -> Result<Node<A>, ConfigError> {
+        self.validate()?;
         let Self { mut local, config, keys, topics, seal } = self;
-        config.validate()?;
         if seal.is_none() && !local.key_ring.keys.is_empty() {
             return Err(ConfigError::SealNotAttached);
         }
@@ -196,6 +199,22 @@ impl<A: Address> NodeBuilder<A> {
         node.run_effects();
         Ok(node)
     }
+
+    /// Checks that the datagram budget suffices for the attached protocols, and that all settings are in range.
+    fn validate(&self) -> Result<(), ConfigError> {
+        let has_data = self.keys.is_some() || self.topics.is_some();
+        let minimums = [
+            (self.local.identity.is_some(), MIN_SIGNED_BUDGET, "at least 640 for a signed node"),
+            (has_data, MIN_DATA_BUDGET, "at least 244 with keys or topics"),
+            (self.seal.is_some(), MIN_ENCRYPTED_BUDGET, "at least 156 with encryption"),
+        ];
+        for (applies, minimum, bounds) in minimums {
+            if applies && self.config.datagram_budget < minimum {
+                return Err(ConfigError::OutOfBounds { field: "datagram_budget", bounds });
+            }
+        }
+        self.config.validate()
+    }
 }
 
 /// Validates `local` and returns a member list that contains only its record.
@@ -209,18 +228,15 @@ fn table<A: Address>(
     let identity = local.identity.take();
     if let Some(identity) = &identity {
         local.id = identity.id();
-        if config.datagram_budget < MIN_SIGNED_BUDGET {
-            let (field, bounds) = ("datagram_budget", "at least 640 for a signed node");
-            return Err(ConfigError::OutOfBounds { field, bounds });
-        }
     }
-    let limit = max_meta(config, identity.is_some());
+    let address = local.address.clone().canonical();
+    let limit = max_meta(config, &address, identity.is_some());
     if local.meta.len() > limit {
         return Err(ConfigError::Meta { limit });
     }
-    let address = local.address.clone().canonical();
-    if !fits(&address) {
-        return Err(ConfigError::Address { limit: MAX_ADDRESS });
+    let limit = max_address(config, local.meta.len());
+    if encoded_len(&address) > limit {
+        return Err(ConfigError::Address { limit });
     }
     if !address.is_assignable() {
         return Err(ConfigError::NotAssignable);

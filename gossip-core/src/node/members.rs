@@ -211,7 +211,8 @@ impl<A: Address> Node<A> {
     ///
     /// # Errors
     ///
-    /// - [`CommandError::TooLarge`] if the encoded address exceeds [`MAX_ADDRESS`](crate::MAX_ADDRESS) bytes.
+    /// - [`CommandError::TooLarge`] if the encoded address exceeds [`MAX_ADDRESS`](crate::MAX_ADDRESS) bytes, or the
+    ///   room that a small datagram leaves beside the [metadata](Config::max_meta).
     /// - [`CommandError::NotAssignable`] if the address cannot identify a node.
     /// - [`CommandError::Stopped`] if this node has stopped.
     pub fn set_address(&mut self, now: Instant, address: A) -> Result<(), CommandError> {

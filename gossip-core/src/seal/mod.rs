@@ -143,8 +143,9 @@ impl Seal {
         process: &[u8],
         secret: HashKey,
         max_members: usize,
+        max_pending: usize,
     ) -> Self {
-        let max_evicted = SESSIONS_PER_MEMBER * max_members + ENDED_SESSIONS;
+        let max_evicted = SESSIONS_PER_MEMBER * max_members + ENDED_SESSIONS.min(max_pending);
         Self {
             secrets: ring.keys.into_iter().map(KeyringEntry::new).collect(),
             mode: ring.mode,

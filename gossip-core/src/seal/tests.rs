@@ -24,7 +24,7 @@ fn key(byte: u8) -> SealKey {
 }
 
 fn seal(ring: impl Into<KeyRing>) -> Seal {
-    Seal::new(ring.into(), &[7; 32], b"alice", HashKey::new(1, 2), 100)
+    Seal::new(ring.into(), &[7; 32], b"alice", HashKey::new(1, 2), 100, usize::MAX)
 }
 
 fn bob() -> Receiver<'static> {
@@ -127,7 +127,14 @@ fn recorded_bytes_are_refused_after_many_sessions() {
         [(Channel::Datagram, 16, 200), (Channel::Request, 10_000, 3_000)]
     {
         let start = |process: &str| {
-            Seal::new(key(7).into(), &[7; 32], process.as_bytes(), HashKey::new(1, 2), max_members)
+            Seal::new(
+                key(7).into(),
+                &[7; 32],
+                process.as_bytes(),
+                HashKey::new(1, 2),
+                max_members,
+                usize::MAX,
+            )
         };
         let mut node = start("receiver");
         let mut take = |at: u64, bytes: &[u8]| {

@@ -28,7 +28,7 @@ pub(super) fn from_keyring(
     process: &[u8],
     secret: HashKey,
 ) -> Result<Option<Box<Seal>>, ConfigError> {
-    let seal = Seal::new(ring, entropy, process, secret, MAX_SESSIONS);
+    let seal = Seal::new(ring, entropy, process, secret, MAX_SESSIONS, usize::MAX);
     if seal.is_off() {
         return Ok(None);
     }

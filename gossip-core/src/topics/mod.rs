@@ -44,7 +44,11 @@ impl Topics {
         let own = OriginName { short: table.local().short, generation_tag: table.local_tag() };
         Self {
             broadcast: Dormant::new(Broadcast::new(state.now, own, &state.config, table.secret)),
-            queries: Dormant::new(Queries::new(entropy, table.secret)),
+            queries: Dormant::new(Queries::new(
+                entropy,
+                state.config.queues.max_pending,
+                table.secret,
+            )),
             copy_acks: CopyAcks::new(),
         }
     }

@@ -31,7 +31,7 @@ pub(crate) const SEAL_HEADER: usize = 28;
 /// Bytes of the authentication tag, at the end.
 pub(crate) const SEAL_TAG: usize = 16;
 
-/// Bytes reserved for encryption in every datagram and frame.
+/// Bytes that encryption adds to a datagram or frame.
 pub(crate) const SEAL: usize = SEAL_HEADER + SEAL_TAG;
 
 /// Bytes of the check at the end of a datagram or frame. It uses a part of the reserve for encryption.
@@ -39,6 +39,26 @@ pub(crate) const CHECKSUM: usize = 4;
 
 /// Bytes of a kind and of the longest length of a message in a datagram.
 pub(crate) const HEADER: usize = 4;
+
+/// The smallest datagram budget. It holds any membership message in plaintext.
+pub(crate) const MIN_BUDGET: usize = 116;
+
+/// The smallest budget that has the whole reserve for encryption.
+pub(crate) const MIN_ENCRYPTED_BUDGET: usize = MIN_BUDGET - CHECKSUM + SEAL;
+
+/// Returns the bytes for messages in a datagram or frame of at most `budget` bytes.
+///
+/// A budget that allows encryption reserves room for it, even in plaintext. All nodes with that budget can then relay
+/// each other's messages, whether they encrypt or not.
+pub(crate) fn capacity(budget: usize) -> usize {
+    let reserve = (CHECKSUM + budget.saturating_sub(MIN_BUDGET)).min(SEAL);
+    budget.saturating_sub(ENVELOPE + reserve)
+}
+
+/// Returns the largest message body in a datagram or frame of at most `budget` bytes.
+pub(crate) fn max_body(budget: usize) -> usize {
+    capacity(budget).saturating_sub(HEADER)
+}
 
 /// A member sends at most this many times the bytes that it received to an address that is not
 /// verified, so that a forged source address cannot use it as an amplifier.

@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 use smallvec::SmallVec;
 
 use super::kind::PADDING;
-use super::{ENVELOPE, Envelope, SEAL};
+use super::{Envelope, capacity};
 use crate::id::ShortId;
 
 /// The kinds written, each with the number of its messages.
@@ -62,7 +62,7 @@ impl<'b> Writer<'b> {
             Buffer::Frame(bytes) => bytes,
         };
         let len = envelope.begin(space, own);
-        let max_limit = (budget + len).saturating_sub(SEAL + ENVELOPE);
+        let max_limit = len + capacity(budget);
         Self { buffer, len, limit: max_limit, max_limit, sent: Sent::new(), envelope }
     }
 
@@ -91,6 +91,24 @@ impl<'b> Writer<'b> {
     /// Returns the number of bytes that still fit.
     pub(crate) fn room(&self) -> usize {
         self.limit.saturating_sub(self.len)
+    }
+
+    /// Returns the number of bytes that fit while it is empty and not [limited](Self::limit).
+    pub(crate) fn capacity(&self) -> usize {
+        self.max_limit - self.envelope.header_len()
+    }
+
+    /// Calls `write`, and keeps `reserved` bytes free for a message that must follow.
+    pub(crate) fn with_reserve<T>(
+        &mut self,
+        reserved: usize,
+        write: impl FnOnce(&mut Self) -> T,
+    ) -> T {
+        let limit = self.limit;
+        self.limit = limit.saturating_sub(reserved).max(self.len);
+        let result = write(self);
+        self.limit = limit;
+        result
     }
 
     /// Returns whether the present limit is below that of the buffer or frame.

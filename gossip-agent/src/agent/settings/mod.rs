@@ -18,7 +18,6 @@ use std::time::Duration;
 
 use gossip_core::KeysConfig;
 use gossip_core::lease::{Leases, Seat};
-use gossip_tokio::config::ConfigError;
 use gossip_tokio::{Config, KeyRing, SealMode};
 
 use self::error::SettingsError;
@@ -175,15 +174,11 @@ fn preset(profile: Profile) -> Config {
     }
 }
 
-/// Returns the given datagram size if the protocol accepts it, or the default of the profile.
+/// Returns the given datagram size if it is in range, or the default of the profile.
 fn read_datagram_budget(profile: Profile, given: Option<usize>) -> Result<usize, SettingsError> {
-    let preset = preset(profile);
-    let bytes = given.unwrap_or(preset.datagram_budget);
-    match preset.with(|config| config.datagram_budget = bytes).validate() {
-        Err(ConfigError::OutOfBounds { bounds, .. }) => {
-            Err(SettingsError::DatagramBudget { bytes, bounds })
-        }
-        _ => Ok(bytes),
+    match given.unwrap_or(preset(profile).datagram_budget) {
+        bytes @ 256..=65_000 => Ok(bytes),
+        bytes => Err(SettingsError::DatagramBudget { bytes, bounds: "256 to 65,000" }),
     }
 }
 

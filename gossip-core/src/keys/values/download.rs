@@ -18,9 +18,6 @@ use crate::util::rng::Rng;
 use crate::wire::keys::{Import, PieceWant, ValuePosition};
 use crate::{Address, Instant, NodeId, time};
 
-/// Number of values in the queue. One member can fill half of it, and anti-entropy finds the rest later.
-const MAX_WANTED: usize = 1_024;
-
 /// Number of members whose state is kept, of requests in flight, and of incomplete values in memory.
 const MAX_PEERS: usize = 32;
 const MAX_REQUESTS: usize = 2;
@@ -112,7 +109,9 @@ impl Downloads {
     ) {
         let index = self.position(key).unwrap_or(self.wanted.len());
         if index == self.wanted.len() {
-            if index == MAX_WANTED || self.offered_by(from).count() >= MAX_WANTED / 2 {
+            // One member may take half of the room.
+            let max = cx.config.queues.max_pending;
+            if index == max || self.offered_by(from).count() >= max / 2 {
                 return;
             }
             self.wanted.push(Wanted::new(key));

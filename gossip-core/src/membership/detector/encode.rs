@@ -12,6 +12,9 @@ use crate::wire::kind::{ACK, INDIRECT_ACK, NACK, PING, PING_REQUEST, ROOTS, STAN
 use crate::wire::{NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
+/// Bytes of a ping without a key digest.
+const PING_LEN: usize = 15;
+
 impl DetectorDraft {
     /// Writes the message. `replica` is the set of records that an attached protocol replicates.
     pub(crate) fn write<A: Address>(
@@ -25,7 +28,8 @@ impl DetectorDraft {
         match *self {
             Self::Ping { nonce, target_tag, attach, ring } => {
                 // The receiver should know the sender before it answers.
-                write_attached(cx, writer, attach);
+                let ping_len = PING_LEN + if keys == 0 { 0 } else { size_of_val(&keys) };
+                writer.with_reserve(ping_len, |writer| write_attached(cx, writer, attach));
                 let ring = ring.unwrap_or(Ping::NO_RING);
                 writer.put(PING, &Ping { nonce, target_tag, digest, ring, keys });
             }

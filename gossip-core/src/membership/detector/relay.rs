@@ -37,7 +37,7 @@ impl FailureDetector {
         target: NodeId,
         nonce: u32,
     ) {
-        if self.forwarded.len() >= MAX_RELAYS {
+        if self.forwarded.len() >= MAX_RELAYS.min(cx.config.queues.max_pending) {
             cx.stats.detector.relays_dropped += 1;
             return;
         }

@@ -250,7 +250,7 @@ impl FailureDetector {
         let suspected = suspicion.map_or(cx.now, |suspicion| suspicion.heard_at);
         let verdict =
             KnownVerdict { incarnation: None, suspected, declared: cx.now, probe: Some(probe) };
-        self.verdicts.insert(id, verdict, cx.config.members.retention);
+        self.verdicts.insert(id, verdict, cx.config);
     }
 
     /// Handles the answer of a member that was presumed dead.

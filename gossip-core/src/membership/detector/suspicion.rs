@@ -444,7 +444,7 @@ impl FailureDetector {
             declared: cx.now,
             probe: suspicion.and_then(|suspicion| suspicion.evidence),
         };
-        self.verdicts.insert(id, verdict, cx.config.members.retention);
+        self.verdicts.insert(id, verdict, cx.config);
     }
 }
 

@@ -1,10 +1,8 @@
 //! The last verdicts, and their evidence.
 
-use core::time::Duration;
-
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
-use crate::{FailedProbe, Incarnation, Instant, NodeId};
+use crate::{Config, FailedProbe, Incarnation, Instant, NodeId};
 
 /// Number of verdicts whose evidence a node remembers.
 const MAX_VERDICTS: usize = 256;
@@ -36,15 +34,15 @@ impl Verdicts {
         self.0.remove(id);
     }
 
-    /// Remembers a verdict for `retention`. The oldest one gives way to it.
-    pub(super) fn insert(&mut self, id: NodeId, verdict: KnownVerdict, retention: Duration) {
+    /// Remembers a verdict for `members.retention`. The oldest one gives way to it.
+    pub(super) fn insert(&mut self, id: NodeId, verdict: KnownVerdict, config: &Config) {
         while self.0.pop(verdict.declared).is_some() {}
-        if self.0.len() >= MAX_VERDICTS
+        if self.0.len() >= MAX_VERDICTS.min(config.queues.max_pending)
             && let Some(oldest) = self.0.next()
         {
             self.0.pop(oldest);
         }
-        self.0.set(id, verdict.declared + retention, verdict);
+        self.0.set(id, verdict.declared + config.members.retention, verdict);
     }
 }
 
@@ -55,6 +53,7 @@ mod tests {
     use alloc::string::ToString;
     use alloc::vec;
     use alloc::vec::Vec;
+    use core::time::Duration;
 
     use super::*;
 

@@ -6,7 +6,7 @@ use core::time::Duration;
 use crate::membership::Membership;
 use crate::transport::draft::{DirectDraft, Draft};
 use crate::transport::requests::RequestKind;
-use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::wire::max_body;
 use crate::{Address, CommandError, Config, NodeId, SendId};
 
 /// Bytes of a payload message besides header and payload: the sender's id, the target tag and a
@@ -32,7 +32,7 @@ impl Delivery {
             Self::Request if config.requests.enabled => config.requests.max_frame,
             Self::Request => return Err(CommandError::RequestsDisabled),
         };
-        Ok(whole - SEAL - ENVELOPE - HEADER - PAYLOAD_OVERHEAD)
+        Ok(max_body(whole) - PAYLOAD_OVERHEAD)
     }
 }
 

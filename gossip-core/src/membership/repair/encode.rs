@@ -81,8 +81,9 @@ fn write_descent(
     prefixes: &mut Prefixes,
     scratch: &mut Vec<u8>,
 ) -> bool {
+    let max_listed = LIST_THRESHOLD.min((writer.capacity() - HEADER - 12) / 8);
     while let Some(&prefix) = prefixes.last() {
-        let written = if view.count(prefix) <= LIST_THRESHOLD {
+        let written = if view.count(prefix) <= max_listed {
             write_list(set, view, writer, prefix, scratch)
         } else {
             write_digests(set, view, writer, prefix, 0)

@@ -13,7 +13,7 @@ use crate::journal::publisher::Room;
 use crate::member::Group;
 use crate::membership::context::Context;
 use crate::signed::Signature;
-use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::wire::max_body;
 use crate::{Address, Config, Instant};
 
 /// Time between two checks of whether fragments may leave.
@@ -48,7 +48,7 @@ pub(super) struct Flow {
 /// Returns the bytes of a payload that fit into a datagram.
 pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
     let signature = if cx.table.proofs.is_some() { size_of::<Signature>() } else { 0 };
-    cx.config.datagram_budget - SEAL - ENVELOPE - HEADER - MessageCopy::OVERHEAD - signature
+    max_body(cx.config.datagram_budget) - MessageCopy::OVERHEAD - signature
 }
 
 /// Returns the rate limit of fragments in bytes per second, if anything but acks bounds their rate: a slow link, or old

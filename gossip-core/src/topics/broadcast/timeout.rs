@@ -9,9 +9,6 @@ use crate::membership::timing::probe::{ack_timeout, expected_ack_time};
 use crate::util::rtt::Rtt;
 use crate::{Address, NodeId};
 
-/// The shortest timeout.
-const MIN_TIMEOUT: Duration = Duration::from_millis(10);
-
 /// Returns the time to wait for any member.
 pub(super) fn for_any_member<A>(cx: &Context<'_, A>) -> Duration {
     bounded(cx, cx.paths.timeout())
@@ -47,7 +44,7 @@ pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Du
 /// Returns a timeout within its bounds, or a guess without one.
 fn bounded<A>(cx: &Context<'_, A>, timeout: Option<Duration>) -> Duration {
     let longest = ack_timeout(cx, Rtt::UNKNOWN);
-    timeout.unwrap_or(longest / 16).clamp(MIN_TIMEOUT.min(longest), longest)
+    timeout.unwrap_or(longest / 16).clamp(cx.config.broadcast.min_rto.min(longest), longest)
 }
 
 /// Returns the zones of this node and of a member, if messages go by zones. The members without one may be anywhere.

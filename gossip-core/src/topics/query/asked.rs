@@ -14,9 +14,6 @@ use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Instant, NodeId, Topic};
 
-/// Number of entries that are not [needed](Entry::is_needed), and are kept in case their requesters retry.
-const MAX_CACHED: usize = 1_024;
-
 /// Number of calls that a member can have open.
 const SLOTS: usize = 128;
 
@@ -92,6 +89,8 @@ impl Entry {
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
     all: Deadlines<QuestionId, Entry>,
+    /// Number of entries that are not [needed](Entry::is_needed), and are kept in case their requesters retry.
+    max_cached: usize,
     load: Load,
     pub(super) waiting: Waiting,
     /// These are separate, so that a flood of one kind does not evict the other.
@@ -121,13 +120,14 @@ pub(super) enum AnswerError {
 }
 
 impl Questions {
-    pub(super) fn new(secret: HashKey) -> Self {
+    pub(super) fn new(max_pending: usize, secret: HashKey) -> Self {
         Self {
             all: Deadlines::new(secret),
-            load: Load::new(secret),
-            waiting: Waiting::default(),
-            finished_calls: Finished::new(secret),
-            finished_queries: Finished::new(secret),
+            max_cached: max_pending,
+            load: Load::new(max_pending, secret),
+            waiting: Waiting::new(8 * max_pending),
+            finished_calls: Finished::new(4 * max_pending, secret),
+            finished_queries: Finished::new(4 * max_pending, secret),
         }
     }
 
@@ -268,7 +268,7 @@ impl Questions {
     pub(super) fn admit(&mut self, now: Instant, question: &Incoming) {
         let &Incoming { id, flow, slot, due, end, .. } = question;
         self.waiting.remove(id);
-        if self.all.len() >= self.load.len() + MAX_CACHED
+        if self.all.len() >= self.load.len() + self.max_cached
             && let Some(first) =
                 self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due))
         {

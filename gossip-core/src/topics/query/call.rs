@@ -23,8 +23,7 @@ use crate::transport::draft::QueryDraft;
 use crate::transport::requests::{MAX_BYTES_PER_MEMBER, Requests};
 use crate::{Address, Bottleneck, CommandError, Config, Instant, NodeId};
 
-/// Number of open calls in all, and on one topic of one member. A slow topic leaves slots to the others.
-const MAX_CALLS: usize = 1_024;
+/// Number of open calls on one topic of one member. A slow topic leaves slots to the others.
 const MAX_CALLS_PER_TOPIC: usize = 32;
 
 /// Bytes of open calls on one topic of a member from which on a further large one waits.
@@ -109,7 +108,7 @@ impl Queries {
                 }
             }
         }
-        if all >= MAX_CALLS {
+        if all >= config.queues.max_pending {
             return Err(Bottleneck::Node);
         }
         if slots == u128::MAX

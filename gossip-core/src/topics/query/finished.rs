@@ -5,20 +5,19 @@ use crate::events::query::QuestionId;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 
-const MAX_IDS: usize = 4_096;
-
 /// An LRU set whose ids also expire.
 #[derive(Clone, Debug)]
 pub(super) struct Finished {
     /// The expiry of each id, ordered by when the id was last seen.
     ids: Deadlines<QuestionId, Instant>,
+    capacity: usize,
     /// When the most recently dropped id was last seen.
     pub(super) horizon: Option<Instant>,
 }
 
 impl Finished {
-    pub(super) fn new(secret: HashKey) -> Self {
-        Self { ids: Deadlines::new(secret), horizon: None }
+    pub(super) fn new(capacity: usize, secret: HashKey) -> Self {
+        Self { ids: Deadlines::new(secret), capacity, horizon: None }
     }
 
     pub(super) fn contains(&self, now: Instant, id: &QuestionId) -> bool {
@@ -29,7 +28,7 @@ impl Finished {
         let expiry = self.ids.get(&id).map_or(expiry, |known| expiry.max(*known));
         self.ids.set(id, now, expiry);
         while let Some(oldest) = self.ids.first()
-            && (self.ids.len() > MAX_IDS || !self.contains(now, &oldest))
+            && (self.ids.len() > self.capacity || !self.contains(now, &oldest))
         {
             self.horizon = self.ids.next();
             self.ids.remove(&oldest);

@@ -7,15 +7,7 @@ use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Instant, NodeId, Topic};
 
-/// Number of open queries. Lease queries count only towards their own topic, which has the same limit.
-const MAX_OPEN: usize = 1_024;
-
-/// Number of calls among them, and of calls on one topic. Slow handlers must leave room for queries and other topics.
-const MAX_OPEN_CALLS: usize = 768;
-const MAX_OPEN_CALLS_PER_TOPIC: usize = 512;
-
-/// Number of calls that are open or whose responses are unacknowledged, in total and of one member.
-const MAX_CALLS: usize = 4_096;
+/// Number of calls of one member that are open or whose responses are unacknowledged.
 const MAX_CALLS_PER_MEMBER: usize = 256;
 
 /// Bytes of open queries at which further large ones wait. One member or one topic may use half.
@@ -61,15 +53,18 @@ pub(super) struct Usage {
 pub(super) struct Load {
     questions: Deadlines<QuestionId, (Topic, Usage)>,
     totals: HashMap<Scope, Usage, HashKey>,
+    /// Number of open queries and calls. Lease queries count only towards their own topic, which has the same limit.
+    max_open: usize,
     /// Whether a waiting query may have become admissible.
     pub(super) may_have_room: bool,
 }
 
 impl Load {
-    pub(super) fn new(secret: HashKey) -> Self {
+    pub(super) fn new(max_open: usize, secret: HashKey) -> Self {
         Self {
             questions: Deadlines::new(secret),
             totals: HashMap::with_hasher(secret),
+            max_open,
             may_have_room: false,
         }
     }
@@ -141,16 +136,17 @@ impl Load {
     pub(super) fn has_room(&self, flow: Flow) -> bool {
         let topic = self.total(Scope::Topic(flow.topic));
         if flow.is_lease() {
-            return topic.open_queries < MAX_OPEN && topic.bytes < MAX_BYTES / 2;
+            return topic.open_queries < self.max_open && topic.bytes < MAX_BYTES / 2;
         }
         let node = self.total(Scope::Node);
         let member = self.of_member(flow.from);
         let fits_bytes = node.bytes < MAX_BYTES && topic.bytes.max(member.bytes) < MAX_BYTES / 2;
-        let fits_call = node.open_calls < with_reserve(MAX_OPEN_CALLS, member.open_calls)
-            && topic.open_calls < with_reserve(MAX_OPEN_CALLS_PER_TOPIC, member.open_calls)
-            && node.calls < with_reserve(MAX_CALLS, member.calls)
+        // Slow handlers must leave room for queries and other topics.
+        let fits_call = node.open_calls < with_reserve(self.max_open / 4 * 3, member.open_calls)
+            && topic.open_calls < with_reserve(self.max_open / 2, member.open_calls)
+            && node.calls < with_reserve(4 * self.max_open, member.calls)
             && member.calls < MAX_CALLS_PER_MEMBER;
-        node.open_queries + node.open_calls < MAX_OPEN
+        node.open_queries + node.open_calls < self.max_open
             && (fits_bytes || !flow.is_large)
             && (fits_call || !flow.is_call)
     }

@@ -38,7 +38,7 @@ use crate::membership::dormant::Timer;
 use crate::transport::requests::RequestKind;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
-use crate::wire::{ENVELOPE, HEADER, SEAL};
+use crate::wire::max_body;
 use crate::{Address, CommandError, Config, Event, Instant, NodeId, time};
 
 /// Number of members up to which each gets a question of its own.
@@ -52,9 +52,6 @@ const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
 /// Number of the application's open queries, without the calls.
 const MAX_QUERIES: usize = 64;
-
-/// Number of open lease queries. It suffices to renew all leases of a node with the smallest datagrams.
-const MAX_LEASE_QUERIES: usize = 1_024;
 
 /// Largest answer to a query that is no call.
 const MAX_ANSWER: usize = 64 << 10;
@@ -90,21 +87,21 @@ pub(crate) struct Queries {
 /// exceeds one copy travels in fragments.
 pub(crate) fn max_question(config: &Config) -> usize {
     const RESERVED: usize = 72;
-    config.datagram_budget - SEAL - ENVELOPE - HEADER - RESERVED - Question::OVERHEAD
+    max_body(config.datagram_budget) - RESERVED - Question::OVERHEAD
 }
 
 /// Returns the largest answer that fits into a datagram.
 pub(crate) fn max_datagram_answer(config: &Config) -> usize {
-    config.datagram_budget - SEAL - ENVELOPE - HEADER - Answer::OVERHEAD
+    max_body(config.datagram_budget) - Answer::OVERHEAD
 }
 
 impl Queries {
-    pub(crate) fn new(entropy: &[u8; 32], secret: HashKey) -> Self {
+    pub(crate) fn new(entropy: &[u8; 32], max_pending: usize, secret: HashKey) -> Self {
         Self {
             rng: Rng::new(entropy, "query"),
             open: Vec::new(),
             acks: Vec::new(),
-            asked: Questions::new(secret),
+            asked: Questions::new(max_pending, secret),
             topics: Vec::new(),
             unpublished: Vec::new(),
         }
@@ -138,7 +135,8 @@ impl Queries {
         let is_lease = topic == Topic::LEASES;
         let similar =
             self.open.iter().filter(|it| it.call().is_none() && it.is_lease() == is_lease);
-        if similar.count() >= if is_lease { MAX_LEASE_QUERIES } else { MAX_QUERIES } {
+        let max_pending = cx.config.queues.max_pending;
+        if similar.count() >= if is_lease { max_pending } else { max_pending.min(MAX_QUERIES) } {
             return Err(CommandError::Busy);
         }
         let members = self.members(cx, targets);
@@ -340,7 +338,7 @@ impl Timer for Queries {
 /// Returns the largest answer to a query: 64 KiB, or without streams as much as fits into a datagram.
 pub(crate) fn max_answer(config: &Config) -> usize {
     if config.requests.enabled {
-        let room = config.requests.max_frame - SEAL - ENVELOPE - HEADER - 1 - Answer::OVERHEAD;
+        let room = max_body(config.requests.max_frame) - 1 - Answer::OVERHEAD;
         MAX_ANSWER.min(room)
     } else {
         max_datagram_answer(config)

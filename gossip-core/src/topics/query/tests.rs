@@ -12,7 +12,7 @@ use crate::transport::draft::QueryDraft;
 const SECOND: Duration = Duration::from_secs(1);
 
 fn queries() -> Queries {
-    let mut queries = Queries::new(&[3; 32], HashKey::new(1, 2));
+    let mut queries = Queries::new(&[3; 32], 1_024, HashKey::new(1, 2));
     queries.accept(topic());
     queries
 }

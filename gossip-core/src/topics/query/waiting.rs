@@ -14,8 +14,6 @@ use super::load::Flow;
 use crate::events::query::QuestionId;
 use crate::{Instant, NodeId, Topic};
 
-const MAX_QUESTIONS: usize = 8_192;
-
 /// Bytes of large payloads.
 const MAX_BYTES: usize = 16 << 20;
 
@@ -68,14 +66,20 @@ impl Queue {
 }
 
 /// The flows with waiting queries, in the order of their turns.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(super) struct Waiting {
     queues: VecDeque<Queue>,
+    /// Number of queries that may wait.
+    capacity: usize,
     /// When expired queries are next dropped.
     sweep_at: Option<Instant>,
 }
 
 impl Waiting {
+    pub(super) fn new(capacity: usize) -> Self {
+        Self { queues: VecDeque::new(), capacity, sweep_at: None }
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.queues.is_empty()
     }
@@ -111,7 +115,7 @@ impl Waiting {
     }
 
     fn limit_questions(&mut self, local: NodeId) {
-        if self.queues.iter().map(|queue| queue.questions.len()).sum::<usize>() > MAX_QUESTIONS {
+        if self.queues.iter().map(|queue| queue.questions.len()).sum::<usize>() > self.capacity {
             let remote = self.queues.iter_mut().filter(|queue| queue.flow.from != local);
             if let Some(longest) = remote.max_by_key(|queue| queue.questions.len()) {
                 longest.questions.pop();
