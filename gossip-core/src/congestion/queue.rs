@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 
 use super::{Micros, Packet, SECOND, micros_between};
 use crate::Instant;
+use crate::util::queue::grow;
 
 /// Time by which packets for other peers must have overtaken a fragment until it is late.
 const LATE_AFTER: Micros = 5 * SECOND;
@@ -45,6 +46,7 @@ impl<T: Copy> Queue<T> {
         self.bytes += packet.bytes();
         self.own[usize::from(packet.is_bulk)] += packet.own_bytes();
         let queue = if packet.is_bulk { &mut self.bulk } else { &mut self.small };
+        grow(queue);
         let yields = |other: &Packet<T>| other.priority() > packet.priority();
         if packet.tries > 0 {
             queue.push_front(packet);

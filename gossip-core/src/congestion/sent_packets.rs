@@ -4,6 +4,7 @@ use alloc::collections::VecDeque;
 
 use super::{Micros, Packet, after};
 use crate::Instant;
+use crate::util::queue;
 
 /// A packet in flight.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +41,7 @@ impl<T> SentPackets<T> {
     }
 
     pub(super) fn push(&mut self, sent: Sent<T>) -> Slot {
+        queue::grow(&mut self.sent);
         self.sent.push_back(Some(sent));
         Slot(self.first.wrapping_add(self.sent.len() as u32 - 1))
     }

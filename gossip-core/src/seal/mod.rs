@@ -42,7 +42,6 @@ use alloc::vec::Vec;
 
 pub(crate) use announcement::Announcement;
 use cipher::Cipher;
-use hashbrown::HashMap;
 use key::SealKey;
 use ring::{KeyRing, MAX_KEYS, SealError, SealMode};
 use rotation::Rotation;
@@ -53,6 +52,7 @@ use window::Windows;
 use crate::id::{SealKeyId, ShortId};
 use crate::transport::requests::REPLAY_WINDOW;
 use crate::util::hash::HashKey;
+use crate::util::index_map::IndexMap;
 use crate::util::rng::Rng;
 use crate::wire::{
     Channel, ENVELOPE, Protection, SEAL_HEADER, SEAL_TAG, SealHeader, SealTag, Unsealed,
@@ -130,7 +130,7 @@ pub(crate) struct Seal {
     pub(crate) datagrams: Windows<DATAGRAM_WINDOW_WORDS>,
     requests: Windows<REQUEST_WINDOW_WORDS>,
     /// The key with which each member last encrypted, recorded only while negotiation is needed.
-    peer_keys: HashMap<ShortId, SealKeyId, HashKey>,
+    peer_keys: IndexMap<ShortId, SealKeyId>,
     max_members: usize,
     rng: Rng,
 }
@@ -157,7 +157,7 @@ impl Seal {
             session: Session::new(entropy, process),
             datagrams: Windows::new(max_members, max_evicted, secret),
             requests: Windows::new(max_members.min(MAX_REQUESTERS), max_evicted, secret),
-            peer_keys: HashMap::with_hasher(secret),
+            peer_keys: IndexMap::new(secret),
             max_members,
             rng: Rng::new(entropy, "seal"),
         }

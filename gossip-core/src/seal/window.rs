@@ -17,10 +17,9 @@
 
 use alloc::vec::Vec;
 
-use hashbrown::HashMap;
-
 use crate::Instant;
 use crate::util::hash::HashKey;
+use crate::util::index_map::IndexMap;
 use crate::util::oldest::nth_time;
 
 /// The last numbers of one session, a bit each, as a ring of `WORDS` words (RFC 6479).
@@ -63,32 +62,32 @@ impl<const WORDS: usize> Window<WORDS> {
 /// A session without a window keeps its highest number, and refuses what is not above that.
 #[derive(Clone, Debug)]
 pub(crate) struct Windows<const WORDS: usize> {
-    windows: HashMap<u64, Window<WORDS>, HashKey>,
+    windows: IndexMap<u64, Window<WORDS>>,
     max: usize,
     /// The highest numbers of evicted sessions, in two batches: the latest, and the one before.
-    evicted: [HashMap<u64, u64, HashKey>; 2],
+    evicted: [IndexMap<u64, u64>; 2],
     max_evicted: usize,
     /// When the latest evicted sessions last became the earlier ones.
     rotated_at: Option<Instant>,
     /// A time after which no forgotten session was seen, or `None` if none is forgotten.
     forgotten_until: Option<Instant>,
     /// The session of each peer of a swarm, which keeps its window.
-    pinned: HashMap<u64, u64, HashKey>,
+    pinned: IndexMap<u64, u64>,
 }
 
 impl<const WORDS: usize> Windows<WORDS> {
     /// Creates windows for at most `max` sessions, of which the least recently seen are evicted. At least `max_evicted`
     /// sessions are remembered after that.
     pub(super) fn new(max: usize, max_evicted: usize, secret: HashKey) -> Self {
-        let evicted = [(); 2].map(|()| HashMap::with_hasher(secret));
+        let evicted = [(); 2].map(|()| IndexMap::new(secret));
         Self {
-            windows: HashMap::with_hasher(secret),
+            windows: IndexMap::new(secret),
             max,
             evicted,
             max_evicted,
             rotated_at: None,
             forgotten_until: None,
-            pinned: HashMap::with_hasher(secret),
+            pinned: IndexMap::new(secret),
         }
     }
 
@@ -149,18 +148,25 @@ impl<const WORDS: usize> Windows<WORDS> {
 
     /// Evicts the windows of the least recently seen sessions: about half of those that are not pinned.
     fn evict_half(&mut self, now: Instant) {
-        let pinned = self.pinned.values().filter_map(|session| self.windows.remove_entry(session));
+        let pinned = self
+            .pinned
+            .values()
+            .filter_map(|session| Some((*session, self.windows.remove(session)?)));
         let pinned: Vec<_> = pinned.collect();
         let last_seen: Vec<_> = self.windows.values().map(|window| window.last_seen).collect();
         let median = nth_time(&last_seen, last_seen.len() / 2);
-        for (session, window) in self.windows.extract_if(|_, window| window.last_seen <= median) {
+        self.windows.retain(|&session, window| {
+            if window.last_seen > median {
+                return true;
+            }
             if self.evicted[0].len() >= self.max_evicted {
                 self.evicted.swap(0, 1);
                 self.evicted[0].clear();
                 self.forgotten_until = self.rotated_at.replace(now);
             }
             self.evicted[0].insert(session, window.highest);
-        }
+            false
+        });
         for (session, window) in pinned {
             self.windows.insert(session, window);
         }

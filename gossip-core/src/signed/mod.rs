@@ -43,7 +43,6 @@ use core::time::Duration;
 #[cfg(not(feature = "signed"))]
 pub(crate) use absent::{BoxedProofs, Identity, is_valid};
 pub use admission::{Admission, Certificate, PublicKey};
-use hashbrown::HashMap;
 #[cfg(feature = "signed")]
 pub use identity::Identity;
 #[cfg(feature = "signed")]
@@ -54,6 +53,7 @@ use sha2::{Digest, Sha256};
 
 use crate::id::ShortId;
 use crate::util::hash::HashKey;
+use crate::util::index_map::IndexMap;
 use crate::{Incarnation, Instant, NodeId};
 
 /// The proofs of a node that signs.
@@ -120,7 +120,7 @@ struct AccuserSignatures {
 pub(crate) struct Proofs {
     identity: Identity,
     cluster: [u8; 16],
-    members: HashMap<NodeId, MemberProof, HashKey>,
+    members: IndexMap<NodeId, MemberProof>,
     /// The signature that was checked last: that of the message being handled.
     checked: Signature,
     /// When this node last refuted an accusation that nobody had signed.
@@ -132,7 +132,7 @@ impl Proofs {
         Self {
             identity,
             cluster: cluster.to_bytes(),
-            members: HashMap::with_hasher(secret),
+            members: IndexMap::new(secret),
             checked: [0; 64],
             refuted: None,
         }

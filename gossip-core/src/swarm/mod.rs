@@ -223,7 +223,7 @@ impl<A: Address> Swarm<A> {
             pinned_peers: PinnedPeers::new(),
             acks: RecentAcks::new(),
             announcements: Announcements::new(table_key),
-            peer_rates: PeerRates::with_hasher(table_key),
+            peer_rates: PeerRates::new(table_key),
             outbox: VecDeque::new(),
             phase: Phase::Running,
             state: State::new(now, config, author),

@@ -1,31 +1,25 @@
 //! Keyed deadlines.
 
-use alloc::collections::BinaryHeap;
-use core::cmp::Reverse;
 use core::hash::Hash;
 use core::time::Duration;
 
-use hashbrown::HashMap;
-
 use super::hash::HashKey;
+use super::heap::Heap;
+use super::index_map::IndexMap;
 use crate::Instant;
 
-/// A map of values with keys and deadlines. Its operations take O(log n) and do not allocate in
-/// steady state.
-///
-/// It is a heap with lazy deletion: an entry of the heap is stale if the map has another deadline.
-/// The top is never stale, so [`next`](Self::next) only looks. The heap is rebuilt when more than
-/// half of it is stale, so the map bounds it.
+/// A map of values, ordered by deadline and then by key. Its operations take O(log n) and do not allocate in steady
+/// state.
 #[derive(Clone, Debug)]
 pub(crate) struct Deadlines<K, V = ()> {
-    heap: BinaryHeap<Reverse<(Instant, K)>>,
-    values: HashMap<K, (Instant, V), HashKey>,
+    heap: Heap,
+    values: IndexMap<K, V>,
 }
 
 impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
     /// Creates an empty map. `secret` prevents chosen collisions of keys.
     pub(crate) fn new(secret: HashKey) -> Self {
-        Self { heap: BinaryHeap::new(), values: HashMap::with_hasher(secret) }
+        Self { heap: Heap::default(), values: IndexMap::new(secret) }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -33,79 +27,71 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
     }
 
     pub(crate) fn get(&self, key: &K) -> Option<&V> {
-        self.values.get(key).map(|(_, value)| value)
+        self.values.get(key)
     }
 
     /// Returns a value with its deadline.
     pub(crate) fn entry(&self, key: &K) -> Option<(Instant, &V)> {
-        self.values.get(key).map(|(at, value)| (*at, value))
+        let index = self.values.index_of(key)?;
+        Some((self.heap.deadline(index), &self.values.entries()[index].1))
     }
 
     pub(crate) fn get_mut(&mut self, key: &K) -> Option<&mut V> {
-        self.values.get_mut(key).map(|(_, value)| value)
+        self.values.get_mut(key)
     }
 
     /// Iterates over all keys with their deadlines and values, in unspecified order.
     pub(crate) fn iter_with_deadlines(&self) -> impl Iterator<Item = (&K, Instant, &V)> {
-        self.values.iter().map(|(key, (at, value))| (key, *at, value))
+        let entries = self.values.entries().iter().enumerate();
+        entries.map(|(index, (key, value))| (key, self.heap.deadline(index), value))
     }
 
     /// Iterates over all keys and values, in unspecified order.
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
-        self.values.iter_mut().map(|(key, (_, value))| (key, value))
+        self.values.iter_mut()
     }
 
     /// Iterates over all values in unspecified order.
     pub(crate) fn values(&self) -> impl Iterator<Item = &V> {
-        self.values.values().map(|(_, value)| value)
+        self.values.values()
     }
 
     /// Sets or replaces a value and its deadline.
     pub(crate) fn set(&mut self, key: K, at: Instant, value: V) {
-        let before = self.values.insert(key, (at, value));
-        if before.is_none_or(|(before, _)| before != at) {
-            self.heap.push(Reverse((at, key)));
-        }
-        self.prune();
+        let index = self.values.insert(key, value);
+        self.heap.set(index, at, &by_key(self.values.entries()));
     }
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
-        if self.values.is_empty() {
-            // The map would hash the key first.
-            return None;
-        }
-        let (_, value) = self.values.remove(key)?;
-        self.prune();
-        Some(value)
+        self.values.index_of(key).map(|index| self.take(index).1)
     }
 
     /// Takes the value with the earliest deadline, if it has passed at `now`.
     pub(crate) fn pop(&mut self, now: Instant) -> Option<(K, V)> {
-        let &Reverse((at, key)) = self.heap.peek()?;
-        if at > now {
-            return None;
-        }
-        let value = self.remove(&key)?;
-        Some((key, value))
+        let (at, index) = self.heap.first()?;
+        (at <= now).then(|| self.take(index))
+    }
+
+    fn take(&mut self, index: usize) -> (K, V) {
+        let entry = self.values.swap_remove(index);
+        self.heap.swap_remove(index, &by_key(self.values.entries()));
+        entry
     }
 
     /// Returns the earliest deadline.
     pub(crate) fn next(&self) -> Option<Instant> {
-        self.heap.peek().map(|Reverse((at, _))| *at)
+        self.heap.first().map(|(at, _)| at)
     }
 
     /// Returns the key with the earliest deadline.
     pub(crate) fn first(&self) -> Option<K> {
-        self.heap.peek().map(|Reverse((_, key))| *key)
+        self.heap.first().map(|(_, index)| self.values.entries()[index].0)
     }
 
     /// Extends all deadlines by `pause`. `also` extends those inside a value.
     pub(crate) fn postpone(&mut self, pause: Duration, also: impl Fn(&mut V)) {
-        for (at, value) in self.values.values_mut() {
-            *at = *at + pause;
-            also(value);
-        }
-        self.rebuild();
+        self.heap.postpone(pause);
+        self.values.iter_mut().for_each(|(_, value)| also(value));
     }
 
     /// Frees the memory that no value takes.
@@ -113,27 +99,10 @@ impl<K: Copy + Ord + Hash, V> Deadlines<K, V> {
         self.heap.shrink_to_fit();
         self.values.shrink_to_fit();
     }
+}
 
-    fn prune(&mut self) {
-        if self.heap.len() == self.values.len() {
-            return;
-        }
-        while self.heap.peek().is_some_and(|Reverse(entry)| self.is_stale(entry)) {
-            self.heap.pop();
-        }
-        if self.heap.len() > 2 * self.values.len() + 32 {
-            self.rebuild();
-        }
-    }
-
-    fn is_stale(&self, (at, key): &(Instant, K)) -> bool {
-        self.values.get(key).is_none_or(|(current, _)| current != at)
-    }
-
-    fn rebuild(&mut self) {
-        self.heap.clear();
-        self.heap.extend(self.values.iter().map(|(key, (at, _))| Reverse((*at, *key))));
-    }
+fn by_key<K: Ord, V>(entries: &[(K, V)]) -> impl Fn(usize, usize) -> bool {
+    |a, b| entries[a].0 < entries[b].0
 }
 
 #[cfg(test)]
@@ -147,7 +116,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn deadlines_match_a_sorted_map(ops in prop::collection::vec((0..4u8, 0..8u32, 0..50u64), 0..200)) {
+        fn deadlines_match_a_sorted_map(ops in prop::collection::vec((0..4u8, 0..32u32, 0..50u64), 0..200)) {
             let mut ours = Deadlines::new(HashKey::new(1, 2));
             let mut model = BTreeMap::<u32, u64>::new();
             for (op, key, at) in ops {
@@ -173,13 +142,13 @@ mod tests {
     }
 
     #[test]
-    fn map_bounds_its_heap() {
+    fn replaced_deadlines_leave_nothing_behind() {
         let mut deadlines = Deadlines::new(HashKey::new(1, 2));
         deadlines.set(0, Instant::ORIGIN, ());
         for at in 1..10_000 {
             deadlines.set(1, Instant::from_micros(at), ());
         }
-        assert!(deadlines.heap.len() < 100);
+        assert_eq!(deadlines.len(), 2);
         deadlines.postpone(Duration::from_micros(5), |()| ());
         let due: Vec<_> = core::iter::from_fn(|| deadlines.pop(Instant::from_micros(5))).collect();
         assert_eq!(due, [(0, ())]);

@@ -18,6 +18,13 @@ pub(crate) fn pop<T>(queue: &mut VecDeque<T>) -> Option<T> {
     Some(first)
 }
 
+/// Makes room for one more item, without the minimum capacity of four. This suits queues that exist per member.
+pub(crate) fn grow<T>(queue: &mut VecDeque<T>) {
+    if queue.len() == queue.capacity() {
+        queue.reserve_exact(queue.len().max(1));
+    }
+}
+
 /// Number of items for which a trimmed queue keeps room.
 const MIN_CAPACITY: usize = 32;
 

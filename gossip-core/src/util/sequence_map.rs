@@ -108,11 +108,13 @@ impl<T> SequenceMap<T> {
                 self.pages.get(index.wrapping_sub(1)).filter(|page| page.number + 1 == key / PAGE);
             let expected = before.map_or(1, |page| page.values.len());
             let values = VecDeque::with_capacity(expected.next_power_of_two());
+            queue::grow(&mut self.pages);
             self.pages.insert(index, Page { number: key / PAGE, keys: 0, values });
             index
         });
         let page = &mut self.pages[index];
         if page.keys & bit(key) == 0 {
+            queue::grow(&mut page.values);
             page.values.insert(page.rank(key), value);
             page.keys |= bit(key);
             self.len += 1;

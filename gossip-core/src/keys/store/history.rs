@@ -24,7 +24,7 @@
 //! The digest is the sum, modulo 2^64, over all shared writers of `h(name u32, greatest version u64, first missing
 //! version u64 or 0)` plus the number of gaps after the first. A mismatch only makes a response longer.
 
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use super::seen::{Range, Seen};
@@ -33,6 +33,7 @@ use crate::Instant;
 use crate::id::ShortId;
 use crate::util::hash::HashKey;
 use crate::util::oldest::nth_time;
+use crate::util::sorted_map::SortedMap;
 use crate::wire::Reader;
 use crate::wire::keys::{HistoryPosition, Sequence};
 
@@ -57,7 +58,7 @@ struct Entry {
 /// The history of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
-    entries: BTreeMap<Sequence, Entry>,
+    entries: SortedMap<Sequence, Entry>,
     sums: Sums,
     /// The last versions that were removed or have expired. Most others were replaced, so these survive when gaps are
     /// shed.
@@ -99,7 +100,7 @@ impl History {
     /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
     pub(crate) fn new(cluster: HashKey, capacity: usize) -> Self {
         let sums = Sums { gaps: 0, removals: 0, digest: 0, cluster };
-        Self { entries: BTreeMap::new(), sums, ended: VecDeque::new(), capacity }
+        Self { entries: SortedMap::default(), sums, ended: VecDeque::new(), capacity }
     }
 
     pub(crate) fn len(&self) -> usize {
@@ -124,7 +125,7 @@ impl History {
 
     /// Returns whether this node has seen any version of a sequence.
     pub(crate) fn knows(&self, of: Sequence) -> bool {
-        self.entries.contains_key(&of)
+        self.entries.get(&of).is_some()
     }
 
     pub(crate) fn add(&mut self, now: Instant, writer: KeyWriter, version: u64) {
@@ -185,7 +186,7 @@ impl History {
     /// Frees a quarter of the space for missing ranges. The entries that have most of them forget their oldest
     /// versions, so a busy writer costs no other one its history.
     fn shed_gaps(&mut self) {
-        let mut most = self.entries.values().map(|entry| entry.seen.gaps()).max().unwrap_or(0);
+        let mut most = self.entries.iter().map(|(_, entry)| entry.seen.gaps()).max().unwrap_or(0);
         while most > 1 && 2 * self.sums.gaps > 3 * self.capacity {
             most /= 2;
             for (&of, entry) in
@@ -232,12 +233,12 @@ impl History {
 
     /// Drops the eighth of the entries that had no new version for longest.
     fn drop_oldest(&mut self) {
-        let times: Vec<_> = self.entries.values().map(|entry| entry.at).collect();
+        let times: Vec<_> = self.entries.iter().map(|(_, entry)| entry.at).collect();
         let (count, last) = (times.len() / 8 + 1, nth_time(&times, times.len() / 8));
         // Of those of the last moment only as many as are needed.
         let mut room = count - times.iter().filter(|time| **time < last).count();
         let mut oldest = Vec::with_capacity(count);
-        for (&of, entry) in &self.entries {
+        for &(of, ref entry) in self.entries.iter() {
             if entry.at < last || entry.at == last && room > 0 {
                 room -= usize::from(entry.at == last);
                 oldest.push(of);
@@ -256,7 +257,7 @@ impl History {
         bytes: &mut Vec<u8>,
     ) -> Option<HistoryPosition> {
         let end = bytes.len() + room;
-        for (index, (&of, entry)) in self.entries.range(place.of..).enumerate() {
+        for (index, &(of, ref entry)) in self.entries.iter_from(place.of).enumerate() {
             let first = if of == place.of { place.version } else { 1 };
             if index == MAX_SCANNED {
                 return Some(HistoryPosition { of, version: first });

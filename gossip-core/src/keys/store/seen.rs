@@ -1,8 +1,9 @@
 //! The versions of one sequence that a node has seen.
 
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::iter;
+
+use crate::util::sorted_map::SortedMap;
 
 /// Versions from `first` to `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,12 +23,12 @@ impl Range {
 ///
 /// Versions of shared keys grow by more than one, since they hold the time of a write. If their lowest sixteen bits
 /// count the writes, they show whether any version lies between two.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
     last: u64,
     /// The last version of each missing range, by the first one. A node that copies many keys receives their versions
     /// in any order, and has as many ranges for a moment.
-    missing: BTreeMap<u64, u64>,
+    missing: SortedMap<u64, u64>,
 }
 
 impl Seen {
@@ -49,16 +50,18 @@ impl Seen {
     pub(crate) fn missing_from(&self, first: u64) -> impl Iterator<Item = Range> {
         let begun = self.missing_at(first).filter(|range| range.first < first);
         let begun = begun.map(|range| Range { first, ..range });
-        begun.into_iter().chain(self.missing.range(first..).map(to_range))
+        begun.into_iter().chain(self.missing.iter_from(first).map(to_range))
     }
 
     fn missing_at(&self, version: u64) -> Option<Range> {
-        let before = self.missing.range(..=version).next_back().map(to_range);
+        let before = self.missing.floor(&version).map(to_range);
         before.filter(|range| range.last >= version)
     }
 
     fn add_gap(&mut self, range: Option<Range>) {
-        self.missing.extend(range.map(|range| (range.first, range.last)));
+        if let Some(range) = range {
+            self.missing.insert(range.first, range.last);
+        }
     }
 
     /// Adds a version. `counts` is whether its lowest bits are the number of the write.
@@ -105,9 +108,9 @@ impl Seen {
         }
         let both: Vec<Range> = intersect(here.into_iter(), missing).collect();
         both.into_iter().for_each(|gap| self.add_gap(Some(gap)));
-        if self.missing.is_empty() {
-            // An emptied map keeps a node.
-            self.missing = BTreeMap::new();
+        if self.gaps() == 0 {
+            // An emptied map keeps a page.
+            self.missing = SortedMap::default();
         }
     }
 
@@ -121,7 +124,7 @@ impl Seen {
     }
 }
 
-fn to_range((&first, &last): (&u64, &u64)) -> Range {
+fn to_range(&(first, last): &(u64, u64)) -> Range {
     Range { first, last }
 }
 

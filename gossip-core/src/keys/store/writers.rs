@@ -1,9 +1,6 @@
 //! The writers of keys, and the keys that each owner has.
 
-use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-
-use hashbrown::HashMap;
 
 use super::StoredKey;
 use super::sequence::KeyWriter;
@@ -12,6 +9,8 @@ use crate::NodeId;
 use crate::id::ShortId;
 use crate::replica::{Entry, Trie, no_share};
 use crate::util::hash::HashKey;
+use crate::util::index_map::IndexMap;
+use crate::util::sorted_map::SortedMap;
 
 /// The owner of owned keys, or the last writer of shared ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -44,8 +43,8 @@ pub(crate) struct Writer {
     records: usize,
     /// The keys of an owner, in the order of their short ids.
     keys: Trie,
-    /// The slots of its tombstones, as wide as the entries of the index of addresses: firmware has that code once.
-    removed: BTreeSet<u64>,
+    /// The slots of its tombstones.
+    removed: SortedMap<u32, ()>,
     usage: Usage,
 }
 
@@ -54,12 +53,12 @@ pub(crate) struct Writer {
 pub(crate) struct Writers {
     all: Vec<Option<Writer>>,
     free: Vec<u32>,
-    index: HashMap<WriterId, u32, HashKey>,
+    index: IndexMap<WriterId, u32>,
 }
 
 impl Writers {
     pub(super) fn new(secret: HashKey) -> Self {
-        Self { all: Vec::new(), free: Vec::new(), index: HashMap::with_hasher(secret) }
+        Self { all: Vec::new(), free: Vec::new(), index: IndexMap::new(secret) }
     }
 
     pub(super) fn find(&self, writer_id: WriterId) -> Option<u32> {
@@ -92,7 +91,7 @@ impl Writers {
 
     /// Returns the slots of its tombstones.
     pub(super) fn removed(&self, owner: u32) -> impl Iterator<Item = u32> {
-        self.get(owner).removed.iter().map(|slot| *slot as u32)
+        self.get(owner).removed.iter().map(|(slot, ())| *slot)
     }
 
     /// Returns the keys of an owner and their bytes, or nothing for the writer of shared keys.
@@ -107,7 +106,7 @@ impl Writers {
             self.get_mut(known).counts |= writer.counts();
             return known;
         }
-        let (keys, removed) = (Trie::new(), BTreeSet::new());
+        let (keys, removed) = (Trie::new(), SortedMap::default());
         let usage = Usage::default();
         let (short, generation_tag, counts) =
             (writer.short(), writer.generation(), writer.counts());
@@ -131,7 +130,7 @@ impl Writers {
             if held.is_set() {
                 writer.keys.insert(held.short(), slot, &no_share);
             } else {
-                writer.removed.insert(slot.into());
+                writer.removed.insert(slot, ());
             }
         }
     }
@@ -146,7 +145,7 @@ impl Writers {
             if held.is_set() {
                 writer.keys.remove(held.short(), slot, &no_share);
             } else {
-                writer.removed.remove(&slot.into());
+                writer.removed.remove(&slot);
             }
         }
         if writer.records == 0 {

@@ -6,8 +6,6 @@
 
 use core::time::Duration;
 
-use hashbrown::HashMap;
-
 use super::publish::DATAGRAM_COST;
 use crate::Address;
 use crate::congestion::Pacer;
@@ -15,13 +13,13 @@ use crate::journal::kept::KeptMessage;
 use crate::journal::message::MessageCopy;
 use crate::swarm::Swarm;
 use crate::swarm::subtree::Name;
-use crate::util::hash::HashKey;
+use crate::util::index_map::IndexMap;
 
 /// The burst of a peer's rate limit. That of an origin is a window, since a member may fetch as much in one go.
 const PEER_BURST: Duration = Duration::from_secs(1);
 
 /// The rate limits of the peers that have sent copies lately.
-pub(crate) type PeerRates = HashMap<Name, Pacer, HashKey>;
+pub(crate) type PeerRates = IndexMap<Name, Pacer>;
 
 /// Returns the bytes for which a copy counts, as in the rate limit of its publisher.
 fn cost(copy: &MessageCopy<'_>) -> u64 {
@@ -32,8 +30,12 @@ impl<A: Address> Swarm<A> {
     /// Counts a copy against its sender. Returns whether it is within the rate limit.
     pub(super) fn admit_from_peer(&mut self, peer: Name, copy: &MessageCopy<'_>) -> bool {
         let (now, rate) = (self.state.now, self.state.config.peer_rate());
-        let is_admitted =
-            self.peer_rates.entry(peer).or_default().admit(now, cost(copy), rate, PEER_BURST);
+        let is_admitted = self.peer_rates.get_or_insert(peer, Pacer::default()).admit(
+            now,
+            cost(copy),
+            rate,
+            PEER_BURST,
+        );
         self.state.stats.screening.over_peer_rate += u64::from(!is_admitted);
         is_admitted
     }

@@ -1,10 +1,9 @@
 //! Admission control: what the incoming queries and calls occupy, and whether another one fits.
 
-use hashbrown::HashMap;
-
 use crate::events::query::QuestionId;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
+use crate::util::index_map::IndexMap;
 use crate::{Instant, NodeId, Topic};
 
 /// Number of calls of one member that are open or whose responses are unacknowledged.
@@ -52,7 +51,7 @@ pub(super) struct Usage {
 #[derive(Clone, Debug)]
 pub(super) struct Load {
     questions: Deadlines<QuestionId, (Topic, Usage)>,
-    totals: HashMap<Scope, Usage, HashKey>,
+    totals: IndexMap<Scope, Usage>,
     /// Number of open queries and calls. Lease queries count only towards their own topic, which has the same limit.
     max_open: usize,
     /// Whether a waiting query may have become admissible.
@@ -63,7 +62,7 @@ impl Load {
     pub(super) fn new(max_open: usize, secret: HashKey) -> Self {
         Self {
             questions: Deadlines::new(secret),
-            totals: HashMap::with_hasher(secret),
+            totals: IndexMap::new(secret),
             max_open,
             may_have_room: false,
         }
@@ -114,7 +113,7 @@ impl Load {
         let scopes = [Scope::Topic(topic), Scope::Node, Scope::Member(from)];
         let is_lease = topic == Topic::LEASES && usage.calls == 0;
         for &scope in if is_lease { &scopes[..1] } else { &scopes } {
-            let total = self.totals.entry(scope).or_default();
+            let total = self.totals.get_or_insert(scope, Usage::default());
             total.open_queries = apply(total.open_queries, usage.open_queries);
             total.open_calls = apply(total.open_calls, usage.open_calls);
             total.calls = apply(total.calls, usage.calls);
