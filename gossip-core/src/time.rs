@@ -47,6 +47,7 @@ impl Instant {
 
     /// Returns the instant `duration` before `self`, saturating at the origin.
     #[must_use]
+    #[cfg_attr(target_os = "none", inline(never))]
     pub const fn saturating_sub(self, duration: Duration) -> Self {
         Self(self.0.saturating_sub(micros(duration)))
     }
@@ -70,6 +71,7 @@ pub(crate) fn earliest<const N: usize>(times: [Option<Instant>; N]) -> Option<In
 }
 
 /// Returns the whole microseconds in `duration`, saturating after 584,000 years.
+#[cfg_attr(target_os = "none", inline(never))]
 pub(crate) const fn micros(duration: Duration) -> u64 {
     // Without `u128`, which takes a microcontroller many instructions.
     duration.as_secs().saturating_mul(1_000_000).saturating_add(duration.subsec_micros() as u64)

@@ -66,7 +66,7 @@ impl Leaf {
     ///
     /// Short ids are hashes, and so spread evenly. The search begins where this one would be then, and is a
     /// few steps long.
-    #[inline(always)]
+    #[cfg_attr(not(target_os = "none"), inline(always))]
     pub(super) fn before(&self, first: ShortId) -> usize {
         let rest = (u64::from(first.0) << (4 * self.digits)) as u32;
         let place = ((u64::from(rest) * self.entries.len() as u64) >> 32) as usize;

@@ -60,7 +60,7 @@ impl Trie {
     }
 
     /// Returns the numbers of the records with this short id, usually one.
-    #[inline(always)]
+    #[cfg_attr(not(target_os = "none"), inline(always))]
     pub(crate) fn find(&self, short: ShortId) -> impl Iterator<Item = u32> {
         let (mut node, mut digits) = (&self.root, 0);
         let leaf = loop {

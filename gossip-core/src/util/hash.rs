@@ -129,7 +129,8 @@ pub(crate) struct FoldedHasher {
 }
 
 impl Hasher for FoldedHasher {
-    #[inline]
+    #[cfg_attr(not(target_os = "none"), inline)]
+    #[cfg_attr(target_os = "none", inline(never))]
     fn write_u64(&mut self, word: u64) {
         let product = u128::from(self.state ^ word) * u128::from(self.factor);
         self.state = product as u64 ^ (product >> 64) as u64;

@@ -12,7 +12,7 @@ pub(crate) fn pop<T>(queue: &mut VecDeque<T>) -> Option<T> {
     if queue.is_empty() {
         queue.clear();
         if queue.capacity() > 2 * RETAINED_CAPACITY {
-            queue.shrink_to(RETAINED_CAPACITY);
+            *queue = VecDeque::with_capacity(RETAINED_CAPACITY);
         }
     }
     Some(first)
