@@ -581,17 +581,17 @@ impl Config {
     ///
     /// | | Limits | Times and rates |
     /// | --- | --- | --- |
-    /// | Membership | 16 members | a probe every 10 s, rumours to 2 members every 2 s |
+    /// | Membership | 16 members | a probe every 20 s, rumours to 2 members every 10 s |
     /// | Keys | 64 keys of 4 KiB in total, 4 per member | tombstones for 10 min |
-    /// | Topics | 1 KiB per message, a 6 KiB retransmit buffer, 32 publishers | retransmission for 2 min |
-    /// | Queues | 64 events, 32 transmits, 16 pending operations | anti-entropy at 256 B/s |
+    /// | Topics | 1 KiB per message, a 6 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 2 min |
+    /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |
     ///
     /// The times suit a bus of 38,400 baud. On a slower one, lengthen them in proportion or use fewer nodes.
     #[must_use]
     pub const fn embedded(mtu: usize) -> Self {
         let mut config = Self::wan();
         config.datagram_budget = mtu;
-        config.leave_timeout = Duration::from_secs(30);
+        config.leave_timeout = Duration::from_secs(120);
         config.members.max = 16;
         config.keys.max = 64;
         config.keys.max_bytes = 4 << 10;
@@ -604,23 +604,23 @@ impl Config {
             window_bytes: 6 << 10,
             max_origins: 32,
             hold: Duration::from_secs(120),
-            min_rto: Duration::from_secs(5),
+            min_rto: Duration::from_secs(12),
         };
-        config.detector.probe_interval = Duration::from_secs(10);
-        config.detector.probe_timeout = Duration::from_secs(6);
+        config.detector.probe_interval = Duration::from_secs(20);
+        config.detector.probe_timeout = Duration::from_secs(15);
         config.detector.indirect_probes = 2;
-        config.detector.suspicion_timeout = Duration::from_secs(20);
+        config.detector.suspicion_timeout = Duration::from_secs(45);
         config.rumors = RumorsConfig {
-            interval: Duration::from_secs(2),
+            interval: Duration::from_secs(10),
             fanout: 2,
-            coalesce_delay: Duration::from_millis(200),
+            coalesce_delay: Duration::from_secs(5),
         };
-        config.repair = RepairConfig { interval: Duration::from_secs(5), bytes_per_second: 256 };
-        config.join = JoinConfig { timeout: MINUTE, reconnect_interval: MINUTE };
+        config.repair = RepairConfig { interval: Duration::from_secs(20), bytes_per_second: 256 };
+        config.join = JoinConfig { timeout: Duration::from_secs(120), reconnect_interval: MINUTE };
         config.requests.enabled = false;
         config.requests.max_frame = 4 << 10;
         config.requests.max_in_flight = 1;
-        config.queues = QueuesConfig { max_events: 64, max_transmits: 32, max_pending: 16 };
+        config.queues = QueuesConfig { max_events: 64, max_transmits: 16, max_pending: 16 };
         config
     }
 

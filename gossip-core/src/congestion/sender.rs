@@ -21,6 +21,9 @@ use crate::{BroadcastConfig, Instant, time};
 /// Bytes of the journal's window for each packet that may wait or be in flight. What finds no room comes by request.
 const BYTES_PER_PACKET: usize = 256;
 
+/// A sender frees its idle paths early if it has more than one for this many packets of its capacity.
+const PACKETS_PER_PATH: usize = 8;
+
 /// The packets of one member. Its host names peers by a `P`, and routes packets by a `T`.
 #[derive(Clone, Debug)]
 pub(crate) struct Sender<P, T> {
@@ -93,6 +96,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Returns the index of the path to a peer, which is created if need be.
     fn path_or_insert(&mut self, now: Instant, peer: P) -> usize {
+        if self.paths.len() >= self.capacity / PACKETS_PER_PATH && self.find(peer).is_err() {
+            self.paths.retain(|(_, path)| !path.is_empty());
+        }
         let index = self.find(peer).unwrap_or_else(|index| {
             self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram_size))));
             index

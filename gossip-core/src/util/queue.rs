@@ -18,10 +18,13 @@ pub(crate) fn pop<T>(queue: &mut VecDeque<T>) -> Option<T> {
     Some(first)
 }
 
+/// The length up to which [`grow`] leaves no spare capacity.
+pub(crate) const FEW: usize = 4;
+
 /// Makes room for one more item, without the minimum capacity of four. This suits queues that exist per member.
 pub(crate) fn grow<T>(queue: &mut VecDeque<T>) {
     if queue.len() == queue.capacity() {
-        queue.reserve_exact(queue.len().max(1));
+        queue.reserve_exact(if queue.len() < FEW { 1 } else { queue.len() });
     }
 }
 

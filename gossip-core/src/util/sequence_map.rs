@@ -3,7 +3,7 @@
 use alloc::collections::VecDeque;
 use core::ops::Range;
 
-use super::queue;
+use super::queue::{self, FEW};
 
 /// Number of consecutive keys that share a page.
 const PAGE: u64 = u32::BITS as u64;
@@ -106,7 +106,8 @@ impl<T> SequenceMap<T> {
             // A page tends to get as full as the one before it.
             let before =
                 self.pages.get(index.wrapping_sub(1)).filter(|page| page.number + 1 == key / PAGE);
-            let expected = before.map_or(1, |page| page.values.len());
+            let expected =
+                before.map(|page| page.values.len()).filter(|len| *len > FEW).unwrap_or(1);
             let values = VecDeque::with_capacity(expected.next_power_of_two());
             queue::grow(&mut self.pages);
             self.pages.insert(index, Page { number: key / PAGE, keys: 0, values });
@@ -124,15 +125,21 @@ impl<T> SequenceMap<T> {
     /// Removes a value, and frees the memory that is mostly unused.
     pub(crate) fn remove(&mut self, key: u64) -> Option<T> {
         let (index, rank) = self.find(key)?;
+        let is_last = index + 1 == self.pages.len();
         let page = &mut self.pages[index];
         let value = page.values.remove(rank);
         page.keys &= !bit(key);
         self.len -= 1;
+        let is_wasteful = if page.values.capacity() <= FEW {
+            !is_last
+        } else {
+            // A busy first page is about to be empty anyway.
+            index > 0 && page.values.capacity() > 4 * page.values.len()
+        };
         if page.keys == 0 {
             self.pages.remove(index);
             queue::trim(&mut self.pages);
-        } else if index > 0 && page.values.capacity() > 4 * page.values.len() {
-            // The first page is about to be empty anyway.
+        } else if is_wasteful {
             page.values.shrink_to_fit();
         }
         value

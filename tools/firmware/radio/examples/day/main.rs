@@ -51,7 +51,7 @@ impl Day {
                 let reading = reading(station, minute);
                 self.cluster.on(station, |node, now| {
                     node.publish(now, topic, &reading, Order::Fifo).expect("no backpressure");
-                    if minute % 60 == 59 {
+                    if minute % 60 == key_minute(station) {
                         node.set_key(now, Scope::Own, KEY, &reading, None)
                             .expect("within the quota");
                     }
@@ -85,10 +85,15 @@ impl Day {
         for node in &self.cluster.nodes {
             for station in 0..MEMBERS {
                 let held = node.keys().get(&id(station), KEY).expect("the key has arrived");
-                assert_eq!(held.value, reading(station, MINUTES - 1));
+                assert_eq!(held.value, reading(station, MINUTES - 60 + key_minute(station)));
             }
         }
     }
+}
+
+/// Returns the minute of each hour in which a station writes its key.
+fn key_minute(station: u16) -> u32 {
+    u32::from(station * 60 / MEMBERS)
 }
 
 fn reading(station: u16, minute: u32) -> [u8; 32] {
