@@ -765,6 +765,8 @@ impl QueuesConfig {
     }
 }
 
+// Inlined, the ranges become constants, which is less code than passing them.
+#[inline(always)]
 pub(crate) fn check<T: PartialOrd>(
     value: T,
     range: core::ops::RangeInclusive<T>,

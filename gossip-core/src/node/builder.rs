@@ -129,6 +129,7 @@ impl<A: Address> NodeBuilder<A> {
     /// members count this node as declining every query.
     pub fn topics(mut self) -> Self {
         self.topics = Some(|node, setup| {
+            node.membership.state.transport.outbox.enable_batching();
             node.attached.topics =
                 Attached::new(Topics::new(&node.membership.state, &setup.entropy));
         });

@@ -66,6 +66,8 @@ pub(crate) struct Outbox<A> {
     /// When the driver last drained the outbox, or a datagram entered the empty one.
     pub(crate) last_drained: Instant,
     own: ShortId,
+    /// Queues a datagram of topics, and returns whether there was room.
+    push_broadcast: fn(&mut Self, Outgoing<A>) -> bool,
     /// Number of copies that have overtaken others since `broadcasts` was empty.
     overtaking: u8,
     /// The length of each queue at most: zero once the node has stopped.
@@ -86,6 +88,7 @@ impl<A: Address> Outbox<A> {
             unverified: Unverified::new(config.members.max),
             last_drained: now,
             own,
+            push_broadcast: Self::push_back,
             overtaking: 0,
             max_len,
         }
@@ -113,30 +116,53 @@ impl<A: Address> Outbox<A> {
         stats: &mut TrafficStats,
         mut out: Outgoing<A>,
     ) -> bool {
-        let (max_len, was_empty) = (self.max_len, self.is_empty());
+        let was_empty = self.is_empty();
         // Replies have a bound of their own, and joins and payloads come from this application.
         let is_exempt = out.answered.is_some() || out.draft.is_user_initiated();
         if !is_exempt && !self.take_allowance(now, table, &mut out) {
             stats.withheld += 1;
             return false;
         }
-        let may_join = matches!(out.draft, Draft::Broadcast(_)) && max_len > 0;
-        let lane = self.queue_for(&out.draft);
-        if may_join && lane.iter_mut().rev().take(LOOKBACK).any(|queued| queued.absorb(&out)) {
-            return true;
-        }
-        if lane.len() >= max_len {
+        let push = if matches!(out.draft, Draft::Broadcast(_)) {
+            self.push_broadcast
+        } else {
+            Self::push_back
+        };
+        if !push(self, out) {
             stats.transmits_dropped += 1;
             return false;
-        }
-        match &out.draft {
-            Draft::Broadcast(draft) if draft.is_pushed_copy() => self.push_copy(out),
-            _ => lane.push_back(out),
         }
         if was_empty {
             self.last_drained = now;
         }
         true
+    }
+
+    fn push_back(&mut self, out: Outgoing<A>) -> bool {
+        let max_len = self.max_len;
+        let queue = self.queue_for(&out.draft);
+        let has_room = queue.len() < max_len;
+        if has_room {
+            queue.push_back(out);
+        }
+        has_room
+    }
+
+    /// Lets copies and acks share datagrams and GSO batches. A node without topics never links that code.
+    pub(crate) fn enable_batching(&mut self) {
+        self.push_broadcast = |outbox, out| {
+            let is_open = outbox.max_len > 0;
+            let mut recent = outbox.queue_for(&out.draft).iter_mut().rev().take(LOOKBACK);
+            if is_open && recent.any(|queued| queued.absorb(&out)) {
+                return true;
+            }
+            let is_copy = matches!(&out.draft, Draft::Broadcast(draft) if draft.is_pushed_copy());
+            if is_copy && outbox.broadcasts.len() < outbox.max_len {
+                outbox.push_copy(out);
+                return true;
+            }
+            outbox.push_back(out)
+        };
     }
 
     /// Queues a copy behind the last datagram for the same member, so that GSO can batch them.

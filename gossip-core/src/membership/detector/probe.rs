@@ -248,17 +248,24 @@ impl FailureDetector {
     ) -> SmallVec<[NodeId; 8]> {
         let is_up = |slot: &Slot<A>| slot.member.id != target && slot.status() == Status::Up;
         if cx.rules.detects_isolation {
-            let mut known: SmallVec<[NodeId; 32]> = cx
+            let mut known = [target; 32];
+            let mut len = 0;
+            for slot in cx
                 .table
                 .live()
                 .filter(|slot| is_up(slot) && is_reachable(cx, slot))
-                .map(|slot| slot.member.id)
-                .take(32)
-                .collect();
-            if known.len() >= count {
-                return (0..count)
-                    .map(|_| known.swap_remove(self.rng.below(known.len())))
-                    .collect();
+                .take(known.len())
+            {
+                known[len] = slot.member.id;
+                len += 1;
+            }
+            if len >= count {
+                let mut relays = SmallVec::new();
+                for last in (len - count..len).rev() {
+                    known.swap(self.rng.below(last + 1), last);
+                    relays.push(known[last]);
+                }
+                return relays;
             }
         }
         cx.table.sample(&mut self.rng, count, is_up)

@@ -1,7 +1,5 @@
 //! The connectivity of this node itself. A node that is cut off must not suspect others.
 
-use smallvec::SmallVec;
-
 use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::{Instant, NodeId};
@@ -19,35 +17,34 @@ const REACHABLE_INTERVALS: u32 = 16;
 pub(super) struct Quorum {
     /// The members heard from last, latest first. One more than needed, since one may be the
     /// suspect.
-    heard: SmallVec<[(NodeId, Instant); QUORUM_SIZE + 1]>,
+    heard: [Option<(NodeId, Instant)>; QUORUM_SIZE + 1],
 }
 
 impl Quorum {
     /// Notes a packet of a verified member.
     pub(super) fn on_heard(&mut self, now: Instant, id: NodeId) {
-        match self.heard.iter().position(|(other, _)| *other == id) {
-            Some(index) => self.heard[..=index].rotate_right(1),
-            None => {
-                self.heard.truncate(QUORUM_SIZE);
-                self.heard.insert(0, (id, now));
+        let mut displaced = Some((id, now));
+        for entry in &mut self.heard {
+            core::mem::swap(entry, &mut displaced);
+            if displaced.is_none_or(|(other, _)| other == id) {
+                break;
             }
         }
-        self.heard[0].1 = now;
     }
 
     /// Returns the members heard from last, latest first.
     pub(super) fn recent_peers(&self) -> impl Iterator<Item = NodeId> {
-        self.heard.iter().map(|(id, _)| *id)
+        self.heard.iter().flatten().map(|(id, _)| *id)
     }
 
     /// Returns when any member was last heard from, if one ever was.
     pub(super) fn last_heard(&self) -> Option<Instant> {
-        self.heard.first().map(|(_, at)| *at)
+        self.heard[0].map(|(_, at)| at)
     }
 
     #[cfg(test)]
     pub(super) fn has_heard(&self, id: NodeId) -> bool {
-        self.heard.iter().any(|(other, _)| *other == id)
+        self.heard.iter().flatten().any(|(other, _)| *other == id)
     }
 
     /// Returns whether enough other members were heard from since then to declare a suspect dead. Of the `peers` live
@@ -64,7 +61,7 @@ impl Quorum {
     ) -> bool {
         let needed = if peers > 1 { reachable.clamp(1, QUORUM_SIZE) } else { 0 };
         let heard = |&&(id, at): &&(NodeId, Instant)| id != suspect && at >= since;
-        self.heard.iter().filter(heard).count() >= needed
+        self.heard.iter().flatten().filter(heard).count() >= needed
     }
 }
 

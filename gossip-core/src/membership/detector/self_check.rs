@@ -119,8 +119,7 @@ impl FailureDetector {
     /// Pings the members that this node heard from last, even silent ones: a small cluster has no others.
     fn start_self_check<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let live = |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.status().is_live());
-        let recent_peers: SmallVec<[NodeId; 8]> = self.quorum.recent_peers().filter(live).collect();
-        for to in recent_peers {
+        for to in self.quorum.recent_peers().filter(live) {
             cx.ping_once(to, None);
         }
         let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN) * cx.timing.health_factor();

@@ -14,7 +14,6 @@ mod reconnect;
 #[cfg(test)]
 mod tests;
 
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -47,11 +46,11 @@ pub(crate) struct Seeds<A> {
     /// Addresses that the node contacts as long as no live member is there.
     configured: Vec<A>,
     /// Seeds of joins that did not answer, latest last. The node contacts them in the same way.
-    silent: VecDeque<A>,
+    silent: Vec<A>,
     /// Nonce of the joins sent to both. Joins to other members have its complement.
     nonce: u32,
     /// The latest seeds that turned out to be this node.
-    aliases: VecDeque<A>,
+    aliases: Vec<A>,
     /// The dead members that the node keeps contacting.
     dead: ReconnectQueue,
     /// Where the search for the next address begins.
@@ -104,10 +103,10 @@ impl<A: Address> Seeds<A> {
             joins: Vec::new(),
             join_count: 0,
             configured: Vec::new(),
-            silent: VecDeque::new(),
+            silent: Vec::new(),
             nonce,
             dead: ReconnectQueue::default(),
-            aliases: VecDeque::new(),
+            aliases: Vec::new(),
             cursor: 0,
             prefers_seed: false,
             are_expected: false,
@@ -147,9 +146,9 @@ impl<A: Address> Seeds<A> {
         if self.wait_ends.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
             return false;
         }
-        let has_seeds = self.are_expected || self.addresses(cx.table).next().is_some();
-        let is_waiting = has_seeds
-            && !self.addresses(cx.table).any(|seed| cx.table.at_address(seed).next().is_some());
+        let has_seeds = self.are_expected || self.find(cx.table, &|_| true).is_some();
+        let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
+        let is_waiting = has_seeds && self.find(cx.table, &is_listed).is_none();
         if is_waiting {
             self.wait_ends.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
@@ -158,12 +157,14 @@ impl<A: Address> Seeds<A> {
         is_waiting
     }
 
-    /// Iterates over all seeds but this node, some of them repeatedly.
-    fn addresses(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
+    /// Returns the first matching seed other than this node.
+    fn find(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> Option<&A> {
         let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
-        let all = asked.chain(&self.configured).chain(&self.silent);
-        all.filter(|seed| {
-            **seed != table.local().member.claim.address && !self.aliases.contains(seed)
+        let mut all = asked.chain(&self.configured).chain(&self.silent);
+        all.find(|seed| {
+            **seed != table.local().member.claim.address
+                && !self.aliases.contains(seed)
+                && is_match(seed)
         })
     }
 
@@ -200,7 +201,7 @@ impl<A: Address> Seeds<A> {
             Some(seed) if welcome.admitted => {
                 seed.admitted_by = Some(welcome.id);
                 if is_own && !self.aliases.contains(&seed.address) {
-                    self.aliases.push_front(seed.address.clone());
+                    self.aliases.insert(0, seed.address.clone());
                     self.aliases.truncate(MAX_ALIASES);
                 }
             }
@@ -216,8 +217,8 @@ impl<A: Address> Seeds<A> {
             });
             let ends_wait = if is_own {
                 // The node founds the cluster if it has no other seed. Only a join reveals which one is the alias.
-                let alias = self.addresses(cx.table).next().filter(|_| self.aliases.is_empty());
-                self.addresses(cx.table).all(|seed| Some(seed) == alias)
+                let alias = self.find(cx.table, &|_| true).filter(|_| self.aliases.is_empty());
+                self.find(cx.table, &|seed| Some(seed) != alias).is_none()
             } else {
                 welcome.nonce != !self.nonce || welcome.status.is_joined()
             };
@@ -239,7 +240,7 @@ impl<A: Address> Seeds<A> {
 
     /// Ends all joins: this node stops.
     pub(crate) fn stop(&mut self, cx: &mut Context<'_, A>) {
-        self.finish_joins(cx, |_| true);
+        self.finish_joins(cx, &|_| true);
     }
 
     /// Contacts the seeds that have not admitted this node, first all and then some in turn, and ends the joins that
@@ -260,10 +261,10 @@ impl<A: Address> Seeds<A> {
         }
         let is_done = |join: &Join<A>| join.seeds.iter().all(|seed| seed.admitted_by.is_some());
         let now = cx.now;
-        self.finish_joins(cx, |join| join.end <= now || is_done(join));
+        self.finish_joins(cx, &|join| join.end <= now || is_done(join));
     }
 
-    fn finish_joins(&mut self, cx: &mut Context<'_, A>, is_over: impl Fn(&Join<A>) -> bool) {
+    fn finish_joins(&mut self, cx: &mut Context<'_, A>, is_over: &dyn Fn(&Join<A>) -> bool) {
         let Self { joins, silent, .. } = self;
         for Join { id, seeds, .. } in joins.extract_if(.., |join| is_over(join)) {
             // A node of another cluster may give way to one of this cluster.
@@ -341,10 +342,10 @@ fn join_effect<A: Address>(address: &A, nonce: u32) -> Effect<A> {
 }
 
 /// Keeps the seed of a join. The oldest one gives way to it.
-fn remember_seed<A: Address>(silent: &mut VecDeque<A>, seed: &A) {
+fn remember_seed<A: Address>(silent: &mut Vec<A>, seed: &A) {
     silent.retain(|other| other != seed);
     if silent.len() == MAX_SILENT {
-        silent.pop_front();
+        silent.remove(0);
     }
-    silent.push_back(seed.clone());
+    silent.push(seed.clone());
 }
