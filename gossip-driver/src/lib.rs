@@ -30,6 +30,7 @@
 //! - `signal`: [`Gossip::leave_on_signal`](Gossip#method.leave_on_signal).
 //! - `metrics`: publishes each node's [`metrics`] through the crate of the same name.
 //! - `stream`: implements `Stream` for [`Events`], [`KeyWatch`], [`Subscription`], [`Answers`] and [`Questions`].
+//! - `test-util`: `Builder::rng_seed` and `Builder::wall_clock`. Of the adapters, only `gossip-tokio` has it.
 //! - `typed`: [`TopicHandle::typed`](TopicHandle#method.typed), for topics that carry serde values.
 //! - `srv`: seeds from DNS SRV records, such as `_gossip._udp.example.org` (not on Windows).
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.

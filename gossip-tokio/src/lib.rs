@@ -76,9 +76,12 @@
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
 //! - `signed`: signed mode, in which members sign their updates and messages.
 //! - `tls`: the `Tls` transport, using rustls.
+//! - `test-util`: `testing::Network`, an in-memory network for repeatable tests. It enables tokio's `test-util`.
 
 mod driver;
 mod requests;
+#[cfg(feature = "test-util")]
+pub mod testing;
 mod transport;
 
 use std::future::Future;

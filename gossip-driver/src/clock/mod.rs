@@ -16,6 +16,8 @@ pub(crate) struct Clock {
     time: fn() -> Instant,
     start: Instant,
     suspend: Suspend,
+    /// The wall clock at `start`, if it replaces the system's.
+    wall_start: Option<SystemTime>,
     /// The latest time of the runtime, in microseconds. Threads outside of the runtime see the system's time.
     latest: AtomicU64,
     /// Microseconds by which a test has advanced the clock.
@@ -32,12 +34,18 @@ impl Clock {
             time,
             start: time(),
             suspend: Suspend::new(boot_clock),
+            wall_start: None,
             latest: AtomicU64::new(0),
             #[cfg(test)]
             ahead: AtomicU64::new(0),
             #[cfg(test)]
             wall_ahead: AtomicU64::new(0),
         }
+    }
+
+    /// Creates a clock that depends only on the runtime's time.
+    pub(crate) fn starting_at(time: fn() -> Instant, wall: SystemTime) -> Self {
+        Self { wall_start: Some(wall), suspend: Suspend::new(|| None), ..Self::new(time) }
     }
 
     /// Returns the time of the node, which never goes back.
@@ -60,14 +68,22 @@ impl Clock {
     /// Returns the wall clock in milliseconds since 1970, or `None` if it is not set. It moves with the time of
     /// the runtime.
     pub(crate) fn wall(&self) -> Option<u64> {
-        let wall = valid_wall_clock()?;
-        let (runtime, system) = (self.instant(), Instant::now());
-        let ahead = runtime.saturating_duration_since(system).as_millis() as u64;
-        let behind = system.saturating_duration_since(runtime).as_millis() as u64;
-        let wall = (wall + ahead).saturating_sub(behind);
+        let wall = match self.wall_start {
+            Some(start) => millis_if_set(start + Duration::from_micros(self.monotonic_micros()))?,
+            None => self.system_wall()?,
+        };
         #[cfg(test)]
         let wall = wall + self.wall_ahead.load(Ordering::Relaxed);
         Some(wall)
+    }
+
+    /// Returns the system's wall clock, shifted by as much as the runtime's time differs from the system's.
+    fn system_wall(&self) -> Option<u64> {
+        let wall = millis_if_set(SystemTime::now())?;
+        let (runtime, system) = (self.instant(), Instant::now());
+        let ahead = runtime.saturating_duration_since(system).as_millis() as u64;
+        let behind = system.saturating_duration_since(runtime).as_millis() as u64;
+        Some((wall + ahead).saturating_sub(behind))
     }
 
     /// Returns whether the time of the runtime runs apart from the system's.
@@ -173,14 +189,14 @@ const MAX_EPOCH_SKEW: u64 = 2 * 365 * 86_400_000;
 const MIN_VALID_WALL_CLOCK: u64 = 1_767_225_600_000;
 
 /// Returns the milliseconds since 1970 as an epoch.
-pub(crate) fn wall_clock() -> Epoch {
-    let since = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+pub(crate) fn epoch_at(wall: SystemTime) -> Epoch {
+    let since = wall.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).ok().and_then(Epoch::new).unwrap_or(Epoch::MAX)
 }
 
 /// Returns the milliseconds since 1970, or `None` if the clock is not set.
-pub(crate) fn valid_wall_clock() -> Option<u64> {
-    Some(wall_clock().get()).filter(|&wall| wall >= MIN_VALID_WALL_CLOCK)
+fn millis_if_set(wall: SystemTime) -> Option<u64> {
+    Some(epoch_at(wall).get()).filter(|&wall| wall >= MIN_VALID_WALL_CLOCK)
 }
 
 /// Returns the epoch of a new generation: `given` or else the wall clock, but always greater than `before`.
@@ -213,6 +229,10 @@ mod tests {
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
     thread_local!(static SLEPT: Cell<Duration> = const { Cell::new(Duration::ZERO) });
+
+    fn wall_clock() -> Epoch {
+        epoch_at(SystemTime::now())
+    }
 
     /// Returns a clock on a machine that a test can suspend.
     fn suspendable() -> Clock {

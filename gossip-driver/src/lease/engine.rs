@@ -8,7 +8,6 @@ use gossip_core::{CommandError, Instant};
 
 use super::waiters::Ticket;
 use super::{LeaseLoss, LeaseStatus};
-use crate::entropy::entropy;
 use crate::node::engine::{Engine, State};
 use crate::shared::DriverState;
 use crate::trace::Entry;
@@ -38,7 +37,8 @@ impl State {
     /// Gives up all leases and silences the seat, because this process may be a copy of another.
     pub(crate) fn reseed_leases(&mut self, now: Instant, cause: LeaseLoss) {
         let now = self.clocks(now);
-        self.leases.machine.reseed(&mut self.node, now, &entropy().unwrap_or_default());
+        let entropy = self.randomness.draw().unwrap_or_default();
+        self.leases.machine.reseed(&mut self.node, now, &entropy);
         self.drain_lease_events(now, Some(cause));
     }
 

@@ -64,6 +64,8 @@ impl<S> Builder<S> {
             seat: None,
             lease_duration: Leases::DURATION,
             time: Instant::now,
+            rng_seed: None,
+            wall_clock: None,
         };
         Self { options, start: Start::Plain(start) }
     }
@@ -343,6 +345,30 @@ impl<S> Builder<S> {
     /// first, then stop all voters for the old duration.
     pub fn lease_duration(mut self, duration: Duration) -> Self {
         self.options.lease_duration = duration;
+        self
+    }
+
+    /// Derives the default [`id`](Self::id) and the protocol's random choices from `seed`, for repeatable tests.
+    ///
+    /// Give each node, and each restart, its own seed. Encryption nonces and generated keys still come from system
+    /// entropy. Never use this option in production, because it makes hash keys and challenges predictable.
+    ///
+    /// Requires the `test-util` feature.
+    #[cfg(feature = "test-util")]
+    pub fn rng_seed(mut self, seed: u64) -> Self {
+        self.options.rng_seed = Some(seed);
+        self
+    }
+
+    /// Sets the wall clock at the node's start, for repeatable tests.
+    ///
+    /// The clock then advances with the runtime's, and supplies the default [`epoch`](Self::epoch). The node ignores
+    /// the system clock and suspends. As on a real host, a time before 2026 counts as a clock that is not set.
+    ///
+    /// Requires the `test-util` feature.
+    #[cfg(feature = "test-util")]
+    pub fn wall_clock(mut self, start: std::time::SystemTime) -> Self {
+        self.options.wall_clock = Some(start);
         self
     }
 

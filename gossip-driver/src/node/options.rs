@@ -1,7 +1,7 @@
 //! The options of a node.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 #[cfg(feature = "signed")]
 use gossip_core::Identity;
@@ -30,6 +30,8 @@ pub struct Options {
     pub(crate) seat: Option<(usize, usize)>,
     pub(crate) lease_duration: Duration,
     pub(crate) time: fn() -> Instant,
+    pub(crate) rng_seed: Option<u64>,
+    pub(crate) wall_clock: Option<SystemTime>,
 }
 
 impl Options {
@@ -37,6 +39,14 @@ impl Options {
     #[must_use]
     pub fn time(mut self, now: fn() -> Instant) -> Self {
         self.time = now;
+        self
+    }
+
+    /// Sets the [wall clock](crate::Builder::wall_clock), unless the application has set it. This is for adapters.
+    #[cfg(feature = "test-util")]
+    #[must_use]
+    pub fn default_wall_clock(mut self, start: SystemTime) -> Self {
+        self.wall_clock.get_or_insert(start);
         self
     }
 }

@@ -4,13 +4,14 @@ use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::SystemTime;
 
 use gossip_core::lease::{Clocks, Leases, Seat};
 use gossip_core::{Epoch, Local, NodeId, Tags};
 
 use crate::adapter::driven::{Driven, DriverGuard};
 use crate::clock::Clock;
-use crate::entropy::entropy;
+use crate::entropy::Randomness;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::node::address::LocalAddress;
@@ -206,9 +207,11 @@ impl Options {
             None => (None, None),
         };
         let id = self.chosen_id().or(before.as_ref().map(|before| before.id));
-        let id = id.map_or_else(random_id, Ok)?;
+        let mut randomness = Randomness::new(self.rng_seed);
+        let id = id.map_or_else(|| random_id(&mut randomness), Ok)?;
         let stored = before.as_ref().map(|before| before.epoch);
-        let epoch = next_epoch(id, self.epoch, stored);
+        let wall = clock::epoch_at(self.wall_clock.unwrap_or_else(SystemTime::now));
+        let epoch = next_epoch(id, wall, self.epoch, stored);
         if self.cluster.is_empty() && !seeds.is_empty() {
             trace::unnamed_cluster(id);
         }
@@ -220,14 +223,21 @@ impl Options {
             Some(identity) => local.signed(identity),
             None => local,
         };
-        let clock = Clock::new(self.time);
+        let clock = match self.wall_clock {
+            Some(wall) => Clock::starting_at(self.time, wall),
+            None => Clock::new(self.time),
+        };
         let mut node =
-            Node::new(clock.now(), local, self.config, entropy().map_err(Error::System)?)?;
+            Node::new(clock.now(), local, self.config, randomness.draw().map_err(Error::System)?)?;
+        if self.rng_seed.is_some() {
+            // Otherwise each run would repeat the nonces of the previous one.
+            randomness.reseed(&mut node).map_err(Error::System)?;
+        }
         if let Some(wall) = clock.wall() {
             node.set_wall_clock(clock.now(), wall);
         }
         let mut leases =
-            Leases::new(&node, self.lease_duration, &entropy().map_err(Error::System)?)?;
+            Leases::new(&node, self.lease_duration, &randomness.draw().map_err(Error::System)?)?;
         if let Some((ordinal, count)) = self.seat {
             let now = Clocks::new(clock.now(), clock.wall().unwrap_or(0));
             leases.take_seat(&mut node, now, Seat::new(ordinal, count)?)?;
@@ -246,7 +256,8 @@ impl Options {
         let keys_file = self.keys_file.map(|path| KeysFile::new(path, self.cluster, node.config()));
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
-        let mut state = State::new(&clock, node, leases, local_address, seeds, restored.members);
+        let mut state =
+            State::new(&clock, node, leases, randomness, local_address, seeds, restored.members);
         state.attach_files(clock.now(), snapshot_writer, keys_writer);
         let engine = Arc::new(Engine::new(clock, state));
         Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
@@ -278,8 +289,7 @@ pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static
 }
 
 /// Returns the epoch of the generation after `before`, the epoch in the snapshot.
-fn next_epoch(id: NodeId, given: Option<Epoch>, before: Option<Epoch>) -> Epoch {
-    let wall = clock::wall_clock();
+fn next_epoch(id: NodeId, wall: Epoch, given: Option<Epoch>, before: Option<Epoch>) -> Epoch {
     let plausible = |stored| match clock::clamp_epoch(wall, given, stored) {
         Some(to) => {
             trace::epoch_reduced(id, stored, to);
@@ -310,9 +320,9 @@ fn choose_advertised(addresses: &[SocketAddr], bound: SocketAddr) -> SocketAddr 
 }
 
 /// Returns a random UUID (version 4).
-pub(crate) fn random_id() -> Result<NodeId, Error> {
+pub(crate) fn random_id(randomness: &mut Randomness) -> Result<NodeId, Error> {
     let mut id = [0; 16];
-    id.copy_from_slice(&entropy().map_err(Error::System)?[..16]);
+    id.copy_from_slice(&randomness.draw().map_err(Error::System)?[..16]);
     id[6] = id[6] & 0x0f | 0x40;
     id[8] = id[8] & 0x3f | 0x80;
     Ok(NodeId(id))
@@ -376,10 +386,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("snapshot");
         let year = 365 * 86_400_000;
-        let now = clock::wall_clock().get();
+        let now = clock::epoch_at(SystemTime::now()).get();
         let epoch_after = |before: u64| {
             let before = Epoch::new(before).unwrap();
-            Snapshot::new(random_id().unwrap(), before, Vec::new()).save(&file).unwrap();
+            Snapshot::new(NodeId::from_u128(1), before, Vec::new()).save(&file).unwrap();
             let (epoch, warnings) = start(|builder| builder.snapshot(&file));
             assert_eq!(Snapshot::load(&file).unwrap().unwrap().epoch, epoch);
             (epoch.get(), warnings)
@@ -415,7 +425,7 @@ mod tests {
 
     #[test]
     fn default_id_is_random() {
-        let (one, other) = (random_id().unwrap(), random_id().unwrap());
+        let [one, other] = [(); 2].map(|()| random_id(&mut Randomness::default()).unwrap());
         assert_ne!(one, other);
         assert_eq!((one.0[6] >> 4, one.0[8] >> 6), (4, 2));
     }

@@ -10,6 +10,7 @@ use gossip_core::swarm::Config;
 use gossip_core::{KeyRing, NodeId};
 
 use crate::Error;
+use crate::entropy::Randomness;
 use crate::node::prepare::random_id;
 
 /// The options that a [`Builder`] passes to an adapter, for a member with its own socket.
@@ -50,7 +51,7 @@ impl Settings {
         if let Some(identity) = &self.identity {
             return Ok(identity.id());
         }
-        let id = self.id.map_or_else(random_id, Ok)?;
+        let id = self.id.map_or_else(|| random_id(&mut Randomness::default()), Ok)?;
         Ok(*self.id.insert(id))
     }
 }

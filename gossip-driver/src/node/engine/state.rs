@@ -8,7 +8,7 @@ use gossip_core::{Instant, JoinError, NodeId, Status};
 
 use crate::clock::{Clock, WallClockMonitor};
 use crate::direct::queues::Direct;
-use crate::entropy::entropy;
+use crate::entropy::Randomness;
 use crate::events::startup_warnings::StartupWarnings;
 use crate::events::subscribers::Subscribers;
 use crate::events::warning_filter::WarningFilter;
@@ -38,6 +38,7 @@ pub(crate) struct State {
     pub(crate) driver: DriverState,
     /// Whether the driver stopped the node, which had neither left nor lost a conflict.
     was_shut_down: bool,
+    pub(crate) randomness: Randomness,
     pub(crate) joins: Joins,
     pub(crate) seeds: Seeds,
     pub(crate) readiness: Readiness,
@@ -73,6 +74,7 @@ impl State {
         clock: &Clock,
         node: Node,
         leases: Leases,
+        randomness: Randomness,
         local_address: LocalAddress,
         seeds: Vec<String>,
         restored: Vec<SocketAddr>,
@@ -82,6 +84,7 @@ impl State {
             node,
             driver: DriverState::Running,
             was_shut_down: false,
+            randomness,
             joins: Joins::new(id, config.join.timeout),
             readiness: Readiness::default(),
             subscribers: Subscribers::default(),
@@ -128,9 +131,7 @@ impl State {
 
     /// Gives the node new nonces. Without entropy it keeps the present ones.
     pub(crate) fn reseed(&mut self) {
-        if let Ok(entropy) = entropy() {
-            self.node.reseed(&entropy);
-        }
+        let _ = self.randomness.reseed(&mut self.node);
     }
 
     /// Checks again from which address this node reaches others, if it is time.
