@@ -54,8 +54,9 @@
 //! outgoing TCP requests and 64 for incoming ones. No task blocks, because DNS lookups and file writes run on
 //! short-lived threads.
 //!
-//! The node uses tokio's clock, so `#[tokio::test(start_paused = true)]` works. Shutting down the runtime stops the
-//! node without leaving.
+//! The node uses tokio's clock, so `#[tokio::test(start_paused = true)]` works. While the clock is paused, lookups and
+//! file access block the runtime instead, so that they take no virtual time. Shutting down the runtime stops the node
+//! without leaving.
 //!
 //! # Errors and logging
 //!
@@ -150,7 +151,7 @@ pub fn unbound(address: impl ToString) -> Builder {
 
 /// Starts a node from options collected by another builder, for choosing the adapter at run time.
 pub fn start(options: Options) -> Starting {
-    Box::pin(spawn(|| options.time(now).prepare()))
+    Box::pin(spawn(|| options.time(now).pausable(is_paused).prepare()))
 }
 
 /// Like [`Starting`], but for a swarm member.
@@ -165,7 +166,7 @@ pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
 
 /// Starts a swarm member from options collected by another builder.
 pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
-    Box::pin(spawn(|| options.time(now).prepare()))
+    Box::pin(spawn(|| options.time(now).pausable(is_paused).prepare()))
 }
 
 /// Prepares an engine and spawns its driver. Returns its handle.
@@ -190,4 +191,12 @@ fn runtime() -> Result<Handle, Error> {
 
 fn now() -> std::time::Instant {
     tokio::time::Instant::now().into_std()
+}
+
+/// Returns whether tokio's clock is paused, which it has no method for.
+fn is_paused() -> bool {
+    let before = now();
+    let system = std::time::Instant::now();
+    // A coarse clock can also give two equal readings, but then the reading between them is the same.
+    now() == before && system != before
 }

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use gossip_tokio::{Event, MemberEvent, NotReady, Update};
-use tokio::time::{Instant, sleep};
+use gossip_tokio::testing::Network;
+use gossip_tokio::{Event, MemberEvent, NotReady, Scope, Update};
+use tokio::time::{Instant, sleep, timeout};
 
 #[tokio::test(start_paused = true)]
 async fn an_hour_passes_without_a_suspicion() {
@@ -55,4 +56,56 @@ async fn timeout_of_ready_follows_the_paused_clock() {
     let seed = start().start().await.unwrap();
     node.set_seeds([seed.local_addr()]).unwrap();
     assert_eq!(node.ready(timeout).await, Ok(()));
+}
+
+/// Fails if the clock advances while `step` runs.
+async fn instantly<T>(step: impl Future<Output = T>) -> T {
+    timeout(Duration::from_millis(1), step).await.expect("the clock waits")
+}
+
+#[tokio::test(start_paused = true)]
+async fn files_take_no_time() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = || {
+        let builder = gossip_tokio::bind("127.0.0.1:0").cluster("paused files");
+        builder
+            .snapshot(folder.path().join("snapshot"))
+            .keys_file(folder.path().join("keys"))
+            .start()
+    };
+    let node = instantly(start()).await.unwrap();
+    node.keys().set(Scope::Shared, "limit", "100").unwrap();
+    instantly(node.shutdown()).await;
+    let node = instantly(start()).await.unwrap();
+    assert!(node.keys().get_shared("limit").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn lookups_take_no_time() {
+    let _node = instantly(gossip_tokio::bind("localhost:0").start()).await.unwrap();
+    let _member = instantly(gossip_tokio::swarm("localhost:0").start()).await.unwrap();
+
+    let network = Network::new(1);
+    let seed = network.bind("127.0.0.1:1").start().await.unwrap();
+    let _configured = network.bind("127.0.0.1:2").seeds(["localhost:1"]).start().await.unwrap();
+    let joining = network.bind("127.0.0.1:3").start().await.unwrap();
+    let _join = joining.join(["localhost:1"]);
+    sleep(Duration::from_millis(50)).await;
+    assert_eq!(seed.live_peer_count(), 2);
+}
+
+#[cfg(unix)]
+#[test]
+fn stuck_start_blocks_neither_a_real_clock_runtime_nor_its_shutdown() {
+    let folder = tempfile::tempdir().unwrap();
+    let fifo = folder.path().join("snapshot");
+    assert!(std::process::Command::new("mkfifo").arg(&fifo).status().unwrap().success());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut starting = gossip_tokio::bind("127.0.0.1:0").snapshot(&fifo).start();
+    assert!(runtime.block_on(futures_util::future::poll_immediate(&mut starting)).is_none());
+    // This returns once the node has opened the FIFO, whose read then blocks.
+    let writer = std::fs::File::create(&fifo).unwrap();
+    drop(runtime);
+    drop(folder);
+    drop(writer);
 }

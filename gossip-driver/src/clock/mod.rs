@@ -14,6 +14,7 @@ use self::suspend::{Suspend, boot_clock};
 pub(crate) struct Clock {
     /// The time of the runtime. In tests it may stand still, or run ahead of the system's.
     time: fn() -> Instant,
+    is_paused: fn() -> bool,
     start: Instant,
     suspend: Suspend,
     /// The wall clock at `start`, if it replaces the system's.
@@ -32,6 +33,7 @@ impl Clock {
     pub(crate) fn new(time: fn() -> Instant) -> Self {
         Self {
             time,
+            is_paused: || false,
             start: time(),
             suspend: Suspend::new(boot_clock),
             wall_start: None,
@@ -46,6 +48,15 @@ impl Clock {
     /// Creates a clock that depends only on the runtime's time.
     pub(crate) fn starting_at(time: fn() -> Instant, wall: SystemTime) -> Self {
         Self { wall_start: Some(wall), suspend: Suspend::new(|| None), ..Self::new(time) }
+    }
+
+    pub(crate) fn pausable(self, is_paused: fn() -> bool) -> Self {
+        Self { is_paused, ..self }
+    }
+
+    /// Returns whether a test has paused the runtime's time, which then does not wait for other threads.
+    pub(crate) fn is_paused(&self) -> bool {
+        (self.is_paused)()
     }
 
     /// Returns the time of the node, which never goes back.
@@ -92,7 +103,7 @@ impl Clock {
         // A thread may pause between two reads.
         let apart =
             before.saturating_duration_since(runtime).max(runtime.saturating_duration_since(after));
-        apart > Duration::from_millis(1)
+        apart > Duration::from_millis(1) || self.is_paused()
     }
 
     #[cfg(test)]
@@ -288,7 +299,7 @@ mod tests {
 
     #[test]
     fn short_step_is_told_at_once_and_is_no_jump() {
-        let clock = Clock::new(|| *START);
+        let clock = Clock::starting_at(|| *START, SystemTime::now());
         let mut watch = WallClockMonitor::new(&clock);
         clock.advance_wall_clock(Duration::from_millis(JUMP_MILLIS / 2));
         assert_eq!(watch.poll_change(clock.now(), &clock).map(|(_, jumped)| jumped), Some(false));

@@ -4,7 +4,7 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::keys_writer::KeysWriter;
 use super::snapshot_writer::SnapshotWriter;
@@ -17,10 +17,12 @@ use crate::{Report, Snapshot, Warning};
 const PAGE_PAUSE: Duration = Duration::from_micros(100);
 
 impl Engine {
-    /// Writes files on a thread of its own, since a disk may take long.
+    /// Writes files on a thread of its own, since a disk may take long. A paused clock would not wait for it.
     pub(crate) fn spawn_file_write(self: &Arc<Self>, write: fn(&Self)) {
         let engine = Arc::clone(self);
-        if spawn_thread("gossip-files", move || write(&engine)).is_err() {
+        if self.link.clock.is_paused()
+            || spawn_thread("gossip-files", move || write(&engine)).is_err()
+        {
             write(self);
         }
     }
@@ -54,7 +56,7 @@ impl Engine {
     pub(crate) fn save_keys(&self) {
         // Writers take turns. Each writes the state at its turn.
         let _turn = self.lock_files();
-        let begin = Instant::now();
+        let begin = self.instant();
         let (file, mut export) = {
             let state = self.shared.lock();
             let Some(writer) = state.keys_writer.as_ref().filter(|_| state.owns_files()) else {
@@ -72,7 +74,7 @@ impl Engine {
         self.shared.command(|state, now| {
             state.report_write(file.path(), result.as_ref().err());
             if let Some(writer) = &mut state.keys_writer {
-                writer.finish_write(now, begin.elapsed(), result);
+                writer.finish_write(now, self.instant() - begin, result);
             }
         });
     }

@@ -64,6 +64,7 @@ impl<S> Builder<S> {
             seat: None,
             lease_duration: Leases::DURATION,
             time: Instant::now,
+            is_paused: || false,
             rng_seed: None,
             wall_clock: None,
         };

@@ -30,6 +30,7 @@ pub struct Options {
     pub(crate) seat: Option<(usize, usize)>,
     pub(crate) lease_duration: Duration,
     pub(crate) time: fn() -> Instant,
+    pub(crate) is_paused: fn() -> bool,
     pub(crate) rng_seed: Option<u64>,
     pub(crate) wall_clock: Option<SystemTime>,
 }
@@ -39,6 +40,16 @@ impl Options {
     #[must_use]
     pub fn time(mut self, now: fn() -> Instant) -> Self {
         self.time = now;
+        self
+    }
+
+    /// Sets the function that reports whether a test has paused the calling thread's clock. This is for adapters.
+    ///
+    /// A paused clock skips ahead whenever the runtime is idle, and would outrun any other thread. So while
+    /// `is_paused` returns `true`, the node resolves names and accesses its files on the calling thread.
+    #[must_use]
+    pub fn pausable(mut self, is_paused: fn() -> bool) -> Self {
+        self.is_paused = is_paused;
         self
     }
 

@@ -105,7 +105,8 @@ impl Options {
     ) -> Pending<Result<P, Error>> {
         let is_literal = |address: &String| parse_literal(address).is_some();
         let literal = is_literal(&self.bind) && self.advertise.as_ref().is_none_or(is_literal);
-        if literal && self.snapshot.is_none() && self.keys_file.is_none() {
+        let may_block = !literal || self.snapshot.is_some() || self.keys_file.is_some();
+        if !may_block || (self.is_paused)() {
             return Pending::ready(
                 self.resolve().and_then(|addresses| prepare_at(self, addresses)),
             );
@@ -259,7 +260,7 @@ impl Options {
         let mut state =
             State::new(&clock, node, leases, randomness, local_address, seeds, restored.members);
         state.attach_files(clock.now(), snapshot_writer, keys_writer);
-        let engine = Arc::new(Engine::new(clock, state));
+        let engine = Arc::new(Engine::new(clock.pausable(self.is_paused), state));
         Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
     }
 }

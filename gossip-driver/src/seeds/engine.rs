@@ -112,7 +112,7 @@ impl Engine {
     fn resolve_and_join(self: &Arc<Self>, slot: SeedSlot, seed: String) {
         let engine = Arc::clone(self);
         let deadline = self.link.clock.now() + self.config.join.timeout;
-        let resolving = self.shared.resolver.run(move || {
+        let resolving = self.shared.resolver.look_up(&self.link.clock, move || {
             // No caller waits for a name that waited too long.
             if engine.link.clock.now() >= deadline {
                 return;
@@ -180,6 +180,7 @@ impl Engine {
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
         let (early, engine) = (Arc::clone(self), Arc::clone(self));
         self.shared.resolver.resolve_seeds(
+            &self.link.clock,
             names,
             move |name, addresses| early.seed_found(name, addresses),
             move |name, result| engine.seed_resolved(name, result),

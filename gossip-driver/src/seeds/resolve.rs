@@ -10,6 +10,7 @@ use std::thread;
 
 #[cfg(feature = "srv")]
 use super::{hosts, srv};
+use crate::clock::Clock;
 use crate::{AmbiguousHost, Error};
 
 /// Parses an address. Returns `None` for a name.
@@ -151,10 +152,24 @@ impl Resolver {
         Ok(())
     }
 
+    /// Runs a lookup like any other job, or at once if the clock is paused and would not wait for a thread.
+    pub(crate) fn look_up(
+        &self,
+        clock: &Clock,
+        job: impl FnOnce() + Send + 'static,
+    ) -> io::Result<()> {
+        if clock.is_paused() {
+            job();
+            return Ok(());
+        }
+        self.run(job)
+    }
+
     /// Resolves the names of seeds, and passes each result to `resolved` as soon as it is there. Before that, `found`
     /// gets the early addresses of a service.
     pub(crate) fn resolve_seeds(
         &self,
+        clock: &Clock,
         names: Vec<String>,
         found: impl Fn(&str, &[SocketAddr]) + Clone + Send + 'static,
         resolved: impl Fn(&str, io::Result<Vec<SocketAddr>>) + Clone + Send + 'static,
@@ -162,7 +177,7 @@ impl Resolver {
         for name in names {
             let (found, report, seed) = (found.clone(), resolved.clone(), name.clone());
             let job = move || report(&seed, resolve_seed(&seed, |early| found(&seed, early)));
-            if let Err(error) = self.run(job) {
+            if let Err(error) = self.look_up(clock, job) {
                 resolved(&name, Err(error));
             }
         }

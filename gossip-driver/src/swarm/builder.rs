@@ -18,6 +18,7 @@ use crate::node::prepare::random_id;
 pub struct Options {
     pub(super) bind: String,
     pub(super) time: fn() -> Instant,
+    pub(super) is_paused: fn() -> bool,
     pub(super) settings: Settings,
 }
 
@@ -26,6 +27,13 @@ impl Options {
     #[must_use]
     pub fn time(mut self, now: fn() -> Instant) -> Self {
         self.time = now;
+        self
+    }
+
+    /// Like [`adapter::Options::pausable`](crate::adapter::Options::pausable), but for a swarm member.
+    #[must_use]
+    pub fn pausable(mut self, is_paused: fn() -> bool) -> Self {
+        self.is_paused = is_paused;
         self
     }
 }
@@ -88,7 +96,9 @@ impl<S: 'static> Builder<S> {
     /// This is for adapters. Applications call their adapter's `swarm` function.
     pub fn new(address: impl ToString, start: fn(Options) -> S) -> Self {
         let bind = address.to_string();
-        Self::started_by(move |settings| start(Options { bind, time: Instant::now, settings }))
+        Self::started_by(move |settings| {
+            start(Options { bind, time: Instant::now, is_paused: || false, settings })
+        })
     }
 
     pub(super) fn started_by(start: impl FnOnce(Settings) -> S + Send + Sync + 'static) -> Self {

@@ -90,10 +90,16 @@ impl Member {
         let found = move |name: &str, addresses: &[SocketAddr]| {
             early.command(|state, now| state.seed_found(now, name, addresses));
         };
-        self.shared.resolver.resolve_seeds(names, found, move |name, result| {
-            let result = result.and_then(|addresses| in_family(shared.link.local_addr, addresses));
-            shared.command(|state, now| state.seed_resolved(now, name, result));
-        });
+        self.shared.resolver.resolve_seeds(
+            &self.shared.link.clock,
+            names,
+            found,
+            move |name, result| {
+                let result =
+                    result.and_then(|addresses| in_family(shared.link.local_addr, addresses));
+                shared.command(|state, now| state.seed_resolved(now, name, result));
+            },
+        );
     }
 
     pub(super) fn set_seeds(&self, seeds: impl IntoIterator<Item: ToString>) -> Result<(), Error> {

@@ -23,6 +23,9 @@ impl Options {
         let resolve = |options: &Self| resolve_named(&options.bind, DEFAULT_PORT);
         match parse_literal(&self.bind) {
             Some(address) => Pending::ready(self.prepare_at(vec![address])),
+            None if (self.is_paused)() => {
+                Pending::ready(resolve(&self).and_then(|bind| self.prepare_at(bind)))
+            }
             None => prepare_on_thread(self, resolve, Self::prepare_at),
         }
     }
@@ -30,7 +33,8 @@ impl Options {
     fn prepare_at(mut self, bind: Vec<SocketAddr>) -> Result<Prepared<Swarm, SwarmEngine>, Error> {
         let (udp, tcp) = sockets::bind_any(&bind, false)?;
         let local_addr = udp.local_addr().map_err(Error::System)?;
-        let link = Link::new(self.settings.id()?, local_addr, Clock::new(self.time));
+        let clock = Clock::new(self.time).pausable(self.is_paused);
+        let link = Link::new(self.settings.id()?, local_addr, clock);
         let engine = Arc::new(SwarmEngine::new(link));
         let handle = Swarm::start(Arc::clone(&engine), self.settings)?;
         Ok(Prepared { handle, guard: DriverGuard(engine), udp, tcp })

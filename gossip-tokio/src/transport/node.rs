@@ -20,7 +20,8 @@ pub(super) async fn spawn<T: Transport>(
     open: impl FnOnce(&mut PreparedStreams) -> Result<T, Error>,
 ) -> Result<Gossip, Error> {
     let runtime = crate::runtime()?;
-    let mut prepared = options.time(crate::now).prepare_streams().await?;
+    let mut prepared =
+        options.time(crate::now).pausable(crate::is_paused).prepare_streams().await?;
     let transport = open(&mut prepared)?;
     let PreparedStreams { handle, guard, mode, udp, .. } = prepared;
     let udp = udp.map(|udp| Udp::new(guard.engine(), udp)).transpose().map_err(Error::System)?;
