@@ -271,6 +271,7 @@ mod tests {
     use gossip_core::{Config, Epoch, Local, NodeId, Scope};
 
     use super::*;
+    use crate::testing::paused;
 
     fn node() -> Node {
         node_with(Config::lan(), 0)
@@ -303,7 +304,7 @@ mod tests {
     #[test]
     fn file_of_any_age_is_used() {
         let folder = tempfile::tempdir().unwrap();
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         for ago in [0, 3_500, 400 * 86_400, -60, -400 * 86_400] {
             write(folder.path(), &clock, ago);
             let mut node = node();
@@ -317,7 +318,7 @@ mod tests {
     fn ttl_runs_while_the_node_is_down() {
         const DAY: i64 = 86_400;
         let folder = tempfile::tempdir().unwrap();
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         for (ttl, ago, keys) in [
             (100, 10, 1),
             (100, 101, 0),
@@ -334,7 +335,7 @@ mod tests {
 
     #[test]
     fn file_without_a_history_is_quarantined_unless_it_is_known_to_be_fresh() {
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/keys");
         let old = KeysFile::new(stored, "shop", &Config::lan()).load().unwrap().unwrap();
         for (ago, is_quarantined) in [(60, false), (3_700, true), (-60, true)] {
@@ -352,7 +353,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let old = include_bytes!("../../tests/stored/keys");
         std::fs::write(folder.path().join("keys"), old).unwrap();
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         let start = || {
             let (mut node, file) =
                 (node(), KeysFile::new(folder.path().join("keys"), "shop", &Config::lan()));
@@ -379,7 +380,7 @@ mod tests {
     #[test]
     fn changes_under_lowered_limits_survive_the_return_of_the_keys() {
         let folder = tempfile::tempdir().unwrap();
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         let run = |max: u8, removed: &[u8], set: &[u8]| {
             let mut node = node_with(Config::lan().with(|it| it.keys.max = max.into()), max);
             let writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
@@ -413,7 +414,7 @@ mod tests {
     #[test]
     fn malformed_keys_are_set_aside() {
         let folder = tempfile::tempdir().unwrap();
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         let written_at = clock.wall().unwrap();
         file(folder.path()).save(&SavedKeys::new(written_at, vec![1; 9])).unwrap();
         let writer = KeysWriter::start(&clock, &mut node(), file(folder.path())).unwrap();
@@ -424,7 +425,7 @@ mod tests {
     #[test]
     fn wrong_cluster_name_costs_no_keys() {
         let folder = tempfile::tempdir().unwrap();
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         write(folder.path(), &clock, 0);
         let wrong = || KeysFile::new(folder.path().join("keys"), "ordres", &Config::lan());
         for _ in 0..2 {
@@ -440,7 +441,7 @@ mod tests {
     #[test]
     fn file_is_written_after_changes_and_with_age() {
         let folder = tempfile::tempdir().unwrap();
-        let (clock, mut node) = (Clock::new(std::time::Instant::now), node());
+        let (clock, mut node) = (paused::clock(), node());
         let mut writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
         let mut now = writer.deadline().unwrap();
         assert!(!writer.is_stale(now, &node), "nothing has changed");

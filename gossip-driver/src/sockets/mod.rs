@@ -153,8 +153,14 @@ mod tests {
         let error = bind_one(&taken.to_string()).unwrap_err();
         assert_eq!(error.to_string(), format!("cannot bind {taken} (UDP)"));
         assert!(error.source().is_some());
-        drop(udp);
-        let error = bind_one(&taken.to_string()).unwrap_err();
-        assert_eq!(error.to_string(), format!("cannot bind {taken} (TCP)"));
+
+        let names_tcp = |_| {
+            let (_, tcp) = bind_one("127.0.0.1:0").unwrap();
+            let taken = tcp.as_ref().unwrap().local_addr().unwrap();
+            let error = bind_one(&taken.to_string()).unwrap_err();
+            error.to_string() == format!("cannot bind {taken} (TCP)")
+        };
+        // Another test may take the UDP port in between.
+        assert!((0..10).any(names_tcp));
     }
 }

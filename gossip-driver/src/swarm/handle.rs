@@ -333,8 +333,8 @@ mod tests {
 
     use super::*;
     use crate::Link;
-    use crate::clock::Clock;
     use crate::testing::SESSION_NAME;
+    use crate::testing::paused;
 
     /// Makes the member contact a seed, and returns the session name in that datagram.
     fn session(swarm: &Swarm) -> Vec<u8> {
@@ -347,7 +347,7 @@ mod tests {
 
     #[test]
     fn reseed_starts_a_new_sequence_of_nonces() {
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         let link = Link::new(NodeId::from_u128(1), ([127, 0, 0, 1], 1).into(), clock);
         let mut settings = Settings::default();
         settings.key_ring = SealKey::new(Suite::default(), [1; 32]).into();

@@ -131,13 +131,14 @@ mod tests {
     use std::sync::Mutex;
 
     use super::*;
-    use crate::clock::Clock;
     use crate::testing::listener::Listener;
+    use crate::testing::logged::with_log;
+    use crate::testing::paused;
 
     #[test]
     fn log_keeps_its_order_when_it_commands_the_member() {
         const SEEDS: [&str; 3] = ["first:1", "second:1", "third:1"];
-        let clock = Clock::new(std::time::Instant::now);
+        let clock = paused::clock();
         let link = Link::new(NodeId::from_u128(1), ([127, 0, 0, 1], 1).into(), clock);
         let member = Member::new(&link, Settings::default()).unwrap();
         let fail = move |seeds: &[&str]| {
@@ -154,7 +155,7 @@ mod tests {
             lines.lock().unwrap().extend(SEEDS.iter().find(|seed| line.contains(**seed)));
             fail_in_log(&SEEDS[2..]);
         });
-        tracing::subscriber::with_default(log, || fail(&SEEDS[..2]));
+        with_log(log, || fail(&SEEDS[..2]));
         assert_eq!(*logged.lock().unwrap(), SEEDS);
     }
 }

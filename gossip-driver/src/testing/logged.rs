@@ -1,12 +1,21 @@
 //! The log lines of a call, for tests.
 
 use std::fmt::{self, Write as _};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, LazyLock, Mutex};
 
 use tracing::field::{Field, Visit};
-use tracing::{Event, Level};
+use tracing::subscriber::NoSubscriber;
+use tracing::{Dispatch, Event, Level, Subscriber};
 
 use crate::testing::listener::Listener;
+
+/// Calls `f` with a log for this thread.
+pub(crate) fn with_log<R>(log: impl Subscriber + Send + Sync, f: impl FnOnce() -> R) -> R {
+    // While tracing knows only one subscriber, the first thread to reach a callsite can disable it for all threads.
+    static SECOND: LazyLock<Dispatch> = LazyLock::new(|| Dispatch::new(NoSubscriber::new()));
+    LazyLock::force(&SECOND);
+    tracing::subscriber::with_default(log, f)
+}
 
 /// Calls `f`. Returns its result, and what this thread logged with level INFO, WARN or ERROR.
 pub(crate) fn capture_logs<R>(f: impl FnOnce() -> R) -> (R, Vec<(Level, String)>) {
@@ -17,7 +26,7 @@ pub(crate) fn capture_logs<R>(f: impl FnOnce() -> R) -> (R, Vec<(Level, String)>
         event.record(&mut line);
         collected.lock().unwrap().push((*event.metadata().level(), line.0));
     };
-    let result = tracing::subscriber::with_default(Listener(Level::INFO, collect), f);
+    let result = with_log(Listener(Level::INFO, collect), f);
     let lines = std::mem::take(&mut *lines.lock().unwrap());
     (result, lines)
 }

@@ -4,6 +4,7 @@
 #[allow(unreachable_pub)]
 pub(crate) mod listener;
 pub(crate) mod logged;
+pub(crate) mod paused;
 
 use std::ops::Range;
 

@@ -17,10 +17,12 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::{Delivery, JoinError, Scope};
+use socket2::{Domain, Socket, Type};
 
 use super::*;
 use crate::testing::listener::Listener;
-use crate::testing::logged::capture_logs;
+use crate::testing::logged::{capture_logs, with_log};
+use crate::testing::paused;
 use crate::{Builder, Gossip, KeyChange, KeysFile, Options, Prepared, Update, Warning, frame};
 
 /// The step of the virtual time.
@@ -34,7 +36,7 @@ fn start(
     address: &str,
     set: impl FnOnce(Builder<Options>) -> Builder<Options>,
 ) -> (SocketAddr, Prepared) {
-    let builder = Builder::new("127.0.0.1:0", |options| options).cluster("orders");
+    let builder = paused::builder().cluster("orders");
     let prepared = set(builder.advertise(address)).start().prepare().wait().unwrap();
     (address.parse().unwrap(), prepared)
 }
@@ -181,14 +183,16 @@ fn joined_seed_that_starts_late_is_found() {
 
 #[test]
 fn late_seed_of_another_cluster_is_told() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let seed = listener.local_addr().unwrap();
-    drop(listener);
+    // It keeps the port from other tests, and does not listen yet.
+    let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+    socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into()).unwrap();
+    let seed = socket.local_addr().unwrap().as_socket().unwrap();
     let nodes = [start("127.0.0.2:7946", |builder| builder.seeds([seed]))];
     let mut events = nodes[0].1.handle.events();
     run(&nodes, Duration::from_secs(30));
 
-    let listener = TcpListener::bind(seed).unwrap();
+    socket.listen(8).unwrap();
+    let listener = TcpListener::from(socket);
     let refusing = thread::spawn(move || {
         let (mut stream, _) = listener.accept().unwrap();
         let mut prefix = [0; frame::PREFIX];
@@ -253,14 +257,11 @@ fn running_node_writes_its_shared_keys() {
     assert_eq!(file.load().unwrap().unwrap().bytes, []);
     nodes[0].1.handle.keys().set(Scope::Shared, "a", "1").unwrap();
     run(&nodes, Duration::from_secs(6));
-    // A thread writes the file.
-    while file.load().unwrap().unwrap().bytes.is_empty() {
-        thread::yield_now();
-    }
+    assert_ne!(file.load().unwrap().unwrap().bytes, []);
 }
 
-/// A name that no resolver knows.
-const NAME: &str = "seed.invalid:1";
+/// A name whose lookup fails without a query.
+const NAME: &str = "seed\0.invalid:1";
 
 #[test]
 fn node_settles_after_resolution_of_seeds() {
@@ -382,7 +383,7 @@ fn log_may_command_the_node() {
     let log = Listener(tracing::Level::DEBUG, move |_: &tracing::Event<'_>| {
         node.set_tag("logged", "yes").unwrap();
     });
-    tracing::subscriber::with_default(log, || {
+    with_log(log, || {
         handle.keys().set(Scope::Own, "a", "1").unwrap();
     });
     assert_eq!(handle.local().tag("logged"), Some("yes"));

@@ -5,14 +5,15 @@ use std::cell::{Cell, RefCell};
 use std::net::UdpSocket;
 
 use super::*;
+use crate::Prepared;
 use crate::sockets::batch::tests::batch;
-use crate::{Builder, Prepared};
+use crate::testing::paused;
 
 const SEEDS: [&str; 3] = ["127.0.0.1:1", "127.0.0.2:1", "127.0.0.3:1"];
 
 /// Starts a node that has a datagram for each seed.
 fn joining() -> (Prepared, Datagrams) {
-    let options = Builder::new("127.0.0.1:0", |options| options).start();
+    let options = paused::builder().start();
     let prepared = options.prepare().wait().unwrap();
     drop(prepared.handle.join(SEEDS));
     let datagrams = Datagrams::new(prepared.guard.engine(), &prepared.udp);
@@ -159,7 +160,7 @@ fn refused_datagram_takes_no_other_with_it() {
 
 #[test]
 fn node_gets_each_gro_segment() {
-    let options = Builder::new("127.0.0.1:0", |options| options).start();
+    let options = paused::builder().start();
     let node = options.prepare().wait().unwrap();
     let (to, (sender, _)) = (node.handle.local_addr(), bind());
     let mut datagrams = Datagrams::new(node.guard.engine(), &node.udp);

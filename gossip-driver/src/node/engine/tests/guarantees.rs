@@ -12,6 +12,7 @@ use tracing::{Event, Level};
 use super::{Engine, Nodes, SEED, cluster, gossip, run, start};
 use crate::testing::SESSION_NAME;
 use crate::testing::listener::Listener;
+use crate::testing::logged::with_log;
 use crate::{Builder, Options, TopicUpdate};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -71,7 +72,7 @@ fn encryption_keys_stay_out_of_logs_debug_output_and_files() {
         });
     };
     let (old, new) = (key(0xab), key(0xcd).shareable());
-    let debug = tracing::subscriber::with_default(Listener(Level::TRACE, collect), || {
+    let debug = with_log(Listener(Level::TRACE, collect), || {
         let mut debug = String::new();
         let nodes = encrypted_pair(|builder| {
             debug = format!("{builder:?}");
