@@ -1,19 +1,20 @@
 //! Clusters over an application's transport that fails, under a paused clock.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use gossip_tokio::testing::Network;
 use gossip_tokio::topics::TopicUpdate;
 use gossip_tokio::{Config, Delivery, Event, Gossip, Update, Warning};
 use tokio::time::{Instant, sleep};
 
-use crate::memory::{Network, address};
+use crate::custom::Custom;
+use crate::nodes::{address, cluster, node, start_all};
 use crate::{TIMEOUT, converge, done, metric, suspects, warning};
 
 #[tokio::test(start_paused = true)]
 async fn streams_are_renewed_each_hour_without_loss() {
-    let nodes = Arc::new(Network::default()).cluster(3).await;
+    let nodes = cluster(&Network::new(1), 3).await;
     let mut events: Vec<_> = nodes.iter().map(Gossip::events).collect();
     sleep(Duration::from_secs(3_700)).await;
     for (node, events) in nodes.iter().zip(&mut events) {
@@ -25,15 +26,15 @@ async fn streams_are_renewed_each_hour_without_loss() {
 
 #[tokio::test(start_paused = true)]
 async fn proxy_that_cuts_connections_causes_no_suspicion_and_no_gap() {
-    let network = Arc::new(Network::behind_proxy());
+    let network = Network::new(1);
     // More nodes than one source has slots.
-    let nodes = network.cluster(8).await;
+    let nodes = start_all((1..=8).map(|number| Custom::proxied().node(&network, number))).await;
     let mut events: Vec<_> = nodes.iter().map(Gossip::events).collect();
     let mut subscription = nodes[7].topic("orders").subscribe();
     for number in 0..200_u8 {
         nodes[0].topic("orders").publish([number]).await.unwrap();
         if number % 20 == 0 {
-            network.reset();
+            network.reset_connections();
         }
         let received = done(subscription.next()).await;
         assert!(
@@ -48,10 +49,10 @@ async fn proxy_that_cuts_connections_causes_no_suspicion_and_no_gap() {
 
 #[tokio::test(start_paused = true)]
 async fn stalled_member_has_a_bounded_queue_and_delays_no_other() {
-    let network = Arc::new(Network::default());
-    let nodes = network.cluster(4).await;
+    let network = Network::new(1);
+    let nodes = cluster(&network, 4).await;
     let (mut events, mut subscription) = (nodes[0].events(), nodes[1].topic("bulk").subscribe());
-    network.isolate(Some(address(4)));
+    network.partition([address(4)]);
     let mut longest_queue = 0;
     for _ in 0..2_000 {
         let _ = nodes[0].send(nodes[3].id(), &[0; 1_000], Delivery::Datagram);
@@ -68,12 +69,12 @@ async fn stalled_member_has_a_bounded_queue_and_delays_no_other() {
 #[tokio::test(start_paused = true)]
 async fn streams_recover_after_a_partition_of_any_length() {
     for seconds in [2, 10, 30, 300] {
-        let network = Arc::new(Network::default());
-        let nodes = network.cluster(5).await;
+        let network = Network::new(1);
+        let nodes = cluster(&network, 5).await;
         sleep(Duration::from_secs(30)).await;
-        network.isolate(Some(address(5)));
+        network.partition([address(5)]);
         sleep(Duration::from_secs(seconds)).await;
-        network.isolate(None);
+        network.heal();
         sleep(Duration::from_secs(15)).await;
         for (from, to) in (0..4).flat_map(|other| [(other, 4), (4, other)]) {
             assert!(
@@ -95,9 +96,11 @@ async fn datagram_arrives(from: &Gossip, to: &Gossip) -> bool {
 
 #[tokio::test(start_paused = true)]
 async fn cluster_forms_although_a_dial_outlasts_the_queue() {
-    let network = Arc::new(Network::with_dial_time(Duration::from_millis(1_100)));
-    let nodes =
-        try_join_all((1..=12).map(|number| network.node(number).config(Config::wan()).start()));
+    let network = Network::new(1);
+    let slow = Custom::with_dial_time(Duration::from_millis(1_100));
+    let nodes = try_join_all(
+        (1..=12).map(|number| slow.node(&network, number).config(Config::wan()).start()),
+    );
     let (nodes, begin) = (nodes.await.unwrap(), Instant::now());
     converge(&nodes).await;
     assert!(begin.elapsed() < Duration::from_secs(15), "{:?}", begin.elapsed());
@@ -106,18 +109,19 @@ async fn cluster_forms_although_a_dial_outlasts_the_queue() {
 
 #[tokio::test(start_paused = true)]
 async fn node_that_cannot_be_dialed_is_told_so() {
-    let network = Arc::new(Network::behind_proxy());
-    let _seed = network.cluster(1).await;
-    let node = network.node(2).advertise(address(9)).start().await.unwrap();
+    let network = Network::new(1);
+    let _seed = Custom::proxied().node(&network, 1).start().await.unwrap();
+    let node = Custom::proxied().node(&network, 2).advertise(address(9)).start().await.unwrap();
     let expected = Warning::NotDialed { seed: address(1), advertised: address(9) };
     assert_eq!(warning(&mut node.events()).await, expected);
 }
 
 #[tokio::test(start_paused = true)]
 async fn node_without_requests_has_streams_and_serves_no_request() {
-    let network = Arc::new(Network::default());
+    let network = Network::new(1);
     let config = Config::lan().with(|config| config.requests.enabled = false);
-    let nodes = [network.node(1).config(config), network.node(2)].map(|builder| builder.start());
+    let nodes =
+        [node(&network, 1).config(config), node(&network, 2)].map(|builder| builder.start());
     let nodes = try_join_all(nodes).await.unwrap();
     converge(&nodes).await;
     let _events = nodes[0].events();
@@ -127,9 +131,9 @@ async fn node_without_requests_has_streams_and_serves_no_request() {
 
 #[tokio::test(start_paused = true)]
 async fn stopping_node_serves_nothing_while_it_drains_and_drops_its_transport() {
-    let network = Arc::new(Network::default());
-    let nodes = network.cluster(3).await;
-    network.isolate(Some(address(3)));
+    let network = Network::new(1);
+    let nodes = cluster(&network, 3).await;
+    network.partition([address(3)]);
     for _ in 0..200 {
         nodes[0].send(nodes[2].id(), &[0; 1_000], Delivery::Datagram).unwrap();
     }
@@ -140,5 +144,5 @@ async fn stopping_node_serves_nothing_while_it_drains_and_drops_its_transport() 
     );
     stopping.await;
     assert!((1_000..1_010).contains(&begin.elapsed().as_millis()), "{:?}", begin.elapsed());
-    assert_eq!(Arc::strong_count(&network), 3, "this test and the other nodes");
+    assert!(network.listen(address(1)).is_ok(), "its address is free");
 }

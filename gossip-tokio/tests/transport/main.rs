@@ -2,9 +2,11 @@
 
 #[cfg(feature = "tls")]
 mod certificates;
+mod custom;
 mod evidence;
 mod faults;
-mod memory;
+mod network;
+mod nodes;
 mod options;
 mod pooling;
 #[cfg(feature = "tls")]

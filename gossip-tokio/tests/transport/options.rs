@@ -1,11 +1,10 @@
 //! Options that do not fit a transport.
 
-use std::sync::Arc;
-
 use gossip_tokio::error::TransportError;
+use gossip_tokio::testing::Network;
 use gossip_tokio::{Builder, Error, Tcp, UdpMode, bind, unbound};
 
-use crate::memory::{Network, Port, address};
+use crate::nodes::address;
 
 pub(crate) async fn error(builder: Builder) -> TransportError {
     match builder.start().await {
@@ -16,7 +15,7 @@ pub(crate) async fn error(builder: Builder) -> TransportError {
 
 #[tokio::test]
 async fn contradicting_options_are_refused() {
-    let port = || Port::new(&Arc::new(Network::default()), address(1));
+    let port = || Network::new(1).listen(address(1)).unwrap();
     let (bound, unbound) = (|| bind("127.0.0.1:0"), || unbound(address(1)));
     assert_eq!(error(unbound()).await, TransportError::Missing);
     assert_eq!(error(bound().udp(UdpMode::Off)).await, TransportError::Missing);
@@ -28,7 +27,7 @@ async fn contradicting_options_are_refused() {
 #[tokio::test]
 async fn unbound_node_needs_an_address_that_others_can_dial() {
     for local in ["0.0.0.0:0", "10.0.0.1:0", "224.0.0.1:443"] {
-        let port = Port::new(&Arc::new(Network::default()), address(1));
+        let port = Network::new(1).listen(address(1)).unwrap();
         let result = unbound(local).over(port).start().await;
         assert!(matches!(result, Err(Error::Address(_))), "{local}: {result:?}");
     }

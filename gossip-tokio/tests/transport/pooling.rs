@@ -1,18 +1,18 @@
 //! Pooled request connections, in virtual time.
 
-use std::sync::Arc;
 use std::time::Duration;
 
+use gossip_tokio::testing::Network;
 use gossip_tokio::{Event, MessageEvent, SendError, Update};
 use tokio::time::{Instant, sleep};
 
 use crate::TIMEOUT;
-use crate::memory::{Network, address};
+use crate::nodes::{address, cluster};
 
 #[tokio::test(start_paused = true)]
 async fn idle_connection_closes() {
-    let network = Arc::new(Network::default());
-    let nodes = network.cluster(2).await;
+    let network = Network::new(1);
+    let nodes = cluster(&network, 2).await;
     sleep(Duration::from_secs(20)).await;
     let streams = network.open_connections();
     let _inbox = nodes[1].events();
@@ -27,14 +27,14 @@ async fn idle_connection_closes() {
 
 #[tokio::test(start_paused = true)]
 async fn payloads_arrive_once_across_idle_timeouts_and_resets() {
-    let network = Arc::new(Network::default());
-    let nodes = network.cluster(2).await;
+    let network = Network::new(1);
+    let nodes = cluster(&network, 2).await;
     let mut events = nodes[1].events();
     let pauses = [1, 4_998, 4_999, 5_000, 5_001, 9_999, 10_000].into_iter().cycle();
     for (number, pause) in (0..70).zip(pauses) {
         nodes[0].send_reliable(nodes[1].id(), [number], TIMEOUT).await.unwrap();
         if number % 5 == 0 {
-            network.reset();
+            network.reset_connections();
         }
         sleep(Duration::from_millis(pause)).await;
     }
@@ -47,10 +47,10 @@ async fn payloads_arrive_once_across_idle_timeouts_and_resets() {
 
 #[tokio::test(start_paused = true)]
 async fn send_ends_when_its_member_dies() {
-    let network = Arc::new(Network::default());
-    let nodes = network.cluster(5).await;
+    let network = Network::new(1);
+    let nodes = cluster(&network, 5).await;
     sleep(Duration::from_secs(20)).await;
-    network.isolate(Some(address(2)));
+    network.partition([address(2)]);
     let death = nodes[0].until(|node| node.live_peer_count() == 3);
     let died_at = tokio::spawn(async {
         death.await;
