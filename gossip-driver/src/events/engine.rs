@@ -77,8 +77,9 @@ impl State {
         }
     }
 
-    /// Notes what concerns the watchers of keys, the joins, the warnings and the addresses of members.
+    /// Notes what concerns the watches, the joins, the warnings and the addresses of members.
     fn track_event(&mut self, event: &Event, now: Instant) {
+        self.revisions.on_event(event);
         if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
             self.addresses.changed();
             // A death ends the requests to that member.

@@ -9,6 +9,7 @@ pub(crate) mod owners;
 pub(crate) mod prepare;
 mod readiness;
 mod ready;
+mod revisions;
 pub(crate) mod start;
 pub(crate) mod watch;
 

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use crate::Node;
 use crate::node::engine::Engine;
 use crate::shared::DriverState;
+use crate::wait::notifier::Notifier;
 use crate::wait::{Until, until};
 
 /// A value computed from the node's state, returned by [`Gossip::watch`](crate::Gossip::watch).
@@ -17,6 +18,9 @@ pub struct Watch<T> {
     engine: Arc<Engine>,
     compute: Box<dyn FnMut(&Node) -> T + Send>,
     value: T,
+    /// The revision that `compute` saw last.
+    revision: u64,
+    revised: Arc<Notifier>,
 }
 
 impl<T: PartialEq> Watch<T> {
@@ -24,8 +28,13 @@ impl<T: PartialEq> Watch<T> {
         engine: Arc<Engine>,
         mut compute: impl FnMut(&Node) -> T + Send + 'static,
     ) -> Self {
-        let value = engine.read(&mut compute);
-        Self { engine, compute: Box::new(compute), value }
+        engine.shared.view(|state| Self {
+            engine: Arc::clone(&engine),
+            value: compute(&state.node),
+            compute: Box::new(compute),
+            revision: state.revisions.current(),
+            revised: state.revisions.subscribe(),
+        })
     }
 
     /// Returns the most recently seen value.
@@ -60,10 +69,14 @@ impl<T: PartialEq> Watch<T> {
     }
 
     fn next_change(&mut self) -> Until<impl FnMut() -> Option<bool> + Unpin> {
-        let Self { engine, compute, value } = self;
-        until(&engine.shared.changed, || {
-            let (next, driver) = engine.shared.view(|state| (compute(&state.node), state.driver));
-            if next != *value {
+        let Self { engine, compute, value, revision, revised } = self;
+        until(revised, || {
+            let (next, driver) = engine.shared.view(|state| {
+                let next = (*revision != state.revisions.current()).then(|| compute(&state.node));
+                *revision = state.revisions.current();
+                (next, state.driver)
+            });
+            if let Some(next) = next.filter(|next| *next != *value) {
                 *value = next;
                 return Some(true);
             }

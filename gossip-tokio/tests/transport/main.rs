@@ -14,6 +14,7 @@ mod resumption;
 mod tcp;
 #[cfg(feature = "tls")]
 mod tls;
+mod watch;
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -180,6 +180,7 @@ impl Engine {
             state.direct.deadline(),
             state.joins.deadline(),
             state.readiness.deadline(),
+            state.revisions.deadline(),
             state.seeds.deadline(),
             state.seed_probes.deadline(),
             state.snapshot_writer.as_ref().and_then(SnapshotWriter::deadline),

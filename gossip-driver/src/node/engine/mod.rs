@@ -184,6 +184,7 @@ impl Engine {
             state.joins.stop();
             state.topic_subscribers.end();
             state.end_direct();
+            state.revisions.on_stop();
             state.has_delivered = true;
         });
         #[cfg(feature = "metrics")]

@@ -19,6 +19,7 @@ use crate::lease::LeaseLoss;
 use crate::lease::waiters::LeaseWaiters;
 use crate::node::address::LocalAddress;
 use crate::node::readiness::Readiness;
+use crate::node::revisions::Revisions;
 use crate::queries::queues::QueryQueues;
 use crate::requests::member_addresses::{MemberAddresses, possibly_live_members};
 use crate::seeds::Seeds;
@@ -42,6 +43,7 @@ pub(crate) struct State {
     pub(crate) joins: Joins,
     pub(crate) seeds: Seeds,
     pub(crate) readiness: Readiness,
+    pub(crate) revisions: Revisions,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
     pub(crate) keys_writer: Option<KeysWriter>,
     pub(crate) wall_clock_monitor: WallClockMonitor,
@@ -81,6 +83,7 @@ impl State {
     ) -> Self {
         let (id, config) = (node.local().id(), node.config().clone());
         Self {
+            revisions: Revisions::new(node.local()),
             node,
             driver: DriverState::Running,
             was_shut_down: false,
@@ -211,7 +214,7 @@ impl Protocol for State {
     fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
         self.drain_events(now);
         let served = self.serve_publishers(now, Self::drain_events);
-        let wakes_driver =
+        let mut wakes_driver =
             self.serve_direct(now) | self.advance_readiness(now) | !served.is_empty();
         let mut notifiers = self.topic_subscribers.take_due();
         notifiers.extend(served);
@@ -220,6 +223,7 @@ impl Protocol for State {
         if take(&mut self.has_delivered) {
             notifiers.push(self.delivered.clone());
         }
+        wakes_driver |= self.revisions.on_input(now, self.node.local(), &mut notifiers);
         let has_published = take(&mut self.has_published);
         let log = take(&mut self.log);
         Effects { has_published, wakes_driver, notifiers, log }

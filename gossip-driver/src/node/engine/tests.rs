@@ -10,6 +10,7 @@ mod payloads;
 mod queries;
 mod ready;
 mod topics;
+mod watch;
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
