@@ -1,7 +1,6 @@
 //! The pool of the streams that a node dials: when to dial, what to write, and when to close. It knows no sockets.
 
-use std::collections::HashMap;
-use std::hash::BuildHasher;
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::{Duration, Instant};
@@ -10,6 +9,7 @@ use super::queue::Queue;
 use super::stats::StreamStats;
 use super::wire::{write_hello, write_keepalive};
 use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, STALL_TIMEOUT};
+use crate::entropy::repeatable_hash;
 use crate::wait::notifier::{Notifier, Notifiers};
 
 /// Least time between two dials to one address.
@@ -30,7 +30,8 @@ pub(super) struct StreamId {
 
 #[derive(Debug, Default)]
 pub(super) struct Outbound {
-    streams: HashMap<SocketAddr, Stream>,
+    /// Ordered, so that evictions and wake-ups are repeatable.
+    streams: BTreeMap<SocketAddr, Stream>,
     next_number: u64,
     /// The address of this node in each hello.
     sender: Option<SocketAddr>,
@@ -135,8 +136,8 @@ impl Outbound {
 
     /// Returns whether the writer of a stream without a connection dials now or ends, or else when to ask again.
     pub(super) fn poll_dial(&mut self, now: Instant, id: StreamId) -> ControlFlow<bool, Instant> {
-        // The hasher of the map has a random key.
-        let jitter = self.streams.hasher().hash_one((id.number, now)) % AGE_JITTER.as_secs();
+        let jitter =
+            repeatable_hash((self.sender, id.to, self.counters.dialed)) % AGE_JITTER.as_secs();
         let is_closing = self.is_closing;
         let Some(stream) = self.stream(now, id) else { return Break(false) };
         let is_early = now < stream.next_dial;

@@ -9,6 +9,7 @@ mod network;
 mod nodes;
 mod options;
 mod pooling;
+mod repeatability;
 #[cfg(feature = "tls")]
 mod resumption;
 mod tcp;

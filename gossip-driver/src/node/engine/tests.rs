@@ -9,6 +9,7 @@ mod leases;
 mod payloads;
 mod queries;
 mod ready;
+mod seeded;
 mod topics;
 mod watch;
 

@@ -84,13 +84,16 @@ fn idle_stream_closes() {
 
 #[test]
 fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
-    let minutes = |_| {
+    let minutes = |port| {
         let start = Instant::now();
-        let (mut pool, id) = connected(start);
+        let ends = (address(1), address(port));
+        let mut pool = Outbound::default();
+        let (id, _) = pool.push(start, ends, b"first").unwrap();
+        assert_eq!(pool.poll_dial(start, id), Break(true));
         let at = |minute: u64| start + Duration::from_secs(60 * minute);
         let minute = (1..100).find(|&minute| {
             pool.acknowledged(at(minute), id);
-            push(&mut pool, at(minute), b"busy");
+            assert!(pool.push(at(minute), ends, b"busy").is_none());
             pool.poll_write(at(minute), id, &mut Vec::new()) == Break(Action::Close)
         });
         let now = at(minute.unwrap());
@@ -99,7 +102,8 @@ fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
         assert!(written(&mut pool, now, id).ends_with(b"busy\0\0"));
         minute.unwrap()
     };
-    let minutes: BTreeSet<_> = (0..50).map(minutes).collect();
+    assert!((2..52).all(|port| minutes(port) == minutes(port)), "the jitter is repeatable");
+    let minutes: BTreeSet<_> = (2..52).map(minutes).collect();
     assert!(minutes.len() > 1 && minutes.iter().all(|it| (50..=60).contains(it)), "{minutes:?}");
 }
 
