@@ -189,6 +189,7 @@ fn micros(time: Duration) -> Micros {
 }
 
 /// Returns the time from one instant to a later one.
+#[cfg_attr(target_os = "none", inline(never))]
 fn micros_between(earlier: Instant, later: Instant) -> Micros {
     later.as_micros().saturating_sub(earlier.as_micros())
 }

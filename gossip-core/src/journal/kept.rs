@@ -207,6 +207,7 @@ impl DatedSequence {
 }
 
 /// Returns the milliseconds since a time.
+#[cfg_attr(target_os = "none", inline(never))]
 pub(crate) fn age_of(now: Instant, published: i64) -> u64 {
     now.as_signed_micros().saturating_sub(published).max(0) as u64 / 1_000
 }

@@ -1,5 +1,7 @@
 //! Which payloads and topics are affected when numbers of an origin are lost.
 
+use alloc::vec::Vec;
+
 use smallvec::SmallVec;
 
 use super::{Origin, Waiting, sequence_of};
@@ -13,7 +15,7 @@ const MAX_FRAGMENT_DISTANCE: usize = 64;
 impl Origin {
     /// Notes that numbers are lost, with a gap or silently, and gives up the payloads with fragments among them.
     /// Returns the topic and the number of each that was still to be delivered.
-    pub(crate) fn mark_lost(&mut self, lost: Span, is_gap: bool) -> SmallVec<[(Topic, u64); 2]> {
+    pub(crate) fn mark_lost(&mut self, lost: Span, is_gap: bool) -> Vec<(Topic, u64)> {
         if is_gap {
             self.known_at_gap = self.highest_known();
         } else if !self.follows_loss(lost) {

@@ -46,7 +46,7 @@ impl Origin {
         &mut self,
         base: u64,
         is_accepted: bool,
-    ) -> Option<SmallVec<[u64; 1]>> {
+    ) -> Option<SmallVec<[u64; 2]>> {
         let position =
             self.complete_queue_index(base).filter(|&position| self.waiting[position].is_held)?;
         let waiting = &mut self.waiting[position];
