@@ -32,3 +32,8 @@ fn main() -> ! {
     );
     process::exit(0)
 }
+
+#[panic_handler]
+fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
+    process::exit(101)
+}
