@@ -160,3 +160,37 @@ fn node_with_membership_only_skips_and_counts_the_messages_of_other_protocols() 
     assert_eq!((sent.store, sent.broadcast, sent.query), Default::default());
     assert!(std::iter::from_fn(|| node.poll_event()).all(|it| matches!(it, Event::Member(_))));
 }
+
+#[test]
+fn minimum_mtu_follows_the_attached_protocols() {
+    type Attach = fn(NodeBuilder<u8>) -> NodeBuilder<u8>;
+    let minimums: [(Attach, usize); 5] = [
+        (|builder| builder, 116),
+        (NodeBuilder::seal, 156),
+        (NodeBuilder::keys, 244),
+        (NodeBuilder::topics, 244),
+        (|builder| builder.keys().topics().seal(), 244),
+    ];
+    for (attach, minimum) in minimums {
+        let build =
+            |mtu| attach(Node::builder(local(1), Config::embedded(mtu))).build(NOW, [1; 32]);
+        assert!(build(minimum).is_ok());
+        for mtu in [0, minimum - 1] {
+            let error = build(mtu).unwrap_err().to_string();
+            assert!(error.contains(&minimum.to_string()), "{error}");
+        }
+    }
+}
+
+#[test]
+fn address_and_metadata_share_a_small_frame() {
+    let build = |meta: &[u8]| {
+        let local = Local::new(NodeId::from_u128(1), Epoch::default(), 1u32).meta(meta);
+        Node::builder(local, Config::embedded(116)).build(NOW, [1; 32])
+    };
+    assert_eq!(build(&[7; 21]).unwrap_err(), ConfigError::Meta { limit: 20 });
+    let mut node = build(&[7; 19]).unwrap();
+    assert_eq!(node.set_address(NOW, u32::MAX), Err(CommandError::TooLarge { limit: 2 }));
+    assert_eq!(node.set_address(NOW, 1_000), Ok(()));
+    assert_eq!(node.set_meta(NOW, &[7; 20]), Err(CommandError::TooLarge { limit: 19 }));
+}

@@ -56,6 +56,7 @@ mod shared_links;
 mod signed;
 mod silence;
 mod sites;
+mod small_frames;
 mod stalls;
 mod swarm;
 mod topic_repair;

@@ -50,7 +50,7 @@ const CROWDED: usize = 2;
 fn config(life: usize) -> Config {
     let mut config = Config::lan();
     config.requests.enabled = life & REQUESTS != 0;
-    config.datagram_budget = 256;
+    config.datagram_budget = 244;
     config.requests.max_frame = 4_096;
     config.members.max = if life & CROWDED != 0 { CROWD as u32 + 24 } else { 24 };
     config.queues.max_events = 32;

@@ -31,7 +31,7 @@ const CROWDS: [usize; 16] = [0, 0, 0, 0, 8, 8, 8, 8, 24, 24, 24, 24, 24, 96, 96,
 const GAPS: [usize; 4] = [0, 1, 2, 7];
 
 /// Values of `datagram_budget`.
-const BUDGETS: [usize; 4] = [256, 400, 1_200, 65_000];
+const BUDGETS: [usize; 4] = [244, 400, 1_200, 65_000];
 
 /// Values of `requests.max_frame`.
 const FRAMES: [usize; 2] = [4_096, 65_536];

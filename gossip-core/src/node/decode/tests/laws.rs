@@ -187,7 +187,7 @@ proptest! {
     #[test]
     fn datagram_stays_within_budget(
         steps in prop::collection::vec(any_step(), 0..12),
-        budget in prop_oneof![256..1_300usize, 16_000..40_000usize],
+        budget in prop_oneof![156..1_300usize, 16_000..40_000usize],
     ) {
         let mut buf = [0; 40_000];
         let most = budget - SEAL + CHECKSUM;
