@@ -109,7 +109,8 @@ pub(super) fn batches<'a>(items: &'a [Item], config: &Config) -> Chunks<'a, Item
     const MAX_ENQUEUE: usize = MAX_ITEM + 1 + 1 + 10;
     let enqueues = items.iter().any(|(_, action)| matches!(action, Action::Enqueue { .. }));
     let item_len = if enqueues { MAX_ENQUEUE } else { MAX_ITEM };
-    items.chunks((max_question(config) - MAX_HEADER) / item_len)
+    // Only a node without topics has no room for an item, and its queries fail anyway.
+    items.chunks((max_question(config).saturating_sub(MAX_HEADER) / item_len).max(1))
 }
 
 pub(super) fn encode<T: Serialize>(header: &impl Serialize, items: &[T]) -> Vec<u8> {
