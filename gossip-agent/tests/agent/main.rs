@@ -1,7 +1,9 @@
-//! Real agents on loopback, used through their control API.
+//! Real agents on loopback, used through their control API and the CLI.
 
 mod access;
 mod api;
+mod commands;
+mod demo;
 #[cfg(target_os = "linux")]
 mod disk;
 mod dns;

@@ -1,8 +1,6 @@
 //! The commands, against real agents.
 
 use std::io::{BufRead, BufReader, Write};
-use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -11,72 +9,23 @@ use std::time::{Duration, Instant};
 use etherparse::PacketBuilder;
 use pcap_file::pcap::{PcapPacket, PcapWriter};
 use serde_json::Value;
-use tempfile::TempDir;
 
-/// Longest time for a condition.
-const TIMEOUT: Duration = Duration::from_secs(30);
-
-const GOSSIP: &str = env!("CARGO_BIN_EXE_gossip");
-
-/// Returns an address that is free for both TCP and UDP. Another process could take it, but ports are not reused at
-/// once.
-fn free_address() -> SocketAddr {
-    loop {
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        if UdpSocket::bind(address).is_ok() {
-            return address;
-        }
-    }
-}
-
-/// An agent that ends with the test.
-struct Agent {
-    process: Child,
-    /// It holds the control socket.
-    directory: TempDir,
-    address: String,
-}
+use crate::running::{Agent, TIMEOUT, gossip};
 
 impl Agent {
-    /// Starts an agent, and waits until it answers.
-    fn start(name: &str, options: &[&str]) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let address = free_address().to_string();
-        let socket = directory.path().join("a.sock");
-        let process = Command::new(GOSSIP)
-            .args(["agent", "--profile", "local", "--name", name, "--bind", &address, "--socket"])
-            .arg(&socket)
-            .args(options)
-            .env_remove("XDG_RUNTIME_DIR")
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()
-            .unwrap();
-        let agent = Self { process, directory, address };
-        let begun = Instant::now();
-        while !agent.run(&["info"]).status.success() {
-            assert!(begun.elapsed() < TIMEOUT, "{name} does not answer");
-        }
-        agent
-    }
-
-    fn socket(&self) -> PathBuf {
-        self.directory.path().join("a.sock")
-    }
-
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(GOSSIP);
-        command.args(arguments).env("GOSSIP_AGENT", self.socket()).env_remove("GOSSIP_TOKEN");
+        let mut command = gossip(arguments);
+        command.env("GOSSIP_AGENT", self.socket());
         command
     }
 
-    fn run(&self, arguments: &[&str]) -> Output {
+    fn output(&self, arguments: &[&str]) -> Output {
         self.command(arguments).output().unwrap()
     }
 
     /// Runs a command that succeeds, and returns what it prints.
     fn text(&self, arguments: &[&str]) -> String {
-        let output = self.run(arguments);
+        let output = self.output(arguments);
         let fault = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{arguments:?}: {fault}");
         String::from_utf8(output.stdout).unwrap()
@@ -88,7 +37,7 @@ impl Agent {
 
     /// Runs a command that fails, and returns its exit code and the fault.
     fn run_failing(&self, arguments: &[&str]) -> (i32, String) {
-        run_failing(&self.run(arguments))
+        run_failing(&self.output(arguments))
     }
 
     /// Begins a command that prints a JSON object per line.
@@ -105,13 +54,6 @@ impl Agent {
     fn wait_for_members(&self, members: usize) {
         let lists = self.stream(&["members", "--status", "up", "--watch"]);
         lists.until(|list| list["members"].as_array().unwrap().len() == members);
-    }
-}
-
-impl Drop for Agent {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
     }
 }
 
@@ -158,7 +100,7 @@ fn run_failing(output: &Output) -> (i32, String) {
 #[test]
 fn members_are_listed_filtered_and_explained() {
     let alice = Agent::start("alice", &["--tag", "zone=a"]);
-    let bob = Agent::start("bob", &["--tag", "zone=b", "--join", &alice.address]);
+    let bob = Agent::start("bob", &["--tag", "zone=b", "--join", &alice.address()]);
     bob.wait_for_members(2);
     alice.wait_for_members(2);
     let table = alice.text(&["members"]);
@@ -189,7 +131,7 @@ fn members_are_listed_filtered_and_explained() {
 #[test]
 fn keys_and_messages_reach_other_agents() {
     let alice = Agent::start("alice", &[]);
-    let bob = Agent::start("bob", &["--join", &alice.address]);
+    let bob = Agent::start("bob", &["--join", &alice.address()]);
     bob.wait_for_members(2);
     alice.wait_for_members(2);
     let mut changes = bob.stream(&["kv", "watch", "service/"]);
@@ -199,7 +141,7 @@ fn keys_and_messages_reach_other_agents() {
     set.stdin.take().unwrap().write_all(b"up\xff").unwrap();
     assert!(set.wait().unwrap().success());
     changes.until(|change| change["key"]["text"] == "service/web");
-    assert_eq!(bob.run(&["kv", "get", "service/web"]).stdout, b"up\xff");
+    assert_eq!(bob.output(&["kv", "get", "service/web"]).stdout, b"up\xff");
     bob.text(&["kv", "rm", "service/web"]);
     assert_eq!(bob.run_failing(&["kv", "get", "service/web"]).0, 1);
 
@@ -247,7 +189,7 @@ fn tags_change_and_are_refused() {
 #[test]
 fn event_says_which_tags_changed() {
     let alice = Agent::start("alice", &["--tag", "zone=a", "--tag", "port=80"]);
-    let bob = Agent::start("bob", &["--join", &alice.address]);
+    let bob = Agent::start("bob", &["--join", &alice.address()]);
     bob.wait_for_members(2);
     alice.text(&["tags", "role=db", "port=81", "--remove", "zone"]);
     let text =
@@ -261,7 +203,7 @@ fn event_says_which_tags_changed() {
 #[test]
 fn members_are_filtered_by_tag_key_and_by_being_live() {
     let alice = Agent::start("alice", &["--tag", "api="]);
-    let bob = Agent::start("bob", &["--tag", "db=1", "--join", &alice.address]);
+    let bob = Agent::start("bob", &["--tag", "db=1", "--join", &alice.address()]);
     alice.wait_for_members(2);
     let names = |options: &[&str]| -> String {
         let list = alice.json(&[&["members"], options].concat());
@@ -281,7 +223,7 @@ fn members_are_filtered_by_tag_key_and_by_being_live() {
 #[test]
 fn members_of_one_name_are_told_apart_by_id() {
     let alice = Agent::start("twin", &[]);
-    let other = Agent::start("twin", &["--join", &alice.address]);
+    let other = Agent::start("twin", &["--join", &alice.address()]);
     alice.wait_for_members(2);
     let (code, text) = alice.run_failing(&["kv", "get", "port", "--own=twin"]);
     let id = other.json(&["info"])["id"].as_str().unwrap().to_owned();
@@ -294,7 +236,7 @@ fn members_of_one_name_are_told_apart_by_id() {
 #[test]
 fn query_prints_answers_and_a_summary() {
     let alice = Agent::start("alice", &["--handler", "query:greet=echo hello"]);
-    let output = alice.run(&["query", "greet"]);
+    let output = alice.output(&["query", "greet"]);
     assert!(output.status.success(), "{output:?}");
     assert_eq!(String::from_utf8_lossy(&output.stdout), "alice hello\n");
     assert!(String::from_utf8_lossy(&output.stderr).starts_with("1 responded"), "{output:?}");
@@ -303,7 +245,7 @@ fn query_prints_answers_and_a_summary() {
 #[test]
 fn query_without_handlers_is_refused() {
     let alice = Agent::start("alice", &[]);
-    let output = alice.run(&["query", "uptime", "--timeout", "100ms"]);
+    let output = alice.output(&["query", "uptime", "--timeout", "100ms"]);
     assert_eq!(output.status.code(), Some(1));
     assert!(String::from_utf8_lossy(&output.stderr).contains("--handler"), "{output:?}");
 }
@@ -320,7 +262,7 @@ fn variables_lead_to_an_agent() {
 fn missing_agent_has_advice_and_its_own_code() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("none.sock");
-    let output = Command::new(GOSSIP).args(["members", "--agent"]).arg(&socket).output().unwrap();
+    let output = gossip(&["members", "--agent"]).arg(&socket).output().unwrap();
     let (code, text) = run_failing(&output);
     assert_eq!(code, 3);
     assert!(text.contains("none.sock") && text.contains("gossip agent"), "{text}");
@@ -351,8 +293,8 @@ fn closed_pipe_ends_quietly() {
 fn join_tells_at_once_what_it_does() {
     let alice = Agent::start("alice", &[]);
     let bob = Agent::start("bob", &[]);
-    let output = alice.run(&["join", &bob.address]);
-    let begins = format!("contacting {}; ", bob.address);
+    let output = alice.output(&["join", &bob.address()]);
+    let begins = format!("contacting {}; ", bob.address());
     assert!(String::from_utf8_lossy(&output.stderr).starts_with(&begins), "{output:?}");
     assert!(output.status.success());
 }
@@ -372,7 +314,7 @@ fn decode_explains_capture_and_counts_rest() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), capture.into_inner()).unwrap();
     let decode = |options: &[&str]| {
-        let output = Command::new(GOSSIP).arg("decode").arg(file.path()).args(options).output();
+        let output = gossip(&["decode"]).arg(file.path()).args(options).output();
         let output = output.unwrap();
         assert!(output.status.success(), "{output:?}");
         [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap())
@@ -395,7 +337,7 @@ fn members_are_chosen_by_key_and_by_distance() {
     };
     let a = start("a", "eu/1", "web & more", &[]);
     let others = [("b", "eu/1"), ("c", "us/1"), ("d", "eu/2")]
-        .map(|(name, zone)| start(name, zone, "cache=1", &["--join", &a.address]));
+        .map(|(name, zone)| start(name, zone, "cache=1", &["--join", &a.address()]));
     others.iter().chain([&a]).for_each(|agent| agent.wait_for_members(4));
     let names = |agent: &Agent, arguments: &[&str]| -> String {
         let list = agent.json(arguments);
@@ -411,13 +353,13 @@ fn members_are_chosen_by_key_and_by_distance() {
         assert_eq!(names(&others[2], &arguments), owners);
     }
     let begun = Instant::now();
-    while !a.run(&["rtt", "c", "d"]).status.success() {
+    while !a.output(&["rtt", "c", "d"]).status.success() {
         assert!(begun.elapsed() < TIMEOUT, "{:?}", a.run_failing(&["rtt", "c", "d"]));
     }
     assert!(a.text(&["rtt", "c", "d"]).ends_with("s between c and d\n"));
     assert!(a.run_failing(&["rtt", "c", "e"]).1.contains("no live member is named e"));
     assert_eq!(a.run_failing(&["owners", "1", "--tag", "role=none"]).0, 1);
-    let notes = a.run(&["owners", "1", "--apart", "zoen", "--weight", "zone"]).stderr;
+    let notes = a.output(&["owners", "1", "--apart", "zoen", "--weight", "zone"]).stderr;
     let notes = String::from_utf8(notes).unwrap();
     assert!(notes.contains("the tag `zoen`") && notes.contains("is not a valid weight"), "{notes}");
     assert!(a.run_failing(&["nearest", "--tag", "=cache"]).1.contains("KEY=VALUE"));

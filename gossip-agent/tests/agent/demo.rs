@@ -1,15 +1,11 @@
 //! The demonstration, without a terminal.
 
 use std::io::{BufRead, BufReader, Read};
-use std::process::{Child, ChildStdout, Command, Stdio};
+use std::process::{Child, ChildStdout, Stdio};
 
 use serde_json::Value;
 
-fn gossip(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_gossip"));
-    command.args(arguments).env_remove("GOSSIP_TOKEN");
-    command
-}
+use crate::running::gossip;
 
 /// Starts the demonstration with its page at a free port, and returns its output.
 fn start() -> (Child, BufReader<ChildStdout>) {
