@@ -2,10 +2,17 @@
 
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Child, ChildStdout, Stdio};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 
 use crate::running::gossip;
+
+/// Waits until no other demo runs. All have one cluster name, so a reused port would merge them.
+fn take_turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Starts the demonstration with its page at a free port, and returns its output.
 fn start() -> (Child, BufReader<ChildStdout>) {
@@ -17,6 +24,7 @@ fn start() -> (Child, BufReader<ChildStdout>) {
 
 #[test]
 fn demo_prints_its_times() {
+    let _turn = take_turn();
     let output = gossip(&["demo", "--json"]).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     let times: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -28,6 +36,7 @@ fn demo_prints_its_times() {
 
 #[test]
 fn printed_variable_leads_commands_to_the_demo() {
+    let _turn = take_turn();
     let (mut demo, output) = start();
     let mut lines = output.lines().map(Result::unwrap);
     let agent = lines
@@ -49,6 +58,7 @@ fn printed_variable_leads_commands_to_the_demo() {
 
 #[test]
 fn demo_ends_quietly_when_nobody_reads() {
+    let _turn = take_turn();
     let (demo, output) = start();
     drop(output);
     let output = demo.wait_with_output().unwrap();

@@ -9,7 +9,7 @@ use domain::rdata::A;
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::running::{Agent, TIMEOUT, dns_name, wait_for};
+use crate::running::{Agent, TIMEOUT, dns_name, host, wait_for};
 
 fn question(name: &str) -> Vec<u8> {
     let mut question = MessageBuilder::new_vec().question();
@@ -64,7 +64,7 @@ fn names_and_targets_lead_to_live_members() {
     first.until("up", 2);
 
     let name = &dns_name("second.member");
-    let found = (Rcode::NOERROR, vec![IpAddr::from([127, 0, 0, 1])]);
+    let found = (Rcode::NOERROR, vec![host()]);
     wait_for("the name", || (ask_by_udp(&server, name) == found).then_some(()));
     assert_eq!(ask_by_tcp(&server, name), found);
     let targets = || {
@@ -74,7 +74,8 @@ fn names_and_targets_lead_to_live_members() {
         targets.sort_by_key(ToString::to_string);
         targets
     };
-    assert_eq!(targets(), ["10.0.0.2:9100", "127.0.0.1:9100"]);
+    let own_target = format!("{}:9100", host());
+    assert_eq!(targets(), ["10.0.0.2:9100", &own_target]);
     assert_eq!(first.get("/v1/targets?tag=none"), json!([]));
     let all = first.get("/v1/targets");
     let own = all.as_array().unwrap().iter().find(|group| group["targets"][0] == first.address());
@@ -90,7 +91,7 @@ fn names_and_targets_lead_to_live_members() {
     let gone = (Rcode::NXDOMAIN, Vec::new());
     let name = &dns_name("second.member");
     wait_for("the end of the name", || (ask_by_udp(&server, name) == gone).then_some(()));
-    assert_eq!(targets(), ["127.0.0.1:9100"]);
+    assert_eq!(targets(), [own_target]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use serde_json::Value;
 
-use crate::running::{Agent, wait_for, write_settings};
+use crate::running::{Agent, host, wait_for, write_settings};
 
 #[test]
 fn handlers_run_for_events_messages_and_queries() {
@@ -86,14 +86,14 @@ fn handler_of_serf_reads_what_serf_writes() {
     let handler = format!("serf:member-join,member-update,user:deploy={script}");
     let first = Agent::start("first", &["--tag", "zone=a", "--handler", &handler]);
     let told = |text: &str| wait_for(text, || first.file("told").ends_with(text).then_some(()));
-    told("member-join first a\nfirst\t127.0.0.1\t\tzone=a\n");
+    told(&format!("member-join first a\nfirst\t{}\t\tzone=a\n", host()));
     let second = Agent::start("second", &["--tag", "role=db", "--join", &first.address()]);
-    told("member-join first a\nsecond\t127.0.0.1\tdb\trole=db\n");
+    told(&format!("member-join first a\nsecond\t{}\tdb\trole=db\n", host()));
     second.until("up", 2);
     second.request("POST", "/v1/topics/deploy", "v2");
     told("user deploy first a\nv2\n");
     first.request("PATCH", "/v1/tags", r#"{"set":{"zone":"b"}}"#);
-    told("member-update first b\nfirst\t127.0.0.1\t\tzone=b\n");
+    told(&format!("member-update first b\nfirst\t{}\t\tzone=b\n", host()));
 }
 
 #[test]
@@ -129,15 +129,14 @@ fn restarted_member_is_up_after_its_failure_was_handled() {
     let heard = |text: &str| wait_for(text, || first.file("heard").ends_with(text).then_some(()));
     let start =
         |name, bind: &str| Agent::start(name, &["--bind", bind, "--join", &first.address()]);
-    // No other test gets this port meanwhile, because none binds this address.
-    let crashed =
-        start("web", if cfg!(target_os = "linux") { "127.0.56.1:0" } else { "127.0.0.1:0" });
+    let any_port = format!("{}:0", host());
+    let crashed = start("web", &any_port);
     let address = crashed.address();
     heard("up web\n");
     drop(crashed);
     let _restarted = start("web", &address);
     heard("failing\n");
-    let _unrelated = start("db", "127.0.0.1:0");
+    let _unrelated = start("db", &any_port);
     heard("up db\n");
     std::fs::write(first.dir.path().join("go"), "failed\n").unwrap();
     heard("up web\n");

@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 
 use crate::dns::ask_by_udp;
-use crate::running::{Agent, dns_name, gossip, outcome, wait_for, write_settings};
+use crate::running::{Agent, dns_name, gossip, host, outcome, wait_for, write_settings};
 
 /// An agent with checks, and another that looks for its service `api`.
 struct Pair {
@@ -85,9 +85,7 @@ fn serve_http() -> (String, Sender<&'static str>) {
 
 #[test]
 fn tcp_check_withdraws_the_tag_while_the_port_is_closed() {
-    // No other test gets this port meanwhile, because none binds this address.
-    let ip = if cfg!(target_os = "linux") { "127.0.55.1" } else { "127.0.0.1" };
-    let listener = TcpListener::bind((ip, 0)).unwrap();
+    let listener = TcpListener::bind((host(), 0)).unwrap();
     let address = listener.local_addr().unwrap();
     let pair = Pair::with_check(&format!("tcp:{address}"));
     pair.until_passing();

@@ -6,7 +6,7 @@ use gossip_tokio::Gossip;
 use serde_json::{Value, json};
 use tokio::runtime::Runtime;
 
-use crate::running::{Agent, cluster, gossip, outcome};
+use crate::running::{Agent, cluster, gossip, host, outcome};
 use network::Network;
 
 /// Runs a command against an agent, and returns its exit status and all that it printed.
@@ -21,7 +21,7 @@ fn column(reaches: &Value, field: &str) -> Value {
 
 /// Starts a node of the library that joins an agent.
 fn library_node(runtime: &Runtime, name: &str, seed: &Agent) -> Gossip {
-    let builder = gossip_tokio::bind("127.0.0.1:0").cluster(cluster()).name(name);
+    let builder = gossip_tokio::bind(format!("{}:0", host())).cluster(cluster()).name(name);
     runtime.block_on(builder.seeds([seed.address()]).start()).unwrap()
 }
 

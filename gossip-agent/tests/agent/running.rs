@@ -1,12 +1,12 @@
 //! An agent in a process of its own, and requests to it.
 
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::TcpStream;
+use std::net::{IpAddr, TcpStream};
 use std::os::unix::net::{UnixDatagram, UnixStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus};
 use std::rc::Rc;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
@@ -28,13 +28,25 @@ pub(crate) fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T
     }
 }
 
-/// Returns the cluster name of the current test, each of which has its own thread.
+/// Returns the number of the current test, each of which has its own thread.
+fn test_number() -> u16 {
+    static TESTS: AtomicU16 = AtomicU16::new(1);
+    thread_local!(static NUMBER: u16 = TESTS.fetch_add(1, Ordering::Relaxed));
+    NUMBER.with(|number| *number)
+}
+
+/// Returns the IP address of the current test. Only Linux has a loopback address for each.
 ///
-/// Agents keep contacting dead members, whose ports another test may reuse. With one name, the clusters would merge.
+/// Agents keep contacting dead members, whose ports the system may give to another test.
+pub(crate) fn host() -> IpAddr {
+    let process = (std::process::id() % 250 + 1) as u8;
+    let [high, low] = test_number().to_be_bytes();
+    if cfg!(target_os = "linux") { [127, process, high, low] } else { [127, 0, 0, 1] }.into()
+}
+
+/// Returns the cluster name of the current test, which keeps clusters apart where tests share a [`host`].
 pub(crate) fn cluster() -> String {
-    static TESTS: AtomicU32 = AtomicU32::new(0);
-    thread_local!(static NUMBER: u32 = TESTS.fetch_add(1, Ordering::Relaxed));
-    format!("test-{}-{}", std::process::id(), NUMBER.with(|number| *number))
+    format!("test-{}-{}", std::process::id(), test_number())
 }
 
 /// Returns a DNS name in the cluster of the current test.
@@ -105,7 +117,8 @@ impl Agent {
         let manager = dir.path().join(format!("manager-of-{name}"));
         let notices = UnixDatagram::bind(&manager).unwrap();
         notices.set_read_timeout(Some(TIMEOUT)).unwrap();
-        let bind = command.get_args().all(|it| it != "--bind").then_some("--bind=127.0.0.1:0");
+        let bind =
+            command.get_args().all(|it| it != "--bind").then(|| format!("--bind={}:0", host()));
         let child = command
             .args(["--name", name])
             .args(bind)

@@ -5,10 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use serde_json::json;
 use tokio::io::copy_bidirectional;
-use tokio::net::{TcpListener, TcpStream, UdpSocket};
+use tokio::net::{TcpListener, TcpSocket, UdpSocket};
 use tokio::runtime::Runtime;
 
-use crate::running::Agent;
+use crate::running::{Agent, host};
 
 /// A datagram between two agents.
 pub(super) struct Datagram {
@@ -76,7 +76,7 @@ impl Network {
 /// Binds the same port for TCP and UDP.
 async fn bind() -> (TcpListener, UdpSocket) {
     loop {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let listener = TcpListener::bind((host(), 0)).await.unwrap();
         if let Ok(socket) = UdpSocket::bind(listener.local_addr().unwrap()).await {
             return (listener, socket);
         }
@@ -86,7 +86,10 @@ async fn bind() -> (TcpListener, UdpSocket) {
 async fn forward_streams(listener: TcpListener, to: SocketAddr) {
     while let Ok((mut inbound, _)) = listener.accept().await {
         tokio::spawn(async move {
-            copy_bidirectional(&mut inbound, &mut TcpStream::connect(to).await?).await
+            // The connection must come from a member's address.
+            let outbound = TcpSocket::new_v4()?;
+            outbound.bind((to.ip(), 0).into())?;
+            copy_bidirectional(&mut inbound, &mut outbound.connect(to).await?).await
         });
     }
 }
