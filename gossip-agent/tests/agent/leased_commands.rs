@@ -128,6 +128,7 @@ fn healthy_lease_leaves_command_alone() {
     let agent = only_seat("3s");
     passes_on_name_and_status(&agent);
     forwards_signals(&agent);
+    passes_on_ignored_signal(&agent);
     forwards_user_signals_to_command_alone(&agent);
     shows_holder_and_times_out(&agent);
     if cfg!(target_os = "linux") {
@@ -166,6 +167,13 @@ fn forwards_signals(agent: &Agent) {
     job.until_started(3);
     cli.signal(Signal::INT);
     assert_eq!(cli.wait().signal(), Some(Signal::INT.as_raw()));
+}
+
+fn passes_on_ignored_signal(agent: &Agent) {
+    let wrapper = r#"trap '' HUP; exec "$0" lease job -- sh -c 'kill -HUP $$; exit 42'"#;
+    let mut command = Command::new("sh");
+    command.args(["-c", wrapper, env!("CARGO_BIN_EXE_gossip")]).stdin(Stdio::null());
+    assert_eq!(command.env("GOSSIP_AGENT", agent.socket()).status().unwrap().code(), Some(42));
 }
 
 fn forwards_user_signals_to_command_alone(agent: &Agent) {

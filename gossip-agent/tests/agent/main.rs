@@ -22,6 +22,7 @@ mod reachability;
 mod running;
 mod scripts;
 mod settings;
+mod signals;
 #[cfg(feature = "tls")]
 mod tls;
 #[cfg(feature = "tls")]

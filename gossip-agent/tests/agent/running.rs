@@ -13,6 +13,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::signals;
+
 /// Limit for each condition that a test waits for.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -54,8 +56,9 @@ pub(crate) fn dns_name(prefix: &str) -> String {
     format!("{prefix}.{}.gossip", cluster())
 }
 
-/// Returns the program without the variables of the caller.
+/// Returns the program without the environment variables and the signal state of the caller.
 pub(crate) fn gossip(arguments: &[&str]) -> Command {
+    signals::reset_for_children();
     let mut command = Command::new(env!("CARGO_BIN_EXE_gossip"));
     let path = std::env::var_os("PATH").unwrap_or_default();
     command.args(arguments).env_clear().env("PATH", path);
