@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::running::{Agent, gossip, wait_for};
+use crate::running::{Agent, LEASE_DURATION, gossip, wait_for};
 
 /// Only SIGKILL to the whole job ends this. On Linux, that includes an orphan in another session.
 const STUBBORN: &str = if cfg!(target_os = "linux") {
@@ -117,15 +117,14 @@ fn lease(agent: &Agent, arguments: &[&str]) -> Command {
     command
 }
 
-fn only_seat(duration: &str) -> Agent {
-    Agent::start("first", &["--seat", "0/1", "--lease-duration", duration])
+fn only_seat() -> Agent {
+    Agent::start("first", &["--seat", "0/1", "--lease-duration", LEASE_DURATION])
 }
 
-/// These cases share an agent, because a seat is silent for its first duration. That is long enough here for a busy
-/// machine to end no lease.
+/// These cases share an agent, because a seat is silent for its first duration.
 #[test]
 fn healthy_lease_leaves_command_alone() {
-    let agent = only_seat("3s");
+    let agent = only_seat();
     passes_on_name_and_status(&agent);
     forwards_signals(&agent);
     passes_on_ignored_signal(&agent);
@@ -294,7 +293,7 @@ fn lines_read_from_terminal(agent: &Agent, script: &str) -> String {
 
 #[test]
 fn children_get_a_grace_period_and_more_time_after_a_signal() {
-    let agent = only_seat("3s");
+    let agent = only_seat();
     let job = Job::new();
     let mut signaled =
         job.queue(&agent, "mkfifo go; (trap '' TERM; started; cat go > flushed); exit");
@@ -319,7 +318,7 @@ fn children_get_a_grace_period_and_more_time_after_a_signal() {
 
 #[test]
 fn command_and_children_end_whatever_happens_to_cli() {
-    let (agent, job) = (only_seat("1s"), Job::new());
+    let (agent, job) = (only_seat(), Job::new());
     let _left_child_behind = job.queue(&agent, "trap '' TERM; sleep 60 & started");
     job.until_started(1);
 
@@ -347,8 +346,9 @@ fn command_and_children_end_whatever_happens_to_cli() {
 
 #[test]
 fn command_ends_whatever_happens_to_agent() {
-    let seat = only_seat("1s");
-    let start = |name| Agent::start(name, &["--join", &seat.address(), "--lease-duration", "1s"]);
+    let seat = only_seat();
+    let start =
+        |name| Agent::start(name, &["--join", &seat.address(), "--lease-duration", LEASE_DURATION]);
     let (agents, job) = (["stopped", "killed", "leaving"].map(start), Job::new());
     let signals = [Signal::STOP, Signal::KILL, Signal::TERM];
     let mut cli = job.queue(&agents[0], STUBBORN);
@@ -365,8 +365,9 @@ fn command_ends_whatever_happens_to_agent() {
 
 #[test]
 fn holder_without_majority_gets_sigterm_first() {
-    let seat = only_seat("2s");
-    let agent = Agent::start("second", &["--join", &seat.address(), "--lease-duration", "2s"]);
+    let seat = only_seat();
+    let agent =
+        Agent::start("second", &["--join", &seat.address(), "--lease-duration", LEASE_DURATION]);
     let job = Job::new();
     let mut cli = job.queue(&agent, OBEDIENT);
     job.until_started(1);
@@ -417,7 +418,7 @@ fn standby_outlasts_restart_of_its_agent() {
         agent.signal(signal);
         agent.wait();
         assert_eq!(job.queue(&agent, "started").wait().code(), Some(3));
-        let voter = ["--seat", "0/1", "--lease-duration", "2s"];
+        let voter = ["--seat", "0/1", "--lease-duration", LEASE_DURATION];
         let _restarted = Agent::start_in(Rc::clone(&agent.dir), "second", &voter);
         assert!(cli.wait().success());
     }

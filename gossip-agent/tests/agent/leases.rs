@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::running::{Agent, http, wait_for};
+use crate::running::{Agent, LEASE_DURATION, http, wait_for};
 
-const ONLY_SEAT: [&str; 4] = ["--seat", "0/1", "--lease-duration", "1s"];
+const ONLY_SEAT: [&str; 4] = ["--seat", "0/1", "--lease-duration", LEASE_DURATION];
 
 /// Acquires a lease. Returns the grant, and the path that renews and releases it.
 fn acquire(agent: &Agent, name: &str) -> (Value, String) {

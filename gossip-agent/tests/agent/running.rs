@@ -18,6 +18,9 @@ use crate::signals;
 /// Limit for each condition that a test waits for.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// A healthy lease survives a stall of 40% of its duration, which must be more than a busy machine causes.
+pub(crate) const LEASE_DURATION: &str = "3s";
+
 /// Waits until `check` returns a value.
 pub(crate) fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
     let begun = Instant::now();
