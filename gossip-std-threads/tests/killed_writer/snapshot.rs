@@ -1,7 +1,4 @@
 //! A killed process leaves a whole snapshot, from which the next one returns.
-#![cfg(unix)]
-
-mod support;
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -9,19 +6,17 @@ use std::time::Duration;
 use std::{env, thread};
 
 use gossip_std_threads::{Config, Epoch, NodeId, Snapshot};
-use support::{FILE, WRITING, start_writer};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
-
-const KILLS: u64 = 100;
+use crate::{FILE, KILLS, TIMEOUT, WRITING, start_writer};
 
 /// Writes snapshots of changing content and length, until the process is killed.
 fn write_until_killed(file: &Path) {
     let before = Snapshot::load(file).unwrap().unwrap();
+    let port = before.members[0].port();
     println!("\n{WRITING}");
     for number in 1_u16.. {
         // The live member comes first. The others no longer exist.
-        let gone = (0..number % 60).map(|port| SocketAddr::from(([127, 0, 0, 1], 1 + port)));
+        let gone = (0..number % 60).map(|host| SocketAddr::from(([127, 0, 1, host as u8], port)));
         let members = before.members.iter().copied().take(1).chain(gone).collect();
         let epoch = Epoch::new(before.epoch.get() + u64::from(number)).unwrap();
         Snapshot::new(before.id, epoch, members).save(file).unwrap();
@@ -37,14 +32,15 @@ fn killed_writer_leaves_whole_snapshot() {
     let file = folder.path().join("snapshot");
     let mut config = Config::local();
     config.rumors.interval = Duration::from_millis(20);
-    let start = || gossip_std_threads::bind("127.0.0.1:0").config(config.clone());
+    let start =
+        || gossip_std_threads::bind("127.0.0.1:0").cluster("snapshot").config(config.clone());
     let home = start().start().unwrap();
     let id = NodeId::from_u128(2);
     let mut epoch = Epoch::new(1).unwrap();
     Snapshot::new(id, epoch, vec![home.local_addr()]).save(&file).unwrap();
 
     for kill in 0..KILLS {
-        let mut writer = start_writer("killed_writer_leaves_whole_snapshot", &file);
+        let mut writer = start_writer("snapshot::killed_writer_leaves_whole_snapshot", &file);
         // Each round kills the process at another moment of its writing.
         thread::sleep(Duration::from_micros(kill * 97 % 2_000));
         writer.kill().unwrap();

@@ -1,8 +1,5 @@
 //! A killed process leaves a whole file of shared keys, from which the next one restores them.
 //! The other member gives back what the file does not have.
-#![cfg(unix)]
-
-mod support;
 
 use std::path::Path;
 use std::time::Duration;
@@ -10,11 +7,8 @@ use std::{env, thread};
 
 use gossip_driver::{KeysFile, SavedKeys};
 use gossip_std_threads::{Config, Gossip, NodeId, Scope};
-use support::{FILE, WRITING, start_writer};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
-
-const KILLS: u64 = 100;
+use crate::{FILE, KILLS, TIMEOUT, WRITING, start_writer};
 
 /// Number of keys in a file: a write takes long enough to be killed.
 const KEYS: u32 = 64;
@@ -60,7 +54,7 @@ fn killed_writer_leaves_whole_keys_file() {
     let home = start(1, &folder.path().join("home"));
     start(2, &path).shutdown().wait_timeout(TIMEOUT).unwrap();
     for kill in 0..KILLS {
-        let mut writer = start_writer("killed_writer_leaves_whole_keys_file", &path);
+        let mut writer = start_writer("keys_file::killed_writer_leaves_whole_keys_file", &path);
         home.keys().set(Scope::Shared, MISSED, kill.to_le_bytes()).unwrap();
         // Each round kills the process at another moment of its writing.
         thread::sleep(Duration::from_micros(3_000 + kill * 97 % 5_000));
