@@ -28,7 +28,8 @@ fn until_threads_are(count: usize) {
 #[test]
 fn threads_are_few_and_joined() {
     const NODES: usize = 20;
-    let start = || gossip_std_threads::bind("127.0.0.1:0").config(Config::local()).start().unwrap();
+    let config = Config::local().with(|config| config.join.timeout = TIMEOUT);
+    let start = || gossip_std_threads::bind("127.0.0.1:0").config(config.clone()).start().unwrap();
     let nodes: Vec<_> = (0..NODES).map(|_| start()).collect();
     let seed = nodes[0].local_addr();
     for node in &nodes {

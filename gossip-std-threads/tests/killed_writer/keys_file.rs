@@ -22,6 +22,7 @@ fn file(path: &Path) -> KeysFile {
 
 fn start(id: u128, path: &Path) -> Gossip {
     let mut config = Config::local();
+    config.join.timeout = TIMEOUT;
     config.rumors.interval = Duration::from_millis(20);
     config.repair.interval = Duration::from_millis(20);
     let builder = gossip_std_threads::bind("127.0.0.1:0").config(config);
@@ -32,7 +33,6 @@ fn start(id: u128, path: &Path) -> Gossip {
 fn write_until_killed(path: &Path) {
     let node = gossip_std_threads::bind("127.0.0.1:0").config(Config::local()).start().unwrap();
     let written_at = file(path).load().unwrap().unwrap().written_at;
-    println!("\n{WRITING}");
     for round in 0_u64.. {
         let value = vec![round as u8; 1 + (round % 7) as usize * 300];
         for key in 0..KEYS {
@@ -41,6 +41,9 @@ fn write_until_killed(path: &Path) {
         let mut bytes = Vec::new();
         node.read(|node| node.export_shared_keys(gossip_core::Instant::ORIGIN, &mut bytes));
         file(path).save(&SavedKeys::new(written_at, bytes)).unwrap();
+        if round == 0 {
+            println!("\n{WRITING}");
+        }
     }
 }
 
@@ -66,7 +69,7 @@ fn killed_writer_leaves_whole_keys_file() {
         let held = node.keys().all().into_iter().filter(|held| held.key != MISSED.as_bytes());
         let values: Vec<_> = held.map(|held| held.value).collect();
         assert!(values.iter().all(|value| *value == values[0]), "they are of one round");
-        assert!(kill < KILLS / 2 || values.len() == KEYS as usize, "{}", values.len());
+        assert_eq!(values.len(), KEYS as usize);
         drop(node.join([home.local_addr()]));
         let missed = node.until(move |node| {
             let missed = node.keys().get_shared(MISSED.as_bytes());
