@@ -2,13 +2,9 @@
 
 use std::process::ExitCode;
 
-use conformance::Adapter;
-use gossip_std_threads::{Error, Gossip, Options};
-
-fn start(options: Options) -> Result<Gossip, Error> {
-    gossip_std_threads::start(options)
-}
+use conformance::{Adapter, Suite};
 
 fn main() -> ExitCode {
-    conformance::run(Adapter::new(start))
+    let adapter = Adapter::new(gossip_std_threads::start);
+    Suite::new().nodes("nodes", adapter).faults("faults", adapter).run()
 }

@@ -1,4 +1,4 @@
-//! A log for tests. Those of the adapters include this file as well.
+//! A log for tests.
 
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};

@@ -18,20 +18,30 @@ pub type Builder = gossip_driver::Builder<Result<Gossip, Error>>;
 pub struct Adapter {
     start: fn(Options) -> Result<Gossip, Error>,
     cluster: &'static str,
+    /// Identifies the adapter to a child process.
+    #[cfg_attr(not(unix), allow(dead_code))]
+    pub(crate) group: &'static str,
     pub(crate) network: Network,
 }
 
 impl Adapter {
-    /// Describes an adapter by the function that starts a node and drives it until its end.
+    /// Describes an adapter by the function that starts a node.
+    ///
+    /// Several threads call it, outside any runtime. It must return once the node has started, and leave the driver
+    /// running on another thread, without keeping a clone of the handle.
     #[must_use]
     pub const fn new(start: fn(Options) -> Result<Gossip, Error>) -> Self {
-        Self { start, cluster: "", network: Network::Udp }
+        Self { start, cluster: "", group: "", network: Network::Udp }
     }
 
     /// Declares that the function starts its nodes over this network.
     #[must_use]
     pub const fn over(self, network: Network) -> Self {
         Self { network, ..self }
+    }
+
+    pub(crate) const fn in_group(self, group: &'static str) -> Self {
+        Self { group, ..self }
     }
 
     /// Gives the nodes of a scenario a cluster of their own. They keep contacting the port of a node that has stopped,

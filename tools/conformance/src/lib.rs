@@ -1,18 +1,27 @@
-//! The conformance suite of the adapters: scenarios on real sockets, written once. They run over
-//! loopback on ports of their own, several at the same time.
+//! The conformance suite for adapters: scenarios that check an adapter's sockets, timers and tasks over loopback.
 //!
-//! An adapter's `tests/conformance.rs` passes the function that starts a node, and runs all
-//! scenarios:
+//! Call it from the `main` function of a test with `harness = false`. It accepts the arguments of the standard test
+//! harness, such as a filter, `--skip` and `--list`. `docs/recipes/driver.md` shows the setup.
 //!
-//! ```ignore
+//! | Entry point | Scenarios |
+//! | --- | --- |
+//! | [`run`] | cluster nodes |
+//! | [`run_faults`] | failing system calls |
+//! | [`Suite`] | any of these, and swarms, for several adapters in one program |
+//!
+//! ```no_run
 //! fn main() -> std::process::ExitCode {
-//!     conformance::run(conformance::Adapter::new(start))
+//!     conformance::run(conformance::Adapter::new(gossip_std_threads::start))
 //! }
 //! ```
+//!
+//! The suite owns its process. It installs the global `tracing` subscriber and signal handlers, and runs the program
+//! again as a child, so `main` must print nothing to stdout first.
 
 mod adapter;
 mod connect;
 pub mod faults;
+mod listener;
 mod logs;
 #[cfg(doctest)]
 mod pages;
@@ -21,58 +30,28 @@ pub mod scenarios;
 #[cfg_attr(not(unix), path = "no_signals.rs")]
 mod signals;
 mod sources;
+mod suite;
 pub mod swarms;
 mod wait;
 
 use std::process::ExitCode;
 
 pub use adapter::{Adapter, Builder};
-use libtest_mimic::{Arguments, Trial};
-pub use logs::Listener;
+pub use listener::Listener;
 pub use peer::Network;
+pub use suite::Suite;
 
 /// A scenario. It panics if the adapter fails it.
 pub type Scenario = fn(Adapter);
 
-/// Default number of scenarios to run at the same time. They mostly wait.
-const CONCURRENCY: usize = 8;
-
-/// Runs the scenarios that the command line selects, by default all of them.
+/// Runs the [node scenarios](Suite::nodes) on one adapter.
 #[must_use]
 pub fn run(adapter: Adapter) -> ExitCode {
-    if signals::run_other(adapter) {
-        return ExitCode::SUCCESS;
-    }
-    let mut arguments = Arguments::from_args();
-    arguments.test_threads.get_or_insert(CONCURRENCY);
-    let mut all = trials(scenarios::ALL, |name| adapter.in_cluster(name));
-    all.retain(|trial| scenarios::applies(trial.name(), adapter.network));
-    // Another process would have other certificates.
-    if adapter.network != Network::Tls {
-        all.extend(trials(signals::ALL, |_| adapter));
-    }
-    libtest_mimic::run(&arguments, all).exit_code()
+    Suite::new().nodes("", adapter).run()
 }
 
-/// Runs the scenarios in which the system refuses its services, one after the other, since some
-/// concern the whole process.
+/// Runs the [fault scenarios](Suite::faults) on one adapter.
 #[must_use]
 pub fn run_faults(adapter: Adapter) -> ExitCode {
-    let mut arguments = Arguments::from_args();
-    arguments.test_threads = Some(1);
-    libtest_mimic::run(&arguments, trials(faults::ALL, |_| adapter)).exit_code()
-}
-
-fn trials(
-    scenarios: &[(&'static str, Scenario)],
-    adapter: impl Fn(&'static str) -> Adapter,
-) -> Vec<Trial> {
-    let trial = |&(name, scenario): &(&'static str, Scenario)| {
-        let adapter = adapter(name);
-        Trial::test(name, move || {
-            scenario(adapter);
-            Ok(())
-        })
-    };
-    scenarios.iter().map(trial).collect()
+    Suite::new().faults("", adapter).run()
 }

@@ -8,12 +8,8 @@ use gossip_core::NodeId;
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level};
 
+use crate::Listener;
 use crate::wait::TIMEOUT;
-
-#[path = "../../../gossip-driver/src/testing/listener.rs"]
-mod listener;
-
-pub use listener::Listener;
 
 /// The lines of each chosen node, by the text of its id.
 static LINES: Mutex<Lines> = Mutex::new(BTreeMap::new());

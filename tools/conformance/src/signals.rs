@@ -18,7 +18,10 @@ use crate::{Adapter, Scenario};
 /// Environment variable of the other process: the seed of its node.
 const SEED: &str = "GOSSIP_SIGNALS_SEED";
 
-/// Values of the variable for a process that outlives its node: how it handles SIGTERM.
+/// Environment variable of the other process: the group of its adapter.
+const GROUP: &str = "GOSSIP_SIGNALS_GROUP";
+
+/// Values of [`SEED`] for a process that outlives its node: how it handles SIGTERM.
 const NO_HANDLER: &str = "no handler";
 const EXITS: &str = "handler, but exits";
 const EARLY_HANDLER: &str = "handler before the node";
@@ -38,6 +41,9 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
 
 /// Runs the node of the other process if this is it. Returns whether it was.
 pub(crate) fn run_other(adapter: Adapter) -> bool {
+    if env::var(GROUP).as_deref() != Ok(adapter.group) {
+        return false;
+    }
     let seed = env::var(SEED);
     match seed.as_deref() {
         Err(_) => return false,
@@ -93,14 +99,14 @@ fn run_after_node(adapter: Adapter, mode: &str) {
 }
 
 /// Starts the other process, with a node that knows this one.
-fn start(seed: &Gossip) -> Child {
-    start_with(&seed.local_addr().to_string())
+fn start(adapter: Adapter, seed: &Gossip) -> Child {
+    start_with(adapter, &seed.local_addr().to_string())
 }
 
-fn start_with(seed: &str) -> Child {
+fn start_with(adapter: Adapter, seed: &str) -> Child {
     let this = env::current_exe().expect("this program has a path");
     let mut command = Command::new(this);
-    command.env(SEED, seed).stdout(Stdio::piped());
+    command.env(GROUP, adapter.group).env(SEED, seed).stdout(Stdio::piped());
     let mut child = command.spawn().expect("it runs already");
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
     let line = lines.next().expect("it says that it is there").expect("as text");
@@ -120,7 +126,7 @@ fn ends(mut child: Child) {
 
 fn node_leaves_on(adapter: Adapter, signal: Signal) {
     let node = adapter.node(1).start().unwrap();
-    let child = start(&node);
+    let child = start(adapter, &node);
     sees(&node, id(2), Status::Up);
     send(&child, signal);
     sees(&node, id(2), Status::Left);
@@ -137,7 +143,7 @@ fn node_leaves_on_ctrl_c(adapter: Adapter) {
 
 fn second_signal_stops_leaving_node(adapter: Adapter) {
     let node = adapter.node(1).config(probeless_config()).start().unwrap();
-    let child = start(&node);
+    let child = start(adapter, &node);
     // No member acknowledges that it leaves.
     done(node.shutdown());
     send(&child, Signal::TERM);
@@ -146,24 +152,24 @@ fn second_signal_stops_leaving_node(adapter: Adapter) {
 }
 
 /// Sends SIGTERM to a process whose node has stopped. Returns how it ends.
-fn terminate(mode: &str) -> ExitStatus {
-    let mut child = start_with(mode);
+fn terminate(adapter: Adapter, mode: &str) -> ExitStatus {
+    let mut child = start_with(adapter, mode);
     send(&child, Signal::TERM);
     child.wait().expect("it is ours")
 }
 
 #[cfg(target_os = "linux")]
-fn signal_ends_process_of_stopped_node(_: Adapter) {
-    assert_eq!(terminate(NO_HANDLER).signal(), Some(Signal::TERM.as_raw()));
+fn signal_ends_process_of_stopped_node(adapter: Adapter) {
+    assert_eq!(terminate(adapter, NO_HANDLER).signal(), Some(Signal::TERM.as_raw()));
 }
 
-fn signal_ends_process_that_asks_for_it(_: Adapter) {
-    assert_eq!(terminate(EXITS).signal(), Some(Signal::TERM.as_raw()));
+fn signal_ends_process_that_asks_for_it(adapter: Adapter) {
+    assert_eq!(terminate(adapter, EXITS).signal(), Some(Signal::TERM.as_raw()));
 }
 
-fn own_handler_keeps_process_running(_: Adapter) {
+fn own_handler_keeps_process_running(adapter: Adapter) {
     for mode in [EARLY_HANDLER, LATE_HANDLER] {
-        let status = terminate(mode);
+        let status = terminate(adapter, mode);
         assert!(status.success(), "{mode}: {status}");
     }
 }

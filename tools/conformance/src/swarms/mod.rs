@@ -23,6 +23,26 @@ use crate::wait::{TIMEOUT, done};
 /// The function of an adapter that starts a member, and drives it until its end.
 pub type Start = fn(Options) -> Result<Swarm, Error>;
 
+type Scenario = fn(Start);
+
+/// The scenarios for one adapter, by name.
+pub(crate) const ALL: &[(&str, Scenario)] = &[
+    ("block_holds_until_it_is_lifted", block_holds_until_it_is_lifted),
+    ("hint_moves_a_member", hint_moves_a_member),
+    ("last_handle_dropped_stops_member", last_handle_dropped_stops_member),
+    ("leaf_warns_of_full_hubs", leaf_warns_of_full_hubs),
+    ("leaver_flushes_its_messages", leaver_flushes_its_messages),
+    ("mismatches_are_warned_of_once", mismatches_are_warned_of_once),
+    ("names_work_like_addresses", names_work_like_addresses),
+    ("publisher_waits_for_peer", publisher_waits_for_peer),
+    ("publisher_waits_for_room", publisher_waits_for_room),
+    ("seed_sends_from_called_address", seed_sends_from_called_address),
+    ("siblings_share_socket", siblings_share_socket),
+    ("signed_members_rotate_their_key", signed_members_rotate_their_key),
+    ("slow_reader_learns_its_lag", slow_reader_learns_its_lag),
+    ("validation_decides", validation_decides),
+];
+
 /// Returns a configuration that soon tries again.
 fn fast_retry_config() -> Config {
     Config::default().with(|config| {
