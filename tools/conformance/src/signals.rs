@@ -4,11 +4,14 @@ use std::env;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::Duration;
 
 use gossip_core::{Config, Status};
 use gossip_driver::Gossip;
+use nix::sys::signal::SigSet;
 use rustix::process::{Pid, Signal, getpid, kill_process};
+use signal_hook::flag::register_conditional_default;
 use signal_hook::iterator::Signals;
 
 use crate::adapter::{id, probeless_config};
@@ -104,6 +107,7 @@ fn start(adapter: Adapter, seed: &Gossip) -> Child {
 }
 
 fn start_with(adapter: Adapter, seed: &str) -> Child {
+    reset_signals_for_children();
     let this = env::current_exe().expect("this program has a path");
     let mut command = Command::new(this);
     command.env(GROUP, adapter.group).env(SEED, seed).stdout(Stdio::piped());
@@ -112,6 +116,14 @@ fn start_with(adapter: Adapter, seed: &str) -> Child {
     let line = lines.next().expect("it says that it is there").expect("as text");
     assert_eq!(line, "here");
     child
+}
+
+/// Keeps the children of this thread from inheriting blocked signals, or an ignored SIGTERM.
+fn reset_signals_for_children() {
+    SigSet::empty().thread_set_mask().expect("the mask is valid");
+    // `exec` resets a handler to the default action.
+    register_conditional_default(Signal::TERM.as_raw(), Arc::new(true.into()))
+        .expect("the system allows handlers");
 }
 
 fn send(child: &Child, signal: Signal) {
