@@ -51,6 +51,21 @@
 //! To support [`Builder::over`](crate::Builder::over), implement [`StartOver`], call [`Options::prepare_streams`], and
 //! run the tasks described in [`streams`](crate::streams).
 //!
+//! # Completion-based runtimes
+//!
+//! [`Datagrams`] and [`Connection`] use non-blocking sockets, so submit readiness polls (`PollFd` in compio) instead of
+//! reads and writes. A cancelled poll keeps its socket open until it completes: wait for that before you drop the
+//! [`DriverGuard`].
+//!
+//! A runtime that cannot poll replaces `Datagrams` with [`Driven::poll_datagram`] and [`Driven::handle_datagram`], and
+//! loses batching and source address selection.
+//!
+//! # Testing
+//!
+//! Add the repository's `tools/conformance` as a dev-dependency. In a test with `harness = false`, call
+//! `conformance::run(conformance::Adapter::new(start))`, where `start` takes the [`Options`], starts a node and returns
+//! its handle. `docs/recipes/driver.md` has the full setup, which also covers socket errors and swarms.
+//!
 //! # Locking
 //!
 //! No foreign code runs while the node is locked, because a log subscriber may block and a waker may drop a task that

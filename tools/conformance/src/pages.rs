@@ -14,6 +14,7 @@ pages! {
     guarantees: "../../../docs/guarantees.md",
     discovery: "../../../docs/recipes/discovery.md",
     dns: "../../../docs/recipes/dns.md",
+    driver: "../../../docs/recipes/driver.md",
     firmware: "../../../docs/recipes/firmware.md",
     lease: "../../../docs/recipes/lease.md",
     ownership: "../../../docs/recipes/ownership.md",
