@@ -7,8 +7,9 @@ use std::time::Duration;
 use gossip_core::{Config, Epoch, NodeId};
 use gossip_driver::{Error, Gossip, Options};
 
-use crate::peer::{Network, silent};
-use crate::wait::{joins, until};
+use crate::peer::Network;
+use crate::ports::{own_port, with_own_port};
+use crate::wait::{TIMEOUT, joins, until};
 
 /// Builder of a node on the adapter under test.
 pub type Builder = gossip_driver::Builder<Result<Gossip, Error>>;
@@ -44,14 +45,9 @@ impl Adapter {
         Self { group, ..self }
     }
 
-    /// Gives the nodes of a scenario a cluster of their own. They keep contacting the port of a node that has stopped,
-    /// which the system may give to another scenario.
+    /// Gives the nodes of a scenario a cluster of their own. Another process may use the same ports.
     pub(crate) const fn in_cluster(self, cluster: &'static str) -> Self {
         Self { cluster, ..self }
-    }
-
-    pub(crate) const fn cluster_name(self) -> &'static str {
-        self.cluster
     }
 
     /// Returns the builder of a node at this address.
@@ -61,7 +57,7 @@ impl Adapter {
 
     /// Returns the builder of a numbered node in its first generation, on a free port.
     pub(crate) fn node(self, number: u128) -> Builder {
-        self.bind("127.0.0.1:0").id(id(number)).epoch(epoch(1))
+        self.bind(with_own_port("127.0.0.1")).id(id(number)).epoch(epoch(1))
     }
 
     /// Starts nodes 1 to `size`, and waits until they know each other.
@@ -96,8 +92,8 @@ pub(crate) fn cluster(
     nodes
 }
 
-/// Returns a quick configuration with slow verdicts: even on a busy machine no live node is
-/// declared dead.
+/// Returns a quick configuration with long timeouts: even on a busy machine no live node is
+/// declared dead, and no operation times out.
 pub(crate) fn tolerant_config() -> Config {
     let mut config = Config::local();
     config.detector.probe_interval = Duration::from_millis(500);
@@ -106,10 +102,15 @@ pub(crate) fn tolerant_config() -> Config {
     config.rumors.interval = Duration::from_millis(20);
     config.repair.interval = Duration::from_millis(20);
     config.join.reconnect_interval = Duration::from_millis(100);
-    config.requests.timeout = Duration::from_secs(10);
-    config.join.timeout = Duration::from_secs(5);
-    config.leave_timeout = Duration::from_secs(20);
+    config.requests.timeout = TIMEOUT;
+    config.join.timeout = TIMEOUT;
+    config.leave_timeout = TIMEOUT;
     config
+}
+
+/// Returns a configuration for a join with a failing seed, which lasts for its whole timeout.
+pub(crate) fn short_join_config() -> Config {
+    tolerant_config().with(|config| config.join.timeout = Duration::from_secs(1))
 }
 
 /// Returns a configuration without probes, and so without suspicions.
@@ -143,14 +144,11 @@ pub(crate) fn own_id() -> NodeId {
 
 /// Returns an address that no other test uses, to bind it more than once.
 pub(crate) fn own_address() -> SocketAddrV4 {
-    if cfg!(target_os = "linux") {
-        // All of 127.0.0.0/8 is this host, and a random address in it is unused.
-        let [a, b, c, ..] = RandomState::new().hash_one(0).to_le_bytes();
-        SocketAddrV4::new(Ipv4Addr::new(127, a.clamp(1, 254), b, c.clamp(1, 254)), 7946)
-    } else {
-        let (_socket, address) = silent();
-        SocketAddrV4::new(Ipv4Addr::LOCALHOST, address.port())
-    }
+    // On Linux all of 127.0.0.0/8 is this host, and no other process uses a random address in it.
+    let [a, b, c, ..] = RandomState::new().hash_one(0).to_le_bytes();
+    let random = Ipv4Addr::new(127, a.clamp(1, 254), b, c.clamp(1, 254));
+    let ip = if cfg!(target_os = "linux") { random } else { Ipv4Addr::LOCALHOST };
+    SocketAddrV4::new(ip, own_port())
 }
 
 /// Returns a name for that address: a text that only the system's resolver understands as an

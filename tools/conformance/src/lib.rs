@@ -26,6 +26,7 @@ mod logs;
 #[cfg(doctest)]
 mod pages;
 mod peer;
+mod ports;
 pub mod scenarios;
 #[cfg_attr(not(unix), path = "no_signals.rs")]
 mod signals;
@@ -38,6 +39,7 @@ use std::process::ExitCode;
 
 pub use adapter::{Adapter, Builder};
 pub use listener::Listener;
+pub use logs::Log;
 pub use peer::Network;
 pub use suite::Suite;
 

@@ -20,11 +20,12 @@ type Lines = BTreeMap<String, Vec<(Level, String)>>;
 static WRITTEN: Condvar = Condvar::new();
 
 /// The lines that one node logs with level INFO, WARN or ERROR.
-pub(crate) struct Log(String);
+#[derive(Debug)]
+pub struct Log(String);
 
 impl Log {
     /// Begins to note the lines of a node, which no other scenario may use.
-    pub(crate) fn of(node: NodeId) -> Self {
+    pub fn of(node: NodeId) -> Self {
         static SET: Once = Once::new();
         SET.call_once(|| {
             tracing::subscriber::set_global_default(Listener(Level::INFO, collect))
@@ -38,7 +39,7 @@ impl Log {
     /// Checks that exactly one line contains `text`, and that it has this level. Returns it. A node logs an event
     /// after its subscribers have heard of it, so this waits for the line.
     #[track_caller]
-    pub(crate) fn has_once(&self, level: Level, text: &str) -> String {
+    pub fn has_once(&self, level: Level, text: &str) -> String {
         let is_missing =
             |lines: &mut Lines| !lines[&self.0].iter().any(|(_, line)| line.contains(text));
         let waited = WRITTEN.wait_timeout_while(lines(), TIMEOUT, is_missing);
@@ -52,7 +53,7 @@ impl Log {
 
     /// Checks that no line has level WARN or ERROR.
     #[track_caller]
-    pub(crate) fn has_no_warning(&self) {
+    pub fn has_no_warning(&self) {
         let lines = &lines()[&self.0];
         assert!(lines.iter().all(|(level, _)| *level == Level::INFO), "{lines:#?}");
     }

@@ -6,6 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use gossip_driver::streams::{ACK, Decoder, write_datagram, write_hello};
 use rustix::net::{AddressFamily, SocketType, bind, listen, socket};
 
+use crate::ports::with_own_port;
 use crate::wait::TIMEOUT;
 
 /// The way in which the nodes under test exchange datagrams.
@@ -28,7 +29,7 @@ pub(crate) struct Silent {
 /// Returns an address that never answers.
 pub(crate) fn silent() -> (Silent, SocketAddr) {
     loop {
-        let udp = UdpSocket::bind("127.0.0.1:0").expect("a port is free");
+        let udp = UdpSocket::bind(with_own_port("127.0.0.1")).expect("a port is free");
         let address = udp.local_addr().expect("it is bound");
         let tcp = socket(AddressFamily::INET, SocketType::STREAM, None).expect("a socket opens");
         if bind(&tcp, &address).is_ok() {

@@ -5,11 +5,11 @@ use std::net::{SocketAddr, UdpSocket};
 use crate::peer::{Silent, silent};
 use crate::wait::TIMEOUT;
 
-/// Returns the addresses to bind at which a socket listens on every IPv4 address, where this scenario can run.
+/// Returns the hosts to bind at which a socket listens on every IPv4 address, where this scenario can run.
 pub(crate) fn wildcards() -> impl Iterator<Item = &'static str> {
     let is_possible =
-        |address: &&str| cfg!(target_os = "linux") && UdpSocket::bind(address).is_ok();
-    ["0.0.0.0:0", "[::]:0"].into_iter().filter(is_possible)
+        |host: &&str| cfg!(target_os = "linux") && UdpSocket::bind(format!("{host}:0")).is_ok();
+    ["0.0.0.0", "[::]"].into_iter().filter(is_possible)
 }
 
 /// Returns the first datagram that a joiner sends to its seed. `join` starts the joiner.

@@ -1,9 +1,11 @@
 //! Waits with a time limit.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use gossip_core::{NodeId, Status};
-use gossip_driver::{Event, Events, Gossip, MessageEvent, Node, Pending, Update, Warning};
+use gossip_core::{JoinError, NodeId, Status};
+use gossip_driver::{
+    Event, Events, Gossip, MessageEvent, Node, Pending, SeedError, SeedOutcome, Update, Warning,
+};
 
 /// Time limit of a wait, far longer than a busy machine needs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
@@ -34,9 +36,23 @@ pub(crate) fn joins(node: &Gossip, seed: &Gossip) {
     assert_eq!(*result.expect("the seed answers"), seed.id());
 }
 
+/// Repeats a join until its last seed answers within the timeout, and returns the outcomes.
+#[track_caller]
+pub(crate) fn answered_join(node: &Gossip, seeds: &[String]) -> Vec<SeedOutcome> {
+    let begin = Instant::now();
+    loop {
+        let outcomes = done(node.join(seeds));
+        let last = outcomes.last().expect("there is a seed");
+        if !matches!(last.result, Err(SeedError::Join(JoinError::NoAnswer))) {
+            return outcomes;
+        }
+        assert!(begin.elapsed() < TIMEOUT, "{outcomes:?}");
+    }
+}
+
 /// Waits for the next update.
 #[track_caller]
-pub(crate) fn update(events: &mut Events) -> Update {
+fn update(events: &mut Events) -> Update {
     events.wait_timeout(TIMEOUT).expect("there is one")
 }
 
@@ -56,7 +72,7 @@ pub(crate) fn event<T>(events: &mut Events, pick: impl Fn(Event) -> Option<T>) -
     }
 }
 
-/// Waits for the next warning that no stray datagram of another scenario can have caused.
+/// Waits for the next warning that no stray datagram of another process can have caused.
 #[track_caller]
 pub(crate) fn warning(events: &mut Events) -> Warning {
     loop {
@@ -69,7 +85,7 @@ pub(crate) fn warning(events: &mut Events) -> Warning {
 
 /// Waits for the next warning.
 #[track_caller]
-pub(crate) fn any_warning(events: &mut Events) -> Warning {
+fn any_warning(events: &mut Events) -> Warning {
     loop {
         match update(events) {
             Update::Warning(warning) => return warning,

@@ -8,13 +8,14 @@ use crate::{Adapter, Builder};
 use crate::sources::{first_datagram, receive, replies_from_called_address, wildcards};
 use crate::adapter::{own_address, probeless_config};
 use crate::peer::{Network, silent};
+use crate::ports::with_own_port;
 use crate::wait::{TIMEOUT, done, joins, message, until};
 
 pub(super) fn dual_stack_socket_reaches_ipv4(adapter: Adapter) {
     if !has_ipv6() {
         return;
     }
-    let dual = adapter.bind("[::]:0").advertise("127.0.0.1:0").start().unwrap();
+    let dual = adapter.bind(with_own_port("[::]")).advertise("127.0.0.1:0").start().unwrap();
     let other = adapter.node(1).start().unwrap();
     joins(&dual, &other);
     until(&other, |node| node.live_peer_count() == 1);
@@ -39,8 +40,8 @@ pub(super) fn ipv6_cluster_works(adapter: Adapter) {
     if !has_ipv6() {
         return;
     }
-    let one = adapter.bind("[::1]:0").start().unwrap();
-    let other = adapter.bind("[::1]:0").start().unwrap();
+    let one = adapter.bind(with_own_port("[::1]")).start().unwrap();
+    let other = adapter.bind(with_own_port("[::1]")).start().unwrap();
     joins(&one, &other);
     assert!(done(one.settled()));
     let mut events = other.events();
@@ -48,6 +49,7 @@ pub(super) fn ipv6_cluster_works(adapter: Adapter) {
     assert_eq!(message(&mut events), (one.id(), b"by TCP".to_vec()));
 }
 
+/// This is also the one scenario in which the system chooses the ports.
 pub(super) fn node_on_all_addresses_is_reached(adapter: Adapter) {
     let seed = adapter.bind("0.0.0.0:0").advertise("localhost").start().unwrap();
     assert_eq!(seed.local().address().port(), seed.local_addr().port());
@@ -70,7 +72,7 @@ pub(super) fn node_on_all_addresses_is_reached(adapter: Adapter) {
 pub(super) fn node_replies_from_called_address(adapter: Adapter) {
     let ping = first_datagram(|seed| adapter.node(1).seeds([seed]).start().unwrap());
     for wildcard in wildcards() {
-        let seed = adapter.bind(wildcard).advertise("127.0.0.1:0").start().unwrap();
+        let seed = adapter.bind(with_own_port(wildcard)).advertise("127.0.0.1:0").start().unwrap();
         replies_from_called_address(seed.local_addr().port(), &ping);
     }
 }
@@ -78,7 +80,7 @@ pub(super) fn node_replies_from_called_address(adapter: Adapter) {
 /// A node drops payloads from another source than the advertised address, so a call elsewhere must not change it.
 pub(super) fn nodes_join_at_unadvertised_addresses(adapter: Adapter) {
     for wildcard in wildcards() {
-        let [one, other] = [(); 2].map(|()| adapter.bind(wildcard).advertise("127.0.0.1:0").start().unwrap());
+        let [one, other] = [(); 2].map(|()| adapter.bind(with_own_port(wildcard)).advertise("127.0.0.1:0").start().unwrap());
         let pairs = [(&one, &other), (&other, &one)];
         for (from, to) in pairs {
             let outcomes = done(from.join([format!("127.0.0.2:{}", to.local_addr().port())]));
@@ -99,9 +101,9 @@ const SECOND: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 
 /// Starts a node that advertises [`SECOND`] for each way to bind it.
 fn on_second_address(adapter: Adapter) -> impl Iterator<Item = Gossip> {
-    let specific = cfg!(target_os = "linux").then_some("127.0.0.2:0");
-    wildcards().chain(specific).map(move |bind| {
-        adapter.bind(bind).advertise(SECOND).config(probeless_config()).start().unwrap()
+    let specific = cfg!(target_os = "linux").then_some("127.0.0.2");
+    wildcards().chain(specific).map(move |host| {
+        adapter.bind(with_own_port(host)).advertise(SECOND).config(probeless_config()).start().unwrap()
     })
 }
 
@@ -156,7 +158,7 @@ const UNREACHABLE: [&str; 4] =
 
 pub(super) fn unreachable_address_is_refused(adapter: Adapter) {
     for address in UNREACHABLE {
-        let error = adapter.bind("127.0.0.1:0").advertise(address).start().unwrap_err();
+        let error = adapter.bind(with_own_port("127.0.0.1")).advertise(address).start().unwrap_err();
         assert!(matches!(error, Error::Address(_)), "{error}");
         assert!(error.to_string().contains(address), "{error}");
     }

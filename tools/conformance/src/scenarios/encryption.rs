@@ -6,9 +6,9 @@ use gossip_driver::{SeedError, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::own_id;
+use crate::adapter::{own_id, short_join_config};
 use crate::logs::Log;
-use crate::wait::{done, warning};
+use crate::wait::{answered_join, done, warning};
 
 fn key(byte: u8) -> SealKey {
     SealKey::new(Suite::default(), [byte; 32])
@@ -19,11 +19,11 @@ pub(super) fn sealed_nodes_tell_wrong_keys(adapter: Adapter) {
     let [here, there] = [own_id(), own_id()].map(|id| (id, Log::of(id)));
     let first = adapter.node(1).id(here.0).key_ring(key(1)).start().unwrap();
     let second = adapter.node(2).key_ring(key(1)).start().unwrap();
-    let other = adapter.node(3).id(there.0).key_ring(key(2)).start().unwrap();
+    let other = adapter.node(3).id(there.0).config(short_join_config()).key_ring(key(2)).start().unwrap();
     let mut events = first.events();
     assert!(done(second.join([first.local_addr()]))[0].result.is_ok());
 
-    let outcomes = done(other.join([first.local_addr()]));
+    let outcomes = answered_join(&other, &[first.local_addr().to_string()]);
     let error = outcomes[0].result.as_ref().unwrap_err();
     assert!(matches!(error, SeedError::Join(JoinError::OtherCluster)), "{error:?}");
     let reason = Reject::UnknownKey(key(2).id());

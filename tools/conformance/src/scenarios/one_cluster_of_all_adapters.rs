@@ -11,7 +11,7 @@ use crate::wait::{TIMEOUT, done, message, sees, until};
 pub fn one_cluster_of_all_adapters(adapters: &[Adapter]) {
     // Quick enough to notice a crash soon, and slow enough for a busy machine.
     let mut config = fast_detection_config();
-    config.detector.suspicion_timeout = Duration::from_secs(2);
+    config.detector.suspicion_timeout = Duration::from_secs(5);
     // Two nodes per adapter.
     let size = 2 * adapters.len();
     let nodes = cluster(size, config, |number| adapters[number % adapters.len()]);

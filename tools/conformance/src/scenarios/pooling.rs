@@ -11,10 +11,11 @@ use super::calls::{echo, payload};
 use crate::Adapter;
 use crate::adapter::{epoch, id, own_address, probeless_config};
 use crate::connect::{NON_MEMBER, connect_from};
+use crate::ports::with_own_port;
 use crate::wait::{TIMEOUT, done, joins, message, until};
 
 /// Makes the `observers` dial `address` to reach `node`.
-fn redirect(node: &Gossip, address: SocketAddr, observers: &[Gossip]) {
+pub(super) fn redirect(node: &Gossip, address: SocketAddr, observers: &[Gossip]) {
     node.set_address(address).unwrap();
     let id = node.id();
     for observer in observers {
@@ -26,7 +27,7 @@ fn redirect(node: &Gossip, address: SocketAddr, observers: &[Gossip]) {
 
 /// Relays the connections to the first node, dialing it from `source`. Returns their count.
 fn relay(nodes: &[Gossip], source: Ipv4Addr) -> Arc<AtomicUsize> {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = TcpListener::bind(with_own_port("127.0.0.1")).unwrap();
     let address = listener.local_addr().unwrap();
     let count = Arc::new(AtomicUsize::new(0));
     let weak_count = Arc::downgrade(&count);
@@ -91,11 +92,10 @@ pub(super) fn sequential_calls_reuse_connections(adapter: Adapter) {
 }
 
 pub(super) fn dead_hosts_delay_no_healthy_member(adapter: Adapter) {
-    let mut config = probeless_config();
-    config.requests.timeout = TIMEOUT;
+    let config = probeless_config();
     let nodes = adapter.cluster_with(2, config.clone());
     // Like a host without power, this address neither replies nor refuses.
-    let black_hole = TcpListener::bind("127.0.0.1:0").unwrap();
+    let black_hole = TcpListener::bind(with_own_port("127.0.0.1")).unwrap();
     let mut stuck = Vec::new();
     for number in 3..18 {
         let dead = adapter.node(number).config(config.clone()).start().unwrap();

@@ -1,8 +1,5 @@
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::thread;
 use std::time::Duration;
 
-use gossip_core::Scope;
 use gossip_driver::NotReady;
 
 use crate::Adapter;
@@ -25,31 +22,6 @@ pub(super) fn node_that_is_its_only_seed_is_ready(adapter: Adapter) {
     let node = node.start().unwrap();
     drop(node.join([address]));
     assert_eq!(done(node.ready(TIMEOUT)), Ok(()));
-}
-
-pub(super) fn ready_has_all_keys_beside_busy_writers(adapter: Adapter) {
-    let mut nodes = adapter.cluster(3);
-    for number in 0..500 {
-        nodes[0].keys().set(Scope::Shared, format!("old/{number}"), [7; 200]).unwrap();
-    }
-    nodes.push(adapter.node(4).seeds([nodes[0].local_addr()]).start().unwrap());
-    let (joiner, is_over) = (&nodes[3], AtomicBool::new(false));
-    let (ready, keys) = thread::scope(|scope| {
-        scope.spawn(|| {
-            for step in (0_u64..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
-                for node in &nodes {
-                    node.keys().set(Scope::Own, "load", step.to_le_bytes()).unwrap();
-                }
-                thread::yield_now();
-            }
-        });
-        let outcome = (joiner.ready(TIMEOUT).wait_timeout(2 * TIMEOUT), joiner.keys().all());
-        is_over.store(true, Ordering::Relaxed);
-        outcome
-    });
-    assert_eq!(ready, Some(Ok(())));
-    assert_eq!(keys.iter().filter(|key| key.owner.is_none()).count(), 500);
-    assert!(joiner.is_ready() && joiner.live_peer_count() == 3);
 }
 
 pub(super) fn ready_times_out_without_a_member(adapter: Adapter) {

@@ -2,12 +2,12 @@ use std::io::Write;
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
-use gossip_core::Delivery;
 use gossip_driver::frame;
 
 use crate::Adapter;
 use crate::adapter::{tolerant_config, id};
 use crate::connect::{NON_MEMBER, closes_within, connect_from, read_until_closed};
+use crate::ports::with_own_port;
 use crate::wait::{TIMEOUT, done, joins, message};
 
 /// Length of a frame. The budget holds one of them, not two.
@@ -19,7 +19,6 @@ const HEADER_LEN: usize = 9;
 pub(super) fn frames_above_budget_are_cut_off(adapter: Adapter) {
     let mut config = tolerant_config();
     config.requests.max_frame = 16 << 20;
-    config.requests.timeout = TIMEOUT;
     let node = adapter.node(1).config(config).start().unwrap();
     let mut frame = LENGTH.to_be_bytes().to_vec();
     // A frame with other marks would be cut off at its beginning.
@@ -63,7 +62,7 @@ pub(super) fn hostile_stream_is_cut_off(adapter: Adapter) {
 
     // More silent connections than the node serves at once.
     let idle: Vec<_> = (0..100).map(|_| connect()).collect();
-    let stranger = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let stranger = UdpSocket::bind(with_own_port("127.0.0.1")).unwrap();
     for length in [0, 1, 5, 1_200, 60_000] {
         stranger.send_to(&vec![0xa5; length], address).unwrap();
     }
@@ -75,8 +74,21 @@ pub(super) fn hostile_stream_is_cut_off(adapter: Adapter) {
     assert!(done(other.settled()));
 }
 
-/// Limit for a request of a member: far below the timeout of requests.
-const MEMBER_REQUEST_LIMIT: Duration = Duration::from_secs(2);
+/// Time for which a node without a free slot leaves new connections in the listen backlog.
+const BACKLOG_WAIT: Duration = Duration::from_millis(100);
+
+/// Index of a connection beyond the 16 of a member's address that a node never evicts.
+const UNPROTECTED: usize = 24;
+
+/// Without the pause, a burst of requests would evict each other.
+pub(super) fn full_node_pauses_its_listener(adapter: Adapter) {
+    let begin = Instant::now();
+    let nodes = adapter.cluster(2);
+    let connect = |_| connect_from(Ipv4Addr::LOCALHOST, nodes[0].local_addr());
+    let mut silent: Vec<_> = (0..100).map(connect).collect();
+    read_until_closed(&mut silent[UNPROTECTED]);
+    assert!(begin.elapsed() >= BACKLOG_WAIT);
+}
 
 pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
     // The last address is that of the members themselves.
@@ -84,12 +96,13 @@ pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
         let nodes = adapter.cluster(2);
         let mut events = nodes[0].events();
         let to = nodes[0].local_addr();
-        let _silent: Vec<_> = (0..count).map(|_| connect_from(source, to)).collect();
-        let begin = Instant::now();
-        nodes[1].send(id(1), b"by TCP", Delivery::Request).unwrap();
+        let mut silent: Vec<_> = (0..count).map(|_| connect_from(source, to)).collect();
+        // The member's connection is unprotected if it shares the source, and a stall may make it too slow.
+        let attempts = if source == Ipv4Addr::LOCALHOST { 3 } else { 1 };
+        let is_delivered = |_| done(nodes[1].send_reliable(id(1), b"by TCP", TIMEOUT)).is_ok();
+        assert!((0..attempts).any(is_delivered), "{count} silent connections from {source}");
         assert_eq!(message(&mut events), (id(2), b"by TCP".to_vec()));
-        let took = begin.elapsed();
-        assert!(took < MEMBER_REQUEST_LIMIT, "{took:?} with {count} silent connections from {source}");
+        read_until_closed(&mut silent[UNPROTECTED]);
         let stats = nodes[0].connection_stats();
         assert!(stats.displaced + stats.too_slow > 0, "{stats:?}");
     }

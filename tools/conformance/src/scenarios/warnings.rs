@@ -1,40 +1,12 @@
-use std::fs;
-use std::time::Duration;
-
-use gossip_core::{CommandError, JoinError, Scope};
 use gossip_driver::{Event, LocalEvent, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::{tolerant_config, epoch, own_id, fast_detection_config};
+use crate::adapter::{epoch, own_id, fast_detection_config};
 use crate::logs::Log;
 use crate::peer::{Sender, silent};
+use crate::ports::with_own_port;
 use crate::wait::{done, event, joins, warning};
-
-pub(super) fn absent_seed_is_warned_of_once(adapter: Adapter) {
-    let id = own_id();
-    let log = Log::of(id);
-    let (_socket, nobody) = silent();
-    let mut config = tolerant_config();
-    config.join.timeout = Duration::from_millis(200);
-    let node = adapter.node(1).id(id).config(config).cluster("a").seeds([nobody]);
-    let node = node.start().unwrap();
-    let mut events = node.events();
-    let expected = Warning::NoSeed { seeds: vec![(nobody, JoinError::NoAnswer)] };
-    assert_eq!(warning(&mut events), expected);
-    for _ in 0..2 {
-        assert!(done(node.join([nobody]))[0].result.is_err());
-    }
-    log.has_once(Level::WARN, "cannot join through any seed");
-
-    // A node with a member can do without the seed.
-    let id = own_id();
-    let log = Log::of(id);
-    let other = adapter.node(2).id(id).cluster("a").start().unwrap();
-    joins(&other, &node);
-    assert!(done(other.join([nobody]))[0].result.is_err());
-    log.has_no_warning();
-}
 
 pub(super) fn accused_node_is_warned_once(adapter: Adapter) {
     let nodes = adapter.cluster_with(3, fast_detection_config());
@@ -85,7 +57,7 @@ pub(super) fn start_is_logged_once(adapter: Adapter) {
     let id = own_id();
     let log = Log::of(id);
     let (_socket, nobody) = silent();
-    let node = adapter.bind("0.0.0.0:0").id(id).epoch(epoch(7)).advertise("127.0.0.1:0");
+    let node = adapter.bind(with_own_port("0.0.0.0")).id(id).epoch(epoch(7)).advertise("127.0.0.1:0");
     let node = node.cluster("named").seeds([nobody]).start().unwrap();
     done(node.shutdown());
     let line = log.has_once(Level::INFO, "started");
@@ -111,49 +83,4 @@ pub(super) fn unresolved_name_is_warned_of_once(adapter: Adapter) {
     }
     let line = log.has_once(Level::WARN, "cannot resolve seed");
     assert!(line.contains(&format!("seed `{NAME}`")), "{line}");
-}
-
-pub(super) fn unwritable_keys_file_is_warned_of_once(adapter: Adapter) {
-    let id = own_id();
-    let log = Log::of(id);
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("keys");
-    let node = adapter.node(1).id(id).keys_file(&file).start().unwrap();
-    let mut events = node.events();
-    folder.close().unwrap();
-    node.keys().set(Scope::Shared, "limits/web", "100").unwrap();
-    let told = warning(&mut events);
-    assert!(matches!(&told, Warning::FileNotWritten { path, .. } if *path == file), "{told:?}");
-    assert!(node.keys().file_error().is_some());
-    // The last write fails for the same reason.
-    done(node.shutdown());
-    assert_eq!(events.try_next(), None);
-    log.has_once(Level::WARN, "cannot write the keys file");
-}
-
-pub(super) fn damaged_file_is_warned_of_once(adapter: Adapter) {
-    let id = own_id();
-    let log = Log::of(id);
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("snapshot");
-    fs::write(&path, "no snapshot").unwrap();
-    let node = adapter.node(1).id(id).snapshot(&path).start().unwrap();
-    assert_eq!(warning(&mut node.events()), Warning::FileDamaged { path });
-    done(node.shutdown());
-    log.has_once(Level::WARN, "is damaged");
-}
-
-pub(super) fn key_limit_is_named_and_logged_once(adapter: Adapter) {
-    let id = own_id();
-    let log = Log::of(id);
-    let config = tolerant_config().with(|config| config.keys.max_per_member = 2);
-    let node = adapter.node(1).id(id).config(config).start().unwrap();
-    let keys = node.keys();
-    let written = ["a", "b", "c", "d"].map(|key| keys.set(Scope::Own, key, "1").err());
-    assert_eq!(written, [None, None, Some(CommandError::StoreFull), Some(CommandError::StoreFull)]);
-    let limit = keys.exceeded_limit(Scope::Own, "c", "1").expect("it was refused");
-    assert_eq!((limit.setting, limit.value), ("keys.max_per_member", 2));
-    assert_eq!(keys.exceeded_limit(Scope::Shared, "c", "1"), None);
-    done(node.shutdown());
-    log.has_once(Level::WARN, "key limit reached: this member owns 2 keys (`keys.max_per_member`)");
 }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use gossip_driver::swarm::Builder;
 
 use super::{Start, member, text};
+use crate::ports::with_own_port;
 use crate::sources::{first_datagram, replies_from_called_address, wildcards};
 use crate::wait::done;
 
@@ -12,7 +13,7 @@ use crate::wait::done;
 pub fn seed_sends_from_called_address(start: Start) {
     let ping = first_datagram(|seed| member(start).seeds([seed]).start().unwrap());
     for wildcard in wildcards() {
-        let seed = Builder::new(wildcard, start).name("chat").start().unwrap();
+        let seed = Builder::new(with_own_port(wildcard), start).name("chat").start().unwrap();
         replies_from_called_address(seed.local_addr().port(), &ping);
 
         let called = SocketAddr::from(([127, 0, 0, 2], seed.local_addr().port()));

@@ -3,11 +3,11 @@
 use std::net::UdpSocket;
 
 use gossip_driver::Error;
-use gossip_driver::swarm::{Builder, ContactEvent, Event, Parting, PublishError, Update};
+use gossip_driver::swarm::{Builder, Config, ContactEvent, Event, Parting, PublishError, Update};
 
 use super::{Start, first, joined, member, text};
 use crate::adapter::{name_of, own_address};
-use crate::wait::done;
+use crate::wait::{TIMEOUT, done};
 
 /// The address to bind and the seeds may be names, and a wrong one is an error.
 pub fn names_work_like_addresses(start: Start) {
@@ -27,7 +27,8 @@ pub fn names_work_like_addresses(start: Start) {
 /// A member that leaves delivers its last message, and notifies its peers.
 pub fn leaver_flushes_its_messages(start: Start) {
     let seed = member(start).start().unwrap();
-    let leaver = joined(member(start), &seed);
+    let config = Config::default().with(|config| config.leave_timeout = TIMEOUT);
+    let leaver = joined(member(start).config(config), &seed);
     done(leaver.publish("bye")).unwrap();
     assert!(done(leaver.leave()));
     assert!(leaver.events().iter().any(|update| update == Update::Event(Event::Left)));

@@ -18,6 +18,7 @@ pub use self::lifecycle::*;
 pub use self::messages::*;
 pub use self::mixed::*;
 pub use self::nat::*;
+use crate::ports::with_own_port;
 use crate::wait::{TIMEOUT, done};
 
 /// The function of an adapter that starts a member, and drives it until its end.
@@ -53,7 +54,7 @@ fn fast_retry_config() -> Config {
 
 /// Returns the builder of a member on a free port.
 fn member(start: Start) -> Builder<Result<Swarm, Error>> {
-    Builder::new("127.0.0.1:0", start).name("chat")
+    Builder::new(with_own_port("127.0.0.1"), start).name("chat")
 }
 
 /// Starts a member, and waits until it and its seed have a peer.

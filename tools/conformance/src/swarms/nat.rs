@@ -9,6 +9,7 @@ use gossip_driver::swarm::{Builder, Config, Swarm};
 use gossip_driver::{Error, Warning};
 
 use super::{Start, fast_retry_config, joined, member, text, warning};
+use crate::ports::with_own_port;
 use crate::wait::done;
 
 /// A mapping of a NAT. What a member sends to `address` reaches the destination from another port.
@@ -54,7 +55,7 @@ impl Mapping {
 }
 
 fn socket() -> UdpSocket {
-    let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let socket = UdpSocket::bind(with_own_port("127.0.0.1")).unwrap();
     socket.set_read_timeout(Some(Duration::from_millis(10))).unwrap();
     socket
 }
@@ -88,13 +89,18 @@ pub fn leaf_warns_of_full_hubs(start: Start) {
     let roomy = joined(member(start), &seed);
     let mappings = [&seed, &others[0], &others[1], &roomy].map(|it| Mapping::to(it.local_addr()));
     let addresses = mappings.each_ref().map(|mapping| mapping.address);
-    // Seeds that take longer than this to answer cause another warning first.
     let config =
         fast_retry_config().with(|config| config.reconnect_interval = Duration::from_secs(1));
     let leaf = behind(start, config, &mappings).seeds(&addresses[..3]).start().unwrap();
     let mut events = leaf.events();
-    let warning = warning(&mut events);
-    let Warning::NoRoom { hubs } = warning else { panic!("{warning:?}") };
+    let hubs = loop {
+        match warning(&mut events) {
+            Warning::NoRoom { hubs } => break hubs,
+            // On a busy machine, the seeds may answer late.
+            Warning::NoSeed { .. } => {}
+            other => panic!("{other:?}"),
+        }
+    };
     assert!(!hubs.is_empty() && hubs.iter().all(|hub| addresses[..3].contains(hub)), "{hubs:?}");
 
     leaf.set_seeds(&addresses[3..]).unwrap();

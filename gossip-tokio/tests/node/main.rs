@@ -1,0 +1,18 @@
+//! The logic that all adapters share, tested on an in-memory network with a paused clock.
+
+mod admission;
+mod calls;
+mod connections;
+mod joins;
+mod keys;
+mod leases;
+mod lifecycle;
+mod net;
+mod pages;
+mod queries;
+mod ready;
+mod requests;
+mod snapshots;
+mod topics;
+mod wait;
+mod warnings;
