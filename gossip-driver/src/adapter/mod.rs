@@ -53,9 +53,9 @@
 //!
 //! # Completion-based runtimes
 //!
-//! [`Datagrams`] and [`Connection`] use non-blocking sockets, so submit readiness polls (`PollFd` in compio) instead of
-//! reads and writes. A cancelled poll keeps its socket open until it completes: wait for that before you drop the
-//! [`DriverGuard`].
+//! [`Datagrams`] and [`Connection`] are readiness-based. Make the [`Prepared`] sockets and accepted streams
+//! non-blocking, and submit polls (`PollFd` in compio) instead of reads and writes. A cancelled poll keeps its socket
+//! open until it completes: wait for that before you drop the [`DriverGuard`].
 //!
 //! A runtime that cannot poll replaces `Datagrams` with [`Driven::poll_datagram`] and [`Driven::handle_datagram`], and
 //! loses batching and source address selection.
