@@ -67,10 +67,10 @@ fn receive(
 ) -> Option<(Vec<u8>, SocketAddr, Arc<Mutex<Sockets>>)> {
     let mut buf = [0; 2_048];
     loop {
-        let state = state.upgrade()?;
-        let socket = side(&state.lock().unwrap()).try_clone().unwrap();
+        // If the two sides held the mapping while they wait, they would keep each other running.
+        let socket = side(&state.upgrade()?.lock().unwrap()).try_clone().unwrap();
         if let Ok((len, from)) = socket.recv_from(&mut buf) {
-            return Some((buf[..len].to_vec(), from, state));
+            return Some((buf[..len].to_vec(), from, state.upgrade()?));
         }
     }
 }
