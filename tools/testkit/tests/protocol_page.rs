@@ -5,12 +5,12 @@ use std::fs;
 use std::path::Path;
 
 const PAGES: [&str; 6] = [
-    include_str!("../../docs/protocol.md"),
-    include_str!("../../docs/protocol/keys.md"),
-    include_str!("../../docs/protocol/topics.md"),
-    include_str!("../../docs/protocol/encryption.md"),
-    include_str!("../../docs/protocol/swarms.md"),
-    include_str!("../../docs/protocol/leases.md"),
+    include_str!("../../../docs/protocol.md"),
+    include_str!("../../../docs/protocol/keys.md"),
+    include_str!("../../../docs/protocol/topics.md"),
+    include_str!("../../../docs/protocol/encryption.md"),
+    include_str!("../../../docs/protocol/swarms.md"),
+    include_str!("../../../docs/protocol/leases.md"),
 ];
 
 /// The start of the header row of a table of kinds, in either capitalisation.
@@ -24,7 +24,7 @@ const CHECK: usize = 4;
 
 /// Returns the vectors by name. All except the hashes are datagrams.
 fn vectors() -> BTreeMap<String, String> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/vectors");
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../gossip-core/tests/vectors");
     let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
     let hex = files.filter(|path| path.extension().is_some_and(|extension| extension == "hex"));
     let name = |path: &Path| path.file_stem().unwrap().to_str().unwrap().to_owned();
