@@ -39,6 +39,7 @@ jobs:
           - other_machines
           - other_systems
           - package
+          - vendoring
           - fuzzing
           - figures
     runs-on: ubuntu-latest
