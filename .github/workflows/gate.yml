@@ -31,6 +31,7 @@ jobs:
           - bare_metal firmware
           - tests page
           - msrv
+          - minimal_versions
           - other_lints
           - portable_cipher
           - deny
