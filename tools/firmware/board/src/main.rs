@@ -9,9 +9,14 @@ use core::mem::size_of;
 
 use cortex_m as _; // the critical section
 use cortex_m_rt::entry;
-use gossip_core::Node;
+#[cfg(feature = "foca")]
+use foca_radio::{FRAME, MEMBERS, Station, life};
+#[cfg(not(feature = "foca"))]
 use radio::{FRAME, MEMBERS, life};
 use semihosting::{println, process};
+
+#[cfg(not(feature = "foca"))]
+type Station = gossip_core::Node<u16>;
 
 #[entry]
 fn main() -> ! {
@@ -24,7 +29,7 @@ fn main() -> ! {
     let flash = code + constants;
     println!("flash: {flash} bytes, of which .text {code}");
 
-    let node = size_of::<Node<u16>>();
+    let node = size_of::<Station>();
     let (heap, stack) = (memory::max_heap_of_station(), memory::max_stack_depth());
     let ram = node + heap + FRAME + stack + statics;
     println!(

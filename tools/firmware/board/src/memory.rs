@@ -4,7 +4,8 @@ use core::alloc::{GlobalAlloc, Layout};
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use embedded_alloc::LlffHeap;
-use radio::MEMBERS;
+
+use crate::MEMBERS;
 
 /// Bytes of the heap for all stations and the frames in the air. It is ample, so that a station beyond its limit is
 /// reported with its figures.
