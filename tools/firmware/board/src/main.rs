@@ -38,6 +38,7 @@ fn main() -> ! {
     process::exit(0)
 }
 
+/// Ignores the message, so that the linker drops it. The native run is deterministic, and prints the same panic.
 #[panic_handler]
 fn panic(_: &core::panic::PanicInfo<'_>) -> ! {
     process::exit(101)

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use crate::link::Link;
 use crate::{Station, Switch};
 
-const STAGE_TIMEOUT: u64 = 300_000_000;
+const STAGE_TIMEOUT: u64 = 600_000_000;
 
 pub(crate) struct Cluster {
     pub(crate) link: Link,

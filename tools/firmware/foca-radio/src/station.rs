@@ -23,21 +23,21 @@ pub const FRAME: usize = 116;
 const SEED: u16 = 0;
 
 /// How often a station without peers announces itself to the seed.
-const JOIN_INTERVAL: u64 = 10_000_000;
+const JOIN_INTERVAL: u64 = 20_000_000;
 
 /// foca's WAN preset for 16 members, which needs `std`, with the probes and gossip of our `Config::embedded`.
 const CONFIG: Config = Config {
-    probe_period: Duration::from_secs(10),
-    probe_rtt: Duration::from_secs(6),
+    probe_period: Duration::from_secs(20),
+    probe_rtt: Duration::from_secs(15),
     num_indirect_probes: NonZero::new(2).unwrap(),
     max_transmissions: NonZero::new(4).unwrap(),
-    suspect_to_down_after: Duration::from_secs(36),
+    suspect_to_down_after: Duration::from_secs(72),
     remove_down_after: Some(Duration::from_secs(24 * 60 * 60)),
     max_packet_size: NonZero::new(FRAME).unwrap(),
     notify_down_members: true,
     periodic_announce: Some(periodic(Duration::from_secs(60), 2)),
     periodic_announce_to_down_members: Some(periodic(Duration::from_secs(125), 3)),
-    periodic_gossip: Some(periodic(Duration::from_secs(2), 2)),
+    periodic_gossip: Some(periodic(Duration::from_secs(10), 2)),
 };
 
 const fn periodic(frequency: Duration, fanout: usize) -> PeriodicParams {
