@@ -586,6 +586,7 @@ impl Config {
     /// | Topics | 1 KiB per message, a 6 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 2 min |
     /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |
     ///
+    /// Detecting a crash takes about three minutes.
     /// The times suit a bus of 38,400 baud. On a slower one, lengthen them in proportion or use fewer nodes.
     #[must_use]
     pub const fn embedded(mtu: usize) -> Self {
