@@ -3,7 +3,6 @@
 use core::time::Duration;
 
 use crate::ConfigError;
-use crate::wire::MIN_BUDGET;
 
 const MILLI: Duration = Duration::from_millis(1);
 const CENTI: Duration = Duration::from_millis(10);
@@ -206,7 +205,7 @@ pub struct BroadcastConfig {
     ///
     /// Presets: 30 s.
     pub hold: Duration,
-    /// The minimum retransmission timeout (RTO), which otherwise follows the measured RTT. Range: 10 ms to 1 min.
+    /// The minimum retransmission timeout (RTO), which otherwise follows the measured RTT. Range: 10 ms to 1 h.
     ///
     /// On a slow shared link, the RTT grows a hundredfold when all members send at once. Set this to the queueing delay
     /// of such a burst, or spurious retransmissions can keep the link full.
@@ -323,7 +322,7 @@ pub enum DetectorKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RumorsConfig {
-    /// The time between two gossip rounds. Range: 1 ms to 1 min. Presets: LAN 100 ms, WAN 500 ms, local 100 ms.
+    /// The time between two gossip rounds. Range: 1 ms to 1 h. Presets: LAN 100 ms, WAN 500 ms, local 100 ms.
     pub interval: Duration,
     /// The number of random members that receive a rumour in each round. Range: 1 to 16. Presets: LAN 3, WAN 4, local
     /// 3.
@@ -346,7 +345,7 @@ pub struct RepairConfig {
     ///
     /// Presets: LAN 200 ms, WAN 1 s, local 100 ms.
     pub interval: Duration,
-    /// The rate limit for anti-entropy over datagrams, in bytes per second. Range: 16 to 1 GiB.
+    /// The rate limit for anti-entropy over datagrams, in bytes per second. Range: 16 B to 1 GiB.
     ///
     /// Data that cannot be sent in time is dropped, and the receiver requests it again. A higher limit helps nodes that
     /// are far behind, and speeds up joins in clusters of thousands. A lower limit causes less loss on slow paths and
@@ -441,10 +440,11 @@ pub struct QueuesConfig {
     pub max_transmits: usize,
     /// The maximum number of pending operations of each kind. Range: 16 to 1,024.
     ///
-    /// This bounds open queries and calls in each direction, cached responses, relayed probes and retransmission
-    /// requests. Beyond it, commands fail with [`Busy`](crate::CommandError::Busy) and peers retry. The packets in flight
-    /// and the history that detects duplicate queries and replays from restarted members shrink with it, so lower it
-    /// only to save memory on a slow link.
+    /// This bounds open queries and calls in each direction, cached responses, relayed probes, downloads and
+    /// retransmission requests. Beyond it, commands fail with [`Busy`](crate::CommandError::Busy) and peers retry.
+    ///
+    /// Lower it only to save memory on a slow link. Fewer packets are then in flight, and the node remembers fewer
+    /// verdicts, finished queries and encryption sessions, which protect against duplicates and replays.
     ///
     /// Presets: 2^10.
     pub max_pending: usize,
@@ -582,11 +582,10 @@ impl Config {
     /// | | Limits | Times and rates |
     /// | --- | --- | --- |
     /// | Membership | 16 members | a probe every 20 s, rumours to 2 members every 10 s |
-    /// | Keys | 64 keys of 4 KiB in total, 4 per member | tombstones for 10 min |
-    /// | Topics | 1 KiB per message, a 6 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 2 min |
+    /// | Keys | 64 keys, 4 KiB in total, 4 per member | tombstones for 10 min |
+    /// | Topics | 1 KiB per message, a 4 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 170 s |
     /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |
     ///
-    /// Detecting a crash takes about three minutes.
     /// The times suit a bus of 38,400 baud. On a slower one, lengthen them in proportion or use fewer nodes.
     #[must_use]
     pub const fn embedded(mtu: usize) -> Self {
@@ -598,13 +597,14 @@ impl Config {
         config.keys.max_bytes = 4 << 10;
         config.keys.max_per_member = 4;
         config.keys.max_bytes_per_member = 1 << 10;
+        config.keys.max_value = 1 << 10;
         config.keys.grace = Duration::from_secs(600);
         config.broadcast = BroadcastConfig {
             max_payload: 1 << 10,
-            window: Duration::from_secs(120),
-            window_bytes: 6 << 10,
+            window: Duration::from_secs(170),
+            window_bytes: 4 << 10,
             max_origins: 32,
-            hold: Duration::from_secs(120),
+            hold: Duration::from_secs(170),
             min_rto: Duration::from_secs(12),
         };
         config.detector.probe_interval = Duration::from_secs(20);
@@ -667,7 +667,7 @@ impl Config {
         let Self {
             members, keys, broadcast, detector, rumors, repair, join, requests, queues, ..
         } = self;
-        check(self.datagram_budget, MIN_BUDGET..=65_000, "datagram_budget", "116 to 65,000")?;
+        check(self.datagram_budget, 116..=65_000, "datagram_budget", "116 to 65,000")?;
         check(self.leave_timeout, Duration::ZERO..=HOUR, "leave_timeout", "0 to 1 h")?;
         check(members.max, 2..=1 << 24, "members.max", "2 to 2^24")?;
         check(members.retention, SECOND..=720 * HOUR, "members.retention", "1 s to 30 days")?;
@@ -711,7 +711,7 @@ impl Config {
             "detector.isolation_timeout",
             "0 to 30 days",
         )?;
-        check(rumors.interval, MILLI..=MINUTE, "rumors.interval", "1 ms to 1 min")?;
+        check(rumors.interval, MILLI..=HOUR, "rumors.interval", "1 ms to 1 h")?;
         check(rumors.fanout, 1..=16, "rumors.fanout", "1 to 16")?;
         check(
             rumors.coalesce_delay,
@@ -720,7 +720,7 @@ impl Config {
             "0 to rumors.interval",
         )?;
         check(repair.interval, CENTI..=HOUR, "repair.interval", "10 ms to 1 h")?;
-        check(repair.bytes_per_second, 16..=1 << 30, "repair.bytes_per_second", "16 to 1 GiB")?;
+        check(repair.bytes_per_second, 16..=1 << 30, "repair.bytes_per_second", "16 B to 1 GiB")?;
         check(join.timeout, CENTI..=HOUR, "join.timeout", "10 ms to 1 h")?;
         check(join.reconnect_interval, CENTI..=HOUR, "join.reconnect_interval", "10 ms to 1 h")?;
         check(requests.timeout, CENTI..=10 * MINUTE, "requests.timeout", "10 ms to 10 min")?;
@@ -754,7 +754,7 @@ impl BroadcastConfig {
         )?;
         check(self.max_origins, 2..=1 << 20, "broadcast.max_origins", "2 to 2^20")?;
         check(self.hold, CENTI..=HOUR, "broadcast.hold", "10 ms to 1 h")?;
-        check(self.min_rto, CENTI..=MINUTE, "broadcast.min_rto", "10 ms to 1 min")
+        check(self.min_rto, CENTI..=HOUR, "broadcast.min_rto", "10 ms to 1 h")
     }
 }
 

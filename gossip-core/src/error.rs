@@ -145,7 +145,7 @@ impl Display for CommandError {
             Self::KeyFrozen => {
                 f.write_str("key has the highest possible timestamp and cannot be changed")
             }
-            Self::KeyLength => f.write_str("a key must have 1 to 255 bytes"),
+            Self::KeyLength => f.write_str("a key must have 1 to 255 bytes, and without streams at most `datagram_budget` minus 106"),
             Self::StoreFull => f.write_str(
                 "key limit reached: `keys.max_per_member` (preset 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
                  this member, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster",

@@ -30,6 +30,10 @@ impl BlackHoleDetector {
         }
     }
 
+    pub(super) fn is_suspected(&self) -> bool {
+        self.losses > 0
+    }
+
     /// Returns once whether there is a black hole.
     pub(super) fn take_detected(&mut self) -> bool {
         let is_detected = self.losses == LOSS_THRESHOLD;

@@ -21,8 +21,8 @@ use crate::util::hash::HashKey;
 /// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
 const TARGET_DELAY: Micros = 20 * MILLISECOND;
 
-/// The longest timeout that backoff leads to, as a multiple of the minimum RTO.
-const MAX_BACKOFF: u64 = 100;
+/// The longest timeout that backoff leads to, unless the minimum RTO is long.
+const MAX_BACKOFF: Micros = SECOND;
 
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
 const COLD_START_GRACE: Micros = 300 * MILLISECOND;
@@ -138,6 +138,12 @@ impl<T: Copy> Path<T> {
     /// Returns whether nothing waits or is in flight.
     pub(super) fn is_empty(&self) -> bool {
         self.sent_packets.len() + self.queue.len() == 0
+    }
+
+    /// Returns whether the path is empty, and has no rate limit to enforce and no sign of a fault to remember.
+    pub(super) fn is_disposable(&self, now: Instant) -> bool {
+        let is_healthy = self.timeouts == 0 && !self.black_hole.is_suspected();
+        self.is_empty() && is_healthy && self.answer_pacer.ready_at(Duration::ZERO) <= now
     }
 
     pub(super) fn is_silent(&self) -> bool {
@@ -322,7 +328,7 @@ impl<T: Copy> Path<T> {
         let prompt_tries = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
         // A duty moves from path to path, so each packet also has a backoff of its own.
         let doublings = self.backoff.max(tries).saturating_sub(prompt_tries);
-        let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF * uplink.min_rto);
+        let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF.max(4 * uplink.min_rto));
         let mut wait = timeout.max(backed_off);
         // Fragments that have overflowed a queue together must not return together.
         let jitter = |range: Micros| HashKey::new(at.as_micros(), number).hash(&[]) % range.max(1);

@@ -97,7 +97,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Returns the index of the path to a peer, which is created if need be.
     fn path_or_insert(&mut self, now: Instant, peer: P) -> usize {
         if self.paths.len() >= self.capacity / PACKETS_PER_PATH && self.find(peer).is_err() {
-            self.paths.retain(|(_, path)| !path.is_empty());
+            self.paths.retain(|(_, path)| !path.is_disposable(now));
         }
         let index = self.find(peer).unwrap_or_else(|index| {
             self.paths.insert(index, (peer, Box::new(Path::new(self.uplink.window.datagram_size))));

@@ -150,7 +150,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
         let (source, announced) = (Some(from), have.high);
         let share = || self.wants.values().filter(|want| want.source == source).count();
-        let has_room = || self.wants.len() < self.max_pending && share() < self.max_pending / 16;
+        let has_room =
+            || self.wants.len() < self.max_pending && share() < (self.max_pending / 16).max(4);
         let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
         match known.or_else(|| has_room().then_some((now + wait, Want::new(now)))) {
             Some((at, want)) => self.wants.set(name, at, Want { source, announced, ..want }),

@@ -13,8 +13,8 @@ const RECORD_OVERHEAD: usize = 78;
 impl Config {
     /// Returns the metadata size in bytes that fits with any address, for a node that does not use signed mode.
     ///
-    /// This is [`MAX_META`], or less if [`datagram_budget`](Self::datagram_budget) is small. Even the smallest budget
-    /// allows 21 bytes for the encoded address and the metadata together.
+    /// This is [`MAX_META`], or less if [`datagram_budget`](Self::datagram_budget) is small. Even if it is 0, the
+    /// encoded address and the metadata may take 21 bytes together.
     #[must_use]
     pub fn max_meta(&self) -> usize {
         room(self.datagram_budget).saturating_sub(MAX_ADDRESS).min(MAX_META)

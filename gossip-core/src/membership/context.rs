@@ -14,7 +14,7 @@ use crate::util::event_queue::EventQueue;
 use crate::{Address, Config, Event, Instant, NodeId, Stats};
 
 /// Initial capacity of the queue of effects, sufficient for steady state.
-const EFFECTS: usize = 16;
+const EFFECTS: usize = 8;
 
 /// The state that all components of one node share.
 #[derive(Clone, Debug)]

@@ -53,6 +53,7 @@ impl Node<u32> {
     }
 
     /// Returns the next envelope for a member, at the address that it claims.
+    #[cfg(feature = "signed")]
     fn envelope(
         &mut self,
         to: Option<NodeId>,
@@ -64,6 +65,7 @@ impl Node<u32> {
         self.attached.envelopes().begin(state, (&slot.member.claim.address, to), answered, channel)
     }
 
+    #[cfg(feature = "signed")]
     fn close(&mut self, bytes: &mut [u8], channel: Channel) {
         self.attached.envelopes().finish(&mut self.membership.state, bytes, channel);
     }

@@ -13,7 +13,7 @@ use crate::wire::Protection;
 use crate::{Address, Config, Instant, NodeId, RepairStats, TrafficStats};
 
 /// Initial capacity of the queue, sufficient for steady state.
-const CAPACITY: usize = 16;
+const CAPACITY: usize = 8;
 
 /// Number of queued datagrams among which a copy or ack looks for one to join or follow: those of a few messages.
 const LOOKBACK: usize = 16;

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use crate::Instant;
 
-/// Tells whether one item precedes another with the same deadline, given their indices.
+/// Returns whether one item precedes another with the same deadline, given their indices.
 pub(super) type TieBreak<'a> = &'a dyn Fn(usize, usize) -> bool;
 
 /// The deadlines of the items in a vector.

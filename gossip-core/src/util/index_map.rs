@@ -9,6 +9,7 @@ use core::hash::{BuildHasher, Hash};
 use hashbrown::HashTable;
 
 use super::hash::HashKey;
+use super::queue::FEW;
 
 /// A map whose entries have consecutive indices. A removal moves the last entry into the gap.
 #[derive(Clone, Debug)]
@@ -74,6 +75,9 @@ impl<K: Eq + Hash, V> IndexMap<K, V> {
     fn push(&mut self, key: K, value: V) -> usize {
         let index = self.entries.len();
         self.indices.insert(hash(&self.secret, &key), index);
+        if index < FEW {
+            self.entries.reserve_exact(1);
+        }
         self.entries.push((key, value));
         index
     }

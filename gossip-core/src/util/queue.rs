@@ -18,7 +18,7 @@ pub(crate) fn pop<T>(queue: &mut VecDeque<T>) -> Option<T> {
     Some(first)
 }
 
-/// The length up to which [`grow`] leaves no spare capacity.
+/// The length up to which a container grows one item at a time.
 pub(crate) const FEW: usize = 4;
 
 /// Makes room for one more item, without the minimum capacity of four. This suits queues that exist per member.

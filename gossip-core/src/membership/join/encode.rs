@@ -15,6 +15,9 @@ use crate::{Address, NodeId};
 /// Number of members that a joiner is told about.
 const INITIAL_MEMBERS: usize = 24;
 
+/// Bytes of a join message.
+const JOIN_LEN: usize = 6;
+
 /// What the key-value protocol contributes to a welcome.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeysStatus {
@@ -34,7 +37,9 @@ impl JoinDraft {
     ) {
         match *self {
             Self::Join { nonce } => {
-                write_record(writer, cx.table, cx.table.local(), 0, cx.now);
+                writer.with_reserve(JOIN_LEN, |writer| {
+                    write_record(writer, cx.table, cx.table.local(), 0, cx.now)
+                });
                 writer.put(JOIN, &Join { nonce });
                 // The reply may be three times as long as the join.
                 writer.pad(cx.config.datagram_budget / 3 + 1);

@@ -226,7 +226,7 @@ fn node_with_peers_contacts_new_seeds_in_turn() {
 
 #[test]
 fn newest_silent_seeds_are_kept() {
-    let mut silent = VecDeque::new();
+    let mut silent = Vec::new();
     for seed in (0..100).chain([40]) {
         remember_seed(&mut silent, &seed);
     }

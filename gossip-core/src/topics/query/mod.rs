@@ -53,6 +53,9 @@ const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 /// Number of the application's open queries, without the calls.
 const MAX_QUERIES: usize = 64;
 
+/// Number of open lease queries. It suffices to renew all leases of a node with the smallest datagrams.
+const MAX_LEASE_QUERIES: usize = 1_024;
+
 /// Largest answer to a query that is no call.
 const MAX_ANSWER: usize = 64 << 10;
 
@@ -135,8 +138,8 @@ impl Queries {
         let is_lease = topic == Topic::LEASES;
         let similar =
             self.open.iter().filter(|it| it.call().is_none() && it.is_lease() == is_lease);
-        let max_pending = cx.config.queues.max_pending;
-        if similar.count() >= if is_lease { max_pending } else { max_pending.min(MAX_QUERIES) } {
+        let max_queries = MAX_QUERIES.min(cx.config.queues.max_pending);
+        if similar.count() >= if is_lease { MAX_LEASE_QUERIES } else { max_queries } {
             return Err(CommandError::Busy);
         }
         let members = self.members(cx, targets);

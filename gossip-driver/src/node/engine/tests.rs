@@ -236,7 +236,10 @@ fn stopped_node_refuses_keys_and_ends_watches() {
     let gossip = nodes[0].1.handle.clone();
     gossip.keys().set_for(Scope::Own, "a", "1", Duration::from_secs(5)).unwrap();
     let error = gossip.keys().set(Scope::Own, "", "1").unwrap_err();
-    assert_eq!(error.to_string(), "a key must have 1 to 255 bytes");
+    assert_eq!(
+        error.to_string(),
+        "a key must have 1 to 255 bytes, and without streams at most `datagram_budget` minus 106"
+    );
     let mut watch = gossip.keys().watch("");
     assert!(matches!(watch.wait(), Some(KeyChange::Set(set)) if set.value == b"1"));
     assert_eq!(watch.wait(), Some(KeyChange::Ready));
