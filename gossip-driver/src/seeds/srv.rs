@@ -1,6 +1,7 @@
 //! SRV records, in which a domain lists the hosts and ports of a service (RFC 2782).
 
-use std::io;
+use std::panic::resume_unwind;
+use std::{io, thread};
 
 use domain::base::iana::Rcode;
 use domain::base::{Name, Rtype, ToName};
@@ -21,7 +22,7 @@ fn query_servers(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
     let (mut kind, mut failures) = (io::ErrorKind::Other, Vec::new());
     for server in &system.servers {
         let one = ResolvConf { servers: vec![server.clone()], ..system.clone() };
-        let error = match query_server(one, service) {
+        let error = match outside_runtime(|| query_server(one, service)) {
             Ok(hosts) => return Ok(hosts),
             Err(error) => error,
         };
@@ -32,6 +33,15 @@ fn query_servers(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
         }
     }
     Err(io::Error::new(kind, failures.join("; ")))
+}
+
+/// Runs a query on its own thread and waits for it. The stub resolver blocks on a tokio runtime, which panics inside
+/// another runtime, where lookups run while the clock is paused.
+fn outside_runtime<T: Send>(query: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+    thread::scope(|scope| {
+        let thread = thread::Builder::new().name("gossip-srv".into()).spawn_scoped(scope, query)?;
+        thread.join().unwrap_or_else(|panic| resume_unwind(panic))
+    })
 }
 
 fn query_server(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
@@ -61,7 +71,6 @@ fn query_server(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
 #[cfg(test)]
 mod tests {
     use std::net::UdpSocket;
-    use std::thread;
     use std::time::Duration;
 
     use domain::base::{Message, MessageBuilder};
@@ -100,6 +109,14 @@ mod tests {
         let hosts = &[("one.example.org", 7946), ("two.example.org", 1)];
         let learned = learned(vec![server(Rcode::SERVFAIL, &[]), server(Rcode::NOERROR, hosts)]);
         assert_eq!(learned.unwrap(), ["one.example.org.:7946", "two.example.org.:1"]);
+    }
+
+    #[test]
+    fn lookup_works_inside_a_runtime() {
+        let servers = vec![server(Rcode::NOERROR, &[("one.example.org", 7946)])];
+        // This only provides a tokio runtime. Its own resolver has no servers.
+        let hosts = StubResolver::run_with_conf(ResolvConf::new(), |_| async { learned(servers) });
+        assert_eq!(hosts.unwrap(), ["one.example.org.:7946"]);
     }
 
     #[test]
