@@ -339,8 +339,9 @@ impl Gossip {
     /// The waiting task or thread evaluates `compute`, with the same restrictions as [`read`](Self::read). The watch
     /// wakes you only when the result differs from the previous one.
     ///
-    /// A change of a member, a key or this node's own state triggers an evaluation at once. Other traffic triggers at
-    /// most one every 100 ms, so a value computed from counters or RTTs can lag by that long.
+    /// Each wait evaluates `compute` when it begins and before it times out. In between, a change of a member, a key or
+    /// this node's own state triggers an evaluation at once. Other traffic triggers at most one every 100 ms, so a
+    /// value computed from counters or RTTs can lag by that long.
     ///
     /// # Examples
     ///

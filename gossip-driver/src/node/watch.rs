@@ -18,8 +18,6 @@ pub struct Watch<T> {
     engine: Arc<Engine>,
     compute: Box<dyn FnMut(&Node) -> T + Send>,
     value: T,
-    /// The revision that `compute` saw last.
-    revision: u64,
     revised: Arc<Notifier>,
 }
 
@@ -32,7 +30,6 @@ impl<T: PartialEq> Watch<T> {
             engine: Arc::clone(&engine),
             value: compute(&state.node),
             compute: Box::new(compute),
-            revision: state.revisions.current(),
             revised: state.revisions.subscribe(),
         })
     }
@@ -49,6 +46,9 @@ impl<T: PartialEq> Watch<T> {
     ///
     /// Returns `false` if the node has stopped and the value is final.
     ///
+    /// Each call recomputes the value when it is first polled. If that is too expensive for a busy `select!` loop, wait
+    /// in a separate task and forward the values through a channel.
+    ///
     /// # Cancel safety
     ///
     /// This method is cancel safe. If it is cancelled, the next call still reports the change.
@@ -58,7 +58,9 @@ impl<T: PartialEq> Watch<T> {
 
     /// Like [`wait`](Self::wait), but also returns `false` after `timeout`.
     pub fn wait_timeout(&mut self, timeout: Duration) -> bool {
-        self.next_change().wait(Instant::now().checked_add(timeout)).unwrap_or(false)
+        let changed = self.next_change().wait(Instant::now().checked_add(timeout));
+        // The value may have changed without a revision.
+        changed.or_else(|| self.next_change().wait(Some(Instant::now()))).unwrap_or(false)
     }
 
     /// Blocks the current thread until the value changes.
@@ -68,12 +70,15 @@ impl<T: PartialEq> Watch<T> {
         self.next_change().wait(None).unwrap_or(false)
     }
 
+    /// Returns a wait that evaluates `compute` when it begins, and then once per revision.
     fn next_change(&mut self) -> Until<impl FnMut() -> Option<bool> + Unpin> {
-        let Self { engine, compute, value, revision, revised } = self;
-        until(revised, || {
+        let Self { engine, compute, value, revised } = self;
+        let mut seen = None;
+        until(revised, move || {
             let (next, driver) = engine.shared.view(|state| {
-                let next = (*revision != state.revisions.current()).then(|| compute(&state.node));
-                *revision = state.revisions.current();
+                let revision = Some(state.revisions.current());
+                let next = (seen != revision).then(|| compute(&state.node));
+                seen = revision;
                 (next, state.driver)
             });
             if let Some(next) = next.filter(|next| *next != *value) {
