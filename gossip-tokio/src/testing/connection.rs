@@ -1,13 +1,12 @@
 //! The task that moves the bytes of a connection over its link.
 
-use std::future::pending;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, split};
 use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::links::{Link, Links};
 
@@ -56,7 +55,7 @@ async fn forward(
             let (arrival, segment, _permit) = in_flight.recv().await.expect("the sender is alive");
             sleep_until(arrival).await;
             if timeout(RETRANSMISSION_LIMIT, links.up(link)).await.is_err() {
-                return pending().await;
+                return Err(receiver_dropped(&mut to).await);
             }
             if segment.is_empty() {
                 return to.shutdown().await;
@@ -65,4 +64,14 @@ async fn forward(
         }
     };
     tokio::try_join!(send, deliver).map(drop)
+}
+
+/// Waits until the receiver is dropped, without sending it anything. A stream reveals that only by a failed write.
+async fn receiver_dropped(to: &mut WriteHalf<DuplexStream>) -> io::Error {
+    loop {
+        if let Err(error) = to.write(&[]).await {
+            return error;
+        }
+        sleep(RETRANSMISSION_LIMIT).await;
+    }
 }

@@ -62,6 +62,20 @@ async fn brief_cut_delays_bytes_and_long_cut_loses_them() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn connection_that_lost_bytes_ends_once_both_ends_are_dropped() {
+    let network = Network::new(1);
+    let (mut near, mut far) = connect(&network, 1, 2).await.unwrap();
+    network.cut(address(1), address(2));
+    assert!(timeout(TIMEOUT, near.write_all(&vec![0; 1 << 20])).await.is_err(), "the window fills");
+    drop(near);
+    assert!(timeout(TIMEOUT, far.read_u8()).await.is_err(), "the close does not cross the cut");
+    assert_eq!(network.open_connections(), 1);
+    drop(far);
+    sleep(2 * SECOND).await;
+    assert_eq!(network.open_connections(), 0);
+}
+
+#[tokio::test(start_paused = true)]
 async fn writes_in_flight_overlap_and_outlive_their_sender() {
     let network = Network::new(1);
     network.set_latency(Duration::from_millis(40));
