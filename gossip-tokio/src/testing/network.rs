@@ -51,7 +51,7 @@ pub struct Network {
     seed: u64,
     /// The number of builders so far.
     builders: Arc<AtomicU64>,
-    first_start: Arc<OnceLock<Instant>>,
+    clock_start: Arc<OnceLock<Instant>>,
     switch: Arc<Switch>,
 }
 
@@ -59,7 +59,7 @@ impl Network {
     /// Creates a network whose nodes derive their default ids and random choices from an RNG seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        Self { seed, builders: Arc::default(), first_start: Arc::default(), switch: Arc::default() }
+        Self { seed, builders: Arc::default(), clock_start: Arc::default(), switch: Arc::default() }
     }
 
     /// Returns a builder for a node at `address`.
@@ -67,9 +67,9 @@ impl Network {
     /// The node occupies the address from its start until it has stopped. Meanwhile another start fails with
     /// [`Error::Bind`].
     ///
-    /// Each builder gets its own [`rng_seed`](gossip_driver::Builder::rng_seed). The nodes share a
-    /// [`wall_clock`](gossip_driver::Builder::wall_clock), which reads 1 January 2030 (UTC) when the first node starts.
-    /// You can override both. Calling [`over`](gossip_driver::Builder::over) takes the node off this network.
+    /// Each builder gets its own [`rng_seed`](gossip_driver::Builder::rng_seed). The nodes share the network's
+    /// [`wall_clock`](Self::wall_clock). You can override both. Calling [`over`](gossip_driver::Builder::over)
+    /// takes the node off this network.
     #[track_caller]
     pub fn bind(&self, address: impl ToString) -> Builder {
         let address = parse(address);
@@ -113,8 +113,27 @@ impl Network {
         self.switch.links.set_latency(latency);
     }
 
-    fn wall_clock(&self) -> SystemTime {
-        let elapsed = self.first_start.get_or_init(Instant::now).elapsed();
+    /// Returns the current time on the wall clock that the nodes share.
+    ///
+    /// It starts at 1 January 2030 (UTC) with the first node or the first call, and advances with tokio's clock.
+    ///
+    /// # Examples
+    ///
+    /// Start a node whose clock is a minute ahead:
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread", start_paused = true)]
+    /// # async fn main() -> Result<(), gossip_tokio::Error> {
+    /// # let network = gossip_tokio::testing::Network::new(7);
+    /// let skew = std::time::Duration::from_secs(60);
+    /// let node = network.bind("10.0.0.1:7946").cluster("test").wall_clock(network.wall_clock() + skew).start().await?;
+    /// # assert_eq!(node.local().epoch().get(), 1_893_456_060_000);
+    /// # Ok(())
+    /// # }
+    /// ```
+    #[must_use]
+    pub fn wall_clock(&self) -> SystemTime {
+        let elapsed = self.clock_start.get_or_init(Instant::now).elapsed();
         SystemTime::UNIX_EPOCH + INITIAL_WALL_CLOCK + elapsed
     }
 }
@@ -144,7 +163,7 @@ fn parse(address: impl ToString) -> SocketAddr {
     }
 }
 
-/// The place of a node that has not started yet.
+/// The network and address that a node binds to when it starts.
 struct Host {
     network: Network,
     address: SocketAddr,
