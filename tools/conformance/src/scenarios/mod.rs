@@ -80,6 +80,9 @@ scenarios! {
         keys_file_survives_restart
         large_value_arrives
     }
+    leases {
+        released_lease_passes_to_next_holder
+    }
     lifecycle {
         last_handle_dropped_stops_node
         members_follow_address_change

@@ -82,8 +82,8 @@ const UNPROTECTED: usize = 24;
 
 /// Without the pause, a burst of requests would evict each other.
 pub(super) fn full_node_pauses_its_listener(adapter: Adapter) {
-    let begin = Instant::now();
     let nodes = adapter.cluster(2);
+    let begin = Instant::now();
     let connect = |_| connect_from(Ipv4Addr::LOCALHOST, nodes[0].local_addr());
     let mut silent: Vec<_> = (0..100).map(connect).collect();
     read_until_closed(&mut silent[UNPROTECTED]);
@@ -91,6 +91,7 @@ pub(super) fn full_node_pauses_its_listener(adapter: Adapter) {
 }
 
 pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
+    let begin = Instant::now();
     // The last address is that of the members themselves.
     for (source, count) in [(NON_MEMBER, 64), (NON_MEMBER, 600), (Ipv4Addr::LOCALHOST, 64)] {
         let nodes = adapter.cluster(2);
@@ -106,6 +107,8 @@ pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
         let stats = nodes[0].connection_stats();
         assert!(stats.displaced + stats.too_slow > 0, "{stats:?}");
     }
+    let took = begin.elapsed();
+    assert!(took < TIMEOUT / 4, "the member waited for a timeout: {took:?}");
 }
 
 /// Time for the first bytes of a request.
