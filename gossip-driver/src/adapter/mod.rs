@@ -8,7 +8,7 @@
 //! The adapter's `bind` function returns a [`Builder`](crate::Builder) with a start function. That function calls
 //! [`Options::prepare`], spawns a driver that owns the sockets and the [`DriverGuard`], and returns the
 //! [`Gossip`](crate::Gossip) handle. If the runtime has its own clock, pass it to [`Options::time`], so that tests can
-//! pause and advance it.
+//! pause and advance it. If a paused clock skips ahead while the runtime is idle, also set [`Options::pausable`].
 //!
 //! # The driver loop
 //!

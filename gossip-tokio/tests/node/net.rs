@@ -29,7 +29,7 @@ impl Net {
         ([10, 0, 0, self.hosts.get()], 7946).into()
     }
 
-    /// Returns a peer that is no node, for raw connections.
+    /// Returns a bare endpoint for raw connections.
     pub(crate) fn listen(&self, address: SocketAddr) -> Endpoint {
         self.network.listen(address).unwrap()
     }
