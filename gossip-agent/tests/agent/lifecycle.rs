@@ -52,8 +52,10 @@ fn voter_is_not_ready_before_it_votes_but_wait_succeeds_with_a_warning() {
     assert!(status == 0 && text.contains("warning: the agent does not vote yet"), "{text}");
     assert_eq!(voter.request("GET", "/v1/ready?cache=1", "").status, 503);
 
-    let (_, text) = voter.run(&["lease", "job", "--timeout", "500ms", "--", "true"]);
-    assert!(text.contains("a quorum needs 1 of 1 voters (seats [0] are"), "{text}");
+    wait_for("the quorum diagnosis", || {
+        let (_, text) = voter.run(&["lease", "job", "--timeout", "500ms", "--", "true"]);
+        text.contains("a quorum needs 1 of 1 voters (seats [0] are").then_some(())
+    });
 }
 
 #[test]

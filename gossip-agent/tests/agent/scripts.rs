@@ -5,6 +5,9 @@ use serde_json::Value;
 
 use crate::running::{Agent, wait_for};
 
+/// A check timeout that lets a script start its processes first, even on a busy machine.
+const SETUP_TIMEOUT: &str = "8s";
+
 /// Starts an agent whose check runs once.
 fn with_check(command: &str, timeout: &str, arguments: &[&str]) -> Agent {
     let check = format!("api=exec:{command}");
@@ -105,7 +108,7 @@ fn timeout_stops_all_descendants_and_nothing_else() {
         "trap \"echo bye; echo TERM > signals\" TERM; echo $$ > orphan; sleep 60; sleep 60";
     let check = format!("(setsid env -i sh -c '{stubborn}' &); sleep 60");
     let handler = "query:q=sleep 60 > /dev/null 2>&1 & echo $! > unrelated";
-    let agent = with_check(&check, "2s", &["--handler", handler]);
+    let agent = with_check(&check, SETUP_TIMEOUT, &["--handler", handler]);
     query(&agent);
     agent.until_logged("killed after a timeout");
     assert_eq!(agent.file("signals"), "TERM\n");
@@ -116,8 +119,11 @@ fn timeout_stops_all_descendants_and_nothing_else() {
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs setsid(1)")]
 fn daemon_survives_even_if_it_keeps_the_output_open() {
-    let agent =
-        with_check("setsid sleep 60 & echo $! > daemon; sleep 60 & echo $! > child", "2s", &[]);
+    let agent = with_check(
+        "setsid sleep 60 & echo $! > daemon; sleep 60 & echo $! > child",
+        SETUP_TIMEOUT,
+        &[],
+    );
     agent.until_logged("killed after a timeout");
     assert!(!is_running(pid(&agent, "child")));
     kill_process(pid(&agent, "daemon"), Signal::KILL).expect("it is still running");

@@ -288,7 +288,11 @@ mod tests {
 
     #[test]
     fn sleep_is_reported_once_as_a_jump() {
-        let clock = suspendable();
+        // All clocks stand still, so that a stall between two readings cannot look like a jump.
+        let clock = Clock {
+            suspend: Suspend::new(|| Some(SLEPT.get())),
+            ..Clock::starting_at(|| *START, SystemTime::now())
+        };
         let mut watch = WallClockMonitor::new(&clock);
         let mut has_jumped =
             || watch.poll_change(clock.now(), &clock).is_some_and(|(_, jumped)| jumped);

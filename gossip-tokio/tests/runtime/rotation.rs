@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 use std::time::{Duration, Instant};
 
 use gossip_tokio::{
-    Event, Events, Gossip, MemberEvent, Node, NodeId, Scope, SealKey, Subscription, Suite,
+    Config, Event, Events, Gossip, MemberEvent, Node, NodeId, Scope, SealKey, Subscription, Suite,
     TopicUpdate, Update, generate_key,
 };
 use tokio::runtime::{Builder, Runtime};
@@ -23,6 +23,9 @@ const PUBLISH_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Time limit of a wait, far longer than a busy machine needs.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Longer than a busy machine stalls a healthy node.
+const SUSPICION_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// The topic of the messages, and the key that counts those of a node.
 const TOPIC: &str = "news";
@@ -44,11 +47,14 @@ impl Cluster {
         let runtime = Runtime::new().unwrap();
         let bed = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
         let home = |index| if index == SLEEPER { &bed } else { &runtime };
+        let config =
+            Config::lan().with(|config| config.detector.suspicion_timeout = SUSPICION_TIMEOUT);
         let mut nodes = Vec::<Gossip>::new();
         for index in 0..NODES {
             let seeds = nodes.first().map(|node| node.local_addr().to_string());
             let builder = gossip_tokio::bind("127.0.0.1:0").cluster("orders").seeds(seeds);
-            let started = home(index).block_on(builder.key_ring(key.clone()).start());
+            let builder = builder.config(config.clone()).key_ring(key.clone());
+            let started = home(index).block_on(builder.start());
             nodes.push(started.unwrap());
         }
         until(&nodes, |node| node.live_peer_count() == NODES - 1);

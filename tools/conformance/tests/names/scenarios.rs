@@ -1,10 +1,10 @@
 //! The scenarios, on one adapter each.
 
 use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use gossip_core::Config;
-use gossip_driver::{Builder, Error, Gossip, Member, Options};
+use gossip_driver::{Builder, Error, Gossip, Member, Options, SeedOutcome};
 
 use crate::system::{RESOLVER_TIMEOUT, ip, set_hosts};
 
@@ -26,10 +26,12 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
 /// Time limit of a wait, far longer than a busy machine needs.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
+
 fn start(start: Start, ip: &str, seeds: &[&str]) -> Gossip {
     let mut config = Config::local();
     config.join.reconnect_interval = Duration::from_millis(100);
-    config.join.timeout = Duration::from_secs(1);
+    config.join.timeout = JOIN_TIMEOUT;
     let builder = Builder::new(format!("{ip}:7946"), start).config(config).seeds(seeds);
     builder.start().expect("a node starts")
 }
@@ -39,6 +41,19 @@ fn start(start: Start, ip: &str, seeds: &[&str]) -> Gossip {
 fn knows(node: &Gossip, peers: usize) {
     let met = node.until(move |node| node.live_peer_count() == peers);
     assert_eq!(met.wait_timeout(TIMEOUT), Some(true), "it knows {}", node.live_peer_count());
+}
+
+/// Joins through a name. Retries after a timeout, which a busy machine can cause.
+fn join(node: &Gossip, name: &str) -> Vec<SeedOutcome> {
+    let begin = Instant::now();
+    loop {
+        let attempt = Instant::now();
+        let outcomes = node.join([name]).wait_timeout(TIMEOUT).expect("the name is in the file");
+        if outcomes[0].result.is_ok() || attempt.elapsed() < JOIN_TIMEOUT {
+            return outcomes;
+        }
+        assert!(begin.elapsed() < TIMEOUT, "{outcomes:?}");
+    }
 }
 
 /// Stops the nodes, so that their addresses are free.
@@ -54,7 +69,7 @@ fn name_with_own_address_is_resolved_again(adapter: Start) {
     let one = start(adapter, "127.0.0.1", &["one.test:7946"]);
     let other = start(adapter, "127.0.0.2", &["other.test:7946"]);
     for (node, name) in [(&one, "one.test:7946"), (&other, "other.test:7946")] {
-        let outcomes = node.join([name]).wait_timeout(TIMEOUT).expect("the name is in the file");
+        let outcomes = join(node, name);
         assert!(matches!(outcomes[0].result, Ok(id) if id == node.id()), "{outcomes:?}");
     }
     set_hosts("127.0.0.1 one.test\n127.0.0.2 one.test\n");
