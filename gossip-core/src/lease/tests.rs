@@ -198,7 +198,7 @@ fn flood_of_waiters_is_bounded_and_expires() {
 
 /// A node that has the only seat.
 struct Alone {
-    node: Node<u8>,
+    node: Node<u32>,
     leases: Leases,
 }
 
@@ -214,7 +214,7 @@ impl Alone {
     }
 
     /// Lets the candidate ask and the seat decide. Returns the answers and the ends of the queries, undelivered.
-    fn ask(&mut self, millis: u64) -> Vec<Event<u8>> {
+    fn ask(&mut self, millis: u64) -> Vec<Event<u32>> {
         self.leases.handle_timeout(&mut self.node, at(millis));
         let mut replies = Vec::new();
         while let Some(event) = self.node.poll_event() {
@@ -230,7 +230,7 @@ impl Alone {
         replies
     }
 
-    fn handle(&mut self, millis: u64, events: &[Event<u8>]) {
+    fn handle(&mut self, millis: u64, events: &[Event<u32>]) {
         for event in events {
             self.leases.handle_event(&mut self.node, at(millis), event);
         }
@@ -266,7 +266,7 @@ fn a_machine_without_leases_has_no_deadline() {
 fn a_seat_is_silent_for_a_duration_after_its_start_and_after_a_reseed() {
     let mut alone = Alone::new();
     alone.leases.acquire(at(3_999), NAME).unwrap();
-    let is_declined = |replies: &[Event<u8>]| {
+    let is_declined = |replies: &[Event<u32>]| {
         matches!(replies, [Event::Query(QueryEvent::Finished { declined: 1, .. })])
     };
     assert!(is_declined(&alone.ask(3_999)));

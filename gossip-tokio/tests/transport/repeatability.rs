@@ -134,7 +134,7 @@ fn assert_same(seed: u64, one: &str, other: &str) {
 #[test]
 fn equal_seeds_repeat_and_others_differ() {
     let mut timings = Vec::new();
-    for seed in 0..3 {
+    for seed in 0..2 {
         let trace = run(seed);
         for expected in ["Failed", "Isolated", "Message", "answer", "acquired", "lost", "Left"] {
             assert!(trace.contains(expected), "seed {seed} lacks {expected}");

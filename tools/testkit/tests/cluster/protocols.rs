@@ -11,16 +11,16 @@ use gossip_core::{
 const NOW: Instant = Instant::ORIGIN;
 const SECOND: Duration = Duration::from_secs(1);
 
-fn local(address: u8) -> Local<u8> {
+fn local(address: u32) -> Local<u32> {
     Local::new(NodeId::from_u128(address.into()), Epoch::default(), address)
 }
 
-fn builder(address: u8) -> NodeBuilder<u8> {
+fn builder(address: u32) -> NodeBuilder<u32> {
     Node::builder(local(address), Config::lan())
 }
 
-fn full(address: u8) -> Node<u8> {
-    Node::new(NOW, local(address), Config::lan(), [address; 32]).unwrap()
+fn full(address: u32) -> Node<u32> {
+    Node::new(NOW, local(address), Config::lan(), [address as u8; 32]).unwrap()
 }
 
 fn key() -> SealKey {
@@ -32,7 +32,7 @@ fn topic() -> Topic {
 }
 
 /// Passes all datagrams of one node to another, which must accept them.
-fn pass(from: &mut Node<u8>, to: &mut Node<u8>, now: Instant) {
+fn pass(from: &mut Node<u32>, to: &mut Node<u32>, now: Instant) {
     let (mut buf, source) = ([0; 1_500], *from.local().address());
     while let Some(transmit) = from.poll_transmit(now, &mut buf) {
         to.handle_datagram(now, &source, &mut transmit.bytes.to_vec()).unwrap();
@@ -40,7 +40,7 @@ fn pass(from: &mut Node<u8>, to: &mut Node<u8>, now: Instant) {
 }
 
 /// Runs two nodes for a second. Returns the time after it.
-fn run(one: &mut Node<u8>, other: &mut Node<u8>, begin: Instant) -> Instant {
+fn run(one: &mut Node<u32>, other: &mut Node<u32>, begin: Instant) -> Instant {
     for now in (0..1_000).map(|millis| begin + Duration::from_millis(millis)) {
         one.handle_timeout(now);
         other.handle_timeout(now);
@@ -163,7 +163,7 @@ fn node_with_membership_only_skips_and_counts_the_messages_of_other_protocols() 
 
 #[test]
 fn minimum_mtu_follows_the_attached_protocols() {
-    type Attach = fn(NodeBuilder<u8>) -> NodeBuilder<u8>;
+    type Attach = fn(NodeBuilder<u32>) -> NodeBuilder<u32>;
     let minimums: [(Attach, usize); 5] = [
         (|builder| builder, 116),
         (NodeBuilder::seal, 156),
