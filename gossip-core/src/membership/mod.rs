@@ -77,6 +77,7 @@ pub(crate) mod signatures;
 pub(crate) mod testing;
 pub(crate) mod timing;
 
+use alloc::boxed::Box;
 use core::time::Duration;
 
 use claim::OwnClaim;
@@ -113,8 +114,15 @@ pub(crate) struct Membership<A> {
 }
 
 impl<A: Address> Membership<A> {
-    pub(crate) fn new(now: Instant, config: Config, table: Table<A>, entropy: &[u8; 32]) -> Self {
-        Self {
+    // This stack frame holds the whole state, and must end before the protocols build theirs.
+    #[inline(never)]
+    pub(crate) fn new(
+        now: Instant,
+        config: Config,
+        table: Table<A>,
+        entropy: &[u8; 32],
+    ) -> Box<Self> {
+        Box::new(Self {
             detector: FailureDetector::new(now, &config, entropy, table.secret),
             replication: Replication::new(entropy, Set::Members),
             claim: OwnClaim::new(entropy),
@@ -126,7 +134,7 @@ impl<A: Address> Membership<A> {
             refuses_payloads: false,
             has_backlog: false,
             state: State::new(now, config, table),
-        }
+        })
     }
 
     pub(crate) fn cx(&mut self) -> Context<'_, A> {

@@ -1,6 +1,5 @@
 //! Construction of a node with the protocols that the application selects.
 
-use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use super::attached::{Attached, Attachments};
@@ -169,7 +168,7 @@ impl<A: Address> NodeBuilder<A> {
     ///
     /// Returns the same errors as [`Node::new`], and [`ConfigError::SealNotAttached`] if the node has an encryption key
     /// but [`seal`](Self::seal) was not called.
-    // This stack frame holds the whole membership state, so it must not be merged into a firmware's main loop.
+    // This stack frame is large, so it must not be merged into a firmware's main loop.
     #[inline(never)]
     pub fn build(self, now: Instant, entropy: [u8; 32]) -> Result<Node<A>, ConfigError> {
         self.validate()?;
@@ -188,7 +187,7 @@ impl<A: Address> NodeBuilder<A> {
         let mut setup =
             Setup { entropy, writer: ShortId(rng.next_u32()), process, key_ring: local.key_ring };
         let mut node = Node {
-            membership: Box::new(Membership::new(now, config, table, &entropy)),
+            membership: Membership::new(now, config, table, &entropy),
             attached: Attachments::NONE,
             next_deadline: None,
             wall_clock: WallTime::default(),
