@@ -13,7 +13,7 @@ const HOUR: Duration = Duration::from_secs(3_600);
 /// The configuration of a node.
 ///
 /// Start from one of the presets, [`lan`](Self::lan), [`wan`](Self::wan) or [`local`](Self::local), and change
-/// individual settings with [`with`](Self::with). Each field documents its valid range and its value in each preset.
+/// individual settings with [`with`](Self::with). Each field documents its valid range and its value in these three.
 /// For microcontrollers, start from [`embedded`](Self::embedded). Give all nodes of a cluster the same limits. Their
 /// timeouts and intervals may differ.
 ///
@@ -582,7 +582,7 @@ impl Config {
     /// | | Limits | Times and rates |
     /// | --- | --- | --- |
     /// | Membership | 16 members | a probe every 20 s, rumours to 2 members every 10 s |
-    /// | Keys | 64 keys, 4 KiB in total, 4 per member | tombstones for 10 min |
+    /// | Keys | 64 keys, 4 KiB in total, 4 owned and 4 shared per member | tombstones for 10 min |
     /// | Topics | 1 KiB per message, a 4 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 170 s |
     /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |
     ///

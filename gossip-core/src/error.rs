@@ -112,7 +112,7 @@ pub enum CommandError {
     ///   are in flight, or [`QueuesConfig::max_transmits`](crate::QueuesConfig::max_transmits) datagrams are queued.
     ///   Retry after [`MessageEvent::Delivered`](crate::MessageEvent::Delivered) or
     ///   [`Failed`](crate::MessageEvent::Failed), or after you have drained the queue.
-    /// - [`query`](crate::Node::query): 64 queries are open. Retry when one of them finishes.
+    /// - [`query`](crate::Node::query): 64 queries, or `queues.max_pending`, are open. Retry when one finishes.
     /// - [`call`](crate::Node::call): see [`call_bottleneck`](crate::Node::call_bottleneck).
     /// - [`answer`](crate::Node::answer): too many large responses or requests are in flight, or the retransmit
     ///   buffer for responses is full (4 MiB for queries, 16 MiB for calls).
@@ -147,7 +147,7 @@ impl Display for CommandError {
             }
             Self::KeyLength => f.write_str("a key must have 1 to 255 bytes, and without streams at most `datagram_budget` minus 106"),
             Self::StoreFull => f.write_str(
-                "key limit reached: `keys.max_per_member` (preset 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
+                "key limit reached: `keys.max_per_member` (default 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
                  this member, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster",
             ),
             Self::QuestionOver => {
@@ -158,9 +158,9 @@ impl Display for CommandError {
             ),
             Self::Malformed => f.write_str("invalid export of shared keys"),
             Self::Busy => f.write_str(
-                "busy, retry once earlier operations have finished: the limits are 64 open queries, 4 MiB of buffered \
-                 responses, `requests.max_in_flight` (preset 64) or `queues.max_transmits` (16,384) for sends, and \
-                 the congestion window or `broadcast.window_bytes` (8 MiB) for topics",
+                "busy, retry once earlier operations have finished: the default limits are 64 open queries, 4 MiB of \
+                 buffered responses, `requests.max_in_flight` (64) or `queues.max_transmits` (16,384) for sends, \
+                 and the congestion window or `broadcast.window_bytes` (8 MiB) for topics",
             ),
             Self::Stopped => f.write_str("this node has stopped"),
         }

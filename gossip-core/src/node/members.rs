@@ -322,7 +322,7 @@ impl<A: Address> Node<A> {
 
     /// Returns the maximum payload size for [`send`](Self::send).
     ///
-    /// With the presets, this is 1,118 bytes for a datagram and 1,048,494 bytes for a reliable send.
+    /// By default, this is 1,118 bytes for a datagram and 1,048,494 bytes for a reliable send.
     ///
     /// # Errors
     ///

@@ -112,7 +112,7 @@ impl<A: Address> Node<A> {
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the payload exceeds [`max_question`](Self::max_question).
-    /// - [`CommandError::Busy`] if 64 queries are already open.
+    /// - [`CommandError::Busy`] if 64 queries are already open, or `queues.max_pending` if that is less.
     /// - [`CommandError::Stopped`] if this node has stopped.
     pub fn query(
         &mut self,
@@ -179,7 +179,7 @@ impl<A: Address> Node<A> {
 
     /// Returns the maximum payload size of a [query](Self::query), and of a call that is sent as a datagram.
     ///
-    /// With the presets, this is 1,050 bytes, which is 150 less than
+    /// By default, this is 1,050 bytes, which is 150 less than
     /// [`datagram_budget`](crate::Config::datagram_budget).
     #[must_use]
     pub fn max_question(&self) -> usize {
