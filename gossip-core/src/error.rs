@@ -49,7 +49,7 @@ impl Display for Reject {
         match self {
             Self::TooShort => f.write_str("packet too short"),
             Self::TooLong => {
-                f.write_str("packet exceeds 65,535 bytes or `requests.max_frame` (preset 1 MiB)")
+                f.write_str("packet exceeds 65,535 bytes or `requests.max_frame` (default 1 MiB)")
             }
             Self::Version(version) => write!(f, "unsupported protocol version {version}"),
             Self::Flags(flags) => write!(f, "unknown header flags {flags:#06b}"),
@@ -264,7 +264,7 @@ mod tests {
                 (&busy, "broadcast.window_bytes", broadcast.window_bytes >> 20, " MiB"),
                 (&too_long, "requests.max_frame", requests.max_frame >> 20, " MiB"),
             ] {
-                let plain = text.replace(',', "").replace("preset ", "");
+                let plain = text.replace(',', "").replace("default ", "");
                 assert!(
                     plain.contains(&alloc::format!("`{setting}` ({value}{unit})")),
                     "{setting}: {text}"
