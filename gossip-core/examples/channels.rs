@@ -26,7 +26,8 @@ fn drive(port: u8, network: &[Sender<Packet>], inbox: Receiver<Packet>, ready: &
     let id = NodeId::from_u128(u128::from(port) + 1);
     let local = Local::new(id, Epoch::new(1).unwrap(), Port(port)).cluster("threads");
     let config = Config::local().with(|config| config.requests.enabled = false);
-    let mut node = Node::new(now(), local, config, [port; 32]).unwrap();
+    // Membership only. The builder also attaches keys, topics and encryption.
+    let mut node = Node::builder(local, config).build(now(), [port; 32]).unwrap();
     node.set_seeds(now(), [Port(0)]); // retried until it responds
 
     let mut buf = [0; 65_535];

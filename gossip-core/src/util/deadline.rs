@@ -153,5 +153,7 @@ mod tests {
         let due: Vec<_> = core::iter::from_fn(|| deadlines.pop(Instant::from_micros(5))).collect();
         assert_eq!(due, [(0, ())]);
         assert_eq!(deadlines.next(), Some(Instant::from_micros(10_004)));
+        deadlines.remove(&1);
+        assert_eq!(deadlines.heap.first(), None);
     }
 }

@@ -157,7 +157,7 @@ mod tests {
 
     /// Returns a node that has set its own key this many times.
     fn node(times: u8) -> Node<u32> {
-        let mut node = Node::new(NOW, local(0), Config::lan(), [1; 32]).unwrap();
+        let mut node = Node::builder(local(0), Config::lan()).keys().build(NOW, [1; 32]).unwrap();
         (0..times).for_each(|value| {
             node.set_key(NOW, Scope::Own, KEY, &[value], None).unwrap();
         });
@@ -180,7 +180,7 @@ mod tests {
     #[test]
     fn tombstones_in_a_full_store_are_no_violation() {
         let config = Config::lan().with(|config| (config.keys.max, config.keys.max_bytes) = (8, 8));
-        let mut node = Node::new(NOW, local(0), config, [1; 32]).unwrap();
+        let mut node = Node::builder(local(0), config).keys().build(NOW, [1; 32]).unwrap();
         for key in b'a'..=b'z' {
             node.set_key(NOW, Scope::Shared, &[key], b"", None).unwrap();
             assert_eq!(check_limits(&node), Ok(()));

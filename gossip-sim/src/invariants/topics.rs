@@ -142,7 +142,7 @@ mod tests {
 
     /// Checks the events of a publisher with some generations, which receives its own messages.
     fn check(generations: u32, is_ordered: bool, events: &[Event<u32>]) -> Result<(), Violation> {
-        let node = Node::new(Instant::ORIGIN, local(0), Config::lan(), [1; 32]).unwrap();
+        let node = Node::builder(local(0), Config::lan()).build(Instant::ORIGIN, [1; 32]).unwrap();
         let mut checks = TopicChecks::default();
         (0..generations).for_each(|_| checks.on_start(local(0).id));
         if is_ordered {

@@ -41,7 +41,7 @@ impl Trace {
         let mut events = node.events();
         let mut messages = node.topic("news").subscribe();
         let mut calls = node.questions("get");
-        let mut traffic = node.watch(|node| format!("{:?}", node.stats().traffic));
+        let mut traffic = node.watch(|node| node.stats().traffic);
         loop {
             tokio::select! {
                 biased;

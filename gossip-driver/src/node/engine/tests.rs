@@ -59,7 +59,8 @@ fn run(nodes: &[(SocketAddr, Prepared)], time: Duration) {
 /// Carries what one node sends. Returns whether there was anything.
 fn deliver_output(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
     let at = |to| nodes.iter().find(|(address, _)| *address == to);
-    let (mut any, mut buf) = (false, [0; Engine::MAX_DATAGRAM]);
+    let mut any = false;
+    let mut buf = [0; Engine::MAX_DATAGRAM];
     while let Some(transmit) = engine.poll_transmit(&mut buf) {
         any = true;
         let mut bytes = transmit.bytes.to_vec();
