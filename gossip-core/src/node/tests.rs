@@ -18,11 +18,13 @@ use crate::replica::Set;
 use crate::transport::draft::{Content, RepairDraft, RumorDraft};
 use crate::util::hash::HashKey;
 use crate::wire::kind::{DIGESTS, JOIN, PING, RECORD, SYNC};
-use crate::wire::{CHECKSUM, Channel, ENVELOPE, Envelope, Items, Protection, Writer};
+use crate::wire::{CHECKSUM, ENVELOPE, Items, Writer};
 use crate::{
     Config, Delivery, Epoch, Event, Incarnation, JoinError, JoinEvent, LocalEvent, MessageEvent,
-    NodeId, Reject, Status,
+    Reject, Status,
 };
+#[cfg(feature = "signed")]
+use crate::{NodeId, wire::Channel, wire::Envelope, wire::Protection};
 
 mod amplification;
 mod application;
@@ -39,6 +41,7 @@ mod replays;
 mod requests;
 #[cfg(feature = "signed")]
 mod signed;
+mod small_frames;
 mod time;
 mod trust;
 

@@ -81,8 +81,7 @@ fn membership_works_with_the_largest_records() {
 }
 
 #[test]
-fn anti_entropy_splits_lists_that_exceed_a_frame() {
-    // About 13 members share each first digit, and a frame lists ten.
+fn two_hundred_members_join_at_the_minimum_mtu() {
     let config = lan(116);
     let mut sim = Sim::new(SimConfig::new(1));
     for node in 0..200 {

@@ -11,7 +11,7 @@ use crate::replica::{Entry, Prefix, Prefixes, Set};
 use crate::transport::draft::{Content, RepairDraft};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::kind::{DIGESTS, SYNC};
-use crate::wire::{Items, Writer, frames, open};
+use crate::wire::{Items, MIN_BUDGET, Writer, frames, open};
 
 const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
@@ -60,6 +60,17 @@ fn pages_cover_the_table_once() {
     }
     let all: Vec<_> = in_order(&world.table.records).map(|slot| slot.short).collect();
     assert_eq!(listed, all);
+}
+
+#[test]
+fn descent_sends_digests_if_a_list_exceeds_the_datagram() {
+    for members in 1..=20 {
+        let mut world = World::new(Config::lan(), members - 1);
+        let mut draft = draft(Content::Descend(Prefixes::from_iter([Prefix::ROOT])));
+        let (messages, _) = written(&mut world, &mut draft, MIN_BUDGET);
+        let kinds: Vec<_> = messages.iter().map(|(kind, _)| *kind).collect();
+        assert_eq!(kinds, [if members <= 10 { SYNC } else { DIGESTS }], "{members} members");
+    }
 }
 
 #[test]
