@@ -1,5 +1,6 @@
-//! Protocol-independent containers, hashes, random numbers and RTT estimation.
+//! Protocol-independent containers, hashes, random numbers, backoff and RTT estimation.
 
+pub(crate) mod backoff;
 pub(crate) mod deadline;
 pub(crate) mod event_queue;
 pub(crate) mod hash;

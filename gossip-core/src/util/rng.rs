@@ -52,12 +52,6 @@ impl Rng {
     pub(crate) fn within(&mut self, bound: Duration) -> Duration {
         Duration::from_micros(self.below(bound.as_micros() as usize) as u64 + 1)
     }
-
-    /// Returns a delay with exponential backoff and jitter: between half and all of `base` × 2^`doublings`.
-    pub(crate) fn backoff(&mut self, base: Duration, doublings: u8) -> Duration {
-        let half = base * (1 << doublings) / 2;
-        half + self.within(half)
-    }
 }
 
 #[cfg(test)]

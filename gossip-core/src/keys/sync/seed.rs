@@ -19,13 +19,14 @@ use crate::membership::Membership;
 use crate::membership::context::{Context, State};
 use crate::membership::join::encode::KeysStatus;
 use crate::membership::join::message::JoinStatus;
+use crate::util::backoff::Backoff;
 use crate::wire::keys::ClockReading;
 use crate::{Address, Instant, NodeId};
 
 /// Number of members without the cluster's keys after which a large cluster is taken to have none.
 const MAX_ASKED: usize = 16;
 
-const MAX_DOUBLINGS: u8 = 3;
+const MAX_BACKOFF: Backoff = Backoff::new(3);
 
 /// The search for a seed that has the keys of the cluster.
 #[derive(Clone, Debug)]
@@ -33,8 +34,8 @@ pub(super) struct SeedSearch {
     /// When to ask again.
     pub(super) retry_at: Option<Instant>,
     /// The backoff while a member waits, and while no welcome arrives.
-    doublings: u8,
-    unanswered: u8,
+    backoff: Backoff,
+    unanswered: Backoff,
     /// The members that did not have the cluster's keys.
     asked: Vec<NodeId>,
     /// A member that waits for its own seed, and until when this node waits with it.
@@ -49,8 +50,8 @@ impl SeedSearch {
         let deadline = state.now + state.config.join.timeout;
         Self {
             retry_at: None,
-            doublings: 0,
-            unanswered: 0,
+            backoff: Backoff::NONE,
+            unanswered: Backoff::NONE,
             asked: Vec::new(),
             waiting: None,
             deadline,
@@ -85,15 +86,15 @@ impl ReplicatedKeys {
             Some(search) if !is_conclusive => search,
             _ => return self.accept_seed(base, seed, stamp),
         };
-        search.unanswered = 0;
+        search.unanswered = Backoff::NONE;
         if stamp.0.is_some() {
             search.fallback = Some((seed, stamp));
         }
         if status == JoinStatus::Waiting && now < search.deadline {
             search.waiting = Some(seed);
             search.retry_at =
-                Some(now + sync.rng.backoff(config.repair.interval, search.doublings));
-            search.doublings = (search.doublings + 1).min(MAX_DOUBLINGS);
+                Some(now + search.backoff.jittered_delay(config.repair.interval, &mut sync.rng));
+            search.backoff.increase(MAX_BACKOFF);
         } else {
             search.waiting.take_if(|waiting| *waiting == seed);
             if search.may_ask(&seed) && !table.is_outside(&seed, Group::Keys) {
@@ -157,8 +158,8 @@ impl ReplicatedKeys {
         search.retry_at = None;
         if !peers.is_empty() {
             search.retry_at =
-                Some(now + base.state.timing.probe_timeout() * (1 << search.unanswered));
-            search.unanswered = (search.unanswered + 1).min(MAX_DOUBLINGS);
+                Some(now + search.unanswered.delay(base.state.timing.probe_timeout()));
+            search.unanswered.increase(MAX_BACKOFF);
         }
         for peer in peers {
             base.rejoin(peer);

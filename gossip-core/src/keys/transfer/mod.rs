@@ -38,6 +38,7 @@ use core::time::Duration;
 
 use crate::id::ShortId;
 use crate::transport::requests::Delivered;
+use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
 use crate::{Config, Instant, NodeId};
 
@@ -57,8 +58,7 @@ const MIN_REPLY: u64 = 32 << 10;
 /// Bytes per second that a pass must deliver to stay exclusive.
 const MIN_RATE: u64 = 16 << 10;
 
-/// Number of failed passes up to which the backoff doubles.
-const MAX_DOUBLINGS: u8 = 7;
+const MAX_BACKOFF: Backoff = Backoff::new(7);
 
 /// The bulk transfer of keys to one node.
 #[derive(Clone, Debug)]
@@ -67,8 +67,8 @@ pub(crate) struct Transfer {
     cursor: ShortId,
     stage: Stage,
     rng: Rng,
-    /// Number of passes in a row without a reply, and the end of their backoff.
-    failures: u8,
+    /// Increases with each consecutive pass without a reply.
+    backoff: Backoff,
     retry_at: Instant,
     /// Until when the node counts as importing keys from another zone.
     importing_until: Instant,
@@ -119,7 +119,7 @@ impl Transfer {
             cursor: ShortId(0),
             stage: Stage::Cooldown { until: now },
             rng: Rng::new(entropy, "transfer"),
-            failures: 0,
+            backoff: Backoff::NONE,
             retry_at: now,
             importing_until: now,
         }
@@ -175,7 +175,7 @@ impl Transfer {
             successor: None,
             turn_ends: now + config.requests.timeout,
             left: ID_SPACE,
-            width: FIRST_WIDTH >> (2 * self.failures),
+            width: FIRST_WIDTH / u64::from(self.backoff.factor().pow(2)),
             requested_at: now,
             due: if self.can_pull(now) { now + page_timeout(config, MIN_REPLY) } else { now },
             has_reply: false,
@@ -210,7 +210,7 @@ impl Transfer {
         let Stage::Running(mut pass) = self.stage else { return };
         let width = pass.width_from(self.cursor);
         let done = rest.map_or(width, |rest| u64::from(rest.0 - self.cursor.0));
-        self.failures = 0;
+        self.backoff = Backoff::NONE;
         self.advance(done);
         pass.left -= done;
         pass.adapt(now, config, reply, if done == 0 { width } else { done });
@@ -242,8 +242,8 @@ impl Transfer {
         // The page may hold a value that is too large for the link. It comes last in the next pass.
         self.advance(pass.width_from(self.cursor));
         self.stage = Stage::Failed { until: now + config.requests.timeout };
-        self.retry_at = now + self.rng.backoff(config.repair.interval, self.failures);
-        self.failures = (self.failures + 1).min(MAX_DOUBLINGS);
+        self.retry_at = now + self.backoff.jittered_delay(config.repair.interval, &mut self.rng);
+        self.backoff.increase(MAX_BACKOFF);
     }
 
     fn advance(&mut self, width: u64) {

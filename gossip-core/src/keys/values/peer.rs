@@ -6,6 +6,7 @@ use core::time::Duration;
 use super::{FIRST_PART, MAX_PIECES};
 use crate::id::ShortIds;
 use crate::keys::message::Piece;
+use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
 use crate::{Config, Instant, NodeId};
 
@@ -133,7 +134,8 @@ impl Peer {
     }
 
     pub(super) fn back_off(&mut self, now: Instant, config: &Config, rng: &mut Rng) {
-        self.ready_at = now + rng.backoff(config.rumors.interval, self.failures.min(MAX_DOUBLINGS));
+        let backoff = Backoff::new(self.failures.min(MAX_DOUBLINGS));
+        self.ready_at = now + backoff.jittered_delay(config.rumors.interval, rng);
         self.failures = self.failures.saturating_add(1);
         self.part = self.part.min(FIRST_PART);
     }
