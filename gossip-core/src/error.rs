@@ -1,6 +1,6 @@
 //! Error types for network input, commands and configuration.
 
-use core::fmt::{self, Debug, Display};
+use core::fmt::{self, Debug};
 
 use crate::id::SealKeyId;
 
@@ -8,103 +8,108 @@ use crate::id::SealKeyId;
 ///
 /// A driver can ignore this error. The rejected input has no effect, except that it is counted in
 /// [`Stats::rejected`](crate::Stats::rejected) and may determine the outcome of a join.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum Reject {
     /// The packet is shorter than the packet header (the *envelope*).
+    #[error("packet too short")]
     TooShort,
     /// The frame exceeds the limit set by [`RequestsConfig::max_frame`](crate::RequestsConfig::max_frame), or the
     /// datagram exceeds 65,535 bytes.
+    #[error("packet exceeds 65,535 bytes or `requests.max_frame` (default 1 MiB)")]
     TooLong,
     /// The packet uses an unsupported major version of the wire protocol.
+    #[error("unsupported protocol version {0}")]
     Version(u8),
     /// The packet header has unknown flags.
+    #[error("unknown header flags {0:#06b}")]
     Flags(u8),
     /// The packet belongs to another cluster.
+    #[error("packet from another cluster")]
     Cluster,
     /// The checksum is wrong: the packet was corrupted, or its sender does not know the cluster name.
+    #[error("checksum mismatch")]
     Damaged,
     /// The packet is plaintext, but this node requires encryption or has already received encrypted packets from the
     /// sender.
+    #[error("packet is not encrypted")]
     Unsealed,
     /// The packet is encrypted with a key that is not in this node's keyring.
+    #[error("encrypted with unknown key {0}")]
     UnknownKey(SealKeyId),
     /// The packet names this encryption key but failed authentication: it was modified, or created without the key.
+    #[error("decryption with key {0} failed")]
     Forged(SealKeyId),
     /// The encrypted packet is a replay, or is too old for replay protection to check.
+    #[error("replayed packet")]
     Replayed,
     /// The packet contains a message of a known kind that cannot be decoded.
+    #[error("malformed message of kind {kind:#04x}")]
     Malformed {
         /// The message kind, or 0xff if the framing itself is invalid.
         kind: u8,
     },
     /// The frame replies to a request that is not in flight.
+    #[error("reply to an unknown request")]
     Unexpected,
     /// This node has left, was shut down, or stopped after an id conflict.
+    #[error("this node has stopped")]
     Stopped,
 }
 
-impl Display for Reject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooShort => f.write_str("packet too short"),
-            Self::TooLong => {
-                f.write_str("packet exceeds 65,535 bytes or `requests.max_frame` (default 1 MiB)")
-            }
-            Self::Version(version) => write!(f, "unsupported protocol version {version}"),
-            Self::Flags(flags) => write!(f, "unknown header flags {flags:#06b}"),
-            Self::Cluster => f.write_str("packet from another cluster"),
-            Self::Damaged => f.write_str("checksum mismatch"),
-            Self::Unsealed => f.write_str("packet is not encrypted"),
-            Self::UnknownKey(id) => {
-                write!(f, "encrypted with unknown key {id}")
-            }
-            Self::Forged(id) => write!(f, "decryption with key {id} failed"),
-            Self::Replayed => f.write_str("replayed packet"),
-            Self::Malformed { kind } => write!(f, "malformed message of kind {kind:#04x}"),
-            Self::Unexpected => f.write_str("reply to an unknown request"),
-            Self::Stopped => f.write_str("this node has stopped"),
-        }
-    }
-}
-
-impl core::error::Error for Reject {}
-
 /// The reason why a command failed. A failed command has no effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum CommandError {
     /// The payload, value, metadata or encoded address is too large.
+    #[error("larger than the limit of {limit} bytes")]
     TooLarge {
         /// The maximum size, in bytes.
         limit: usize,
     },
     /// The member is not in this node's member list.
+    #[error("unknown member")]
     UnknownMember,
     /// The address cannot identify a node; see [`Address::is_assignable`](crate::Address::is_assignable).
+    #[error("{NOT_ASSIGNABLE}")]
     NotAssignable,
     /// The member is dead or has left.
+    #[error("the member is dead or has left")]
     NotLive,
     /// The recipient is this node. When you send to all members, skip [`Node::local`](crate::Node::local).
+    #[error("cannot send to the local node")]
     Ourselves,
     /// The member is live. Only an [isolated](crate::Node::is_isolated) node can forget a live peer.
+    #[error("the member is still live")]
     Live,
     /// This node's metadata is not in the [`Tags`](crate::Tags) format. Clear it with
     /// [`Node::set_meta`](crate::Node::set_meta) before you set tags.
+    #[error("metadata is not in tag format; clear it first")]
     NotTags,
     /// The command needs a stream transport, but [`RequestsConfig::enabled`](crate::RequestsConfig::enabled) is
     /// `false`.
+    #[error("streams are disabled (`requests.enabled`)")]
     RequestsDisabled,
     /// The key is empty, is longer than [`MAX_KEY`](crate::MAX_KEY) bytes, or does not fit in a datagram.
+    #[error(
+        "a key must have 1 to 255 bytes, and without streams at most `datagram_budget` minus 106"
+    )]
     KeyLength,
     /// The key is reserved for internal use.
+    #[error("key is reserved for internal use")]
     KeyReserved,
     /// The write would exceed this member's quota or the cluster-wide limit in [`KeysConfig`](crate::KeysConfig).
     /// [`Keys::exceeded_limit`](crate::Keys::exceeded_limit) returns the specific limit.
+    #[error(
+        "key limit reached: `keys.max_per_member` (default 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
+         this member, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster"
+    )]
     StoreFull,
     /// The query has ended, or this node has already responded to it.
+    #[error("the query has ended or was already answered")]
     QuestionOver,
     /// The bytes are not a valid result of [`Node::export_shared_keys`](crate::Node::export_shared_keys).
+    #[error("invalid export of shared keys")]
     Malformed,
     /// Too many operations are in progress. The limit depends on the command:
     ///
@@ -119,61 +124,29 @@ pub enum CommandError {
     /// - [`publish`](crate::Node::publish): the send buffer or the [retransmit
     ///   buffer](crate::BroadcastConfig::window_bytes) is full. Retry after
     ///   [`TopicEvent::Ready`](crate::TopicEvent::Ready).
+    #[error(
+        "busy, retry once earlier operations have finished: the default limits are 64 open queries, 4 MiB of \
+         buffered responses, `requests.max_in_flight` (64) or `queues.max_transmits` (16,384) for sends, \
+         and the congestion window or `broadcast.window_bytes` (8 MiB) for topics"
+    )]
     Busy,
     /// This node has left, was shut down, or stopped after an id conflict.
+    #[error("this node has stopped")]
     Stopped,
     /// The command needs a protocol that was not attached with [`NodeBuilder`](crate::NodeBuilder).
+    #[error("protocol not attached: call `.keys()` or `.topics()` on the node builder")]
     NotAttached,
     /// The shared key has the highest possible timestamp, which is forged or corrupt, so no write can replace it.
+    #[error("key has the highest possible timestamp and cannot be changed")]
     KeyFrozen,
 }
 
-impl Display for CommandError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooLarge { limit } => write!(f, "larger than the limit of {limit} bytes"),
-            Self::UnknownMember => f.write_str("unknown member"),
-            Self::NotAssignable => f.write_str(NOT_ASSIGNABLE),
-            Self::NotLive => f.write_str("the member is dead or has left"),
-            Self::Ourselves => f.write_str("cannot send to the local node"),
-            Self::Live => f.write_str("the member is still live"),
-            Self::NotTags => {
-                f.write_str("metadata is not in tag format; clear it first")
-            }
-            Self::RequestsDisabled => f.write_str("streams are disabled (`requests.enabled`)"),
-            Self::KeyReserved => f.write_str("key is reserved for internal use"),
-            Self::KeyFrozen => {
-                f.write_str("key has the highest possible timestamp and cannot be changed")
-            }
-            Self::KeyLength => f.write_str("a key must have 1 to 255 bytes, and without streams at most `datagram_budget` minus 106"),
-            Self::StoreFull => f.write_str(
-                "key limit reached: `keys.max_per_member` (default 1,024) or `keys.max_bytes_per_member` (4 MiB) for \
-                 this member, or `keys.max` (131,072) or `keys.max_bytes` (256 MiB) for the cluster",
-            ),
-            Self::QuestionOver => {
-                f.write_str("the query has ended or was already answered")
-            }
-            Self::NotAttached => f.write_str(
-                "protocol not attached: call `.keys()` or `.topics()` on the node builder",
-            ),
-            Self::Malformed => f.write_str("invalid export of shared keys"),
-            Self::Busy => f.write_str(
-                "busy, retry once earlier operations have finished: the default limits are 64 open queries, 4 MiB of \
-                 buffered responses, `requests.max_in_flight` (64) or `queues.max_transmits` (16,384) for sends, \
-                 and the congestion window or `broadcast.window_bytes` (8 MiB) for topics",
-            ),
-            Self::Stopped => f.write_str("this node has stopped"),
-        }
-    }
-}
-
-impl core::error::Error for CommandError {}
-
 /// The reason why a node could not be created.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum ConfigError {
     /// A setting in [`Config`](crate::Config) is outside its valid range.
+    #[error("`{field}` must be {bounds}")]
     OutOfBounds {
         /// The name of the setting.
         field: &'static str,
@@ -181,23 +154,28 @@ pub enum ConfigError {
         bounds: &'static str,
     },
     /// The metadata in [`Local`](crate::Local) is too large.
+    #[error("metadata exceeds {limit} bytes")]
     Meta {
         /// The maximum size, in bytes.
         limit: usize,
     },
     /// The address in [`Local`](crate::Local) is too large when encoded.
+    #[error("the encoded address exceeds {limit} bytes")]
     Address {
         /// The maximum size, in bytes.
         limit: usize,
     },
     /// The address in [`Local`](crate::Local) cannot identify a node, for example `0.0.0.0:7946`; see
     /// [`Address::is_assignable`](crate::Address::is_assignable).
+    #[error("{NOT_ASSIGNABLE}")]
     NotAssignable,
     /// In signed mode, the node fails its own admission policy: it is not on its allowlist, or has no certificate for
     /// this cluster.
+    #[error("this node is not on its own allowlist, or has no certificate for this cluster")]
     NotAdmitted,
     /// [`Local`](crate::Local) has an encryption key, but the node was built without [`seal`](crate::NodeBuilder::seal)
     /// and would send plaintext.
+    #[error("encryption key set but encryption not attached: call `.seal()` on the builder")]
     SealNotAttached,
 }
 
@@ -219,25 +197,6 @@ impl Debug for ConfigError {
         }
     }
 }
-
-impl Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::OutOfBounds { field, bounds } => write!(f, "`{field}` must be {bounds}"),
-            Self::Meta { limit } => write!(f, "metadata exceeds {limit} bytes"),
-            Self::Address { limit } => write!(f, "the encoded address exceeds {limit} bytes"),
-            Self::NotAssignable => f.write_str(NOT_ASSIGNABLE),
-            Self::SealNotAttached => f.write_str(
-                "encryption key set but encryption not attached: call `.seal()` on the builder",
-            ),
-            Self::NotAdmitted => f.write_str(
-                "this node is not on its own allowlist, or has no certificate for this cluster",
-            ),
-        }
-    }
-}
-
-impl core::error::Error for ConfigError {}
 
 #[cfg(test)]
 mod tests {

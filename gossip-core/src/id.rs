@@ -58,17 +58,10 @@ impl From<[u8; 16]> for NodeId {
 }
 
 /// The error returned when a string is not a valid [`NodeId`]: 32 hexadecimal digits, with optional hyphens.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("a node id must be 32 hexadecimal digits")]
 #[non_exhaustive]
 pub struct ParseNodeIdError;
-
-impl Display for ParseNodeIdError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a node id must be 32 hexadecimal digits")
-    }
-}
-
-impl core::error::Error for ParseNodeIdError {}
 
 impl FromStr for NodeId {
     type Err = ParseNodeIdError;
@@ -375,17 +368,10 @@ impl Serialize for SealKeyId {
 }
 
 /// The error returned when a string is not a valid [`SealKeyId`]: eight hexadecimal digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("an encryption key id must be 8 hexadecimal digits")]
 #[non_exhaustive]
 pub struct ParseSealKeyIdError;
-
-impl Display for ParseSealKeyIdError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an encryption key id must be 8 hexadecimal digits")
-    }
-}
-
-impl core::error::Error for ParseSealKeyIdError {}
 
 impl FromStr for SealKeyId {
     type Err = ParseSealKeyIdError;

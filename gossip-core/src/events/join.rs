@@ -11,34 +11,25 @@ use crate::NodeId;
 pub struct JoinId(pub(crate) u64);
 
 /// The reason why joining through a seed failed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum JoinError {
     /// The seed did not respond in time. There may be no node at the address, datagrams may be blocked, or the node may
     /// belong to another cluster and have silently ignored the join.
+    #[error("no answer in time")]
     NoAnswer,
     /// The node at this address has a different cluster name, encryption key or protocol version.
     ///
     /// Signed and unsigned nodes also count as different clusters. This is detected when that node sends a datagram or
     /// rejects a frame.
+    #[error("cluster name, encryption key or protocol version does not match")]
     OtherCluster,
     /// The seed kept rejecting the join until it timed out. Its member list is full, it has marked this node as dead,
     /// or (in signed mode) its admission policy excludes this node.
+    #[error("the seed refused the join")]
     Refused,
 }
-
-impl Display for JoinError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::NoAnswer => "no answer in time",
-            Self::OtherCluster => "cluster name, encryption key or protocol version does not match",
-            Self::Refused => "the seed refused the join",
-        })
-    }
-}
-
-impl core::error::Error for JoinError {}
 
 /// The outcome of a join.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -151,25 +151,16 @@ impl Debug for SealKey {
 /// An error from parsing a [`SealKey`].
 ///
 /// The error does not include the input, which may be secret.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ParseSealKeyError {
     /// The input is neither 32 bytes in base64 nor 64 hexadecimal digits.
+    #[error("an encryption key must be 32 bytes in base64, or 64 hexadecimal digits")]
     Form,
     /// The key is for AES-256-GCM-SIV, but the `seal-aes` feature is disabled.
+    #[error("the key is for AES-256-GCM-SIV, which requires the `seal-aes` feature")]
     Suite,
 }
-
-impl Display for ParseSealKeyError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Form => "an encryption key must be 32 bytes in base64, or 64 hexadecimal digits",
-            Self::Suite => "the key is for AES-256-GCM-SIV, which requires the `seal-aes` feature",
-        })
-    }
-}
-
-impl core::error::Error for ParseSealKeyError {}
 
 impl FromStr for SealKey {
     type Err = ParseSealKeyError;

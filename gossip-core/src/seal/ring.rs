@@ -42,17 +42,10 @@ impl Display for SealMode {
 }
 
 /// An error from parsing a [`SealMode`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the encryption mode must be `plain`, `prefer` or `require`")]
 #[non_exhaustive]
 pub struct ParseSealModeError;
-
-impl Display for ParseSealModeError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the encryption mode must be `plain`, `prefer` or `require`")
-    }
-}
-
-impl core::error::Error for ParseSealModeError {}
 
 impl FromStr for SealMode {
     type Err = ParseSealModeError;
@@ -153,10 +146,11 @@ impl From<SealKey> for KeyRing {
 /// An error from parsing a [`KeyRing`].
 ///
 /// The error includes the line number but not the line, which may be secret.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum ParseKeyRingError {
     /// A line is not a valid key.
+    #[error("line {line}: {error}")]
     Key {
         /// The line number, starting at 1.
         line: usize,
@@ -164,19 +158,9 @@ pub enum ParseKeyRingError {
         error: ParseSealKeyError,
     },
     /// The keys do not form a valid keyring.
+    #[error(transparent)]
     Ring(SealError),
 }
-
-impl Display for ParseKeyRingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Key { line, error } => write!(f, "line {line}: {error}"),
-            Self::Ring(error) => Display::fmt(error, f),
-        }
-    }
-}
-
-impl core::error::Error for ParseKeyRingError {}
 
 /// Parses one key per line, with the primary key first. Empty lines and lines that start with `#` are ignored.
 impl FromStr for KeyRing {
@@ -194,21 +178,27 @@ impl FromStr for KeyRing {
 }
 
 /// An error from creating or changing a keyring. The keyring and the mode are unchanged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum SealError {
     /// The keyring is empty.
+    #[error("there is no encryption key: add one first")]
     NoKey,
     /// The keyring already holds eight keys.
+    #[error("the keyring already holds eight keys: remove one first")]
     Full,
     /// The keyring already contains a key with this id.
+    #[error("the keyring already contains a key with this id")]
     Known,
     /// The keyring contains no key with this id.
+    #[error("the keyring contains no key with id {0}")]
     Unknown(SealKeyId),
     /// The primary key cannot be removed. Promote another key first.
+    #[error("cannot remove the primary key: promote another key first")]
     Primary,
     /// Some live members have announced none of this node's other keys. If the key were removed, they could no longer
     /// decrypt this node's packets.
+    #[error("this may be the only key shared with {}: add another key there first", LiveMembers(*members, *first))]
     LastCommonKey {
         /// The number of affected members.
         members: usize,
@@ -217,6 +207,7 @@ pub enum SealError {
     },
     /// Some live members have not announced the key. If it were promoted, they could no longer decrypt this node's
     /// packets.
+    #[error("the key is not yet accepted by {}: add it there first", LiveMembers(*members, *first))]
     NotAccepted {
         /// The number of affected members.
         members: usize,
@@ -225,6 +216,7 @@ pub enum SealError {
     },
     /// Some live members send plaintext, or have no key in common with this node. If encryption were required, this
     /// node would reject their packets.
+    #[error("encryption is still off, or uses other keys, on {}: set the mode to `prefer` there, then retry", LiveMembers(*members, *first))]
     NotSealing {
         /// The number of affected members.
         members: usize,
@@ -233,47 +225,12 @@ pub enum SealError {
     },
     /// Returning to an earlier mode requires a restart, because members that have received this node's encrypted
     /// packets reject its plaintext.
+    #[error("cannot return to an earlier encryption mode at runtime: restart the node")]
     Downgrade,
     /// The node was built without [`seal`](crate::NodeBuilder::seal).
+    #[error("this node was built without encryption: add `.seal()` to its builder")]
     NotAttached,
 }
-
-impl Display for SealError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoKey => f.write_str("there is no encryption key: add one first"),
-            Self::Full => f.write_str("the keyring already holds eight keys: remove one first"),
-            Self::Known => f.write_str("the keyring already contains a key with this id"),
-            Self::Unknown(id) => write!(f, "the keyring contains no key with id {id}"),
-            Self::Primary => {
-                f.write_str("cannot remove the primary key: promote another key first")
-            }
-            Self::LastCommonKey { members, first } => write!(
-                f,
-                "this may be the only key shared with {}: add another key there first",
-                LiveMembers(*members, *first)
-            ),
-            Self::NotAccepted { members, first } => write!(
-                f,
-                "the key is not yet accepted by {}: add it there first",
-                LiveMembers(*members, *first)
-            ),
-            Self::NotSealing { members, first } => write!(
-                f,
-                "encryption is still off, or uses other keys, on {}: set the mode to `prefer` there, then retry",
-                LiveMembers(*members, *first)
-            ),
-            Self::NotAttached => {
-                f.write_str("this node was built without encryption: add `.seal()` to its builder")
-            }
-            Self::Downgrade => f.write_str(
-                "cannot return to an earlier encryption mode at runtime: restart the node",
-            ),
-        }
-    }
-}
-
-impl core::error::Error for SealError {}
 
 /// A number of members, and the id of one of them.
 struct LiveMembers(usize, NodeId);
