@@ -1,4 +1,4 @@
-//! Clusters and swarms during a rolling upgrade, mixing the current core with `6c89f0c`, `5bf2f5d` and `f33dc80d`.
+//! Clusters and swarms during a rolling upgrade, mixing the current core with 0.1.0, 0.1.1 and 0.1.2.
 
 #![cfg(test)]
 

@@ -1,4 +1,4 @@
-//! Swarms that mix `5bf2f5d` or `f33dc80d` with the current core, on a network with symmetric NAT and 1 ms latency.
+//! Swarms that mix 0.1.1 or 0.1.2 with the current core, on a network with symmetric NAT and 1 ms latency.
 
 use std::collections::HashMap;
 
