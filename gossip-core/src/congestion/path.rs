@@ -126,7 +126,7 @@ impl<T: Copy> Path<T> {
 
     /// Returns whether the path needs no [`Estimate`] any more.
     pub(super) fn is_established(&self) -> bool {
-        self.is_verified && self.rtt.smoothed > 0
+        self.is_verified && self.rtt.smoothed() > 0
     }
 
     pub(super) fn set_estimate(&mut self, estimate: Estimate) {
@@ -163,7 +163,7 @@ impl<T: Copy> Path<T> {
         } else if self.timeouts > 0 || !self.is_verified {
             // Two fragments exceed this.
             datagram_size * 3 / 2
-        } else if micros_between(acked_at, now) > RESTART_AFTER + self.rtt.smoothed {
+        } else if micros_between(acked_at, now) > RESTART_AFTER + self.rtt.smoothed() {
             size.min(if is_bulk { RESTART_WINDOW } else { INITIAL_WINDOW } * datagram_size)
         } else {
             size

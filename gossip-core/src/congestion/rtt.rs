@@ -1,6 +1,7 @@
 //! The RTT of a path, and the timeouts that follow from it (RFC 9002, sections 5 and 6).
 
 use super::{MILLISECOND, Micros};
+use crate::util::rtt::RttFilter;
 
 /// The shortest timeout.
 const MIN_TIMEOUT: Micros = 10 * MILLISECOND;
@@ -14,8 +15,7 @@ pub(super) struct RttEstimator {
     pub(super) min: Option<Micros>,
     /// Both are zero until the first sample.
     pub(super) latest: Micros,
-    pub(super) smoothed: Micros,
-    variation: Micros,
+    filter: RttFilter,
     /// The host's timeout, which counts until then.
     pub(super) initial_timeout: Micros,
 }
@@ -25,13 +25,16 @@ impl RttEstimator {
     pub(super) fn update(&mut self, rtt: Micros) {
         let rtt = rtt.max(1);
         // A sample far below the mean shows that the mean has measured a pause.
-        if self.smoothed == 0 || self.smoothed > 16 * rtt.max(MIN_TIMEOUT) {
-            (self.smoothed, self.variation) = (rtt, rtt / 4);
+        if self.smoothed() == 0 || self.smoothed() > 16 * rtt.max(MIN_TIMEOUT) {
+            self.filter = RttFilter { smoothed: rtt, variation: rtt / 4 };
         }
-        self.variation = (3 * self.variation + self.smoothed.abs_diff(rtt)) / 4;
-        self.smoothed = (7 * self.smoothed + rtt) / 8;
+        self.filter.update(rtt);
         self.latest = rtt;
         self.min = self.min.map(|min| min.min(rtt));
+    }
+
+    pub(super) fn smoothed(&self) -> Micros {
+        self.filter.smoothed
     }
 
     /// Counts a queueing delay as part of the route.
@@ -45,19 +48,19 @@ impl RttEstimator {
 
     /// Returns the smoothed RTT, or a guess that errs on the long side.
     pub(super) fn conservative(&self) -> Micros {
-        if self.smoothed > 0 { self.smoothed } else { self.initial_timeout }
+        if self.smoothed() > 0 { self.smoothed() } else { self.initial_timeout }
     }
 
     /// Returns the time after which a packet is lost if the peer acknowledges nothing.
     pub(super) fn probe_timeout(&self) -> Micros {
-        match self.smoothed {
+        match self.smoothed() {
             0 => self.initial_timeout,
-            rtt => (rtt + (4 * self.variation).max(rtt / 2)).max(MIN_TIMEOUT),
+            rtt => (rtt + self.filter.margin().max(rtt / 2)).max(MIN_TIMEOUT),
         }
     }
 
     /// Returns the time after which a packet is lost if the peer has acknowledged a later one.
     pub(super) fn loss_delay(&self) -> Micros {
-        self.probe_timeout().min(self.smoothed * 5 / 4 + 4 * self.variation + MAX_ACK_DELAY)
+        self.probe_timeout().min(self.smoothed() * 5 / 4 + self.filter.margin() + MAX_ACK_DELAY)
     }
 }

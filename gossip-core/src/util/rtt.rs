@@ -2,38 +2,53 @@
 
 use core::time::Duration;
 
-/// Smoothed RTT and its variation, as in TCP (RFC 6298), in nanoseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Rtt {
-    smoothed: u64,
-    variation: u64,
+/// The moving averages of TCP's RTT estimator (RFC 6298), in the unit of their samples.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct RttFilter {
+    pub(crate) smoothed: u64,
+    pub(crate) variation: u64,
 }
 
+impl RttFilter {
+    pub(crate) fn update(&mut self, sample: u64) {
+        self.variation = (self.variation * 3 + self.smoothed.abs_diff(sample)) / 4;
+        self.smoothed = (self.smoothed * 7 + sample) / 8;
+    }
+
+    /// Returns the time by which an ack may exceed the smoothed RTT.
+    pub(crate) fn margin(self) -> u64 {
+        self.variation * 4
+    }
+}
+
+/// An RTT estimate, in nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Rtt(RttFilter);
+
 impl Rtt {
-    pub(crate) const UNKNOWN: Self = Self { smoothed: 0, variation: 0 };
+    pub(crate) const UNKNOWN: Self = Self(RttFilter { smoothed: 0, variation: 0 });
 
     pub(crate) fn sample(&mut self, rtt: Duration) {
         let rtt = rtt.as_nanos() as u64;
         if *self == Self::UNKNOWN {
-            *self = Self { smoothed: rtt, variation: rtt / 2 };
+            self.0 = RttFilter { smoothed: rtt, variation: rtt / 2 };
         } else {
-            self.variation = (self.variation * 3 + self.smoothed.abs_diff(rtt)) / 4;
-            self.smoothed = (self.smoothed * 7 + rtt) / 8;
+            self.0.update(rtt);
         }
     }
 
-    /// Returns the smoothed time, if one was measured.
+    /// Returns the smoothed RTT, or `None` before the first sample.
     pub(crate) fn smoothed(&self) -> Option<Duration> {
-        (*self != Self::UNKNOWN).then_some(Duration::from_nanos(self.smoothed))
+        (*self != Self::UNKNOWN).then_some(Duration::from_nanos(self.0.smoothed))
     }
 
-    /// Returns the longest time that an ack should take, if one was measured.
+    /// Returns the longest time that an ack should take, or `None` before the first sample.
     pub(crate) fn timeout(&self) -> Option<Duration> {
-        (*self != Self::UNKNOWN).then(|| Duration::from_nanos(self.smoothed + self.variation * 4))
+        (*self != Self::UNKNOWN).then(|| Duration::from_nanos(self.0.smoothed + self.0.margin()))
     }
 }
 
-/// An [`Rtt`] in four bytes, for those who keep many: in tenths of a millisecond, up to 6.5 s.
+/// An [`Rtt`] in four bytes, for per-member tables: in tenths of a millisecond, up to 6.5 s.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct PackedRtt([u16; 2]);
 
@@ -42,14 +57,14 @@ impl PackedRtt {
 
     pub(crate) fn get(self) -> Rtt {
         let [smoothed, variation] = self.0.map(|units| u64::from(units) * Self::NANOS);
-        Rtt { smoothed, variation }
+        Rtt(RttFilter { smoothed, variation })
     }
 
     pub(crate) fn sample(&mut self, sample: Duration) {
         let mut rtt = self.get();
         rtt.sample(sample);
         let units = |nanos: u64| ((nanos + Self::NANOS / 2) / Self::NANOS).clamp(1, 0xffff) as u16;
-        self.0 = [units(rtt.smoothed), units(rtt.variation)];
+        self.0 = [units(rtt.0.smoothed), units(rtt.0.variation)];
     }
 }
 
