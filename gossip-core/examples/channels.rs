@@ -60,7 +60,8 @@ fn main() {
     let (network, inboxes): (Vec<_>, Vec<_>) = (0..3).map(|_| channel()).unzip();
     std::thread::scope(|scope| {
         for (port, inbox) in inboxes.into_iter().enumerate() {
-            let (network, ready) = (&network, &ready);
+            let network = &network;
+            let ready = &ready;
             scope.spawn(move || drive(port as u8, network, inbox, ready));
         }
     });

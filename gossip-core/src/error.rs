@@ -210,8 +210,8 @@ mod tests {
         for Config { keys, requests, queues, broadcast, .. } in
             [Config::lan(), Config::wan(), Config::local()]
         {
-            let (full, busy) =
-                (CommandError::StoreFull.to_string(), CommandError::Busy.to_string());
+            let full = CommandError::StoreFull.to_string();
+            let busy = CommandError::Busy.to_string();
             let too_long = Reject::TooLong.to_string();
             for (text, setting, value, unit) in [
                 (&full, "keys.max_per_member", keys.max_per_member as usize, ""),

@@ -42,7 +42,8 @@
 //!     let now = || Instant::from_micros(origin.elapsed().as_micros() as u64);
 //!
 //!     // In production, increase the epoch on every start and get the entropy from the operating system.
-//!     let (epoch, entropy) = (Epoch::new(1).unwrap(), [42; 32]);
+//!     let epoch = Epoch::new(1).unwrap();
+//!     let entropy = [42; 32];
 //!     let id = NodeId::from_name(&address.to_string());
 //!     let local = Local::new(id, epoch, address).cluster("orders");
 //!     // This driver has no stream transport, so the node must use datagrams only.

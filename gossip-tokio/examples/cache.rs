@@ -37,7 +37,8 @@ impl Shop {
         let gossip =
             gossip_tokio::bind("127.0.0.1:0").cluster("shops").seeds(seeds).start().await?;
         // Subscribe before caching anything, so that no invalidation is missed.
-        let (changes, events) = (gossip.topic(CHANGES).subscribe(), gossip.events());
+        let changes = gossip.topic(CHANGES).subscribe();
+        let events = gossip.events();
         let shop = Arc::new(Self { gossip, store, cache: Mutex::default(), fence: Fence::new() });
         tokio::spawn(Arc::clone(&shop).follow(changes, events));
         Ok(shop)

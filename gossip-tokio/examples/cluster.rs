@@ -51,13 +51,17 @@ async fn measure(size: usize, idle: Duration) -> Result<Figures, Failure> {
     let (_, meet_s) = notice(&nodes, begin, move |node| node.live_peer_count() == size - 1).await?;
 
     sleep(Duration::from_secs(2)).await; // let the join traffic die down
-    let (begin, cpu, before) = (Instant::now(), ProcessTime::now(), sent(&nodes));
+    let begin = Instant::now();
+    let cpu = ProcessTime::now();
+    let before = sent(&nodes);
     sleep(idle).await;
-    let (after, node_seconds) = (sent(&nodes), begin.elapsed().as_secs_f64() * size as f64);
+    let after = sent(&nodes);
+    let node_seconds = begin.elapsed().as_secs_f64() * size as f64;
     let cpu_us_per_node_s = cpu.elapsed().as_secs_f64() * 1e6 / node_seconds;
 
     let victim = nodes.swap_remove(size / 2);
-    let (id, begin) = (victim.id(), Instant::now());
+    let id = victim.id();
+    let begin = Instant::now();
     victim.shutdown().await; // looks like a crash
     let is_dead = move |node: &Node| node.member(&id).is_some_and(|m| m.status() == Status::Dead);
     let (first_notice_s, last_notice_s) = notice(&nodes, begin, is_dead).await?;

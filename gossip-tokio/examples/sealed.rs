@@ -46,7 +46,8 @@ async fn publish(nodes: &[Gossip], text: &str) -> Result<String, Box<dyn Error>>
 
 async fn run() -> Result<Vec<String>, Box<dyn Error>> {
     let mut steps = Vec::new();
-    let (old, new) = (generate_key(Suite::default())?, generate_key(Suite::default())?);
+    let old = generate_key(Suite::default())?;
+    let new = generate_key(Suite::default())?;
     let mut nodes = vec![start(Some(&old), &[]).await?];
     let seeds = [nodes[0].local_addr().to_string()];
     for _ in 1..NODES {

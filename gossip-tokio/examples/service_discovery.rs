@@ -80,8 +80,8 @@ async fn call(gossip: &Gossip, service: &str) -> io::Result<String> {
 async fn run() -> Result<Vec<String>, Failure> {
     let client = start(&[]).await?;
     let seeds = [client.local_addr()];
-    let (first, second) =
-        (Instance::start("first", &seeds).await?, Instance::start("second", &seeds).await?);
+    let first = Instance::start("first", &seeds).await?;
+    let second = Instance::start("second", &seeds).await?;
     client.until(|node| node.keys().iter().count() == 2).await;
     let mut seen = vec![format!("{} instances are live", instances(&client, "web").len())];
 

@@ -52,7 +52,8 @@ impl Cache {
     /// Handles calls. Dropping a call declines it, so a node that is leaving accepts no entries.
     async fn serve(self, mut calls: Questions) {
         while let Some(call) = calls.next().await {
-            let (text, is_serving) = (str::from_utf8(&call.payload), serves(&self.gossip.local()));
+            let text = str::from_utf8(&call.payload);
+            let is_serving = serves(&self.gossip.local());
             let mut entries = self.entries.lock().unwrap();
             let answer = match text.unwrap_or("").splitn(3, '\0').collect::<Vec<_>>()[..] {
                 ["get", key, _] => entries.get(key).cloned(),

@@ -85,7 +85,8 @@ async fn main() -> Result<(), Error> {
     for number in 0..SEATS {
         seats.push(start(number, &seats).await?);
     }
-    let (mut reports, database) = (seats[0].topic(JOB).subscribe(), Arc::<Database>::default());
+    let mut reports = seats[0].topic(JOB).subscribe();
+    let database = Arc::<Database>::default();
     let mut workers = Vec::new();
     for number in SEATS..SEATS + 3 {
         let worker = start(number, &seats).await?;

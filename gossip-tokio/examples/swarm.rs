@@ -153,7 +153,8 @@ fn show(members: usize) -> Result {
     show.until(|show| show.links_across() == 0)?;
 
     show.cut(false)?;
-    let (missed, since) = (show.missing(), Instant::now());
+    let missed = show.missing();
+    let since = Instant::now();
     show.announce("The network is restored, without notifying the swarm.")?;
     show.until(|show| show.missing() == 0)?;
     let seconds = since.elapsed().as_secs_f32();
@@ -236,18 +237,22 @@ impl Show {
                 0 => NAMES[index].to_owned(),
                 round => format!("{}{}", NAMES[index % NAMES.len()], round + 1),
             };
-            let (seed, sender) = (people.first().map(|first| first.port), sender.clone());
+            let seed = people.first().map(|first| first.port);
+            let sender = sender.clone();
             let report = move |line| drop(sender.send((index, line)));
             people.push(Person::start(name, usize::from(index >= members / 2), seed, report)?);
         }
-        let (said, headline, started) = (Vec::new(), String::new(), Instant::now());
+        let said = Vec::new();
+        let headline = String::new();
+        let started = Instant::now();
         Ok(Self { people, reports, said, is_cut: false, headline, started, drawn: 0 })
     }
 
     /// Publishes `count` messages, alternating between the halves.
     fn chat(&mut self, texts: &[&str], count: usize) -> Result {
         for text in texts.iter().cycle().take(count) {
-            let (number, size) = (self.said.len(), self.people.len() / 2);
+            let number = self.said.len();
+            let size = self.people.len() / 2;
             let person = &mut self.people[number % 2 * size + number / 2 % size];
             let line = format!("{}: {text}", person.name);
             writeln!(person.orders, "say {number} {line}")?;
@@ -330,7 +335,8 @@ impl Show {
     }
 
     fn picture(&self) -> Vec<String> {
-        let (seconds, links) = (self.started.elapsed().as_secs_f32(), self.links_across());
+        let seconds = self.started.elapsed().as_secs_f32();
+        let links = self.links_across();
         let (upper, lower) = self.people.split_at(self.people.len() / 2);
         let mut lines = vec![
             format!("{BOLD} {}", self.headline),
@@ -347,7 +353,9 @@ impl Show {
             format!("{DIM} {:┈^77}", format!(" {links} links between the halves "))
         });
         lines.extend(lower.iter().take(ROWS).map(|person| self.row(person)));
-        let (members, said, missing) = (self.people.len(), self.said.len(), self.missing());
+        let members = self.people.len();
+        let said = self.said.len();
+        let missing = self.missing();
         lines.push(String::new());
         lines.push(format!("{DIM} {seconds:.1} s   {members} processes   {said} messages   {missing} deliveries missing"));
         lines

@@ -151,7 +151,8 @@ where
 async fn balance() -> Result<[BTreeMap<String, usize>; 2], BoxError> {
     let first = serve("first", &[]).await?;
     let seeds = [first.local_addr()];
-    let (_second, third) = (serve("second", &seeds).await?, serve("third", &seeds).await?);
+    let _second = serve("second", &seeds).await?;
+    let third = serve("third", &seeds).await?;
     let client = gossip_tokio::bind("127.0.0.1:0").cluster("tower").seeds(seeds).start().await?;
     client.until(|node| node.live_peer_count() == 3).await;
 

@@ -48,7 +48,8 @@ async fn timeout_of_ready_follows_the_paused_clock() {
     let start = || gossip_tokio::bind("127.0.0.1:0").cluster("paused");
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let node = start().seeds([silent.local_addr().unwrap()]).start().await.unwrap();
-    let (begin, timeout) = (Instant::now(), Duration::from_millis(600_123));
+    let begin = Instant::now();
+    let timeout = Duration::from_millis(600_123);
     assert_eq!(node.ready(timeout).await, Err(NotReady::NoMember));
     let late = begin.elapsed().checked_sub(timeout).expect("it does not end early");
     assert!(late <= Duration::from_millis(2), "{late:?}");

@@ -108,7 +108,8 @@ impl<A: PartialEq, T> Background<A, T> {
     pub(crate) fn push(&mut self, to: A, datagram: T, weight: usize) {
         let index = self.destinations.iter().position(|destination| destination.to == to);
         let index = index.unwrap_or_else(|| {
-            let (waiting, deficit) = (VecDeque::new(), self.quantum);
+            let waiting = VecDeque::new();
+            let deficit = self.quantum;
             self.destinations.push_back(Destination { to, waiting, weight: 0, deficit });
             self.destinations.len() - 1
         });
@@ -156,7 +157,8 @@ impl<A: PartialEq, T> Background<A, T> {
 
     pub(crate) fn clear(&mut self) {
         self.destinations.clear();
-        (self.weight, self.waiting) = (0, 0);
+        self.weight = 0;
+        self.waiting = 0;
     }
 }
 

@@ -83,8 +83,8 @@ impl<P, T: Copy> Sender<P, T> {
             let keeps_up =
                 |path: &&Path<T>| !path.is_silent() && !path.queue.is_behind(self.newest_served);
             let paths = self.paths.iter().map(|(_, path)| &**path).filter(keeps_up);
-            let (bytes, window) =
-                (paths.map(|it| it.queue.bytes).sum::<u64>(), &self.uplink.window);
+            let bytes = paths.map(|it| it.queue.bytes).sum::<u64>();
+            let window = &self.uplink.window;
             self.backlog = (bytes * window.rtt / window.in_flight.max(window.size / 2), now);
         }
     }

@@ -26,7 +26,8 @@ impl BlackHoleDetector {
 
     pub(super) fn on_ack(&mut self, bytes: u64) {
         if bytes >= self.lost_bytes {
-            (self.losses, self.lost_bytes) = (0, 0);
+            self.losses = 0;
+            self.lost_bytes = 0;
         }
     }
 

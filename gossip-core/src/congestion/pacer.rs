@@ -16,9 +16,10 @@ pub(crate) struct Pacer {
 impl Pacer {
     /// Counts bytes that leave at a rate in bytes per second.
     pub(crate) fn spend(&mut self, now: Instant, bytes: u64, rate: u64) {
-        let (work, rate) = (bytes * SECOND + self.remainder.min(rate), rate.max(1));
-        (self.drained_at, self.remainder) =
-            (after(self.drained_at.max(now), work / rate), work % rate);
+        let work = bytes * SECOND + self.remainder.min(rate);
+        let rate = rate.max(1);
+        self.drained_at = after(self.drained_at.max(now), work / rate);
+        self.remainder = work % rate;
     }
 
     /// Spends bytes unless they come more than a `burst` ahead of the rate. Returns whether it did.

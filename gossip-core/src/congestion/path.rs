@@ -204,8 +204,8 @@ impl<T: Copy> Path<T> {
     pub(super) fn cost(&self, now: Instant, uplink: &Uplink) -> Cost {
         let CongestionWindow { datagram_size, in_flight, queueing_delay, acked_at, .. } =
             self.window;
-        let (limit, bytes) =
-            (self.in_flight_limit(now, true).max(datagram_size), in_flight + self.queue.bytes);
+        let limit = self.in_flight_limit(now, true).max(datagram_size);
+        let bytes = in_flight + self.queue.bytes;
         let local = bytes.saturating_sub(limit) * self.rtt.conservative() / limit;
         let latest = self.rtt.latest_queueing_delay();
         let downlink = queueing_delay.max(latest).saturating_sub(uplink.window.queueing_delay);
@@ -275,7 +275,8 @@ impl<T: Copy> Path<T> {
         uplink: &mut Uplink,
     ) -> Option<Micros> {
         self.black_hole.on_ack(packet.bytes());
-        let (rtt, shared) = (self.rtt.latest, uplink.window.queueing_delay);
+        let rtt = self.rtt.latest;
+        let shared = uplink.window.queueing_delay;
         if rtt == 0 {
             return None;
         }
@@ -307,7 +308,8 @@ impl<T: Copy> Path<T> {
         } else if micros_between(*self.starved_since.get_or_insert(now), now) > RAISE_MIN_RTT_AFTER
         {
             self.rtt.raise_min(delay / 2);
-            (self.starved_since, self.window.queueing_delay) = (None, 0);
+            self.starved_since = None;
+            self.window.queueing_delay = 0;
         }
     }
 

@@ -26,7 +26,9 @@ pub(super) struct Queue<T> {
 
 impl<T: Copy> Queue<T> {
     pub(super) fn new() -> Self {
-        let (small, bulk, late) = (VecDeque::new(), VecDeque::new(), VecDeque::new());
+        let small = VecDeque::new();
+        let bulk = VecDeque::new();
+        let late = VecDeque::new();
         Self { small, bulk, late, bytes: 0, own: [0; 2] }
     }
 

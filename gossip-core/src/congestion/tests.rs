@@ -37,8 +37,9 @@ impl Bench {
 
     fn packet(&mut self, is_bulk: bool) -> Packet<u32> {
         self.last += 1;
-        let (id, since, bytes) =
-            (id(self.last), self.now, if is_bulk { DATAGRAM as u32 } else { 100 });
+        let id = id(self.last);
+        let since = self.now;
+        let bytes = if is_bulk { DATAGRAM as u32 } else { 100 };
         Packet {
             is_repair: false,
             id,

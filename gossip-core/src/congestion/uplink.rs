@@ -127,7 +127,8 @@ impl Uplink {
 
     /// Handles an ack. Returns whether its queueing delay has an external cause: a longer route, or cross traffic.
     pub(super) fn on_ack(&mut self, sample: &Sample) -> bool {
-        let (now, is_long) = (sample.now, sample.queueing_delay > LONG_DELAY);
+        let now = sample.now;
+        let is_long = sample.queueing_delay > LONG_DELAY;
         let was_idle = micros_between(self.window.acked_at, now) > DELAY_LIFETIME;
         self.window.on_ack(sample, TARGET_DELAY);
         let is_probe = self.probe_rtt == ProbeRtt::Sent(sample.number);
@@ -148,7 +149,8 @@ impl Uplink {
         if !is_long || was_idle {
             self.low_delay_at = now;
         } else if is_due && !self.is_competing(after(now, DELAY_LIFETIME)) {
-            (self.probe_rtt, self.low_delay_at) = (ProbeRtt::Draining, now);
+            self.probe_rtt = ProbeRtt::Draining;
+            self.low_delay_at = now;
         }
         is_probe && is_long
     }

@@ -126,10 +126,12 @@ impl CongestionWindow {
     /// Handles an ack. The window aims at a `target` queueing delay, plus two datagrams.
     pub(super) fn on_ack(&mut self, sample: &Sample, target: Micros) {
         let &Sample { number, next_number, rtt, queueing_delay, .. } = sample;
-        (self.largest_acked, self.acked_at) = (self.largest_acked.max(number), sample.now);
+        self.largest_acked = self.largest_acked.max(number);
+        self.acked_at = sample.now;
         self.loss_rate -= self.loss_rate.div_ceil(64);
         if self.rtt == 0 {
-            (self.rtt, self.round.last) = (rtt.max(1), next_number);
+            self.rtt = rtt.max(1);
+            self.round.last = next_number;
         }
         let is_uncongested = queueing_delay < target && self.loss_rate < HEAVY_LOSS;
         if self.is_in_slow_start() && self.round.is_limited && is_uncongested {
@@ -137,11 +139,13 @@ impl CongestionWindow {
             self.size = MAX_WINDOW_BYTES.min(self.size + growth);
         }
         let round = &mut self.round;
-        (round.samples, round.rtt_sum) = (round.samples + 1, round.rtt_sum + rtt);
+        round.samples = round.samples + 1;
+        round.rtt_sum = round.rtt_sum + rtt;
         let least = queueing_delay.min(round.min_delay.unwrap_or(Micros::MAX));
         round.min_delay = Some(least);
         if number >= round.last && round.samples >= MIN_SAMPLES {
-            (self.rtt, self.queueing_delay) = ((round.rtt_sum / round.samples).max(1), least);
+            self.rtt = (round.rtt_sum / round.samples).max(1);
+            self.queueing_delay = least;
             self.resize(target, sample.is_competing);
             self.round =
                 Round { last: next_number, max_in_flight: self.in_flight, ..Round::default() };

@@ -75,7 +75,8 @@ impl Display for DetectorEvent {
                 write!(f, "{id:.8} responds over TCP or another stream, but not to datagrams")
             }
             Self::ClockDiffers { id, ahead } => {
-                let (seconds, side) = (ahead.unsigned_abs() / 1_000, side(*ahead));
+                let seconds = ahead.unsigned_abs() / 1_000;
+                let side = side(*ahead);
                 write!(f, "the clock of {id:.8} is {seconds} s {side} the local clock")
             }
             Self::LargeDatagramsLost { id } => {

@@ -115,7 +115,8 @@ mod tests {
 
     #[test]
     fn event_takes_one_line() {
-        let (owner, key) = (NodeId::from_u128(7 << 96), Box::from(&b"service/web"[..]));
+        let owner = NodeId::from_u128(7 << 96);
+        let key = Box::from(&b"service/web"[..]);
         let changed = KeyEvent::Changed { owner: Some(owner), key };
         assert_eq!(changed.to_string(), "key service/web of 00000007 changed");
         let removed = KeyEvent::Removed { owner: None, key: [b'\n'].into() };

@@ -203,7 +203,8 @@ mod tests {
 
     #[test]
     fn single_things_are_singular() {
-        let (topic, origin) = (Topic::new("deploy"), NodeId::from_u128(7 << 96));
+        let topic = Topic::new("deploy");
+        let origin = NodeId::from_u128(7 << 96);
         let gap = TopicEvent::Gap { topic, origin, first: 3, last: 3 };
         assert!(gap.to_string().starts_with("missed message 3 from 00000007"), "{gap}");
         let lagged = [1, 2].map(|lost| Event::<u32>::Lagged { lost }.to_string());

@@ -191,7 +191,8 @@ fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is
     fields.incarnation(incarnation);
     fields.variant("phase", phase);
     let lacks = |group: Group, text| if min & group as u8 == 0 { "" } else { text };
-    let (keys, topics) = (lacks(Group::Keys, ", no keys"), lacks(Group::Topics, ", no topics"));
+    let keys = lacks(Group::Keys, ", no keys");
+    let topics = lacks(Group::Topics, ", no topics");
     fields.fixed("minimum minor version", 1, format_args!("{}{keys}{topics}", min & 0x3f));
     fields.fixed("maximum minor version", 1, max);
     fields.address(address, is_wide);

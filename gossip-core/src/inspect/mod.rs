@@ -112,7 +112,8 @@ impl Inspector {
         let cluster = bytes[1..].first_chunk().copied().ok_or(Reject::TooShort)?;
         let attempt = |channel: &Channel| {
             // Replay protection decrypts the same bytes only once.
-            let (mut seal, mut bytes) = (self.seal.clone(), bytes.to_vec());
+            let mut seal = self.seal.clone();
+            let mut bytes = bytes.to_vec();
             let opened = seal.open(Instant::ORIGIN, &mut bytes, cluster, *channel, 0)?;
             Ok(opened.messages.to_vec())
         };
@@ -129,7 +130,8 @@ impl Content {
         channels: &[Channel],
     ) -> Result<(), Reject> {
         let (envelope, rest) = bytes.split_at_checked(ENVELOPE).ok_or(Reject::TooShort)?;
-        let (version, flags) = (envelope[0] >> 4, envelope[0] & 15);
+        let version = envelope[0] >> 4;
+        let flags = envelope[0] & 15;
         self.around = fields::envelope(envelope);
         match envelope[0] {
             SEALED => {

@@ -46,7 +46,8 @@ impl<A: Address> Node<A> {
         datagram: &mut [u8],
     ) -> Result<(), Reject> {
         self.advance(now);
-        let (from, len) = (from.clone().canonical(), datagram.len());
+        let from = from.clone().canonical();
+        let len = datagram.len();
         let opened =
             self.open(datagram, MAX_DATAGRAM, Channel::Datagram).inspect_err(|reject| {
                 if matches!(reject, Reject::Cluster | Reject::UnknownKey(_) | Reject::Version(_)) {
@@ -104,7 +105,8 @@ impl<A: Address> Node<A> {
     ) -> Result<(), Reject> {
         self.advance(now);
         reply.clear();
-        let (max_frame, len) = (self.config().requests.frame_limit(), frame.len());
+        let max_frame = self.config().requests.frame_limit();
+        let len = frame.len();
         let opened = self.open(frame, max_frame, Channel::Request)?;
         let state = &mut self.membership.state;
         state.stats.traffic.requests_received += 1;
@@ -113,7 +115,8 @@ impl<A: Address> Node<A> {
         let mut source = Source::new(&state.table, &from, &opened.content, Via::Request);
         let mut answer = Reply::new(&source, 0, core::mem::take(&mut self.reply_drafts));
         self.receive(&opened, &mut source, &mut answer);
-        let (mut drafts, channel) = (answer.drafts, Channel::Reply(opened.content.tag));
+        let mut drafts = answer.drafts;
+        let channel = Channel::Reply(opened.content.tag);
         self.write_frame(
             reply,
             (&from, source.member),
@@ -141,7 +144,8 @@ impl<A: Address> Node<A> {
         frame: &mut [u8],
     ) -> Result<(), Reject> {
         self.advance(now);
-        let (max_frame, len) = (self.config().requests.max_frame, frame.len());
+        let max_frame = self.config().requests.max_frame;
+        let len = frame.len();
         let Some(channel) = self.membership.state.transport.requests.channel_of_reply(id) else {
             self.membership.state.stats.rejected.unexpected += 1;
             return Err(Reject::Unexpected);
@@ -317,7 +321,8 @@ impl<A: Address> Node<A> {
         let learned = |stats: &Stats| stats.members.records_learned + stats.keys.learned;
         let before = learned(self.stats());
         let mut reply = Reply::new(source, 0, Vec::new());
-        let (mut end, mut is_acked) = (None, false);
+        let mut end = None;
+        let mut is_acked = false;
         for (kind, body) in route::news(opened.content.messages, opened.known) {
             if let Ok((set, RepairMessage::SyncEnd(message))) = RepairMessage::read(kind, body) {
                 end = request.compares(set).then_some(message);

@@ -478,7 +478,8 @@ mod tests {
 
     /// Writes values of this length until one is refused. Returns the text of the limit.
     fn refusal(scope: Scope, len: usize, set: impl FnOnce(&mut Config)) -> String {
-        let (mut node, value) = (node(Config::lan().with(set)), vec![0; len]);
+        let mut node = node(Config::lan().with(set));
+        let value = vec![0; len];
         let mut keys = (0_u32..).map(u32::to_le_bytes);
         let key = keys.find(|key| node.set_key(NOW, scope, key, &value, None).is_err()).unwrap();
         node.keys().exceeded_limit(scope, &key, &value).unwrap().to_string()
@@ -519,12 +520,15 @@ mod tests {
             let mut exported = Vec::new();
             other.export_shared_keys(NOW, &mut exported);
             let mut node = node(Config::lan().with(|config| {
-                (config.keys.max, config.keys.max_bytes) = (6, 2_000);
-                (config.keys.max_per_member, config.keys.max_bytes_per_member) = (3, 1_024);
+                config.keys.max = 6;
+                config.keys.max_bytes = 2_000;
+                config.keys.max_per_member = 3;
+                config.keys.max_bytes_per_member = 1_024;
             }));
             node.restore_shared_keys(NOW, &exported, Duration::ZERO).unwrap();
             for (is_own, key, len) in writes {
-                let (scope, key) = (if is_own { Scope::Own } else { Scope::Shared }, [b'k', key]);
+                let scope = if is_own { Scope::Own } else { Scope::Shared };
+                let key = [b'k', key];
                 let Some(value) = len.map(|len| vec![0; len]) else {
                     node.remove_key(NOW, scope, &key).unwrap();
                     continue;

@@ -37,7 +37,9 @@ pub struct Local<A> {
 impl<A> Local<A> {
     /// Creates a description with an empty cluster name, no metadata and no encryption keys.
     pub fn new(id: NodeId, epoch: Epoch, address: A) -> Self {
-        let (cluster, meta, key_ring) = (String::new(), Vec::new(), KeyRing::default());
+        let cluster = String::new();
+        let meta = Vec::new();
+        let key_ring = KeyRing::default();
         Self { id, epoch, address, cluster, meta, key_ring, identity: None }
     }
 

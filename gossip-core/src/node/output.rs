@@ -98,8 +98,10 @@ impl<A: Address> Node<A> {
     /// [`handle_foreign`](Self::handle_foreign).
     #[must_use]
     pub fn empty_frame(&mut self) -> Vec<u8> {
-        let (mut frame, state) = (Vec::new(), &mut self.membership.state);
-        let (own, envelopes) = (state.table.local(), self.attached.envelopes());
+        let mut frame = Vec::new();
+        let state = &mut self.membership.state;
+        let own = state.table.local();
+        let envelopes = self.attached.envelopes();
         let envelope =
             envelopes.begin(state, (&own.member.claim.address, None), None, Channel::Request);
         Writer::frame(&mut frame, state.config.requests.max_frame, envelope, own.short).finish();
@@ -135,7 +137,8 @@ impl<A: Address> Node<A> {
             count(&mut state.stats, &sent);
             state.stats.traffic.datagrams_sent += 1;
             state.stats.traffic.datagram_bytes_sent += len as u64;
-            let (to, outbox) = (out.to.clone(), &mut state.transport.outbox);
+            let to = out.to.clone();
+            let outbox = &mut state.transport.outbox;
             if is_bulk {
                 let congested = self
                     .attached

@@ -76,7 +76,8 @@ impl<A: Address> Node<A> {
 
     /// Iterates over the members that can own keys.
     pub(crate) fn candidates(&self) -> impl Iterator<Item = &Member<A>> {
-        let (own, stopped) = (self.local().id, self.membership.state.is_stopped);
+        let own = self.local().id;
+        let stopped = self.membership.state.is_stopped;
         self.members().filter(move |member| match member.status() {
             _ if stopped && member.id == own => false,
             Status::Up | Status::Suspect => true,

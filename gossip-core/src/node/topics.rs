@@ -81,7 +81,9 @@ impl<A: Address> Node<A> {
         let events = &mut self.membership.state.events;
         let Report::Message(..) = events.peek()? else { return None };
         let Report::Message(origin, whole) = events.pop()? else { return None };
-        let (topic, sequence, hops) = (whole.topic, whole.number, whole.hops);
+        let topic = whole.topic;
+        let sequence = whole.number;
+        let hops = whole.hops;
         let payload = whole.payload.into_shared();
         Some(crate::TopicMessage { topic, origin, sequence, hops, payload })
     }

@@ -55,8 +55,8 @@ impl<A: Address> Node<A> {
     /// ```
     #[must_use]
     pub fn nearest(&self, mut fits: impl FnMut(&Member<A>) -> bool) -> Vec<&Member<A>> {
-        let (own, here) =
-            (self.local().id, self.membership.state.table.zone_from_tag(self.local()));
+        let own = self.local().id;
+        let here = self.membership.state.table.zone_from_tag(self.local());
         let scores = Scores::of(own.as_bytes());
         let up = self.candidates().filter(|member| member.status() == Status::Up);
         let mut members: Vec<_> = up.filter(|member| fits(member)).collect();

@@ -74,7 +74,8 @@ impl<A: Address> Envelopes<A> for Seal {
         channel: Channel,
     ) -> Result<Unsealed<'b>, Reject> {
         if bytes.first() == Some(&SEALED) {
-            let (cluster, generation_tag) = (state.transport.mark.tag, state.table.local_tag());
+            let cluster = state.transport.mark.tag;
+            let generation_tag = state.table.local_tag();
             let opened = self.open(state.now, bytes, cluster, channel, generation_tag)?;
             state.stats.seal.opened += 1;
             return Ok(opened);
@@ -90,7 +91,8 @@ impl<A: Address> Envelopes<A> for Seal {
         answered: Option<Protection>,
         channel: Channel,
     ) -> Envelope {
-        let (table, mark) = (&state.table, state.transport.mark);
+        let table = &state.table;
+        let mark = state.transport.mark;
         let slot = to.and_then(|id| table.get(&id));
         let generation_tag = |slot: &Slot<A>| {
             (slot.short, table.target_tag(&slot.member.id, slot.member.incarnation()))
@@ -126,7 +128,8 @@ impl<A: Address> Envelopes<A> for Seal {
 /// behind a NAT. All other addresses share the second: anybody can replay or redirect a query from there, and a session
 /// for each would flush the member's replay windows.
 fn session_selector<A: Address>(table: &Table<A>, member: &Member<A>, address: &A) -> u64 {
-    let (hash, claimed) = (table.address_hash(address), &member.claim.address);
+    let hash = table.address_hash(address);
+    let claimed = &member.claim.address;
     if address == claimed {
         hash
     } else if table.proofs.as_ref().is_some_and(|proofs| proofs.answers_from(&member.id, hash)) {

@@ -33,7 +33,8 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new(entropy: &[u8], process: &[u8]) -> Self {
-        let (mut secret, mut name) = ([0; 32], [0; 6]);
+        let mut secret = [0; 32];
+        let mut name = [0; 6];
         derive(entropy, &[b"gossip session", process], &mut secret);
         derive(&secret, &[b"gossip session name"], &mut name);
         Self { secret: HashKey::of_bytes(&secret), name, datagrams: 0, frames: 0 }

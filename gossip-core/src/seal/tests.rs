@@ -138,7 +138,8 @@ fn recorded_bytes_are_refused_after_many_sessions() {
         };
         let mut node = start("receiver");
         let mut take = |at: u64, bytes: &[u8]| {
-            let (now, mut bytes) = (Instant::from_micros(at), bytes.to_vec());
+            let now = Instant::from_micros(at);
+            let mut bytes = bytes.to_vec();
             node.open(now, &mut bytes, CLUSTER, channel, LIFE).map(|opened| opened.is_for_us)
         };
         let recorded = sealed(&mut start("recorded"), bob(), channel);

@@ -186,7 +186,9 @@ mod tests {
         #[test]
         fn window_equals_set_of_numbers(steps in prop::collection::vec(0u64..400, 1..200)) {
             let mut windows = Windows::<4>::new(1, 1, HashKey::new(1, 2));
-            let (mut seen, mut highest, mut base) = (BTreeSet::new(), 0, 1u64);
+            let mut seen = BTreeSet::new();
+            let mut highest = 0;
+            let mut base = 1u64;
             for step in steps {
                 // Numbers mostly grow, with some that come late.
                 base += step / 8;
@@ -222,8 +224,8 @@ mod tests {
 
     #[test]
     fn replay_passes_only_where_the_memory_admits_a_gap() {
-        let (mut windows, at) =
-            (Windows::<4>::new(10, 50, HashKey::new(1, 2)), Instant::from_micros);
+        let mut windows = Windows::<4>::new(10, 50, HashKey::new(1, 2));
+        let at = Instant::from_micros;
         for session in 0..300 {
             windows.mark(at(session), session, 7);
             for forgotten in (0..session).filter(|known| windows.is_new(*known, 7)) {

@@ -361,7 +361,9 @@ impl Proofs {
         let proof = match self.members.remove(&id) {
             Some(known) => MemberProof { signature, key, certificate, ..known },
             None => {
-                let (since, answers_from, accused) = (now, None, None);
+                let since = now;
+                let answers_from = None;
+                let accused = None;
                 MemberProof { signature, key, certificate, since, answers_from, accused }
             }
         };

@@ -40,7 +40,8 @@ fn signature_covers_statement_cluster_fields_and_data() {
 
 #[test]
 fn admission_takes_listed_or_certified_nodes() {
-    let (authority, node) = (identity(1), identity(7));
+    let authority = identity(1);
+    let node = identity(7);
     let admits = |node: Identity| proofs(node).admits_itself();
     assert!(admits(node.clone()));
     assert!(admits(node.clone().admit(Admission::Listed(Vec::from([node.id()])))));
@@ -56,7 +57,8 @@ fn admission_takes_listed_or_certified_nodes() {
 /// Without an authority a node cannot tell which of two certificates is valid.
 #[test]
 fn changed_certificate_replaces_none() {
-    let (authority, member) = (identity(1), identity(7));
+    let authority = identity(1);
+    let member = identity(7);
     let id = member.id();
     let certificate = authority.certify("vectors", id);
     let rules = [
@@ -83,7 +85,8 @@ fn changed_certificate_replaces_none() {
 #[test]
 fn accusers_with_smallest_short_ids_are_kept() {
     let mut known = proofs(identity(7));
-    let (id, mut incarnation) = (known.identity.id(), Incarnation::default());
+    let id = known.identity.id();
+    let mut incarnation = Incarnation::default();
     known.sign_claim(Instant::ORIGIN, &(), &[]);
     for short in [9, 5, 7, 5, 1, 8, 3] {
         known.add_accuser(&id, incarnation, ShortId(short), [short as u8; 64]);
@@ -109,7 +112,8 @@ fn vector_signed_record() {
         number: 0,
     };
     let address = "192.0.2.1:7946".parse::<core::net::SocketAddr>().unwrap().canonical();
-    let (phase, versions) = (0u8, [0u8, 0]);
+    let phase = 0u8;
+    let versions = [0u8, 0];
     let claim = (incarnation, phase, versions, address);
     known.sign_claim(Instant::ORIGIN, &claim, b"zone=b");
     let cluster = HashKey::of_signed_cluster("vectors");

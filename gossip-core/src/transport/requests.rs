@@ -122,7 +122,8 @@ impl RequestKind {
             &mut Self::Question(id) => Draft::Query(QueryDraft::Question { id }),
             Self::Answer(question) => Draft::Query(QueryDraft::Answer(*question)),
             Self::Payload { target_tag, bytes, .. } => {
-                let (target_tag, bytes) = (*target_tag, core::mem::take(bytes));
+                let target_tag = *target_tag;
+                let bytes = core::mem::take(bytes);
                 Draft::Direct(DirectDraft::Payload { target_tag, bytes, number: 0 })
             }
         }
@@ -259,7 +260,8 @@ impl Requests {
             request.frame_number = Some(frame_number);
             let Some(Slot { member, .. }) = table.get(&request.to) else { continue };
             let draft = request.kind.take_draft(table.target_tag(&member.id, member.incarnation()));
-            let (to, deadline) = (member.claim.address.clone(), request.deadline);
+            let to = member.claim.address.clone();
+            let deadline = request.deadline;
             return Some((Request { id, to, deadline }, member.id, draft));
         }
     }

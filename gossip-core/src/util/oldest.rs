@@ -8,7 +8,8 @@ use crate::Instant;
 /// code than a selection by comparisons, which counts on a microcontroller.
 pub(crate) fn nth_time(times: &[Instant], rank: usize) -> Instant {
     let micros = || times.iter().map(|time| time.as_micros());
-    let (mut low, mut high) = (micros().min().unwrap_or(0), micros().max().unwrap_or(0));
+    let mut low = micros().min().unwrap_or(0);
+    let mut high = micros().max().unwrap_or(0);
     while low < high {
         let middle = low.midpoint(high);
         if micros().filter(|time| *time <= middle).count() > rank {

@@ -50,8 +50,8 @@ pub(crate) fn find_number<T>(
     };
     let from_front = number.checked_sub(number_of(&queue[0])).ok_or(0usize)?;
     let last = queue.len() as u64 - 1;
-    let (mut low, mut high) =
-        (last.saturating_sub(from_back) as usize, last.min(from_front) as usize);
+    let mut low = last.saturating_sub(from_back) as usize;
+    let mut high = last.min(from_front) as usize;
     if let Some(index) = [low, high].into_iter().find(|index| number_of(&queue[*index]) == number) {
         return Ok(index);
     }

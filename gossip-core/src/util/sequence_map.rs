@@ -79,7 +79,8 @@ impl<T> SequenceMap<T> {
 
     /// Iterates over the values in a range of keys.
     pub(crate) fn range(&self, keys: Range<u64>) -> impl DoubleEndedIterator<Item = &T> {
-        let (start, end) = (keys.start, keys.end.max(keys.start));
+        let start = keys.start;
+        let end = keys.end.max(keys.start);
         let (Ok(low) | Err(low)) = self.find_page(start);
         let (Ok(high) | Err(high)) = self.find_page(end).map(|index| index + 1);
         (low..high).flat_map(move |index| {
@@ -168,7 +169,8 @@ mod tests {
         fn behaves_like_an_ordered_set(
             steps in prop::collection::vec((prop::bool::weighted(0.7), key(), key()), 0..300),
         ) {
-            let (mut map, mut model) = (SequenceMap::new(), BTreeSet::new());
+            let mut map = SequenceMap::new();
+            let mut model = BTreeSet::new();
             for (is_insertion, key, other) in steps {
                 if is_insertion {
                     map.insert(key, key);

@@ -129,7 +129,8 @@ impl<'b> Writer<'b> {
 
     /// Does the work of [`put`](Self::put), once for all types of bodies.
     fn put_with(&mut self, kind: u8, body: Body<'_>) -> bool {
-        let (start, limit) = (self.len, self.limit);
+        let start = self.len;
+        let limit = self.limit;
         loop {
             let bytes = self.bytes_mut();
             let end = limit.min(bytes.len());
@@ -151,7 +152,8 @@ impl<'b> Writer<'b> {
 
     /// Drops all messages since a [`save`](Self::save).
     pub(crate) fn restore(&mut self, (len, sent): (usize, Sent)) {
-        (self.len, self.sent) = (len, sent);
+        self.len = len;
+        self.sent = sent;
     }
 
     fn count(&mut self, kind: u8) {
@@ -177,7 +179,8 @@ impl<'b> Writer<'b> {
     /// Writes the check, or leaves room for the authentication tag. Returns the number of bytes, and the number of
     /// messages of each kind.
     pub(crate) fn finish(mut self) -> (usize, Sent) {
-        let (len, end) = (self.len, self.len());
+        let len = self.len;
+        let end = self.len();
         if let Buffer::Frame(bytes) = &mut self.buffer {
             bytes.resize(end, 0);
         }
@@ -210,7 +213,8 @@ fn encode(space: &mut [u8], kind: u8, body: Body<'_>) -> Option<usize> {
     let start = 2;
     let len = body(space.get_mut(start..)?)?;
     if len < 0x80 {
-        (space[0], space[1]) = (kind, len as u8);
+        space[0] = kind;
+        space[1] = len as u8;
         return Some(start + len);
     }
     let mut prefix = [0; 5];

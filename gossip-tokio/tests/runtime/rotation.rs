@@ -123,7 +123,8 @@ fn until(nodes: &[Gossip], condition: impl Fn(&Node) -> bool + Clone + Send + 's
 /// Publishes numbers and counts them in a key, until it is time to be quiet or the node stops. Returns the
 /// count.
 async fn publish_loop(node: Gossip, is_quiet: Arc<AtomicBool>) -> u64 {
-    let (topic, mut pace) = (node.topic(TOPIC), interval(PUBLISH_INTERVAL));
+    let topic = node.topic(TOPIC);
+    let mut pace = interval(PUBLISH_INTERVAL);
     let mut count = 0u64;
     while !is_quiet.load(Ordering::Relaxed) && topic.publish(count.to_be_bytes()).await.is_ok() {
         count += 1;
@@ -162,7 +163,8 @@ fn failed(mut events: Events) -> Vec<NodeId> {
 #[test]
 fn rotation_under_traffic_loses_nothing() {
     let [old, new] = [(); 2].map(|()| generate_key(Suite::default()).unwrap());
-    let (before, after) = (old.id(), new.id());
+    let before = old.id();
+    let after = new.id();
     let cluster = Cluster::start(&old);
     let nodes = &cluster.nodes;
     nodes.iter().for_each(|node| node.seal().add(new.clone()).unwrap());

@@ -51,7 +51,8 @@ async fn proxy_that_cuts_connections_causes_no_suspicion_and_no_gap() {
 async fn stalled_member_has_a_bounded_queue_and_delays_no_other() {
     let network = Network::new(1);
     let nodes = cluster(&network, 4).await;
-    let (mut events, mut subscription) = (nodes[0].events(), nodes[1].topic("bulk").subscribe());
+    let mut events = nodes[0].events();
+    let mut subscription = nodes[1].topic("bulk").subscribe();
     network.partition([address(4)]);
     let mut longest_queue = 0;
     for _ in 0..2_000 {
@@ -101,7 +102,8 @@ async fn cluster_forms_although_a_dial_outlasts_the_queue() {
     let nodes = try_join_all(
         (1..=12).map(|number| slow.node(&network, number).config(Config::wan()).start()),
     );
-    let (nodes, begin) = (nodes.await.unwrap(), Instant::now());
+    let nodes = nodes.await.unwrap();
+    let begin = Instant::now();
     converge(&nodes).await;
     assert!(begin.elapsed() < Duration::from_secs(15), "{:?}", begin.elapsed());
     assert!(nodes.iter().all(|node| metric(node, "failed") == 0));
@@ -137,7 +139,9 @@ async fn stopping_node_serves_nothing_while_it_drains_and_drops_its_transport() 
     for _ in 0..200 {
         nodes[0].send(nodes[2].id(), &[0; 1_000], Delivery::Datagram).unwrap();
     }
-    let (_inbox, begin, stopping) = (nodes[0].events(), Instant::now(), nodes[0].shutdown());
+    let _inbox = nodes[0].events();
+    let begin = Instant::now();
+    let stopping = nodes[0].shutdown();
     sleep(Duration::from_millis(300)).await;
     assert!(
         nodes[1].send_reliable(nodes[0].id(), "late", Duration::from_millis(500)).await.is_err()

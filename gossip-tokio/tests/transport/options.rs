@@ -16,7 +16,8 @@ pub(crate) async fn error(builder: Builder) -> TransportError {
 #[tokio::test]
 async fn contradicting_options_are_refused() {
     let port = || Network::new(1).listen(address(1)).unwrap();
-    let (bound, unbound) = (|| bind("127.0.0.1:0"), || unbound(address(1)));
+    let bound = || bind("127.0.0.1:0");
+    let unbound = || unbound(address(1));
     assert_eq!(error(unbound()).await, TransportError::Missing);
     assert_eq!(error(bound().udp(UdpMode::Off)).await, TransportError::Missing);
     assert_eq!(error(unbound().over(Tcp::new())).await, TransportError::NeedsSocket);

@@ -21,7 +21,8 @@ async fn join_as(claimed: SocketAddr, node: &Gossip, keys: KeyRing) -> TcpStream
     let local = local.cluster("hello").key_ring(keys);
     let mut joiner = Node::new(Instant::ORIGIN, local, Config::lan(), [1; 32]).unwrap();
     joiner.join(Instant::ORIGIN, [node.local_addr()]);
-    let (mut bytes, mut buf) = (Vec::new(), [0; 1_500]);
+    let mut bytes = Vec::new();
+    let mut buf = [0; 1_500];
     write_hello(&mut bytes, claimed);
     write_datagram(&mut bytes, joiner.poll_transmit(Instant::ORIGIN, &mut buf).unwrap().bytes);
     let mut stream = TcpStream::connect(node.local_addr()).await.unwrap();

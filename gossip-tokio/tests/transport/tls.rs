@@ -29,7 +29,8 @@ fn expire(params: &mut CertificateParams) {
 
 /// Lets one node dial another. Returns the reason for the refusal, as the dialer or the listener gives it.
 async fn reason(dialer: Builder, listener: Builder, asks_dialer: bool) -> String {
-    let (dialer, listener) = (dialer.start().await.unwrap(), listener.start().await.unwrap());
+    let dialer = dialer.start().await.unwrap();
+    let listener = listener.start().await.unwrap();
     let mut events = if asks_dialer { dialer.events() } else { listener.events() };
     let _joining = dialer.join([listener.local_addr()]);
     let (_, reason) = refusal(&mut events).await;
@@ -77,7 +78,8 @@ async fn server_that_asks_for_no_certificate_accepts_nobody() {
 #[tokio::test]
 async fn peers_with_and_without_tls_are_told_apart() {
     let authority = Authority::new("orders");
-    let (tls, tcp) = (|| bind().over(valid(&authority)), || bind().over(Tcp::new()));
+    let tls = || bind().over(valid(&authority));
+    let tcp = || bind().over(Tcp::new());
     assert_eq!(reason(tcp(), tls(), false).await, "the peer does not use TLS");
     assert_eq!(reason(tls(), tcp(), false).await, "the peer uses TLS, and this node does not");
     let hasty = gossip_tokio::Config::local();
@@ -94,7 +96,8 @@ async fn malformed_name_is_refused_at_the_start() {
 
 #[tokio::test]
 async fn reload_takes_effect_in_a_running_node() {
-    let (old, new) = (Authority::new("old"), Authority::new("new"));
+    let old = Authority::new("old");
+    let new = Authority::new("new");
     let rotating = valid(&old);
     let first = bind().over(rotating.clone()).start().await.unwrap();
     let second = bind().over(valid(&new)).start().await.unwrap();

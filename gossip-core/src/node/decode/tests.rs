@@ -87,7 +87,9 @@ fn alice() -> Record<SocketAddr, &'static [u8]> {
 fn bob() -> Record<SocketAddr, &'static [u8]> {
     let address = "[2001:db8::2]:443".parse().unwrap();
     let incarnation = incarnation(300);
-    let (phase, versions, meta) = (Phase::Up, [0, 2], &b"zone=b"[..]);
+    let phase = Phase::Up;
+    let versions = [0, 2];
+    let meta = &b"zone=b"[..];
     let claim = Claim { incarnation, phase, versions, address, meta };
     let accusation = accused(incarnation, Level::Dead, &[4, 3, 2, 1]);
     Record { round: 255, age: 90_000, id: BOB, claim, accusation, behind: &[] }
@@ -428,7 +430,8 @@ fn vectors_of_heads() {
     let check = |vector, message: HeadsMessage<'_>| {
         check_put(vector, HEADS, &message, Message::Broadcast(BroadcastMessage::Heads(message)));
     };
-    let (origin, salt) = (copy().origin, 0x2a);
+    let origin = copy().origin;
+    let salt = 0x2a;
     let sum = HeadsMessage::Sum { sum: hash(origin, 300, 0).to_le_bytes(), horizon: 0 };
     check(include_str!("../../../tests/vectors/heads_sum.hex"), sum);
     let hashes = Items(&(hash(origin, 300, salt) as u16).to_le_bytes());
@@ -475,7 +478,8 @@ fn vector_question() {
 #[test]
 fn vector_call() {
     let vector = include_str!("../../../tests/vectors/call.hex");
-    let (topic, call) = (Topic::new("deploy"), Some(Call { target_tag: 0x4847_4645, slot: 3 }));
+    let topic = Topic::new("deploy");
+    let call = Some(Call { target_tag: 0x4847_4645, slot: 3 });
     let question = Question { id: NONCE, topic, spread: 0, timeout: 1_000, payload: b"v?", call };
     check_put(vector, QUESTION, &question, Message::Query(QueryMessage::Question(question)));
 }
@@ -652,7 +656,8 @@ fn every_message<'a>(
     record: &Record<SocketAddr, &'static [u8]>,
     bytes: &'a [u8],
 ) -> [Message<'a, SocketAddr>; 38] {
-    let (id, record_incarnation) = (record.id, record.claim.incarnation);
+    let id = record.id;
+    let record_incarnation = record.claim.incarnation;
     let mut record: Record<SocketAddr, &'a [u8]> = record.clone();
     record.claim.meta = &bytes[..bytes.len().min(MAX_META)];
     let set = if flag { Set::Keys } else { Set::Members };

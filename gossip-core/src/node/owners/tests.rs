@@ -70,7 +70,8 @@ fn weighted_owners_equal_stored_table() {
 fn join_moves_only_keys_of_newcomer() {
     let tags = |index| [("zone", format!("{}", index % 3)), ("size", "2".into())];
     for members in [2, 3, 10, 50] {
-        let (before, after) = (cluster(members - 1, tags), cluster(members, tags));
+        let before = cluster(members - 1, tags);
+        let after = cluster(members, tags);
         let mut moved = 0;
         for key in (0..KEYS / 4).map(u32::to_le_bytes) {
             let [before, after] = [&before, &after]

@@ -79,11 +79,14 @@ fn ping_for_another_sum_has_room_with_encryption() {
     let key = crate::SealKey::new(crate::Suite::default(), [7; 32]);
     let config = datagrams_only();
     let mut cluster = cluster::Cluster::with(&config, 2, |_, local| local.key_ring(key.clone()));
-    let (now, to, mut buf) = (cluster.now, cluster.id(1), [0; 1_200]);
+    let now = cluster.now;
+    let to = cluster.id(1);
+    let mut buf = [0; 1_200];
     let [sender, node] = &mut cluster.nodes[..] else { unreachable!() };
     let table = &node.membership.state.table;
     let target_tag = table.target_tag(&to, node.local().incarnation());
-    let (digest, keys) = (table.records.digest(), node.store().records.digest());
+    let digest = table.records.digest();
+    let keys = node.store().records.digest();
     let channel = crate::wire::Channel::Datagram;
     let envelope = sender.envelope(Some(to), None, channel);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, sender.own_id());
@@ -140,7 +143,8 @@ fn large_datagrams(is_genuine: bool, datagram: impl Fn(&Node<u32>, u32) -> Vec<u
 fn spoofed_packets_draw_a_bounded_number_of_datagrams() {
     for repeats in [1, 10] {
         let question = |node: &Node<u32>, round| {
-            let (id, topic) = (round / repeats, Topic::new("large"));
+            let id = round / repeats;
+            let topic = Topic::new("large");
             let question =
                 Question { id, topic, spread: 0, timeout: 2_000, payload: &[], call: None };
             forge(node, 1, |writer| assert!(writer.put(QUESTION, &question)))
@@ -157,7 +161,8 @@ fn spoofed_packets_draw_a_bounded_number_of_datagrams() {
 fn question_from_behind_a_nat_earns_a_ping_once_the_quota_is_spent() {
     let mut node = taught(1, datagrams_only());
     let mut ask = |id| {
-        let (topic, before) = (Topic::new("declined"), node.stats().sent.detector.ping);
+        let topic = Topic::new("declined");
+        let before = node.stats().sent.detector.ping;
         let question = Question { id, topic, spread: 0, timeout: 2_000, payload: &[], call: None };
         let mut datagram = forge(&node, 1, |writer| assert!(writer.put(QUESTION, &question)));
         let now = at(u64::from(id) * 100);

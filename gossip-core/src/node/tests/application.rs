@@ -50,7 +50,8 @@ fn live_members_leave_out_departed_ones() {
 
 #[test]
 fn messages_share_their_payloads_and_keep_their_place_among_events() {
-    let (mut node, topic) = (node(0, Config::lan()), Topic::new("news"));
+    let mut node = node(0, Config::lan());
+    let topic = Topic::new("news");
     node.subscribe(topic);
     let publish = |node: &mut Node<u32>, payload: &[u8]| {
         node.publish(at(1), topic, payload, Order::Fifo).unwrap();

@@ -54,8 +54,8 @@ const ON_CLAIMS: [Attack; 12] = [
         (0..24).for_each(|number| introduce(cluster, number, 0));
     }),
     ("ids that stand before a victim in all rings", |cluster| {
-        let (table, victim) =
-            (&cluster.nodes[LIAR].membership.state.table, cluster.nodes[VICTIM].own_id());
+        let table = &cluster.nodes[LIAR].membership.state.table;
+        let victim = cluster.nodes[VICTIM].own_id();
         let shorts: Vec<_> =
             (0..250).map(|number| table.short(&newcomer(cluster, number).0)).collect();
         for ring in 0..RINGS {
@@ -103,8 +103,8 @@ const ON_TRAFFIC: [Attack; 6] = [
         }
     }),
     ("a flood of payloads", |cluster| {
-        let (from, target_tag) =
-            (cluster.id(2), cluster.nodes[VICTIM].membership.state.table.local_tag());
+        let from = cluster.id(2);
+        let target_tag = cluster.nodes[VICTIM].membership.state.table.local_tag();
         let payload = Payload { from, target_tag, bytes: &[7; 1_000], number: 0 };
         (0..100).for_each(|_| cluster.lie(VICTIM, PAYLOAD, &payload));
     }),
@@ -262,7 +262,8 @@ fn recorded_key_counts_for_its_receiver_alone() {
     let local = Local::new(id(9), Epoch::new(1).unwrap(), 9u32).cluster("test");
     let local = local.key_ring(ring(7));
     let mut other = Node::new(cluster.now, local, datagrams_only(), [9; 32]).unwrap();
-    let (writer, mut buf) = (&mut cluster.nodes[0], [0; 1_200]);
+    let writer = &mut cluster.nodes[0];
+    let mut buf = [0; 1_200];
     writer.set_key(cluster.now, Scope::Shared, b"leader", b"alice", None).unwrap();
     for _ in 0..10 {
         let now = writer.poll_timeout().unwrap();

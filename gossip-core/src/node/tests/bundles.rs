@@ -21,7 +21,9 @@ fn pair(budgets: [usize; 2]) -> [Node<u32>; 2] {
 
 /// Gives all datagrams of a node to the other one. Returns their lengths.
 fn carry(nodes: &mut [Node<u32>; 2], from: u32) -> Vec<usize> {
-    let (now, mut buf, mut lengths) = (nodes[0].membership.state.now, [0; 65_000], Vec::new());
+    let now = nodes[0].membership.state.now;
+    let mut buf = [0; 65_000];
+    let mut lengths = Vec::new();
     while let Some(transmit) = nodes[from as usize].poll_transmit(now, &mut buf) {
         let len = transmit.bytes.len();
         nodes[1 - from as usize].handle_datagram(now, &from, &mut buf[..len]).unwrap();

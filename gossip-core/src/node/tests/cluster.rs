@@ -60,7 +60,9 @@ impl Cluster {
             Node::new(Instant::ORIGIN, local, config.clone(), [index; 32]).unwrap()
         };
         let nodes = (0..count as u8).map(node).collect();
-        let (now, down, outsiders) = (Instant::ORIGIN, Vec::new(), Vec::new());
+        let now = Instant::ORIGIN;
+        let down = Vec::new();
+        let outsiders = Vec::new();
         let mut cluster = Self { nodes, now, down, strays: 0, outsiders };
         for node in &mut cluster.nodes {
             node.join(Instant::ORIGIN, [0]);
@@ -100,7 +102,8 @@ impl Cluster {
         while !core::mem::replace(&mut is_quiet, true) {
             for from in 0..self.nodes.len() {
                 while let Some(sent) = self.nodes[from].poll_transmit(self.now, &mut buf) {
-                    let (mut to, mut bytes) = (sent.to as usize, sent.bytes.to_vec());
+                    let mut to = sent.to as usize;
+                    let mut bytes = sent.bytes.to_vec();
                     if sent.to == TRANSLATED {
                         to = VICTIM;
                     }
@@ -150,7 +153,8 @@ impl Cluster {
 
     /// Sends a datagram of the liar to a node, which takes it from a member alone.
     pub(crate) fn lie(&mut self, to: usize, kind: u8, body: &impl serde::Serialize) {
-        let (name, receiver) = (self.nodes[LIAR].own_id(), self.id(to));
+        let name = self.nodes[LIAR].own_id();
+        let receiver = self.id(to);
         let tellers = match &mut self.outsiders[..] {
             [] => &mut self.nodes[LIAR..=LIAR],
             outsiders => outsiders,

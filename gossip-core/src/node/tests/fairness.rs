@@ -44,7 +44,8 @@ fn sync(node: &mut Node<u32>, from: u32, known: &BTreeMap<ShortId, u32>, now: In
 fn deliver(node: &mut Node<u32>, joiner: u32, known: &mut BTreeMap<ShortId, u32>, now: Instant) {
     let mut buf = [0; 65_000];
     while let Some(transmit) = node.poll_transmit(now, &mut buf) {
-        let (to, len) = (transmit.to, transmit.bytes.len());
+        let to = transmit.to;
+        let len = transmit.bytes.len();
         if to != joiner {
             continue;
         }

@@ -61,7 +61,8 @@ fn equal_list_earns_whole_records_once() {
     let mut node = taught(300, datagrams_only());
     assert!((5..=6).all(|index| node.membership.state.table.verify(at(1), &id(index), &index)));
     let slot = node.membership.state.table.get(&id(9)).unwrap();
-    let (short, version) = (slot.short, slot.version());
+    let short = slot.short;
+    let version = slot.version();
     let items = [short.0.to_le_bytes(), version.to_le_bytes()].concat();
     let sync = Sync { first: short, last: short, items: Items(&items) };
     let mut answer = |from: u32| {

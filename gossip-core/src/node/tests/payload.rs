@@ -59,7 +59,8 @@ fn payload_counts_from_its_member_only() {
 fn request_delivers_payload_of_envelopes_member_only() {
     let mut node = taught(2, Config::lan());
     for (sender, from, taken) in [(2, 1, false), (9, 9, false), (1, 1, true)] {
-        let (mut frame, mut reply) = (payload(&node, sender, from), Vec::new());
+        let mut frame = payload(&node, sender, from);
+        let mut reply = Vec::new();
         // A connection comes from any port.
         node.handle_request(at(2), &777, &mut frame, &mut reply).unwrap();
         assert_eq!(received(&mut node), if taken { vec![id(from)] } else { vec![] });

@@ -29,7 +29,8 @@ fn pair(is_signed: bool) -> Cluster {
 
 /// Returns a join of the receiver, encrypted for this node or for an unknown seed.
 fn join(cluster: &mut Cluster, to: Option<usize>) -> Vec<u8> {
-    let (to, mut buf) = (to.map(|to| cluster.id(to)), [0; 1_200]);
+    let to = to.map(|to| cluster.id(to));
+    let mut buf = [0; 1_200];
     let node = &mut cluster.nodes[RECEIVER];
     let envelope = node.envelope(to, None, Channel::Datagram);
     let mut writer = Writer::datagram(&mut buf, 1_200, envelope, node.own_id());
@@ -41,7 +42,9 @@ fn join(cluster: &mut Cluster, to: Option<usize>) -> Vec<u8> {
 
 /// Shows the sender a join from each source, and the receiver all answers. Then replays an earlier message.
 fn check_replay_after(mut cluster: Cluster, mut join: impl FnMut(&mut Cluster) -> Vec<u8>) {
-    let (now, to, mut buf) = (cluster.now, cluster.id(RECEIVER), [0; 1_200]);
+    let now = cluster.now;
+    let to = cluster.id(RECEIVER);
+    let mut buf = [0; 1_200];
     cluster.nodes[SENDER].send(now, to, b"pay 100", Delivery::Datagram).unwrap();
     let message = cluster.nodes[SENDER].poll_transmit(now, &mut buf).unwrap().bytes.to_vec();
     let deliver = |cluster: &mut Cluster, bytes: &[u8]| {
@@ -81,7 +84,9 @@ fn redirected_queries_flush_no_replay_window() {
 /// for an unknown one. Returns whether they end the sweep.
 fn do_lists_pass_barrier(to: Option<usize>) -> bool {
     let mut cluster = pair(false);
-    let (now, to, mut buf) = (cluster.now, to.map(|to| cluster.id(to)), [0; 1_200]);
+    let now = cluster.now;
+    let to = to.map(|to| cluster.id(to));
+    let mut buf = [0; 1_200];
     let [sender, receiver] = &mut cluster.nodes[..] else { unreachable!() };
     for key in 0..200_u8 {
         sender.set_key(now, Scope::Own, &[key + 1], b"value", None).unwrap();

@@ -182,7 +182,8 @@ fn wrong_signature_ends_the_checks_of_a_datagram() {
     lie.incarnation.number += 1;
     let proof = cluster.proofs(VICTIM, &lie)[1].clone();
     let record = (0u8, 0u32, cluster.id(VICTIM), lie, None::<Accusation>, Rest(&proof));
-    let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 1_200]);
+    let liar = &cluster.nodes[LIAR];
+    let mut buf = [0; 1_200];
     let mut writer =
         Writer::datagram(&mut buf, 1_200, liar.membership.state.transport.mark, liar.own_id());
     while writer.put(RECORD, &record) {}
@@ -204,7 +205,8 @@ fn put_stranger(writer: &mut Writer<'_>, index: u8, phase: Phase, age: u32) -> N
     let local = Local::new(id(0), Epoch::new(1).unwrap(), 7u32).cluster("test");
     let local = local.signed(Identity::new([index; 32]));
     let stranger = Node::new(Instant::ORIGIN, local, datagrams_only(), [index; 32]).unwrap();
-    let (id, claim) = (stranger.local().id, &stranger.local().claim);
+    let id = stranger.local().id;
+    let claim = &stranger.local().claim;
     let claim = Claim { phase, ..claim.clone() };
     let proofs = stranger.membership.state.table.proofs.as_ref().unwrap();
     let signature = proofs.sign(Statement::Claim, &claim.signed(), &claim.meta);
@@ -217,7 +219,8 @@ fn put_stranger(writer: &mut Writer<'_>, index: u8, phase: Phase, age: u32) -> N
 #[test]
 fn refused_records_cost_one_check() {
     let mut cluster = Cluster::new();
-    let (liar, mut buf) = (&cluster.nodes[LIAR], vec![0; 65_000]);
+    let liar = &cluster.nodes[LIAR];
+    let mut buf = vec![0; 65_000];
     let mut writer =
         Writer::datagram(&mut buf, 65_000, liar.membership.state.transport.mark, liar.own_id());
     for index in 100..200 {
@@ -239,7 +242,8 @@ fn full_table_takes_a_live_member_behind_a_departed_one() {
     cluster.down.push(3);
     cluster.run_for(30_000);
     assert_eq!(cluster.status(3), Status::Dead);
-    let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 2_000]);
+    let liar = &cluster.nodes[LIAR];
+    let mut buf = [0; 2_000];
     let mut writer =
         Writer::datagram(&mut buf, 2_000, liar.membership.state.transport.mark, liar.own_id());
     put_stranger(&mut writer, 100, Phase::Left, 0);
@@ -258,7 +262,8 @@ fn signed_node_checks_its_own_description() {
         let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).signed(identity);
         Node::new(Instant::ORIGIN, local, config, [0; 32]).err()
     };
-    let (config, identity) = (Config::lan(), Identity::new([1; 32]));
+    let config = Config::lan();
+    let identity = Identity::new([1; 32]);
     assert_eq!(start(config.clone(), identity.clone()), None);
     let small = config.clone().with(|config| config.datagram_budget = 639);
     let error = start(small, identity.clone());
@@ -273,7 +278,8 @@ fn conflict_takes_a_second_holder_of_the_key() {
     let mut copy = cluster.nodes[VICTIM].clone();
     copy.set_address(cluster.now, ELSEWHERE).unwrap();
     let slot = copy.membership.state.table.local();
-    let (liar, mut buf) = (&cluster.nodes[LIAR], [0; 1_200]);
+    let liar = &cluster.nodes[LIAR];
+    let mut buf = [0; 1_200];
     let mut writer =
         Writer::datagram(&mut buf, 1_200, liar.membership.state.transport.mark, liar.own_id());
     let table = &copy.membership.state.table;

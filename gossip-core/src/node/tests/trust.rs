@@ -37,7 +37,8 @@ fn claims_beyond_last_epoch_are_refused() {
 
 #[test]
 fn lies_at_last_epoch_are_surpassed_everywhere() {
-    let (mut node, mut informed) = (taught(3, Config::lan()), taught(3, Config::lan()));
+    let mut node = taught(3, Config::lan());
+    let mut informed = taught(3, Config::lan());
     let mut others = [informed_by(&mut informed), self::node(8, Config::lan())];
     let mut now = at(2);
     for epoch in (Epoch::MAX.get()..).step_by(1 << 10).take(8) {
@@ -49,7 +50,8 @@ fn lies_at_last_epoch_are_surpassed_everywhere() {
     }
     // Nodes that received none of the lies believe the node, whether they knew it or not.
     for other in &mut others {
-        let (table, slot) = (&node.membership.state.table, node.membership.state.table.local());
+        let table = &node.membership.state.table;
+        let slot = node.membership.state.table.local();
         let mut datagram =
             forge(&node, 0, |writer| assert!(write_record(writer, table, slot, NOT_A_RUMOR, now)));
         other.handle_datagram(now, &0, &mut datagram).unwrap();
@@ -86,7 +88,8 @@ pub(super) fn exchange(nodes: &mut [Node<u32>; 2], from: u32, now: Instant) {
     while !core::mem::replace(&mut quiet, true) {
         for (sender, receiver) in [(0, 1), (1, 0)] {
             while let Some(transmit) = nodes[sender].poll_transmit(now, &mut buf) {
-                let (to, len) = (transmit.to, transmit.bytes.len());
+                let to = transmit.to;
+                let len = transmit.bytes.len();
                 let place = [from, 1][sender];
                 if to == [from, 1][receiver] {
                     quiet = false;
@@ -110,7 +113,9 @@ fn subject_hears_of_greater_claims_whatever_their_size() {
         let mut lie = claim(0, 7);
         lie.incarnation.epoch = Epoch::new(epoch).unwrap();
         lie.incarnation.nonce = nodes[0].local().incarnation().nonce;
-        (lie.phase, lie.address, lie.meta) = (phase, 77, vec![1; meta].into());
+        lie.phase = phase;
+        lie.address = 77;
+        lie.meta = vec![1; meta].into();
         let record = (255u8, 0u32, id(0), lie, None::<Accusation>);
         let mut datagram = forge(&nodes[1], 9, |writer| assert!(writer.put(RECORD, &record)));
         nodes[1].handle_datagram(at(2), &9, &mut datagram).unwrap();
@@ -177,16 +182,16 @@ fn only_relays_that_were_asked_can_vouch() {
     (1..=9)
         .for_each(|index| assert!(node.membership.state.table.verify(at(1), &id(index), &index)));
     let mut buf = [0; 65_000];
-    let (mut direct, mut asked) = (Vec::new(), Vec::new());
+    let mut direct = Vec::new();
+    let mut asked = Vec::new();
     let mut now = at(1);
     while asked.len() < 3 {
         now = node.poll_timeout().unwrap();
         node.handle_timeout(now);
         while let Some(transmit) = node.poll_transmit(now, &mut buf) {
-            let (to, (_, body)) = (
-                transmit.to,
-                wire::open(transmit.bytes, node.membership.state.transport.mark).unwrap(),
-            );
+            let to = transmit.to;
+            let (_, body) =
+                wire::open(transmit.bytes, node.membership.state.transport.mark).unwrap();
             for (_, _, message) in crate::node::decode::messages::<u32>(body, 0) {
                 match message {
                     Message::Detector(DetectorMessage::Ping(ping)) => direct.push((to, ping.nonce)),

@@ -91,7 +91,8 @@ fn check_laws(writer: &mut Writer<'_>, steps: &[Step], most: usize) -> usize {
     let mut limit = most;
     let mut count = 0;
     for &step in steps {
-        let (before, room) = (writer.len(), writer.room());
+        let before = writer.len();
+        let room = writer.room();
         assert_eq!(room, limit - before);
         match step {
             Step::Put(size) => {

@@ -18,7 +18,8 @@ fn newcomer_learns_members_with_changed_certificates() {
     let mut cluster = Cluster::of(COUNT, |index, local| local.signed(certified(&authority, index)));
     for victim in (0..COUNT).filter(|victim| ![WITNESS, LIAR].contains(victim)) {
         cluster.nodes[victim].set_meta(cluster.now, b"new").unwrap();
-        let (id, claim) = (cluster.id(victim), cluster.claim(victim));
+        let id = cluster.id(victim);
+        let claim = cluster.claim(victim);
         let proof = cluster.nodes[victim]
             .membership
             .state

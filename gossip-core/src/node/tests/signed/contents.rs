@@ -59,7 +59,9 @@ fn messages_of_another_member_are_refused() {
     // The liar publishes in its own name, and changes the origin of its copies.
     let now = cluster.now;
     cluster.nodes[LIAR].publish(now, topic, b"false", Order::Fifo).unwrap();
-    let (victim, liar, mut buf) = (&cluster.nodes[VICTIM], &cluster.nodes[LIAR], [0; 1_200]);
+    let victim = &cluster.nodes[VICTIM];
+    let liar = &cluster.nodes[LIAR];
+    let mut buf = [0; 1_200];
     let origin = OriginName {
         short: victim.own_id(),
         generation_tag: victim.membership.state.table.local_tag(),
@@ -109,7 +111,8 @@ fn head_takes_the_signature_of_its_origin() {
             .unwrap()
             .clone()
     };
-    let (victim, mut forged) = (own(VICTIM), own(LIAR).get(1).unwrap().clone());
+    let victim = own(VICTIM);
+    let mut forged = own(LIAR).get(1).unwrap().clone();
     forged.sequence = 100;
     let last = AgedSequence { sequence: 100, surplus: 0, age: 0 };
     for proof in [&[][..], &victim.head_proof(), &forged.proof(victim.name)] {

@@ -50,8 +50,10 @@ fn accusation(
 }
 
 fn lie(cluster: &mut Cluster, rng: &mut Rng) {
-    let (of, to) = (rng.below(LIAR), rng.below(LIAR));
-    let (id, claim) = (cluster.id(of), altered(cluster, of, rng));
+    let of = rng.below(LIAR);
+    let to = rng.below(LIAR);
+    let id = cluster.id(of);
+    let claim = altered(cluster, of, rng);
     if rng.below(4) == 0 {
         let accused = [None, Some(Level::Suspect), Some(Level::Dead)][rng.below(3)];
         let left = rng.below(2) == 0;
@@ -64,16 +66,19 @@ fn lie(cluster: &mut Cluster, rng: &mut Rng) {
         proof.extend(signatures);
         accusation
     });
-    let (round, age) = (rng.below(256) as u8, rng.next_u32() >> rng.below(32));
+    let round = rng.below(256) as u8;
+    let age = rng.next_u32() >> rng.below(32);
     cluster.lie(to, RECORD, &(round, age, id, claim, told, Rest(&proof)));
 }
 
 #[test]
 fn random_lies_change_no_other_member() {
     let formed = Cluster::new();
-    let (mut forged, mut refuted) = (0, 0);
+    let mut forged = 0;
+    let mut refuted = 0;
     for seed in 0..40 {
-        let (mut cluster, mut rng) = (formed.clone(), Rng::new(&[seed; 32], "lies"));
+        let mut cluster = formed.clone();
+        let mut rng = Rng::new(&[seed; 32], "lies");
         for _ in 0..100 {
             lie(&mut cluster, &mut rng);
             cluster.run_for(rng.below(400) as u64);

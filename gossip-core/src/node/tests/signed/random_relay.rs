@@ -36,7 +36,8 @@ fn age(rng: &mut Rng) -> u32 {
 /// Changes a random byte, or the last 64: a certificate, or the signature of an accuser.
 fn spoil(body: &[u8], rng: &mut Rng) -> Vec<u8> {
     let mut body = body.to_vec();
-    let (index, byte) = (rng.below(body.len()), rng.next_u32() as u8);
+    let index = rng.below(body.len());
+    let byte = rng.next_u32() as u8;
     match body.last_chunk_mut::<64>().filter(|_| rng.below(4) == 0) {
         Some(last) => last.fill(byte),
         None => body.iter_mut().skip(index).take(1).for_each(|changed| *changed = byte),
@@ -105,7 +106,8 @@ fn run(mut cluster: Cluster, newcomer: Node<u32>, seed: u64) -> Result<(), Strin
     let mut entropy = [0; 32];
     entropy[..8].copy_from_slice(&seed.to_le_bytes());
     let [mut load, mut lies] = ["load", "lies"].map(|name| Rng::new(&entropy, name));
-    let (topic, stamp) = (Topic::new("news"), cluster.nodes[LIAR].membership.state.transport.mark);
+    let topic = Topic::new("news");
+    let stamp = cluster.nodes[LIAR].membership.state.transport.mark;
     let loss = [0, 0, 1, 5][load.below(4)];
     let mut way = |from: usize, _to: usize, bytes: &mut Vec<u8>| {
         if lies.below(100) < loss {
@@ -123,7 +125,8 @@ fn run(mut cluster: Cluster, newcomer: Node<u32>, seed: u64) -> Result<(), Strin
     cluster.nodes.push(newcomer);
     let mut published = Vec::new();
     for number in 0..MESSAGES {
-        let (origin, now) = (honest(&mut load), cluster.now);
+        let origin = honest(&mut load);
+        let now = cluster.now;
         // Some payloads take several datagrams.
         let payload = vec![number; [1, 1, 1, 3_000][load.below(4)]];
         cluster.nodes[origin].publish(now, topic, &payload, Order::Fifo).unwrap();
@@ -140,7 +143,8 @@ fn run(mut cluster: Cluster, newcomer: Node<u32>, seed: u64) -> Result<(), Strin
     let liar = cluster.id(LIAR);
     for index in (0..=COUNT).filter(|index| *index != LIAR) {
         let node = &mut cluster.nodes[index];
-        let (mut heard, mut gaps) = (Vec::new(), Vec::new());
+        let mut heard = Vec::new();
+        let mut gaps = Vec::new();
         for event in events(node) {
             if gone(&event).is_some_and(|id| id != liar) {
                 return Err(format!("node {index}: {event}"));

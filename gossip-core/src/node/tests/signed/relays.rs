@@ -11,8 +11,9 @@ use crate::{Epoch, Event, Order, Topic, TopicEvent, wire};
 fn receives_message_in_spite_of_false_age(cluster: &mut Cluster) {
     let topic = Topic::new("news");
     cluster.nodes[WITNESS].subscribe(topic);
-    let (now, stamp, mut buf) =
-        (cluster.now, cluster.nodes[VICTIM].membership.state.transport.mark, [0; 1_200]);
+    let now = cluster.now;
+    let stamp = cluster.nodes[VICTIM].membership.state.transport.mark;
+    let mut buf = [0; 1_200];
     cluster.nodes[VICTIM].publish(now, topic, b"news", Order::Fifo).unwrap();
     let sent = cluster.nodes[VICTIM].clone().poll_transmit(now, &mut buf).unwrap();
     let (_, messages) = wire::open(sent.bytes, stamp).unwrap();
@@ -84,7 +85,8 @@ fn newcomer_misses_nothing_from_before_its_start() {
 fn signature_and_hashes_do_not_depend_on_the_form_of_a_record() {
     let mut cluster = Cluster::new();
     cluster.nodes[VICTIM].set_meta(cluster.now, b"new").unwrap();
-    let (victim, claim) = (cluster.id(VICTIM), cluster.claim(VICTIM));
+    let victim = cluster.id(VICTIM);
+    let claim = cluster.claim(VICTIM);
     let proof = cluster.nodes[VICTIM]
         .membership
         .state
@@ -95,7 +97,8 @@ fn signature_and_hashes_do_not_depend_on_the_form_of_a_record() {
         .proof_bytes(&victim, &[]);
     let head = (0u8, 0u32, victim, claim.incarnation, claim.phase, claim.versions);
     // The address of the victim is 0, and the rest has an unknown form.
-    let (addresses, meta) = (Bytes(&[0, 0xe1, 0xe2]), Bytes(&claim.meta));
+    let addresses = Bytes(&[0, 0xe1, 0xe2]);
+    let meta = Bytes(&claim.meta);
     let record = (head, addresses, meta, None::<Accusation>, Rest(&proof));
     cluster.lie(WITNESS, WIDE_RECORD, &record);
     assert_eq!(cluster.nodes[WITNESS].member(&victim).unwrap().claim, claim);

@@ -8,7 +8,8 @@ use crate::{SealKey, Suite};
 /// its answers to the liar's queries in the name of `receiver`.
 fn sessions_heard(cluster: &mut Cluster, sender: usize, receiver: usize) -> Vec<Vec<u8>> {
     let session = |sealed: &[u8]| sealed[ENVELOPE + 8..ENVELOPE + 22].to_vec();
-    let (liar, witness) = (cluster.id(LIAR), cluster.nodes[receiver].own_id());
+    let liar = cluster.id(LIAR);
+    let witness = cluster.nodes[receiver].own_id();
     let mut buf = [0; 1_200];
     let envelope = cluster.nodes[sender].envelope(Some(liar), None, Channel::Datagram);
     let (len, _) = Writer::datagram(&mut buf, 1_200, envelope, witness).finish();
@@ -43,7 +44,8 @@ fn use_up_numbers(cluster: &mut Cluster, sender: usize, receiver: usize) {
     let last = ((1u64 << 47) - 3).to_le_bytes();
     for session in sessions_heard(cluster, sender, receiver) {
         for to in (0..LIAR).filter(|to| *to != sender) {
-            let (receiver, liar) = (cluster.id(to), &mut cluster.nodes[LIAR]);
+            let receiver = cluster.id(to);
+            let liar = &mut cluster.nodes[LIAR];
             let mut envelope = liar.envelope(Some(receiver), None, Channel::Datagram);
             let Envelope::Seal { marks, .. } = &mut envelope else { panic!("it seals") };
             marks[8..22].copy_from_slice(&session);
