@@ -153,9 +153,12 @@ impl Cable {
         let [one, other] = &mut self.hosts;
         one.turn(self.now);
         other.turn(self.now);
-        let plugged = !self.unplugged;
-        other.port.received.extend(one.port.sent.drain(..).filter(|_| plugged));
-        one.port.received.extend(other.port.sent.drain(..).filter(|_| plugged));
+        if self.unplugged {
+            one.port.sent.clear();
+            other.port.sent.clear();
+        }
+        other.port.received.extend(one.port.sent.drain(..));
+        one.port.received.extend(other.port.sent.drain(..));
         let busy = self.hosts.iter().any(|host| !host.port.received.is_empty());
         let arrival = busy.then(|| self.now + LATENCY);
         let timeouts = self.hosts.iter().filter_map(|host| host.node.poll_timeout());

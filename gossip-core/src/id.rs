@@ -378,8 +378,10 @@ impl FromStr for SealKeyId {
 
     fn from_str(text: &str) -> Result<Self, ParseSealKeyIdError> {
         let is_id = text.len() == 8 && text.bytes().all(|digit| digit.is_ascii_hexdigit());
-        let number = u32::from_str_radix(text, 16).ok().filter(|_| is_id);
-        number.map(|number| Self(number.to_be_bytes())).ok_or(ParseSealKeyIdError)
+        match u32::from_str_radix(text, 16) {
+            Ok(number) if is_id => Ok(Self(number.to_be_bytes())),
+            _ => Err(ParseSealKeyIdError),
+        }
     }
 }
 

@@ -91,7 +91,9 @@ impl Servers {
             }
             Update::Event(Event::Member(MemberEvent::Forgotten { id })) => self.remove(*id),
             Update::Event(Event::Member(event)) => {
-                event.member().into_iter().for_each(|member| self.see(member));
+                if let Some(member) = event.member() {
+                    self.see(member);
+                }
             }
             _ => {}
         }

@@ -30,27 +30,28 @@ impl<P, T: Copy> Sender<P, T> {
     /// Returns whether a publisher may add a fragment. A few wait, so that the link never idles.
     pub(crate) fn has_room_for_bulk(&self) -> bool {
         let window = &self.uplink.window;
-        self.own_queued[1] < 4 * window.datagram_size + window.size / 4 && self.has_capacity()
+        self.own_queued.bulk < 4 * window.datagram_size + window.size / 4 && self.has_capacity()
     }
 
     /// Returns whether a publisher with some `peers` may add a small message, or a `burst` that can share datagrams.
     pub(crate) fn has_room_for_small(&self, now: Instant, peers: usize, burst: bool) -> bool {
-        let limit = MAX_OWN_QUEUED >> u8::from(burst);
+        let limit = if burst { MAX_OWN_QUEUED / 2 } else { MAX_OWN_QUEUED };
         let is_full = |path: &Path<T>| {
             let is_standing =
                 path.queue.peek(false).is_some_and(|it| micros_between(it.since, now) > BURST_TIME);
-            path.queue.own[0] >= if is_standing { limit / 4 } else { limit } && !path.is_silent()
+            let limit = if is_standing { limit / 4 } else { limit };
+            path.queue.own.small >= limit && !path.is_silent()
         };
         let full = self.paths.iter().filter(|(_, path)| is_full(path));
         let is_blocked =
-            self.own_queued[0] >= limit / 4 && full.count() >= MAX_FULL_PEERS.min(peers / 2 + 1);
+            self.own_queued.small >= limit / 4 && full.count() >= MAX_FULL_PEERS.min(peers / 2 + 1);
         !is_blocked && self.has_capacity()
     }
 
     /// Returns whether the queued own fragments and some more `bytes` would leave within a time, at the measured rate.
     pub(crate) fn can_send_within(&self, bytes: usize, time: Duration) -> bool {
         let window = &self.uplink.window;
-        let bytes = self.own_queued[1] + bytes as u64;
+        let bytes = self.own_queued.bulk + bytes as u64;
         window.largest_acked > INITIAL_WINDOW
             && bytes * window.rtt <= window.in_flight * micros(time)
             && self.has_capacity()
@@ -78,20 +79,21 @@ impl<P, T: Copy> Sender<P, T> {
     /// Finds how long a new packet would wait. Peers that others have overtaken are slow themselves, and do not count.
     pub(super) fn update_backlog(&mut self, now: Instant) {
         if self.outstanding.len() == self.in_flight {
-            self.backlog.0 = 0;
-        } else if micros_between(self.backlog.1, now) >= BACKLOG_REFRESH {
+            self.backlog = 0;
+        } else if micros_between(self.backlog_updated_at, now) >= BACKLOG_REFRESH {
             let keeps_up =
                 |path: &&Path<T>| !path.is_silent() && !path.queue.is_behind(self.newest_served);
             let paths = self.paths.iter().map(|(_, path)| &**path).filter(keeps_up);
             let bytes = paths.map(|it| it.queue.bytes).sum::<u64>();
             let window = &self.uplink.window;
-            self.backlog = (bytes * window.rtt / window.in_flight.max(window.size / 2), now);
+            self.backlog = bytes * window.rtt / window.in_flight.max(window.size / 2);
+            self.backlog_updated_at = now;
         }
     }
 
     /// Returns what this member reports in its acks, given the [lag](crate::journal::lag) of copies that reach it.
     pub(crate) fn load(&self, lag: Duration) -> Load {
-        Load::new(self.backlog.0, lag)
+        Load::new(self.backlog, lag)
     }
 
     /// Returns whether a new packet would wait for long.
@@ -110,6 +112,6 @@ impl<P, T: Copy> Sender<P, T> {
     pub(crate) fn congested_rate(&self) -> Option<u64> {
         let is_congested =
             !self.ready.is_empty() && self.has_backlog() && !self.uplink.window.is_in_slow_start();
-        self.uplink.rate().filter(|_| is_congested)
+        if is_congested { self.uplink.rate() } else { None }
     }
 }

@@ -45,6 +45,7 @@
 //! | `uplink` | the shared window and pacing |
 //! | `path` | one peer's window and loss detection |
 //! | `queue`, `sent_packets` | one peer's queued and in-flight packets |
+//! | `outstanding` | the index of those packets, for all peers |
 //! | `rtt` | one peer's RTT and timeouts |
 //! | `lateness` | the extra wait after spurious timeouts |
 //! | `black_hole` | detection of a small path MTU |
@@ -66,6 +67,8 @@ mod queue;
 mod rtt;
 mod sender;
 mod sent_packets;
+#[cfg(test)]
+mod tests;
 mod uplink;
 mod window;
 
@@ -159,6 +162,19 @@ impl<T> Packet<T> {
     }
 }
 
+/// One value for small packets, and one for fragments.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct BySize<V> {
+    small: V,
+    bulk: V,
+}
+
+impl<V> BySize<V> {
+    fn get_mut(&mut self, is_bulk: bool) -> &mut V {
+        if is_bulk { &mut self.bulk } else { &mut self.small }
+    }
+}
+
 /// What a host knows of a peer before its first ack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Estimate {
@@ -180,9 +196,6 @@ pub(crate) enum Loss {
     /// It was not sent, and its peer has fallen silent.
     Unsent,
 }
-
-#[cfg(test)]
-mod tests;
 
 fn micros(time: Duration) -> Micros {
     time.as_micros() as Micros

@@ -73,7 +73,8 @@ impl<P: Copy + Eq + Hash> Outstanding<P> {
 }
 
 /// Hashes a key. The table chooses a bucket by the low bits, and compares the top seven before it reads an entry.
-fn hash(secret: HashKey, (peer, id): (impl Hash, PacketId)) -> u64 {
+fn hash(secret: HashKey, key: (impl Hash, PacketId)) -> u64 {
+    let (peer, id) = key;
     let offset = u64::from(id.sequence % RUN);
     secret.hash_one((peer, PacketId { sequence: id.sequence / RUN, ..id }))
         ^ offset

@@ -12,10 +12,11 @@ use super::sent_packets::{Sent, SentPackets, Slot};
 use super::uplink::{LONG_DELAY, Uplink};
 use super::window::{CongestionWindow, INITIAL_WINDOW, MINIMUM_WINDOW, Sample};
 use super::{
-    Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after, micros,
+    BySize, Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after, micros,
     micros_between,
 };
 use crate::Instant;
+use crate::util::backoff::Backoff;
 use crate::util::hash::HashKey;
 
 /// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
@@ -72,7 +73,7 @@ pub(super) struct Path<T> {
     pub(super) window: CongestionWindow,
     pub(super) queue: Queue<T>,
     /// Its priority in the sender's ready queue for a small packet, and for a fragment.
-    pub(super) scheduled: [Option<Instant>; 2],
+    pub(super) scheduled: BySize<Option<Instant>>,
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
     pub(super) load: ReportedLoad,
@@ -91,8 +92,9 @@ pub(super) struct Path<T> {
     /// Timeouts since the peer was last heard, and since the last RTT sample (Karn's algorithm).
     timeouts: u8,
     backoff: u8,
-    /// When the last timeout was, and the first packet that left after it. Those before it share that timeout.
-    last_timeout: (Instant, u64),
+    last_timeout_at: Instant,
+    /// The first packet sent after the last timeout. Losing an earlier packet is not a new timeout.
+    first_after_timeout: u64,
     /// The last packet that timed out, and when it had left.
     pub(super) last_lost: Option<(PacketId, Instant)>,
     /// Since when the queueing delay has been long despite the minimum window.
@@ -104,7 +106,7 @@ impl<T: Copy> Path<T> {
         Self {
             window: CongestionWindow::new(datagram_size),
             queue: Queue::new(),
-            scheduled: [None; 2],
+            scheduled: BySize::default(),
             last_lost: None,
             response_queued: Instant::ORIGIN,
             response_began: Instant::ORIGIN,
@@ -119,7 +121,8 @@ impl<T: Copy> Path<T> {
             sent_packets: SentPackets::new(),
             timeouts: 0,
             backoff: 0,
-            last_timeout: (Instant::ORIGIN, 0),
+            last_timeout_at: Instant::ORIGIN,
+            first_after_timeout: 0,
             starved_since: None,
         }
     }
@@ -213,7 +216,7 @@ impl<T: Copy> Path<T> {
         // All senders see the same backlog, and at its full weight they would all turn to the same other peer.
         let delay = local + downlink + self.load.backlog(now) / 4;
         let may_retry =
-            self.is_empty() && micros_between(self.last_timeout.0, now) >= SILENT_HOLD_DOWN;
+            self.is_empty() && micros_between(self.last_timeout_at, now) >= SILENT_HOLD_DOWN;
         Cost {
             is_silent: self.is_silent() && !may_retry,
             is_lagging: self.load.is_lagging(now),
@@ -252,7 +255,7 @@ impl<T: Copy> Path<T> {
         let is_burst =
             self.sent_packets.len() + self.queue.len() > 1 || self.queue.peek(true).is_some();
         let is_due =
-            |at| micros_between(at, now) > self.rtt.initial_timeout << self.timeouts.min(8);
+            |at| micros_between(at, now) > backed_off(self.rtt.initial_timeout, self.timeouts);
         let needs_ping = !self.is_verified && is_burst && self.pinged_at.is_none_or(is_due);
         if needs_ping {
             self.pinged_at = Some(now);
@@ -321,17 +324,17 @@ impl<T: Copy> Path<T> {
             return Some(after(at, self.rtt.loss_delay()));
         }
         // While acks for earlier packets arrive, this one may be in a queue that is draining.
-        let progress_at = [&self.window, &uplink.window]
+        let [path_progress, uplink_progress] = [&self.window, &uplink.window]
             .map(|window| if window.largest_acked < number { window.acked_at } else { at });
         let is_cold = micros_between(self.window.acked_at, at) > COLD_AFTER && self.timeouts == 0;
-        let timeout =
-            self.rtt.probe_timeout().max(uplink.min_rto) * if is_bulk { 3 } else { 2 } / 2;
+        let rto = self.rtt.probe_timeout().max(uplink.min_rto);
+        let timeout = if is_bulk { rto * 3 / 2 } else { rto };
         // A few timeouts in a row are common under heavy loss, and a small packet is cheap to repeat.
         let prompt_tries = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
         // A duty moves from path to path, so each packet also has a backoff of its own.
         let doublings = self.backoff.max(tries).saturating_sub(prompt_tries);
-        let backed_off = (timeout << doublings.min(8)).min(MAX_BACKOFF.max(4 * uplink.min_rto));
-        let mut wait = timeout.max(backed_off);
+        let longest = MAX_BACKOFF.max(4 * uplink.min_rto);
+        let mut wait = backed_off(timeout, doublings).min(longest).max(timeout);
         // Fragments that have overflowed a queue together must not return together.
         let jitter = |range: Micros| HashKey::new(at.as_micros(), number).hash(&[]) % range.max(1);
         if is_bulk && is_cold {
@@ -340,7 +343,7 @@ impl<T: Copy> Path<T> {
             wait += jitter(wait.min(COLD_START_GRACE));
         }
         let wait = wait.max(uplink.lateness.lasting(at));
-        Some(after(at.max(progress_at[0]).max(progress_at[1]), wait))
+        Some(after(at.max(path_progress).max(uplink_progress), wait))
     }
 
     /// Declares the oldest packet in flight lost.
@@ -361,8 +364,9 @@ impl<T: Copy> Path<T> {
             uplink.window.on_loss();
             return Some((packet, Loss::Dropped));
         }
-        if number >= self.last_timeout.1 {
-            self.last_timeout = (now, uplink.next_number);
+        if number >= self.first_after_timeout {
+            self.last_timeout_at = now;
+            self.first_after_timeout = uplink.next_number;
             self.timeouts = self.timeouts.saturating_add(1);
             self.backoff = self.backoff.saturating_add(1);
         }
@@ -373,4 +377,9 @@ impl<T: Copy> Path<T> {
         self.sent_packets.postpone(pause);
         self.timer = self.timer.map(|at| after(at, pause));
     }
+}
+
+/// Doubles a timeout up to eight times.
+fn backed_off(timeout: Micros, doublings: u8) -> Micros {
+    timeout * Micros::from(Backoff::new(doublings.min(8)).factor())
 }

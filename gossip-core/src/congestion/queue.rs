@@ -6,7 +6,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::{Micros, Packet, SECOND, micros_between};
+use super::{BySize, Micros, Packet, SECOND, micros_between};
 use crate::Instant;
 use crate::util::queue::grow;
 
@@ -21,15 +21,18 @@ pub(super) struct Queue<T> {
     late: VecDeque<Packet<T>>,
     pub(super) bytes: u64,
     /// Bytes of own small messages and of own fragments.
-    pub(super) own: [u64; 2],
+    pub(super) own: BySize<u64>,
 }
 
 impl<T: Copy> Queue<T> {
     pub(super) fn new() -> Self {
-        let small = VecDeque::new();
-        let bulk = VecDeque::new();
-        let late = VecDeque::new();
-        Self { small, bulk, late, bytes: 0, own: [0; 2] }
+        Self {
+            small: VecDeque::new(),
+            bulk: VecDeque::new(),
+            late: VecDeque::new(),
+            bytes: 0,
+            own: BySize::default(),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -46,7 +49,7 @@ impl<T: Copy> Queue<T> {
     /// Adds a packet. A retransmission goes first, and a repair last.
     pub(super) fn push(&mut self, packet: Packet<T>) {
         self.bytes += packet.bytes();
-        self.own[usize::from(packet.is_bulk)] += packet.own_bytes();
+        *self.own.get_mut(packet.is_bulk) += packet.own_bytes();
         let queue = if packet.is_bulk { &mut self.bulk } else { &mut self.small };
         grow(queue);
         let yields = |other: &Packet<T>| other.priority() > packet.priority();
@@ -98,6 +101,6 @@ impl<T: Copy> Queue<T> {
 
     fn subtract_bytes(&mut self, packet: &Packet<T>) {
         self.bytes -= packet.bytes();
-        self.own[usize::from(packet.is_bulk)] -= packet.own_bytes();
+        *self.own.get_mut(packet.is_bulk) -= packet.own_bytes();
     }
 }

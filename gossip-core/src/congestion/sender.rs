@@ -12,7 +12,7 @@ use super::outstanding::Outstanding;
 use super::path::Path;
 use super::sent_packets::Slot;
 use super::uplink::{DELAY_LIFETIME, Uplink};
-use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, micros, micros_between};
+use super::{BySize, Cost, Estimate, Load, Loss, Micros, Packet, PacketId, micros, micros_between};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::util::queue;
@@ -43,9 +43,10 @@ pub(crate) struct Sender<P, T> {
     /// Number of packets in flight.
     pub(super) in_flight: usize,
     /// Bytes of own small messages and of own fragments that wait.
-    pub(super) own_queued: [u64; 2],
-    /// How long a new packet would wait, and when that was computed.
-    pub(super) backlog: (Micros, Instant),
+    pub(super) own_queued: BySize<u64>,
+    /// How long a new packet would wait.
+    pub(super) backlog: Micros,
+    pub(super) backlog_updated_at: Instant,
     /// Until when most peers report an overload.
     pub(super) overloaded_until: Option<Instant>,
     /// The last peer that acknowledged a packet after its timeout. One slow peer must not slow down all paths.
@@ -78,8 +79,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             unsent: VecDeque::new(),
             newest_served: Instant::ORIGIN,
             in_flight: 0,
-            own_queued: [0; 2],
-            backlog: (0, Instant::ORIGIN),
+            own_queued: BySize::default(),
+            backlog: 0,
+            backlog_updated_at: Instant::ORIGIN,
             overloaded_until: None,
             late_peer: None,
             swept_at: Instant::ORIGIN,
@@ -123,16 +125,17 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         let index = self.path_or_insert(now, peer);
         let path = &mut self.paths[index].1;
         // Slow peers leave half of the room to the others.
-        let room = self.capacity >> u8::from(path.queue.is_behind(self.newest_served));
+        let is_slow = path.queue.is_behind(self.newest_served);
+        let room = if is_slow { self.capacity / 2 } else { self.capacity };
         let is_full = self.outstanding.len() >= room || path.queue.len() >= self.capacity / 4;
-        if is_full || path.is_unreachable() && !path.is_empty() {
+        if is_full || (path.is_unreachable() && !path.is_empty()) {
             return false;
         }
         if !path.is_established() {
             path.set_estimate(estimate());
         }
         path.queue.push(packet);
-        self.own_queued[usize::from(packet.is_bulk)] += packet.own_bytes();
+        *self.own_queued.get_mut(packet.is_bulk) += packet.own_bytes();
         self.outstanding.insert((peer, packet.id), packet.is_own);
         self.schedule(index);
         true
@@ -142,7 +145,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     fn schedule(&mut self, index: usize) {
         let (peer, path) = &mut self.paths[index];
         for is_bulk in [false, true] {
-            let scheduled = &mut path.scheduled[usize::from(is_bulk)];
+            let scheduled = path.scheduled.get_mut(is_bulk);
             if let Some(priority) = path.queue.peek(is_bulk).map(Packet::priority)
                 && scheduled.is_none_or(|scheduled| priority < scheduled)
             {
@@ -162,10 +165,10 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     ) -> Option<(P, Packet<T>)> {
         self.uplink.paced_until = None;
         while let Some(&Reverse((is_bulk, priority, peer))) = self.ready.peek() {
-            let is_current = |index: &usize| {
-                self.paths[*index].1.scheduled[usize::from(is_bulk)] == Some(priority)
-            };
-            let Some(index) = self.find(peer).ok().filter(is_current) else {
+            let index = self.find(peer).ok();
+            let is_current =
+                |index: &usize| *self.paths[*index].1.scheduled.get_mut(is_bulk) == Some(priority);
+            let Some(index) = index.filter(is_current) else {
                 self.ready.pop();
                 continue;
             };
@@ -176,13 +179,14 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             }
             // A path that is limited by its own window is scheduled again on an ack or a loss.
             self.ready.pop();
-            path.scheduled[usize::from(is_bulk)] = None;
-            let Some(mut packet) =
-                is_ready.then(|| path.queue.pop(is_bulk, self.newest_served)).flatten()
-            else {
+            *path.scheduled.get_mut(is_bulk) = None;
+            if !is_ready {
+                continue;
+            }
+            let Some(mut packet) = path.queue.pop(is_bulk, self.newest_served) else {
                 continue;
             };
-            self.own_queued[usize::from(is_bulk)] -= packet.own_bytes();
+            *self.own_queued.get_mut(is_bulk) -= packet.own_bytes();
             if is_bulk || self.ready.is_empty() {
                 self.newest_served = self.newest_served.max(packet.since);
             }
@@ -209,7 +213,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         let Some(slot) = self.outstanding.slot_mut((*peer, packet.id)) else { return false };
         packet.tries = packet.tries.saturating_add(1);
         // The same message may be in flight with another duty. One ack covers both, and gives no RTT sample.
-        packet.tries = packet.tries.max(2 * u8::from(slot.is_some()));
+        if slot.is_some() {
+            packet.tries = packet.tries.max(2);
+        }
         match slot.replace(path.on_sent(now, *packet, &mut self.uplink)) {
             Some(former) => _ = path.remove(former, &mut self.uplink),
             None => self.in_flight += 1,
@@ -240,7 +246,11 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         match path.loss_time(&self.uplink) {
             Some(due) if path.timer.is_some_and(|timer| timer <= due) => {}
             Some(due) => self.timers.set(*peer, *path.timer.insert(due), ()),
-            None => _ = path.timer.take().map(|_| self.timers.remove(peer)),
+            None => {
+                if path.timer.take().is_some() {
+                    self.timers.remove(peer);
+                }
+            }
         }
     }
 
@@ -258,7 +268,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         let index = self.find(peer).ok()?;
         let path = &mut self.paths[index].1;
         path.on_heard();
-        rtt.into_iter().for_each(|rtt| path.on_rtt(micros(rtt)));
+        if let Some(rtt) = rtt {
+            path.on_rtt(micros(rtt));
+        }
         for (index_in_message, id) in ids.enumerate() {
             let slot = self.remove_outstanding(peer, id);
             let path = &mut self.paths[index].1;
@@ -342,7 +354,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             path.timer = None;
             let before = (path.is_silent(), path.is_unreachable());
             let is_due = path.loss_time(&self.uplink).is_some_and(|due| due <= now);
-            let lost = is_due.then(|| path.declare_oldest_lost(now, &mut self.uplink)).flatten();
+            let lost = if is_due { path.declare_oldest_lost(now, &mut self.uplink) } else { None };
             match (path.is_silent(), path.is_unreachable()) {
                 after if after == before => {}
                 (_, true) => self.reclaim_queued(index, &|_| true),
@@ -363,9 +375,11 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     fn reclaim_queued(&mut self, index: usize, is_taken: &dyn Fn(&Packet<T>) -> bool) {
         let peer = self.paths[index].0;
         for packet in self.paths[index].1.queue.take(is_taken) {
-            self.own_queued[usize::from(packet.is_bulk)] -= packet.own_bytes();
+            *self.own_queued.get_mut(packet.is_bulk) -= packet.own_bytes();
             self.drop_queued(peer, packet.id);
-            self.unsent.extend(packet.has_duty.then_some((peer, packet)));
+            if packet.has_duty {
+                self.unsent.push_back((peer, packet));
+            }
         }
     }
 
@@ -423,15 +437,17 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         packet: &Packet<T>,
         loss: Loss,
     ) -> bool {
-        let is_cheap = !packet.is_bulk && self.backlog.0 == 0;
+        let is_cheap = !packet.is_bulk && self.backlog == 0;
         // An overflowing queue often drops both a burst of fragments and its first retransmission.
         let has_another_try = packet.is_bulk && packet.tries < 3;
-        self.is_silent(peer) && !has_another_try
-            || match loss {
-                Loss::Dropped => self.cost(now, peer).delay > 0,
-                Loss::Timeout => is_cheap,
-                Loss::Unsent => true,
-            }
+        if self.is_silent(peer) && !has_another_try {
+            return true;
+        }
+        match loss {
+            Loss::Dropped => self.cost(now, peer).delay > 0,
+            Loss::Timeout => is_cheap,
+            Loss::Unsent => true,
+        }
     }
 
     /// Returns whether packets wait for a peer until it has proven its address, and it is time for another ping.
@@ -459,9 +475,11 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     ) -> bool {
         let index = self.path_or_insert(now, peer);
         self.paths[index].1.black_hole.on_request();
-        self.is_outstanding(peer, packet.id)
-            || self.paths[index].1.admit_answer(now, packet.bytes(), rate)
-                && self.push(now, peer, Packet { is_repair: true, ..packet }, estimate)
+        if self.is_outstanding(peer, packet.id) {
+            return true;
+        }
+        self.paths[index].1.admit_answer(now, packet.bytes(), rate)
+            && self.push(now, peer, Packet { is_repair: true, ..packet }, estimate)
     }
 
     /// Counts `bytes` that a peer has asked for against its `rate`. Returns whether it may have them.

@@ -240,7 +240,7 @@ proptest! {
             bench.sent();
         }
         let Sender { uplink, in_flight, own_queued, .. } = &bench.sender;
-        prop_assert_eq!((uplink.window.in_flight, *in_flight, *own_queued), (0, 0, [0; 2]));
+        prop_assert_eq!((uplink.window.in_flight, *in_flight, *own_queued), (0, 0, BySize::default()));
         prop_assert!(bench.sender.len() == 0 && !bench.sender.has_own());
         bench.sender.sweep(bench.now + LIFETIME, LIFETIME);
         prop_assert!(bench.sender.paths.is_empty());

@@ -36,11 +36,15 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
     match message {
         Message::Ping(it, nat) => {
             ping(fields, it);
-            nat.into_iter().for_each(|nat| nat_info(fields, nat));
+            if let Some(nat) = nat {
+                nat_info(fields, nat);
+            }
         }
         Message::Ack(it, nat) => {
             ack(fields, it);
-            nat.into_iter().for_each(|nat| nat_info(fields, nat));
+            if let Some(nat) = nat {
+                nat_info(fields, nat);
+            }
         }
         Message::Bye { has_left } => fields.flag("left", has_left),
         Message::Referral(PeerInfo { name, address })

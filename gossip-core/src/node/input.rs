@@ -297,7 +297,9 @@ impl<A: Address> Node<A> {
     /// Handles all messages of a datagram or request.
     #[inline(always)]
     fn receive(&mut self, opened: &Opened<'_>, source: &mut Source<'_, A>, reply: &mut Reply) {
-        if let Some(id) = source.member.filter(|_| source.is_verified) {
+        if source.is_verified
+            && let Some(id) = source.member
+        {
             self.membership.on_heard(id);
         }
         for (kind, body) in route::news(opened.content.messages, opened.known) {

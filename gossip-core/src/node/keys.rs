@@ -359,7 +359,7 @@ impl<A: Address> Node<A> {
     /// Holds back the keys of a legacy export from replication until the node has checked that the cluster has not
     /// removed them.
     ///
-    /// This applies only to exports from the first release, which have no version history. Returns whether any keys
+    /// This applies only to exports from 0.1.0, which have no version history. Returns whether any keys
     /// were quarantined. `written_at` is the time of the export in Unix milliseconds.
     ///
     /// Call this unless you know that the export is younger than [`KeysConfig::grace`](crate::KeysConfig::grace). Call

@@ -100,9 +100,10 @@ impl<A: Address> Envelopes<A> for Seal {
         let receiver = Receiver {
             member: slot.map(generation_tag),
             place: slot.map_or(0, |slot| session_selector(table, &slot.member, address)),
-            announced: to
-                .filter(|_| self.needs_negotiation())
-                .and_then(|id| Announcement::of(table, &id)),
+            announced: match to {
+                Some(id) if self.needs_negotiation() => Announcement::of(table, &id),
+                _ => None,
+            },
             answered,
             is_manual: slot
                 .is_some_and(|slot| !slot.member.has_keys() || !table.local().member.has_keys()),

@@ -208,7 +208,10 @@ impl Seal {
     ) {
         let SealMessage::KeyShare(share) = message;
         let is_sealed = matches!(source.protection, Protection::Sealed(_));
-        let Some(key) = share.key().filter(|_| is_sealed && source.member.is_some()) else {
+        if !is_sealed || source.member.is_none() {
+            return;
+        }
+        let Some(key) = share.key() else {
             return;
         };
         let id = key.id();

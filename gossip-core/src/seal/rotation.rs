@@ -30,6 +30,6 @@ impl Rotation {
     /// Notes the key that all members accept now. Returns it if they did so at the last check as well.
     pub(super) fn confirm(&mut self, accepted: Option<SealKeyId>) -> Option<SealKeyId> {
         let before = core::mem::replace(&mut self.accepted, accepted);
-        accepted.filter(|_| before == accepted)
+        if before == accepted { accepted } else { None }
     }
 }

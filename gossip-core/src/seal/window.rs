@@ -40,7 +40,7 @@ impl<const WORDS: usize> Window<WORDS> {
     fn is_new(&self, number: u64) -> bool {
         let is_marked = || self.seen[Self::index(number / 64)] >> (number % 64) & 1 == 1;
         let is_late = || self.highest - number < Self::LEN && number > self.floor;
-        number > self.highest || is_late() && !is_marked()
+        number > self.highest || (is_late() && !is_marked())
     }
 
     fn mark(&mut self, number: u64) {

@@ -64,7 +64,7 @@ impl<'a, A: Address> Source<'a, A> {
     /// Returns the source of bytes from `address`.
     pub(crate) fn new(table: &Table<A>, address: &'a A, content: &Unsealed<'_>, via: Via) -> Self {
         let &Unsealed { sender, protection, is_for_us, .. } = content;
-        let slot = table.sender(sender, address).filter(|_| sender != table.local().short);
+        let slot = if sender == table.local().short { None } else { table.sender(sender, address) };
         let is_here = |slot: &Slot<A>| slot.is_verified() && slot.member.claim.address == *address;
         Self {
             address,
@@ -84,11 +84,12 @@ impl<'a, A: Address> Source<'a, A> {
 
     /// Returns the member that sent the message, if it has proven its address.
     pub(crate) fn proven_member(&self) -> Option<NodeId> {
-        self.member.filter(|_| match self.via {
+        let is_proven = match self.via {
             Via::Datagram => self.is_verified || self.has_answered,
             Via::Request => false,
             Via::Reply => true,
-        })
+        };
+        if is_proven { self.member } else { None }
     }
 
     /// Returns whether the table had no room for a member like the one in this record.

@@ -14,6 +14,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use crate::Instant;
+use crate::util::backoff::Backoff;
 
 /// Number of datagrams that an address gets before it has answered.
 const INITIAL_ALLOWANCE: u8 = 3;
@@ -87,7 +88,7 @@ impl Entry {
         let is_free = self.sent < INITIAL_ALLOWANCE - 1;
         self.sent = self.sent.saturating_add(1);
         let backoffs = self.sent.saturating_sub(INITIAL_ALLOWANCE).min(MAX_BACKOFFS);
-        self.next = now + INITIAL_BACKOFF * (1 << (2 * backoffs));
+        self.next = now + Backoff::new(2 * backoffs).delay(INITIAL_BACKOFF);
         if is_free { Allowance::Anything } else { Allowance::AckEliciting }
     }
 }

@@ -65,7 +65,7 @@ impl Heap {
     /// Moves a hole up or down to where `node` belongs, and puts it there.
     fn sift(&mut self, mut hole: usize, node: (Instant, usize), tie_break: TieBreak<'_>) {
         let precedes = |a: &(Instant, usize), b: &(Instant, usize)| {
-            a.0 < b.0 || a.0 == b.0 && tie_break(a.1, b.1)
+            a.0 < b.0 || (a.0 == b.0 && tie_break(a.1, b.1))
         };
         while hole > 0 && precedes(&node, &self.nodes[(hole - 1) / 2]) {
             let parent = (hole - 1) / 2;

@@ -13,6 +13,12 @@ use crate::id::ShortId;
 /// The kinds written, each with the number of its messages.
 pub(crate) type Sent = SmallVec<[(u8, u32); 8]>;
 
+/// A position to which a writer can roll back.
+pub(crate) struct Checkpoint {
+    len: usize,
+    sent: Sent,
+}
+
 /// Destination of a [`Writer`]: a datagram's buffer of fixed length, or a frame that grows.
 enum Buffer<'b> {
     Datagram(&'b mut [u8]),
@@ -146,14 +152,14 @@ impl<'b> Writer<'b> {
     }
 
     /// Returns the state to which [`restore`](Self::restore) can return.
-    pub(crate) fn save(&self) -> (usize, Sent) {
-        (self.len, self.sent.clone())
+    pub(crate) fn save(&self) -> Checkpoint {
+        Checkpoint { len: self.len, sent: self.sent.clone() }
     }
 
     /// Drops all messages since a [`save`](Self::save).
-    pub(crate) fn restore(&mut self, (len, sent): (usize, Sent)) {
-        self.len = len;
-        self.sent = sent;
+    pub(crate) fn restore(&mut self, checkpoint: Checkpoint) {
+        self.len = checkpoint.len;
+        self.sent = checkpoint.sent;
     }
 
     fn count(&mut self, kind: u8) {
