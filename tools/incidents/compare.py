@@ -53,7 +53,7 @@ def new_parser() -> argparse.ArgumentParser:
     add("--jobs", type=int, default=4, help="concurrent incidents (4)")
     output = parser.add_mutually_exclusive_group()
     output.add_argument("--json", action="store_true", help="print one object per incident")
-    output.add_argument("--markdown", action="store_true", help="print the benchmarks table, with progress on stderr")
+    output.add_argument("--markdown", action="store_true", help="print a Markdown table, with progress on stderr")
     return parser
 
 
