@@ -1,4 +1,4 @@
-//! The reserved keys that carry annotations of members.
+//! Member annotations (keyrings and zone RTTs), which are replicated as reserved node-owned keys.
 
 use super::ReplicatedKeys;
 use super::store::WriterId;
@@ -16,7 +16,7 @@ fn key_of(annotation: Annotation) -> &'static [u8] {
 }
 
 impl ReplicatedKeys {
-    /// Publishes an annotation of this node. Its protocol tries again if it finds that the store had no space.
+    /// Publishes an annotation of this node. If the store is full, the annotating protocol notices and retries.
     pub(crate) fn annotate<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -24,7 +24,7 @@ impl ReplicatedKeys {
         value: &[u8],
     ) {
         match self.store.set(base.state.now, Scope::Own, key_of(annotation), value, None) {
-            Ok(Some(change)) => self.on_key_change(base, change, Some(0), None),
+            Ok(Some(change)) => self.on_local_change(base, change),
             Ok(None) => {}
             Err(_) => {
                 base.state.stats.seal.unannounced += u64::from(annotation == Annotation::Keyring);

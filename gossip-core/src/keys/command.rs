@@ -1,4 +1,4 @@
-//! Commands of the application for keys. [`Node`](crate::Node) documents them.
+//! The application's key commands. [`Node`](crate::Node) documents them.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -27,14 +27,15 @@ impl ReplicatedKeys {
     ) -> Result<(), CommandError> {
         base.ensure_running()?;
         ensure_key(key)?;
-        let limit = self.max_value(base, key.len()).ok_or(CommandError::KeyLength)?;
+        let limit = max_value_len(base, key.len()).ok_or(CommandError::KeyLength)?;
         let limit = limit.min(base.state.config.keys.max_value);
         if value.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
         let ttl = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1));
         let written = self.store.set(base.state.now, scope, key, value, ttl);
-        self.on_written(base, written)
+        self.finish_write(base, written)?;
+        Ok(())
     }
 
     pub(crate) fn remove_key<A: Address>(
@@ -46,37 +47,23 @@ impl ReplicatedKeys {
         base.ensure_running()?;
         ensure_key(key)?;
         let written = self.store.unset(base.state.now, scope, key);
-        let was_there = !matches!(written, Ok(None));
-        self.on_written(base, written).map(|()| was_there)
+        self.finish_write(base, written)
     }
 
-    /// Returns the largest value that can be sent with a key of this length, or `None` if the key itself is too long.
-    pub(crate) fn max_value<A: Address>(&self, base: &Membership<A>, key: usize) -> Option<usize> {
-        let config = &base.state.config;
-        let whole = if config.requests.enabled {
-            config.requests.max_frame
-        } else {
-            config.datagram_budget
-        };
-        let is_signed = base.state.table.proofs.is_some();
-        let signature = if is_signed { size_of::<Signature>() } else { 0 };
-        let rest = 1 + KeyRecord::OVERHEAD + signature + key;
-        max_body(whole).checked_sub(rest)
-    }
-
-    fn on_written<A: Address>(
+    /// Spreads a write by the application. Returns whether it changed the store.
+    fn finish_write<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         written: Result<Option<KeyChange>, Refusal>,
-    ) -> Result<(), CommandError> {
+    ) -> Result<bool, CommandError> {
         match written {
             Ok(Some(change)) => {
                 let is_shared = self.store.records.slot(change.slot).is_shared();
-                self.on_key_change(base, change, Some(0), None);
+                self.on_local_change(base, change);
                 self.on_key_written(base, is_shared);
-                Ok(())
+                Ok(true)
             }
-            Ok(None) => Ok(()),
+            Ok(None) => Ok(false),
             Err(Refusal::Implausible) => Err(CommandError::KeyFrozen),
             Err(_) => Err(CommandError::StoreFull),
         }
@@ -86,7 +73,7 @@ impl ReplicatedKeys {
         &mut self,
         base: &mut Membership<A>,
         bytes: &[u8],
-        away: Duration,
+        downtime: Duration,
     ) -> Result<usize, CommandError> {
         base.ensure_running()?;
         let entries = read_saved(bytes);
@@ -94,17 +81,17 @@ impl ReplicatedKeys {
             return Err(CommandError::Malformed);
         }
         self.store.restore_limit = None;
-        let (mut restored, mut refused) = (0, Vec::new());
+        let mut restored = 0;
+        let mut refused = Vec::new();
         for entry in entries.clone().flatten() {
             let Saved::Key(record) = entry else { continue };
-            if self.max_value(base, record.key.len()).is_none_or(|limit| record.value.len() > limit)
-            {
+            if !fits_on_wire(base, record.key, record.value.len()) {
                 self.on_saved_key_refused(base, Refusal::Exceeds(Limit::Record));
                 refused.push(record);
                 continue;
             }
             let writer_id = WriterId::Last(record.writer.short());
-            match self.store.merge(base.state.now, writer_id, &with_added_age(record, away)) {
+            match self.store.merge(base.state.now, writer_id, &with_added_age(record, downtime)) {
                 KeyMerge::Changed(change) => {
                     restored += 1;
                     self.on_key_change(base, change, None, None);
@@ -116,14 +103,17 @@ impl ReplicatedKeys {
                 KeyMerge::Known | KeyMerge::Zombie | KeyMerge::NeedsValue { .. } => {}
             }
         }
-        // The history knows the keys, so it is restored after them.
+        // The history comes last. It contains the versions of the saved keys, which would otherwise be zombies.
         for entry in entries.flatten() {
             if let Saved::History(extracts) = entry {
                 self.learn_history(base, extracts);
             }
         }
-        // Nobody removed these. If one has expired only because the wall clock is wrong, the others still have it.
-        refused.iter().for_each(|record| self.store.forget_version(base.state.now, record));
+        // Refused keys were not deleted, so this node must accept them from peers. That includes keys that expired only
+        // because the wall clock is wrong.
+        for record in &refused {
+            self.store.forget_version(base.state.now, record);
+        }
         if !self.is_refusing() {
             // Anti-entropy must find out whether peers have the refused keys, which is then reported separately.
             self.end_overflow();
@@ -152,7 +142,7 @@ impl ReplicatedKeys {
         self.clocks.is_majority(self.clock_differences(base).count())
     }
 
-    /// Sets the wall clock, which has just stepped by this many milliseconds.
+    /// Sets the wall clock, which has just jumped by `step` milliseconds.
     pub(crate) fn on_clock_step<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -163,7 +153,7 @@ impl ReplicatedKeys {
         self.clocks.on_wall_clock_step(&mut base.cx(), step);
     }
 
-    /// Draws a new name for the writes of shared keys.
+    /// Picks a new random writer name for shared keys.
     pub(crate) fn reseed(&mut self, entropy: &[u8; 32]) {
         self.store.set_writer_name(ShortId(Rng::new(entropy, "writer").next_u32()));
     }
@@ -175,4 +165,18 @@ pub(crate) fn ensure_key(key: &[u8]) -> Result<(), CommandError> {
         1..=MAX_KEY => Ok(()),
         _ => Err(CommandError::KeyLength),
     }
+}
+
+/// Returns the length of the largest value that can be sent with a key, or `None` if the key itself is too long.
+fn max_value_len<A: Address>(base: &Membership<A>, key_len: usize) -> Option<usize> {
+    let config = &base.state.config;
+    let max_packet =
+        if config.requests.enabled { config.requests.max_frame } else { config.datagram_budget };
+    let signature = if base.is_signed() { size_of::<Signature>() } else { 0 };
+    max_body(max_packet).checked_sub(1 + KeyRecord::OVERHEAD + signature + key_len)
+}
+
+/// Returns whether this node can send a record with this key and value length.
+pub(super) fn fits_on_wire<A: Address>(base: &Membership<A>, key: &[u8], value_len: usize) -> bool {
+    max_value_len(base, key.len()).is_some_and(|limit| value_len <= limit)
 }

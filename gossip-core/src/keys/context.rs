@@ -7,7 +7,7 @@ use crate::Address;
 use crate::membership::Membership;
 use crate::membership::context::Context;
 
-/// A [`Context`] with the keys.
+/// A [`Context`] with read access to the store.
 pub(crate) struct StoreContext<'a, A> {
     pub(crate) base: Context<'a, A>,
     pub(crate) store: &'a Store,

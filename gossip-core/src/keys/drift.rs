@@ -20,19 +20,20 @@ use crate::transport::draft::KeysDraft;
 use crate::wire::Writer;
 use crate::{Address, DetectorEvent, Event, Instant, KeyEvent, NodeId};
 
-/// Time between two messages with this node's clock, except for the first ones after it was set.
+/// Interval at which this node sends its clock after the initial burst.
 const SEND_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Number of most recent peer clocks that this node remembers, and of initial messages with its own.
+/// Maximum number of remembered peer clocks. It is also the number of pings in the initial burst.
 const MAX_CLOCKS: usize = 16;
 
-/// The wall clocks of others, as far as this node knows them.
+/// The offsets of recent peers' wall clocks.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerClocks {
-    /// The milliseconds by which the clock of each is ahead of this node's.
+    /// The milliseconds by which each peer's clock is ahead of this node's, oldest sample first.
     offsets: VecDeque<(NodeId, i64)>,
-    /// Number of messages with this node's clock since it was set, and when the next one is due.
+    /// Number of pings that have carried this node's clock since it last jumped.
     sent: usize,
+    /// The earliest time at which another ping carries it.
     due: Instant,
     /// The offset above which two clocks count as different.
     max_drift: Duration,
@@ -49,7 +50,7 @@ impl PeerClocks {
         u128::from(ahead.unsigned_abs()) > self.max_drift.as_millis()
     }
 
-    /// Notes the clock of a member. Returns by how much it was ahead before, if that is known.
+    /// Stores a peer's clock offset, and returns its previous offset.
     fn record_offset(&mut self, id: NodeId, ahead: i64) -> Option<i64> {
         let known = self.offsets.iter().position(|(peer, _)| *peer == id);
         let before = known.and_then(|known| self.offsets.remove(known));
@@ -62,8 +63,7 @@ impl PeerClocks {
         before.map(|(_, ahead)| ahead)
     }
 
-    /// Iterates over the clocks that differ from that of this node, each with the milliseconds by which it is
-    /// ahead.
+    /// Iterates over the peers whose offset exceeds `max_drift`.
     pub(crate) fn differing(&self) -> impl Iterator<Item = (NodeId, i64)> {
         self.offsets.iter().copied().filter(|(_, ahead)| self.exceeds_drift(*ahead))
     }
@@ -73,19 +73,20 @@ impl PeerClocks {
         2 * count > self.offsets.len()
     }
 
-    /// Asks for the clocks of others after a step of this node's own. It was set, or the machine slept and the
-    /// others have advanced as well.
+    /// Requests the peers' clocks after the local wall clock has jumped. The offsets cannot simply be adjusted: if the
+    /// machine slept, the other clocks have advanced too.
     pub(crate) fn on_wall_clock_step<A: Address>(&mut self, cx: &mut Context<'_, A>, step: i64) {
         if !self.exceeds_drift(step) {
             return;
         }
-        (self.sent, self.due) = (0, cx.now);
+        self.sent = 0;
+        self.due = cx.now;
         for (id, _) in &self.offsets {
             cx.send(*id, KeysDraft::Clock { asks: true });
         }
     }
 
-    /// Adds this node's clock to a ping, if it is time.
+    /// Piggybacks this node's clock on a ping.
     pub(crate) fn write_clock_if_due<A: Address>(
         &mut self,
         cx: &StoreContext<'_, A>,
@@ -114,7 +115,7 @@ impl PeerClocks {
         }
     }
 
-    /// Handles the clock of a member. One that differs gets this node's clock, so that both sides know.
+    /// Handles a peer's clock. Replies with this node's clock on new skew, so that both sides report it.
     pub(super) fn on_clock<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -134,7 +135,7 @@ impl PeerClocks {
         if !differs {
             self.check_stamps(cx);
         }
-        if clock.asks || differs && !differed {
+        if clock.asks || (differs && !differed) {
             cx.send(from, KeysDraft::Clock { asks: false });
         }
     }
@@ -143,9 +144,11 @@ impl PeerClocks {
     fn check_stamps<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         let lead = cx.store.clock.lead(cx.now, cx.store.clock.reading(cx.now));
         let ahead = lead.filter(|&lead| lead > 0 && self.exceeds_drift(lead));
-        let was_reported = core::mem::replace(&mut self.has_reported_stamps, ahead.is_some());
-        if let Some(ahead) = ahead.filter(|_| !was_reported) {
+        if let Some(ahead) = ahead
+            && !self.has_reported_stamps
+        {
             cx.emit(Event::Key(KeyEvent::StampsAhead { ahead: ahead.unsigned_abs() }));
         }
+        self.has_reported_stamps = ahead.is_some();
     }
 }

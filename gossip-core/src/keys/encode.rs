@@ -1,6 +1,5 @@
-//! The messages about histories, clocks and large values that a node wants to send.
+//! Encoding of outgoing messages about histories, clocks, large values and imports.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::StoreContext;
@@ -14,9 +13,11 @@ use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, PIECE_WANT};
 use crate::wire::{HEADER, Rest, Writer};
 use crate::{Address, Instant};
 
-/// Time after its last version for which a writer counts as busy, and the number of gaps up to which a page lists all
-/// of them even so. The history of the writer itself has no gaps, and closes those of others as it spreads.
+/// Time after its last write during which a writer counts as busy.
 const BUSY_WRITER_TIME: Duration = Duration::from_secs(10);
+
+/// Maximum number of gaps that a page lists for a busy writer. More are not worth sending: the writer's own history has
+/// no gaps, and closes them as it spreads.
 const FEW_GAPS: usize = 64;
 
 impl KeysDraft {
@@ -27,11 +28,11 @@ impl KeysDraft {
         writer: &mut Writer<'_>,
     ) -> bool {
         match self {
-            Self::HistoryRequest { from } => write_history_request(cx, *from, writer),
+            Self::HistoryRequest { from } => {
+                writer.put(HISTORY, &history_message(cx, false, Some(*from), &[]));
+            }
             &mut Self::Page { from, has_same_history, has_same_keys } => {
-                let mut scratch = core::mem::take(&mut cx.transport.scratch);
-                write_page(cx, from, has_same_history, has_same_keys, writer, &mut scratch);
-                cx.transport.scratch = scratch;
+                write_history_page(cx, from, has_same_history, has_same_keys, writer);
             }
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
             Self::Expired(record) => _ = writer.put(KEY, &Rest(record)),
@@ -48,65 +49,62 @@ impl KeysDraft {
     }
 }
 
-/// Writes the request for the page that begins at a place.
-fn write_history_request<A>(
-    cx: &StoreContext<'_, A>,
-    from: HistoryPosition,
-    writer: &mut Writer<'_>,
-) {
-    writer.put(HISTORY, &page(cx, false, Some(from), &[]));
-}
-
-/// Writes a page of this node's history, without the shared keys if the receiver has seen the same.
-fn write_page<A: Address>(
-    cx: &StoreContext<'_, A>,
+/// Writes a page of this node's history. [`sync::history`](super::sync::history) lists what it omits.
+fn write_history_page<A: Address>(
+    cx: &mut StoreContext<'_, A>,
     from: HistoryPosition,
     has_same_history: bool,
     has_same_keys: bool,
     writer: &mut Writer<'_>,
-    scratch: &mut Vec<u8>,
 ) {
+    let mut extracts = core::mem::take(&mut cx.transport.scratch);
+    extracts.clear();
     let extent_of = |of: &Sequence, changed: Instant, gaps: usize| {
-        let (is_recent, is_live) =
-            (cx.now < changed + BUSY_WRITER_TIME, has_live_owner(cx.table, of));
-        if of.is_shared && has_same_history || is_live && !is_recent {
+        let is_recent = cx.now < changed + BUSY_WRITER_TIME;
+        let is_live = has_live_owner(cx.table, of);
+        if (of.is_shared && has_same_history) || (is_live && !is_recent) {
             Extent::Nothing
-        } else if is_live || is_recent && gaps > FEW_GAPS && !has_same_keys {
+        } else if is_live || (is_recent && gaps > FEW_GAPS && !has_same_keys) {
             Extent::UpToFirstGap
         } else {
             Extent::All
         }
     };
     let room = writer.room().saturating_sub(HEADER + HistoryPage::OVERHEAD);
-    scratch.clear();
-    let next = cx.store.history.write(from, extent_of, room, scratch);
-    writer.put(HISTORY, &page(cx, true, next, scratch));
+    let next = cx.store.history.write(from, extent_of, room, &mut extracts);
+    writer.put(HISTORY, &history_message(cx, true, next, &extracts));
+    cx.transport.scratch = extracts;
 }
 
-fn page<'a, A>(
+fn history_message<'a, A>(
     cx: &StoreContext<'_, A>,
     is_answer: bool,
     place: Option<HistoryPosition>,
     extracts: &'a [u8],
 ) -> HistoryPage<'a> {
-    let (keys, digest) = (cx.store.records.fingerprint(), cx.store.history.digest());
-    HistoryPage { keys, digest, is_answer, place, extracts }
+    HistoryPage {
+        keys: cx.store.records.fingerprint(),
+        digest: cx.store.history.digest(),
+        is_answer,
+        place,
+        extracts,
+    }
 }
 
-/// Returns whether the versions are those of a live owner, which corrects others itself.
+/// Returns whether a sequence belongs to a live owner, which deletes its resurrected keys itself.
 fn has_live_owner<A: Address>(table: &Table<A>, of: &Sequence) -> bool {
     let owner = if of.is_shared { None } else { table.of_generation(of.writer, of.generation_tag) };
     owner.is_some_and(|owner| owner.record_status().is_live())
 }
 
-/// Writes this node's clock. Returns whether it is known, and fits.
+/// Writes this node's clocks. Returns `false` if the wall clock is unknown or the message does not fit.
 pub(super) fn write_clock<A>(
     cx: &StoreContext<'_, A>,
     asks: bool,
     writer: &mut Writer<'_>,
 ) -> bool {
     let clock = &cx.store.clock;
-    let stamp = Some(clock.reading(cx.now));
-    let stamp = ClockReading(stamp.filter(|&stamp| clock.is_ahead(cx.now, stamp, Duration::ZERO)));
+    let reading = clock.reading(cx.now);
+    let stamp = ClockReading(clock.is_ahead(cx.now, reading, Duration::ZERO).then_some(reading));
     clock.wall(cx.now).is_some_and(|millis| writer.put(CLOCK, &WallClock { millis, asks, stamp }))
 }

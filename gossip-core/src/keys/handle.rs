@@ -1,15 +1,20 @@
-//! Messages about replicated keys, and what they change.
+//! The receive path: dispatches key messages, merges their records, and publishes the resulting changes.
+//!
+//! Records from rumours, anti-entropy, sweeps and downloads all enter through `on_signed_key`. Every new version, local
+//! or remote, then passes through `on_key_change`.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
+use super::ReplicatedKeys;
+use super::command::fits_on_wire;
 use super::context::StoreContext;
 use super::message::{HistoryPage, KeyRecord, KeysMessage};
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
 use super::store::sequence::KeyWriter;
 use super::store::{KeyChange, KeyMerge, Limit, Refusal, WriterId};
-use super::{ReplicatedKeys, message};
+use crate::id::ShortId;
 use crate::membership::Membership;
 use crate::membership::replication::on_want;
 use crate::replica::Set;
@@ -20,8 +25,11 @@ use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
+/// Time for which `has_old_peers` is cached, because computing it scans all members.
+const OLD_PEERS_CACHE_TIME: Duration = Duration::from_secs(1);
+
 impl ReplicatedKeys {
-    pub(crate) fn on_store_message<A: Address>(
+    pub(crate) fn on_keys_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         message: KeysMessage<'_>,
@@ -41,7 +49,9 @@ impl ReplicatedKeys {
             KeysMessage::History(page) => self.on_history(base, &page, source, reply),
             KeysMessage::Clock(clock) => {
                 self.on_clock_reading(base, clock.stamp);
-                if let Some(from) = source.member.filter(|_| source.is_verified) {
+                if source.is_verified
+                    && let Some(from) = source.member
+                {
                     self.clocks.on_clock(&mut StoreContext::new(base, &self.store), clock, from);
                 }
             }
@@ -52,28 +62,29 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Moves the hybrid clock to the reading of a peer. A newcomer repeats the writes that it made without knowing it.
+    /// Advances the hybrid clock to a peer's reading. A newcomer restamps the writes that it made without that clock.
     pub(crate) fn on_clock_reading<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         reading: ClockReading,
     ) {
-        let Some(stamp) = reading.0.filter(|&stamp| !self.is_refused_by_old_peers(base, stamp))
-        else {
+        let Some(stamp) = reading.0 else { return };
+        if self.is_refused_by_old_peers(base, stamp) {
             return;
-        };
-        let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
+        }
+        let now = base.state.now;
+        let drift = base.state.config.keys.max_clock_drift;
         self.store.clock.observe(now, stamp);
-        if self.sync.state.on_clock_reading() {
+        if self.sync.state.take_needs_restamp() {
             for slot in 0..self.store.records.slots() as u32 {
                 if let Some(change) = self.store.restamp_write(now, slot, stamp, drift) {
-                    self.on_key_change(base, change, Some(0), None);
+                    self.on_local_change(base, change);
                 }
             }
         }
     }
 
-    /// Merges the record of a key from the wire, unless it lacks a valid signature that it needs.
+    /// Merges a received record. Drops it if its owner is unknown, or if a required signature is invalid.
     pub(crate) fn on_signed_key<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -82,37 +93,26 @@ impl ReplicatedKeys {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if !base.is_signed()
-            || (!source.has_forged && self.verify_key_record(base, record, signature))
+        if base.is_signed()
+            && (source.has_forged || !self.verify_key_record(base, record, signature))
         {
-            self.on_key(base, record, source, reply);
+            return;
         }
-    }
-
-    fn on_key<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        record: &KeyRecord<'_>,
-        source: &Source<'_, A>,
-        reply: &mut Reply,
-    ) {
         let writer_id = match record.writer {
             KeyWriter::Last { short, .. } => WriterId::Last(short),
             KeyWriter::Owner { short, generation_tag } => {
-                match self.owner(base, short, generation_tag) {
-                    Some(id) => WriterId::Owner(id),
-                    None => {
-                        base.state.stats.keys.ownerless += 1;
-                        if short != base.state.table.local().short {
-                            reply.want_owner(short);
-                        }
-                        return;
+                let Some(id) = resolve_owner(base, short, generation_tag) else {
+                    base.state.stats.keys.ownerless += 1;
+                    if short != base.state.table.local().short {
+                        reply.want_owner(short);
                     }
-                }
+                    return;
+                };
+                WriterId::Owner(id)
             }
         };
         self.merge_key(base, writer_id, record, source, reply);
-        self.on_swept_record(base, source, writer_id, record);
+        self.pass_record_to_sweep(base, source, writer_id, record);
     }
 
     fn merge_key<A: Address>(
@@ -124,9 +124,10 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let mut round = record.round;
-        if !self.downloads.is_empty() && matches!(record.value, message::Value::Whole(_)) {
+        if !self.downloads.is_empty() && record.has_value() {
             let key = self.store.short(writer_id, record.key);
             if self.downloads.contains(key) {
+                // The rumour that offered the value continues now that the value has arrived.
                 round = round.min(self.downloads.on_record(key, record.stamp).unwrap_or(round));
             }
         }
@@ -136,17 +137,17 @@ impl ReplicatedKeys {
         if record.writer.is_shared() && self.is_refused_by_old_peers(base, record.stamp) {
             return self.on_key_refused(base, Refusal::Implausible, None, source.member);
         }
-        if let message::Value::Absent(len) = record.value
-            && self.max_value(base, record.key.len()).is_none_or(|limit| len as usize > limit)
+        if !record.has_value()
+            && !fits_on_wire(base, record.key, record.value.len())
             && !self.store.knows(writer_id, record)
         {
             // Anybody can claim a length, so only a member's claim starts an overflow.
-            let refusal =
-                source.proven_member().map_or(Refusal::Quota, |_| Refusal::Exceeds(Limit::Record));
+            let is_member = source.proven_member().is_some();
+            let refusal = if is_member { Refusal::Exceeds(Limit::Record) } else { Refusal::Quota };
             return self.on_key_refused(base, refusal, writer_id.owner(), source.member);
         }
-        // Nobody checks the signature of a known record, so it must change neither age nor history.
-        if self.is_signed_sequence(base, &record.writer.sequence())
+        // The signature of a known record is not verified, so the record must change neither age nor history.
+        if is_signed_sequence(base, &record.writer.sequence())
             && self.store.knows(writer_id, record)
         {
             return self.on_key_merge(base, writer_id, record, KeyMerge::Known, None, source);
@@ -161,24 +162,20 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns whether only a signature of their owner proves the versions of a sequence.
-    fn is_signed_sequence<A: Address>(&self, base: &Membership<A>, of: &Sequence) -> bool {
-        !of.is_shared && base.state.table.proofs.is_some()
-    }
-
-    /// Returns whether nodes of minor version 0 refuse a stamp, since it is far ahead of their clocks, and there are
-    /// some. Accepting it would advance this node's clock, so they would refuse all its writes.
+    /// Returns whether a live member of minor version 0 would refuse a stamp for being far ahead of the wall clock.
+    /// Accepting the stamp would advance this node's clock, and that member would then refuse all its writes.
     fn is_refused_by_old_peers<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         stamp: u64,
     ) -> bool {
-        let (now, drift) = (base.state.now, base.state.config.keys.max_clock_drift);
-        let is_ahead = self.store.clock.is_ahead(now, stamp, drift);
+        let now = base.state.now;
+        let is_ahead =
+            self.store.clock.is_ahead(now, stamp, base.state.config.keys.max_clock_drift);
         if is_ahead && self.old_peers_recheck_at <= now {
             self.has_old_peers =
                 base.state.table.live().any(|slot| !slot.member.claim.supports_histories());
-            self.old_peers_recheck_at = now + Duration::from_secs(1);
+            self.old_peers_recheck_at = now + OLD_PEERS_CACHE_TIME;
         }
         is_ahead && self.has_old_peers
     }
@@ -211,9 +208,10 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Removes a zombie, a key that somebody brought back. But an owner knows better which keys it has: it may have
-    /// been away for so long that this node forgot them. In a signed cluster only the owner can remove its keys, and is
-    /// asked.
+    /// Handles a zombie: a deleted key that a peer has resurrected. Usually this node deletes it again.
+    ///
+    /// A live owner is authoritative, because this node may have dropped its keys during a long absence. In a signed
+    /// cluster only the owner can delete its keys, so this node asks it to.
     fn on_zombie<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -224,14 +222,14 @@ impl ReplicatedKeys {
     ) -> KeyMerge {
         let now = base.state.now;
         if let WriterId::Owner(id) = writer_id {
-            let is_signed = base.state.table.proofs.is_some();
+            let is_signed = base.is_signed();
             let is_from_owner = source.member == Some(id);
-            let is_proven =
-                source.is_verified || is_signed && base.state.table.is_live_at(&id, source.address);
+            let is_proven = source.is_verified
+                || (is_signed && base.state.table.is_live_at(&id, source.address));
             let is_live = base.state.table.get(&id).is_some_and(|slot| slot.status().is_live());
-            // No application sees a reserved key, and refusing that of a dead signer would only prevent convergence.
+            // Applications never see reserved keys, so refusing a dead signer's would only prevent convergence.
             let is_harmless = is_signed && !is_live && is_reserved(record.key);
-            if is_live && is_from_owner && is_proven || is_harmless {
+            if (is_live && is_from_owner && is_proven) || is_harmless {
                 return self.store.put(now, writer_id, record);
             }
             if is_signed {
@@ -242,11 +240,11 @@ impl ReplicatedKeys {
             }
         }
         base.state.stats.keys.buried += 1;
-        self.store.remove_again(now, writer_id, record)
+        self.store.delete_zombie(now, writer_id, record)
     }
 
-    /// Asks the owner for a key that has expired here. If the owner has removed it, it learns from the record that
-    /// somebody still shows the key, and removes it again.
+    /// Sends a zombie to its owner, and requests the current record. If the owner has deleted the key, it signs a new
+    /// tombstone.
     fn ask_owner<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -255,8 +253,10 @@ impl ReplicatedKeys {
     ) {
         let short = self.store.short(WriterId::Owner(owner), record.key);
         base.cx().send(owner, RumorDraft::want(Set::Keys, short));
-        let is_whole = matches!(record.value, message::Value::Whole(_));
-        let Some(proofs) = base.state.table.proofs.as_ref().filter(|_| is_whole) else { return };
+        if !record.has_value() {
+            return;
+        }
+        let Some(proofs) = &base.state.table.proofs else { return };
         let record = KeyRecord { round: NOT_A_RUMOR, ..*record };
         let signed = (record, Rest(proofs.last_signature()), record.extra_ttl);
         if let Ok(bytes) = postcard::to_extend(&signed, Vec::new()) {
@@ -264,13 +264,13 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Refutes a record of a key of this node that it did not write. If it cannot supersede the record, it begins a new
-    /// generation, which voids all records of the current one.
+    /// Handles a received record that names this node as its owner, and refutes it if it is forged. If the record
+    /// cannot be superseded, the node starts a new generation, which voids all records of the current one.
     fn on_own_key<A: Address>(&mut self, base: &mut Membership<A>, record: &KeyRecord<'_>) {
         match self.store.refute(base.state.now, record) {
             KeyMerge::Changed(change) => {
                 base.state.stats.keys.refuted += 1;
-                self.on_key_change(base, change, Some(0), None);
+                self.on_local_change(base, change);
             }
             KeyMerge::Refused(refusal) => {
                 self.on_key_refused(base, refusal, Some(base.local_id()), None);
@@ -284,19 +284,17 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns the member that owns keys in this generation.
-    pub(crate) fn owner<A: Address>(
-        &self,
-        base: &Membership<A>,
-        short: crate::id::ShortId,
-        generation_tag: u32,
-    ) -> Option<NodeId> {
-        let owner = base.state.table.of_generation(short, generation_tag);
-        let owner = owner.filter(|member| member.record_status() != Status::Left);
-        owner.map(|member| member.id)
+    /// Publishes a write by this node as a new rumour.
+    pub(crate) fn on_local_change<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        change: KeyChange,
+    ) {
+        self.on_key_change(base, change, Some(0), None);
     }
 
-    /// Notifies the state machines and the application of a changed key. Spreads it if it is a rumour of age `round`.
+    /// Notifies the state machines and the application of a changed key. With a `round`, it also spreads the key as a
+    /// rumour of that age.
     pub(crate) fn on_key_change<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -304,17 +302,17 @@ impl ReplicatedKeys {
         round: Option<u8>,
         from: Option<NodeId>,
     ) {
-        let KeyChange { slot, was_shown, is_same, evicted } = change;
+        let KeyChange { slot, was_visible, is_same_value, evicted } = change;
         self.store_signature(base, slot);
         self.on_keys_changed(base);
         if let Some(round) = round {
             self.replication.rumors.spread(&mut base.cx(), &self.store, slot, round, from);
         }
-        let is_shown = self.store.records.slot(slot).is_shown();
+        let is_visible = self.store.records.slot(slot).is_visible();
         let (owner, key) = self.store.key_name(slot);
-        if is_shown && !is_same {
+        if is_visible && !is_same_value {
             base.emit(Event::Key(KeyEvent::Changed { owner, key }));
-        } else if was_shown && !is_shown {
+        } else if was_visible && !is_visible {
             base.emit(Event::Key(KeyEvent::Removed { owner, key }));
         }
         if let Some((owner, key)) = evicted {
@@ -329,8 +327,8 @@ impl ReplicatedKeys {
             return;
         }
         let table = &base.state.table;
-        let shown = table.get(&id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member);
-        let owner = shown.filter(|member| member.record_status() != Status::Left);
+        let member = table.get(&id).filter(|slot| !slot.is_hidden()).map(|slot| &slot.member);
+        let owner = member.filter(|member| member.record_status() != Status::Left);
         let generation_tag = owner.map(|member| table.target_tag(&id, member.incarnation()));
         if self.store.remove_keys_of(id, generation_tag) {
             self.on_keys_changed(base);
@@ -338,8 +336,8 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Accepts the keys of a member that returns after it was removed: this node dropped them, but their versions are
-    /// in its history. The member removes those that it no longer has.
+    /// Forgets the versions of a member that returns after it was reaped. This node has dropped its keys, and would
+    /// otherwise treat them as zombies. The member itself deletes the keys that it no longer has.
     pub(crate) fn forget_owner_history<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -353,16 +351,16 @@ impl ReplicatedKeys {
 
     /// Removes expired tombstones and keys.
     pub(crate) fn expire_keys<A: Address>(&mut self, base: &mut Membership<A>) {
-        while let Some(((owner, key), was_shown)) = self.store.expire(base.state.now) {
+        while let Some(((owner, key), was_visible)) = self.store.expire(base.state.now) {
             self.on_keys_changed(base);
-            if was_shown {
+            if was_visible {
                 base.emit(Event::Key(KeyEvent::Removed { owner, key }));
             }
         }
         self.store_full_reported &= self.store.records.is_overflowing();
     }
 
-    /// Answers a request for the history of this node, or handles a page of another one.
+    /// Answers a history request, or handles a page of a peer's history.
     fn on_history<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -384,12 +382,27 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Learns from extracts of another history, but not about this node, nor about owners that sign.
+    /// Merges extracts of another history. Skips this node's own sequences, and sequences that need signatures.
     pub(crate) fn learn_history<A: Address>(&mut self, base: &mut Membership<A>, extracts: &[u8]) {
         for extract in Extract::all(extracts) {
-            if !self.store.is_own(&extract.of) && !self.is_signed_sequence(base, &extract.of) {
+            if !self.store.is_own(&extract.of) && !is_signed_sequence(base, &extract.of) {
                 self.store.learn(base.state.now, &extract);
             }
         }
     }
+}
+
+/// Returns the owner that a record names, unless that generation is unknown or has left.
+pub(super) fn resolve_owner<A: Address>(
+    base: &Membership<A>,
+    short: ShortId,
+    generation_tag: u32,
+) -> Option<NodeId> {
+    let owner = base.state.table.of_generation(short, generation_tag)?;
+    (owner.record_status() != Status::Left).then_some(owner.id)
+}
+
+/// Returns whether the versions of a sequence are trusted only with their owner's signature.
+fn is_signed_sequence<A: Address>(base: &Membership<A>, sequence: &Sequence) -> bool {
+    !sequence.is_shared && base.is_signed()
 }

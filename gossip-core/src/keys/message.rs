@@ -1,4 +1,4 @@
-//! Keys on the wire.
+//! The wire format of key messages, as specified in `docs/protocol/keys.md`.
 
 use serde::ser::SerializeTuple;
 use serde::{Deserialize, Serialize, Serializer};
@@ -14,6 +14,7 @@ use crate::wire::keys::{
 use crate::wire::kind::{CLOCK, HISTORY, IMPORT, IMPORT_STATUS, KEY, KEY_WANT, PIECE, PIECE_WANT};
 use crate::wire::{Bytes, ReadError, Reader, Rest, take};
 
+// The flags of a key record.
 const SHARED: u8 = 1;
 const DELETED: u8 = 2;
 const TTL: u8 = 4;
@@ -50,9 +51,10 @@ impl<'a> KeysMessage<'a> {
     }
 }
 
-/// Milliseconds that a key lives beyond its TTL. They follow the record and its signature, where nodes of the minor
-/// version 0 ignore them, and take no bytes if the time is short. No signature covers them, so they count only together
-/// with the maximum TTL.
+/// The milliseconds by which a TTL exceeds `u32::MAX`. Zero takes no bytes.
+///
+/// The field follows the record and its signature, where nodes of minor version 0 ignore it. No signature covers it, so
+/// it applies only if the signed TTL is `u32::MAX`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExtraTtl(pub(crate) u64);
 
@@ -65,7 +67,7 @@ impl Serialize for ExtraTtl {
     }
 }
 
-/// The value in a record of a key.
+/// The value in a key record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Value<'a> {
     Whole(&'a [u8]),
@@ -82,43 +84,46 @@ impl Value<'_> {
     }
 }
 
-/// A request for the history of a member, or a page of it.
+/// A request for a page of a member's history, or the response with that page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct HistoryPage<'a> {
     /// The fingerprint of the sender's keys.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) keys: u64,
-    /// The digest of what it has seen of shared keys.
+    /// The digest of the sender's history of shared keys.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) digest: u64,
     pub(crate) is_answer: bool,
-    /// Where the page should begin, or in an answer, where the next one does, if there is one.
+    /// The start of the requested page. In a response, the start of the next page, if any.
     pub(crate) place: Option<HistoryPosition>,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) extracts: &'a [u8],
 }
 
 impl HistoryPage<'_> {
-    /// Bytes of the longest page, besides the extracts.
+    /// Maximum encoded size without the extracts.
     pub(crate) const OVERHEAD: usize = 48;
 }
 
-/// The wall clock of the sender, which orders its writes of shared keys.
+/// The sender's clocks, for skew detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct WallClock {
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub(crate) millis: u64,
-    /// Whether the sender asks for the clock of the receiver.
+    /// Whether the sender requests the receiver's clock.
     pub(crate) asks: bool,
-    /// The reading of its hybrid clock, if that is ahead.
+    /// The sender's hybrid clock, if it is ahead of the wall clock.
     pub(crate) stamp: ClockReading,
 }
 
 impl WallClock {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = Reader(body);
-        let (millis, asks) = (reader.varint()?, reader.flag()?);
-        Some(Self { millis, asks, stamp: ClockReading::take(&mut reader) })
+        Some(Self {
+            millis: reader.varint()?,
+            asks: reader.flag()?,
+            stamp: ClockReading::take(&mut reader),
+        })
     }
 }
 
@@ -131,12 +136,12 @@ pub(crate) struct Piece<'a> {
     pub(crate) record: KeyRecord<'a>,
     /// The signature of the whole record, if it has one.
     pub(crate) signature: &'a [u8],
-    /// The sync version of the record, which covers its value, from the minor version 3 on.
+    /// The record's sync version, a hash that covers the value. Sent since minor version 3.
     pub(crate) version: Option<[u8; 4]>,
 }
 
 impl<'a> Piece<'a> {
-    /// Bytes of the longest piece, besides its content, key and signature.
+    /// Maximum encoded size without the content, key and signature.
     pub(crate) const OVERHEAD: usize = KeyRecord::OVERHEAD + 16;
 
     fn read(body: &'a [u8]) -> Option<Self> {
@@ -163,14 +168,15 @@ impl Serialize for Piece<'_> {
     }
 }
 
-/// The record of a key.
+/// One version of a key, as it is sent and saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct KeyRecord<'a> {
     /// The age of the rumour in rounds, or [`NOT_A_RUMOR`](crate::wire::NOT_A_RUMOR).
     pub(crate) round: u8,
-    /// Milliseconds since the write, if that matters: for a tombstone or a TTL.
+    /// Milliseconds since the write, or 0 if the record never expires.
     pub(crate) age: u32,
     pub(crate) writer: KeyWriter,
+    /// The version: the owner's write counter, or the hybrid clock's timestamp for a shared key.
     pub(crate) stamp: u64,
     pub(crate) deleted: bool,
     /// TTL, in milliseconds.
@@ -182,7 +188,7 @@ pub(crate) struct KeyRecord<'a> {
 }
 
 impl<'a> KeyRecord<'a> {
-    /// Bytes of the longest record, besides key and value.
+    /// Maximum encoded size without the key and value.
     pub(crate) const OVERHEAD: usize = 48;
 
     /// Reads a record; `None` if it is malformed. Bytes after it are ignored.
@@ -192,7 +198,9 @@ impl<'a> KeyRecord<'a> {
 
     /// Reads a record, and leaves the bytes after it.
     pub(crate) fn take(reader: &mut Reader<'a>) -> Option<Self> {
-        let (round, age, flags) = (reader.byte()?, reader.varint32()?, reader.byte()?);
+        let round = reader.byte()?;
+        let age = reader.varint32()?;
+        let flags = reader.byte()?;
         let has = |flag: u8| flags & flag != 0;
         let short = ShortId(reader.fixed32()?);
         let (writer, stamp) = if has(SHARED) {
@@ -210,7 +218,7 @@ impl<'a> KeyRecord<'a> {
             Value::Whole(reader.slice(len as usize)?)
         };
         let deleted = has(DELETED);
-        let is_valid = !deleted || ttl.is_none() && value == Value::Whole(&[]);
+        let is_valid = !deleted || (ttl.is_none() && value == Value::Whole(&[]));
         let extra_ttl = if has(LONG_TTL) && ttl == Some(u32::MAX) {
             u64::from_le_bytes(*reader.0.last_chunk()?)
         } else {
@@ -218,6 +226,11 @@ impl<'a> KeyRecord<'a> {
         };
         let extra_ttl = ExtraTtl(extra_ttl);
         is_valid.then_some(Self { round, age, writer, stamp, deleted, ttl, extra_ttl, key, value })
+    }
+
+    /// Returns `false` if the record only offers its value.
+    pub(crate) fn has_value(&self) -> bool {
+        matches!(self.value, Value::Whole(_))
     }
 
     /// Returns the fields that the owner signs with the value.
@@ -238,7 +251,7 @@ impl<'a> KeyRecord<'a> {
             | flag(self.deleted, DELETED)
             | flag(self.ttl.is_some(), TTL)
             | flag(self.extra_ttl != ExtraTtl(0), LONG_TTL)
-            | flag(matches!(self.value, Value::Absent(_)), WITHOUT_VALUE)
+            | flag(!self.has_value(), WITHOUT_VALUE)
     }
 }
 

@@ -1,8 +1,45 @@
 //! The replicated key-value store, as a protocol on top of membership.
 //!
-//! Keys are records, like members, so a second instance of [`Replication`] provides their rumours and anti-entropy. The
-//! [`store`] holds the records. The other modules exist because keys can be numerous, large and frequently written:
-//! [`transfer`] and [`values`] move bulk data, and [`sync`] detects when two nodes have the same keys.
+//! Every node holds all keys. [`store`] merges records in any order with the same result, so replication only has to
+//! deliver each record somehow. Keys reuse the rumours and anti-entropy of members, through a second [`Replication`].
+//!
+//! # How a write reaches every node
+//!
+//! 1. [`command`] writes the key to the store, and starts a *rumour*. Receivers merge and forward it in [`handle`].
+//! 2. *Anti-entropy* delivers what rumours miss. Pings and acks carry a digest of the store. If digests keep differing,
+//!    two nodes descend their Merkle tries by datagram, and exchange the differing records.
+//! 3. A node that lacks many keys, as after a join, pulls them over a stream in a bulk [`transfer`].
+//! 4. All of these only *offer* a large value, which the receiver then downloads in parts ([`values`]).
+//!
+//! [`sync`] chooses between 2 and 3. It also detects when the node has converged with its peers, which the application
+//! sees as readiness and barriers.
+//!
+//! A deletion spreads as a tombstone. After the tombstone has expired, the [history](store::history) of seen versions
+//! prevents the key's resurrection.
+//!
+//! # Other modules
+//!
+//! | Module | Purpose |
+//! | --- | --- |
+//! | [`message`], [`encode`] | The wire format |
+//! | [`overflow`] | Pauses anti-entropy while peers have keys that exceed this node's limits |
+//! | [`quarantine`] | Withholds the keys of an old keys file, which may have been deleted since |
+//! | [`drift`] | Detects clock skew |
+//! | [`annotations`], [`survey`] | Publish keyrings and zone RTTs in reserved keys |
+//!
+//! # Terms
+//!
+//! | Term | Meaning |
+//! | --- | --- |
+//! | record | One version of a key: a value or a tombstone |
+//! | stamp | The version number of a record |
+//! | short id | A 32-bit hash of a key and its owner, which is the key's position in the trie |
+//! | slot | The index of a record in this node's store |
+//! | fingerprint, digest | The 64-bit sum of all record hashes, and that sum folded to 32 bits |
+//! | sync version | 32 bits of one record's hash, which shows equality but no order |
+//! | want | A request for records by short id |
+//! | welcome | A seed's reply to a join |
+//! | remote | In another zone |
 //!
 //! `docs/protocol/keys.md` specifies the wire format and the merge rules.
 //!
@@ -66,7 +103,7 @@ use crate::wire::kind::{REPAIR_KINDS, RUMOR_KINDS, group};
 use crate::wire::{ReadError, Writer};
 use crate::{Address, Instant, NodeId, Status, time};
 
-/// The replicated keys of one node.
+/// The key-value protocol of one node. Its methods take the membership layer below it as `base`.
 #[derive(Clone, Debug)]
 pub(crate) struct ReplicatedKeys {
     store: Store,
@@ -80,7 +117,9 @@ pub(crate) struct ReplicatedKeys {
     /// Whether there are live members of minor version 0. It is cached until `old_peers_recheck_at`.
     has_old_peers: bool,
     old_peers_recheck_at: Instant,
+    /// Whether `StoreFull` has been emitted since the store last had room.
     store_full_reported: bool,
+    /// The causes for which `Refused` has been emitted during this overflow.
     reported_causes: Vec<Cause>,
     overflow: Option<Overflow>,
 }
@@ -123,19 +162,20 @@ impl ReplicatedKeys {
         id: NodeId,
         change: &Change,
     ) {
-        let has_keys = base.state.table.is_live_in(&id, Group::Keys);
-        if has_keys {
+        let supports_keys = base.state.table.is_live_in(&id, Group::Keys);
+        if supports_keys {
             self.request_welcome(base);
         }
-        if change.before == Some(Status::Dead) && has_keys {
-            self.sync.fall_behind(&StoreContext::new(base, &self.store));
+        if change.before == Some(Status::Dead) && supports_keys {
+            // A partition may have healed, with writes on the other side.
+            self.sync.fall_behind(&base.cx());
         }
         self.remove_stale_keys(base, id);
         if change.after == Status::Leaving && change.before != Some(Status::Leaving) {
             self.resume_anti_entropy(base);
         }
         if change.before.is_none() && change.after.is_live() {
-            self.on_new_peer(base, has_keys);
+            self.on_new_peer(base, supports_keys);
             self.forget_owner_history(base, &id);
         }
     }
@@ -159,7 +199,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         reply: &mut Reply,
     ) {
         if let Ok(message) = KeysMessage::read(kind, body) {
-            self.on_store_message(base, message, body, source, reply);
+            self.on_keys_message(base, message, body, source, reply);
         } else if let Ok((_, message)) = RepairMessage::read(kind, body) {
             self.on_repair_message(base, message, source, reply);
         } else if let Ok(RumorMessage::Adverts(_, items)) = RumorMessage::read(kind, body) {
@@ -202,12 +242,12 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                 RequestKind::Sync { .. } => self.on_page_failed(base, request.to),
                 RequestKind::Fetch(_) | RequestKind::Part(_) => {
                     self.downloads.on_failure(&base.cx(), request.to);
-                    // This notice can be an effect, which follows the flush.
+                    // This notice can arrive after `flush`, so the retry cannot be left to it.
                     self.downloads.advance(&mut base.cx());
                 }
                 _ => {}
             },
-            Notice::Joined { seed, stamp, status } => self.on_joined(base, seed, stamp, status),
+            Notice::Joined { seed, stamp, status } => self.on_welcome(base, seed, stamp, status),
             Notice::NewGeneration if self.store.begin_generation(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
@@ -224,21 +264,19 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         from: Option<NodeId>,
         ack: &Ack,
     ) -> Option<NodeId> {
-        let surveyed = self.survey.on_ack(&mut base.cx(), ack.nonce);
-        surveyed.or_else(|| from.filter(|_| self.on_round_ack(base, from, ack.nonce, ack.keys)))
+        if let Some(surveyed) = self.survey.on_ack(&mut base.cx(), ack.nonce) {
+            return Some(surveyed);
+        }
+        let from = from?;
+        self.on_round_ack(base, from, ack.nonce, ack.keys).then_some(from)
     }
 
     fn on_timeout(&mut self, base: &mut Membership<A>) {
-        let now = base.state.now;
         self.expire_keys(base);
         self.step_overflow(base);
         self.replication.on_timeout(&mut base.cx(), &self.store);
-        let is_round_due = self.sync.is_due(now);
-        if is_round_due {
-            self.sync.on_timeout(&mut StoreContext::new(base, &self.store));
-        }
-        if is_round_due {
-            self.on_round_due(base);
+        if self.sync.is_due(base.state.now) {
+            self.on_sync_timeout(base);
         }
         self.request_welcome(base);
         self.survey_zones(base);

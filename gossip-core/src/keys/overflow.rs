@@ -24,13 +24,14 @@ use super::store::{Limit, Refusal};
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::replica::Set;
+use crate::util::backoff::Backoff;
 use crate::{Address, Event, Instant, KeyEvent, NodeId};
 
 /// Number of repair intervals between two steps.
 const STEP_INTERVALS: u32 = 25;
 
-/// Number of steps in the longest pause.
-const MAX_PAUSE: u8 = 8;
+/// The longest pause, eight steps.
+const MAX_PAUSE: Backoff = Backoff::new(3);
 
 /// Number of exchanges without a refusal that end an overflow. A single one may be lost or declined.
 const CLEAN_EXCHANGES: u8 = 3;
@@ -56,9 +57,9 @@ pub(super) struct Overflow {
     attempted: Option<[u32; 2]>,
     /// Whether a key was refused since then.
     has_refused: bool,
-    /// Number of steps until the pause is over, or else of exchanges until the overflow is.
+    /// While paused, the steps until the pause ends. While running, the exchanges until the overflow ends.
     steps_left: u8,
-    next_pause: u8,
+    next_pause: Backoff,
 }
 
 impl ReplicatedKeys {
@@ -128,13 +129,13 @@ impl ReplicatedKeys {
             attempted: None,
             has_refused: true,
             steps_left: 0,
-            next_pause: 1,
+            next_pause: Backoff::NONE,
         });
         overflow.source = source;
         overflow.has_refused = true;
     }
 
-    /// Notes the digest of a peer, if it is the source.
+    /// Records a peer's digest if that peer is the overflow's source.
     pub(super) fn on_source_digest(&mut self, from: NodeId, digest: u32) {
         let Some(overflow) = self.overflow.as_mut().filter(|it| it.source == from) else { return };
         overflow.source_digest = digest;
@@ -162,8 +163,8 @@ impl ReplicatedKeys {
             }
         } else if overflow.has_refused {
             self.store.is_paused = true;
-            overflow.steps_left = overflow.next_pause;
-            overflow.next_pause = (2 * overflow.next_pause).min(MAX_PAUSE);
+            overflow.steps_left = overflow.next_pause.factor() as u8;
+            overflow.next_pause.increase(MAX_PAUSE);
         } else {
             self.exchange_with_source(base);
         }

@@ -23,7 +23,7 @@ const AGREEMENT_SPACING: Duration = Duration::from_millis(500);
 /// The value of [`RESTORED`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Restored {
-    /// When the member's file was written, in milliseconds since 1970.
+    /// When the member's keys file was written, in milliseconds since the Unix epoch.
     written_at: u64,
     /// Whether the member has released the keys of its file.
     is_released: bool,
@@ -43,28 +43,28 @@ impl ReplicatedKeys {
         if base.state.is_stopped || keys.clone().any(|key| key.is_none()) {
             return false;
         }
-        let (store, mut has_keys) = (&mut self.store, false);
+        let mut has_keys = false;
         for record in keys.flatten() {
-            has_keys |= store.put_in_quarantine(base.state.now, &record);
+            has_keys |= self.store.put_in_quarantine(base.state.now, &record);
         }
         if has_keys {
-            store.quarantine = Some(Quarantine {
+            self.store.quarantine = Some(Quarantine {
                 written_at,
                 has_common_key: false,
                 agreements: 0,
-                next_count: base.state.now,
+                next_agreement_at: base.state.now,
             });
             self.announce_restored(base, Some(Restored { written_at, is_released: false }));
         }
         has_keys
     }
 
-    /// Notes that a peer has equal keys. Ends the quarantine if that shows that this node has the keys of the cluster.
+    /// Counts a peer that had equal keys or was swept. After enough of them, drops or releases the quarantined keys.
     pub(crate) fn review_quarantine<A: Address>(&mut self, base: &mut Membership<A>, with: NodeId) {
         let Some(quarantine) = &mut self.store.quarantine else { return };
-        if base.state.now >= quarantine.next_count {
+        if base.state.now >= quarantine.next_agreement_at {
             quarantine.agreements = quarantine.agreements.saturating_add(1);
-            quarantine.next_count = base.state.now + AGREEMENT_SPACING;
+            quarantine.next_agreement_at = base.state.now + AGREEMENT_SPACING;
         }
         let Quarantine { written_at, has_common_key, agreements, .. } = *quarantine;
         if agreements < MIN_AGREEMENTS {
@@ -96,7 +96,9 @@ impl ReplicatedKeys {
             self.drop_keys(base, &slots);
             self.announce_restored(base, None);
         } else {
-            slots.into_iter().for_each(|slot| store.release(base.state.now, slot));
+            for slot in slots {
+                store.release(base.state.now, slot);
+            }
             self.announce_restored(base, Some(Restored { written_at, is_released: true }));
         }
     }
@@ -117,14 +119,14 @@ impl ReplicatedKeys {
         base: &mut Membership<A>,
         restored: Option<Restored>,
     ) {
-        let (now, store) = (base.state.now, &mut self.store);
-        let written = match restored.and_then(|value| postcard::to_extend(&value, Vec::new()).ok())
-        {
-            Some(value) => store.set(now, Scope::Own, RESTORED, &value, None),
-            None => store.unset(now, Scope::Own, RESTORED),
+        let now = base.state.now;
+        let value = restored.and_then(|value| postcard::to_extend(&value, Vec::new()).ok());
+        let written = match value {
+            Some(value) => self.store.set(now, Scope::Own, RESTORED, &value, None),
+            None => self.store.unset(now, Scope::Own, RESTORED),
         };
         if let Ok(Some(change)) = written {
-            self.on_key_change(base, change, Some(0), None);
+            self.on_local_change(base, change);
         }
     }
 

@@ -23,6 +23,7 @@
 //! admitted a node can also keep it from catching up.
 
 use super::ReplicatedKeys;
+use super::handle::resolve_owner;
 use super::message::{KeyRecord, Value};
 use super::store::WriterId;
 use super::store::sequence::KeyWriter;
@@ -32,8 +33,10 @@ use crate::wire::NOT_A_RUMOR;
 use crate::{Address, Scope};
 
 impl ReplicatedKeys {
-    /// Returns whether the record of a key is known, or signed by its owner. Others need no signature: shared
-    /// keys, keys of unknown owners, and records without a value, which the node requests.
+    /// Returns whether a record has its owner's signature, or needs none.
+    ///
+    /// Shared keys need none. Neither do records that will not be stored: known versions, keys of unknown owners, and
+    /// offers of another owner's value.
     pub(crate) fn verify_key_record<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -41,7 +44,7 @@ impl ReplicatedKeys {
         signature: impl FnOnce() -> Option<Signature>,
     ) -> bool {
         let KeyWriter::Owner { short, generation_tag } = record.writer else { return true };
-        let Some(owner) = self.owner(base, short, generation_tag) else { return true };
+        let Some(owner) = resolve_owner(base, short, generation_tag) else { return true };
         let Value::Whole(value) = record.value else { return owner != base.local_id() };
         if self.store.knows(WriterId::Owner(owner), record) {
             return true;
@@ -50,7 +53,7 @@ impl ReplicatedKeys {
         base.verify(key, Statement::Key, &record.signed(), signature().zip(Some(digest(value))))
     }
 
-    /// Signs a key that this node owns, or keeps the signature of another owner.
+    /// Signs a key that this node owns. For another owner's key, stores the signature that was just verified.
     pub(crate) fn store_signature<A: Address>(&mut self, base: &mut Membership<A>, slot: u32) {
         let Some(proofs) = &base.state.table.proofs else { return };
         let store = &mut self.store;
@@ -66,12 +69,12 @@ impl ReplicatedKeys {
         store.records.slot_mut(slot).sign(&signature);
     }
 
-    /// Signs all keys of this node anew, since they belong to a new generation.
+    /// Re-signs this node's keys for a new generation.
     pub(crate) fn sign_keys<A: Address>(&mut self, base: &mut Membership<A>) {
         let own = Some(base.local_id());
         for slot in 0..self.store.records.slots() as u32 {
             let store = &self.store;
-            if store.records.get(slot).is_some_and(|held| store.owner(held) == own) {
+            if store.records.get(slot).is_some_and(|stored| store.owner(stored) == own) {
                 self.store_signature(base, slot);
             }
         }

@@ -13,10 +13,11 @@ pub(crate) struct World {
 }
 
 impl World {
-    /// We are node 0, know nodes 1 to `peers`, and have no key.
+    /// Creates node 0 with an empty store, and with nodes 1 to `peers` as members.
     pub(crate) fn new(config: Config, peers: u32) -> Self {
         let base = testing::World::new(config, peers);
-        let (table, own) = (&base.table, base.table.local());
+        let table = &base.table;
+        let own = table.local();
         let writer =
             OwnWriter { id: own.member.id, short: own.short, generation_tag: 1, name: ShortId(1) };
         Self { store: Store::new(&base.config, writer, table.cluster, table.secret), base }

@@ -29,14 +29,15 @@ const MAX_WALL: u64 = 1 << 47;
 /// The greatest stamp that a node accepts.
 const MAX_PLAUSIBLE: u64 = MAX_WALL << COUNTER_BITS;
 
-/// The greatest stamp that moves a clock. It leaves room for later writes, so a forged stamp beyond it
-/// counts for one key alone.
+/// The greatest stamp that advances a clock. A forged stamp above it affects only its own key, which leaves room for
+/// later writes.
 const MAX_STAMP: u64 = MAX_PLAUSIBLE - (1 << 40);
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clock {
-    /// The last stamp that moved the clock, and the time of that in microseconds.
+    /// The last stamp that advanced the clock.
     last: u64,
+    /// The monotonic time of that, in microseconds.
     moved_at: u64,
     /// Number of writes under the current writer name.
     writes: u16,
@@ -55,10 +56,12 @@ impl Clock {
 
     /// Returns the stamp that the next write exceeds, whatever the wall clock says. It is 0 until the first stamp.
     pub(crate) fn reading(&self, now: Instant) -> u64 {
-        let elapsed = now.as_micros().saturating_sub(self.moved_at) / 2_000;
-        let elapsed =
-            if self.last == 0 { 0 } else { elapsed.min((MAX_STAMP - self.last) >> COUNTER_BITS) };
-        self.last + (elapsed << COUNTER_BITS)
+        if self.last == 0 {
+            return 0;
+        }
+        let half_elapsed_millis = now.as_micros().saturating_sub(self.moved_at) / 2_000;
+        let headroom = (MAX_STAMP - self.last) >> COUNTER_BITS;
+        self.last + (half_elapsed_millis.min(headroom) << COUNTER_BITS)
     }
 
     /// Returns the milliseconds by which a stamp is ahead of the wall clock, if that is known.
@@ -79,28 +82,31 @@ impl Clock {
     /// Returns the stamp of a new write, which exceeds `above` and all that this node has seen, or `None` if other
     /// nodes would reject that stamp.
     pub(crate) fn tick(&mut self, now: Instant, above: u64) -> Option<u64> {
+        debug_assert!(self.writes < u16::MAX, "the writer is renamed before its counter wraps");
         let writes = self.writes + 1;
         let least = self.reading(now).max(above).saturating_add(1);
         let least = least.max(self.wall(now).unwrap_or(0) << COUNTER_BITS);
-        // The least stamp from there on that has the count in its lowest bits.
+        // Round up to the next stamp whose low bits are the write count.
         let ahead = writes.wrapping_sub(least as u16);
         let stamp = least.saturating_add(ahead.into());
-        self.observe(now, stamp).then(|| {
-            self.writes = writes;
-            stamp
-        })
+        if !self.observe(now, stamp) {
+            return None;
+        }
+        self.writes = writes;
+        Some(stamp)
     }
 
-    /// Returns whether the writer must take a new name after this write of its own: the counter is exhausted, or the
-    /// stamp moved no clock, and the next one would be smaller.
+    /// Returns whether this node needs a new writer name after writing `stamp`: either the counter is exhausted, or the
+    /// stamp is too large to advance the clock, so the next one would be smaller.
     pub(crate) fn needs_new_name(&self, stamp: u64) -> bool {
         self.writes == u16::MAX || stamp > MAX_STAMP
     }
 
-    /// Notes a stamp that this node has seen, in a key or in the clock of a peer. Returns whether it is plausible.
+    /// Advances the clock to a stamp, if that is ahead. Returns whether the stamp is plausible.
     pub(crate) fn observe(&mut self, now: Instant, stamp: u64) -> bool {
         if (self.reading(now) + 1..=MAX_STAMP).contains(&stamp) {
-            (self.last, self.moved_at) = (stamp, now.as_micros());
+            self.last = stamp;
+            self.moved_at = now.as_micros();
         }
         stamp <= MAX_PLAUSIBLE
     }
@@ -115,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn stamps_grow_though_the_wall_clock_goes_back() {
+    fn stamps_increase_when_the_wall_clock_steps_back() {
         let mut clock = Clock::default();
         clock.set(WallTime::at(at(0), 1_000_000));
         let first = clock.tick(at(5), 0).unwrap();
@@ -134,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn stamp_exceeds_all_that_was_seen_and_counts_the_writes() {
+    fn stamp_exceeds_observed_stamps_and_counts_writes() {
         let mut clock = Clock::default();
         clock.set(WallTime::at(at(0), 1_000_000));
         for (write, seen) in (1..).zip([5, 2_000_000 << 16, 3_000_000 << 16 | 9_000]) {
@@ -143,12 +149,12 @@ mod tests {
             assert!(stamp > seen && stamp - seen < 1 << 36, "{stamp}");
             assert_eq!(stamp as u16, write);
         }
-        let held = 4_000_000 << 16;
-        assert!(clock.tick(at(0), held) > Some(held));
+        let stored = 4_000_000 << 16;
+        assert!(clock.tick(at(0), stored) > Some(stored));
     }
 
     #[test]
-    fn impossible_stamp_moves_no_clock() {
+    fn implausible_stamp_does_not_advance_the_clock() {
         let mut clock = Clock::default();
         assert!(clock.observe(at(0), MAX_PLAUSIBLE));
         assert!(!clock.observe(at(0), 253_402_300_799_000 << COUNTER_BITS), "the year 9999");
@@ -156,6 +162,6 @@ mod tests {
         assert_eq!(clock.tick(at(0), MAX_PLAUSIBLE), None);
         let stamp = clock.tick(at(0), 0).unwrap();
         assert_eq!(stamp as u16, 1, "the failed write has left no gap");
-        assert!(Clock::default().observe(at(0), stamp), "others believe later writes");
+        assert!(Clock::default().observe(at(0), stamp), "peers accept later writes");
     }
 }

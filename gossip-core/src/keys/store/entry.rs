@@ -1,4 +1,4 @@
-//! A key with its value, as the store holds it, and the order of versions.
+//! The in-memory form of a key, and the order of its versions.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -19,31 +19,33 @@ const CREATED: u32 = 1 << 28;
 /// Set while the key is in [quarantine](super::quarantine). It is not part of the record either.
 const QUARANTINED: u32 = 1 << 27;
 
-/// The bits of the flags next to the index of the writer. A store has at most 2^24 keys.
+/// The flags share a word with the writer's index, which is small because a store has at most 2^24 keys.
 const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED | QUARANTINED;
 
-/// A key with its value, or the tombstone of a key. It is packed, because a store holds very many.
+/// A key with its value, or a tombstone. The layout is packed, because a store can hold millions.
 #[derive(Clone, Debug)]
 pub(crate) struct StoredKey {
-    /// The length of the key, the key, the value, and the signature of the owner if there is one.
+    /// The key length (one byte), the key, the value, and the owner's signature if any.
     data: Box<[u8]>,
+    /// The record's hash, which is its share of the store's fingerprint.
     share: u64,
-    /// The version: the counter of the owner, or the stamp of the last writer.
+    /// The version: the owner's write counter, or a shared key's timestamp.
     pub(crate) stamp: u64,
-    /// Index of the owner, or of the last writer, in the store, with the flags.
+    /// The index in `Writers`, combined with the flags.
     writer: u32,
     short: ShortId,
 }
 
 impl StoredKey {
     pub(super) fn new(short: ShortId, record: &KeyRecord<'_>, writer: u32) -> Self {
+        debug_assert!(writer & FLAGS == 0, "the writer index does not overlap the flags");
         let writer = writer | if record.writer.is_shared() { SHARED } else { 0 };
-        let mut held = Self { data: Box::default(), share: 0, stamp: 0, writer, short };
-        held.write(record);
-        held
+        let mut stored = Self { data: Box::default(), share: 0, stamp: 0, writer, short };
+        stored.write(record);
+        stored
     }
 
-    /// Replaces value and version.
+    /// Replaces the value and version, drops the signature, and ends any quarantine.
     pub(super) fn write(&mut self, record: &KeyRecord<'_>) {
         let mut data = Vec::with_capacity(1 + record.key.len() + record.value.len());
         data.push(record.key.len() as u8);
@@ -55,7 +57,7 @@ impl StoredKey {
         self.stamp = record.stamp;
         self.writer &= !(DELETED | SIGNED | QUARANTINED);
         if record.deleted {
-            self.writer = self.writer & !CREATED | DELETED;
+            self.writer = (self.writer & !CREATED) | DELETED;
         }
     }
 
@@ -71,38 +73,37 @@ impl StoredKey {
         self.data[1..=self.len()].split_at(self.data[0].into())
     }
 
-    /// Adds the signature of the owner.
+    /// Adds or replaces the owner's signature.
     pub(crate) fn sign(&mut self, signature: &Signature) {
         self.data = [&self.data[..=self.len()], signature].concat().into();
         self.writer |= SIGNED;
     }
 
-    /// Returns the signature of the owner, or no bytes.
+    /// Returns the owner's signature, which is empty if the key is unsigned.
     pub(crate) fn signature(&self) -> &[u8] {
         &self.data[1 + self.len()..]
     }
 
-    /// Returns the index of the owner, or of the last writer, in the store.
+    /// Returns the index of the owner or last writer in `Writers`.
     pub(super) fn writer(&self) -> u32 {
         self.writer & !FLAGS
     }
 
     pub(super) fn set_writer(&mut self, writer: u32) {
-        self.writer = self.writer & FLAGS | writer;
+        self.writer = (self.writer & FLAGS) | writer;
     }
 
-    /// Returns the version.
     pub(crate) fn stamp(&self) -> u64 {
         self.stamp
     }
 
-    /// Bytes of key and value.
+    /// Returns the combined length of the key and value.
     pub(super) fn len(&self) -> usize {
         let signature = if self.writer & SIGNED == 0 { 0 } else { size_of::<Signature>() };
         self.data.len() - 1 - signature
     }
 
-    /// Returns what the record takes of the limits.
+    /// Returns what the key counts towards the quotas. A tombstone counts nothing.
     pub(super) fn usage(&self) -> Usage {
         if self.is_set() { Usage { keys: 1, bytes: self.len() } } else { Usage::default() }
     }
@@ -120,7 +121,11 @@ impl StoredKey {
     }
 
     pub(super) fn set_quarantined(&mut self, is_quarantined: bool) {
-        self.writer = self.writer & !QUARANTINED | if is_quarantined { QUARANTINED } else { 0 };
+        if is_quarantined {
+            self.writer |= QUARANTINED;
+        } else {
+            self.writer &= !QUARANTINED;
+        }
     }
 
     pub(crate) fn is_shared(&self) -> bool {
@@ -137,15 +142,20 @@ impl StoredKey {
     }
 
     /// Returns whether the application sees the key.
-    pub(crate) fn is_shown(&self) -> bool {
+    pub(crate) fn is_visible(&self) -> bool {
         self.is_set() && !is_reserved(self.key())
     }
 
-    /// Compares the version with that of a record of the same key. `own` is the short id of the current writer. The
-    /// order is total: the stamp, then the writer, then the content. A record without its value equals those that
-    /// differ in the value alone.
-    pub(super) fn order(&self, own: ShortId, record: &KeyRecord<'_>, ttl: Option<u32>) -> Ordering {
-        let fields = (self.stamp, own, self.is_deleted(), ttl);
+    /// Compares this version, whose `writer` and `ttl` are stored elsewhere, with a record of the same key.
+    ///
+    /// The order is total: by stamp, writer, tombstone flag, TTL and value. An omitted value equals any value.
+    pub(super) fn order(
+        &self,
+        writer: ShortId,
+        record: &KeyRecord<'_>,
+        ttl: Option<u32>,
+    ) -> Ordering {
+        let fields = (self.stamp, writer, self.is_deleted(), ttl);
         let fields = fields.cmp(&(record.stamp, record.writer.short(), record.deleted, record.ttl));
         match record.value {
             Value::Whole(value) => fields.then_with(|| self.value().cmp(value)),

@@ -11,7 +11,7 @@ use crate::wire::keys::Sequence;
 use crate::{Instant, NodeId};
 
 impl Store {
-    /// Removes all keys of an owner, unless they are of this generation. Returns whether there were any.
+    /// Removes an owner's keys, unless they belong to `generation_tag`. Returns whether it removed any.
     pub(crate) fn remove_keys_of(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
         let writer_id = WriterId::Owner(owner);
         let Some(writer) = self.writers.find(writer_id) else { return false };
@@ -24,10 +24,10 @@ impl Store {
         true
     }
 
-    /// Returns the slot of a record of an owner.
+    /// Returns the slot of an owner's first key or tombstone.
     fn first_of(&self, writer_id: WriterId) -> Option<u32> {
         let writer = self.writers.find(writer_id)?;
-        self.writers.keys(writer).chain(self.writers.removed(writer)).next()
+        self.writers.keys(writer).chain(self.writers.tombstones(writer)).next()
     }
 
     /// Returns when a key expires, if it is set and has a TTL.
@@ -35,24 +35,21 @@ impl Store {
         self.expiring.entry(&self.find(writer_id, key)?).map(|(end, _)| end)
     }
 
-    /// Returns the time of the next expiry.
     pub(crate) fn next_expiry(&self) -> Option<Instant> {
         crate::time::earliest([self.expiring.next(), self.tombstones.next()])
     }
 
-    /// Removes a record that has expired at `now`. Returns the name of the key, and whether the application saw it
-    /// until now.
+    /// Removes one expired record. Returns its key, and whether that was visible.
     pub(crate) fn expire(&mut self, now: Instant) -> Option<(KeyName, bool)> {
-        let ended = self.expiring.pop(now).or_else(|| self.tombstones.pop(now));
-        let (slot, _) = ended?;
+        let (slot, _) = self.expiring.pop(now).or_else(|| self.tombstones.pop(now))?;
         let name = self.key_name(slot);
         self.add_value_to_history(now, slot);
         self.add_removal_to_history(now, slot);
         Some((name, self.remove(slot).is_some()))
     }
 
-    /// Drops the oldest tombstone if there are as many as keys may be. The history remembers the removal.
-    pub(super) fn drop_tombstone(&mut self, now: Instant) {
+    /// Evicts the oldest tombstone if there are `keys.max` of them. The history remembers the deletion.
+    pub(super) fn evict_tombstone_if_full(&mut self, now: Instant) {
         if self.tombstones.len() >= self.limits.store.keys
             && let Some((slot, _)) = self.tombstones.pop(Instant::from_micros(u64::MAX))
         {
@@ -61,19 +58,20 @@ impl Store {
         }
     }
 
-    /// Records in the history that the value in a slot, if any, is going away.
+    /// Records in the history that the value in a slot, if any, is being deleted or has expired.
     pub(super) fn add_value_to_history(&mut self, now: Instant, slot: u32) {
         let record = self.record(slot, NOT_A_RUMOR, now).filter(|record| !record.deleted);
         if let Some(KeyRecord { writer, stamp, .. }) = record {
-            self.history.add_ended(now, writer, stamp);
+            self.history.add_deleted(now, writer, stamp);
         }
     }
 
-    /// Lets the history take the place of the tombstone of a shared key, unless later writes would not exceed it.
+    /// Before a shared key's tombstone is dropped, marks all earlier versions of that key as seen. Skips a stamp that
+    /// is ahead of the clock, because it would cover future writes too.
     fn add_removal_to_history(&mut self, now: Instant, slot: u32) {
-        let held = self.records.slot(slot);
-        if held.is_shared() && held.is_deleted() && held.stamp <= self.clock.reading(now) {
-            self.history.add_all(now, self.removal_sequence(held.key()), held.stamp);
+        let stored = self.records.slot(slot);
+        if stored.is_shared() && stored.is_deleted() && stored.stamp <= self.clock.reading(now) {
+            self.history.add_all(now, self.removal_sequence(stored.key()), stored.stamp);
         }
     }
 
@@ -84,64 +82,63 @@ impl Store {
 
     /// Returns whether a tombstone expires soon, or another one would have to be evicted for it.
     pub(crate) fn is_tombstone_expiring(&self, record: &KeyRecord<'_>) -> bool {
-        self.tombstones.len() >= self.limits.store.keys || self.expires_within(record, self.linger)
+        self.tombstones.len() >= self.limits.store.keys
+            || self.expires_within(record, self.min_spread_time)
     }
 
-    /// Removes a record. Returns the name of the key if the application saw it.
+    /// Removes a record without leaving a tombstone. Returns its key if that was visible.
     pub(crate) fn remove(&mut self, slot: u32) -> Option<KeyName> {
-        let shown = self.records.slot(slot).is_shown().then(|| self.key_name(slot));
-        if shown.is_some() {
+        let visible_name = self.records.slot(slot).is_visible().then(|| self.key_name(slot));
+        if visible_name.is_some() {
             self.remove_from_index(slot);
         }
         self.remove_usage(slot);
         let is_overflowing = self.records.is_overflowing();
-        let held = self.records.remove(slot);
-        if is_overflowing && held.is_deleted() {
-            // It had taken no place.
+        let stored = self.records.remove(slot);
+        if is_overflowing && stored.is_deleted() {
+            // `Records::remove` has cleared the flag, but a tombstone frees no quota.
             self.records.overflow();
         }
-        if held.is_shared() {
+        if stored.is_shared() {
             self.shared_fingerprint =
-                self.shared_fingerprint.wrapping_sub(held.fingerprint_share());
+                self.shared_fingerprint.wrapping_sub(stored.fingerprint_share());
         }
         self.expiring.remove(&slot);
         self.tombstones.remove(&slot);
-        shown
+        visible_name
     }
 
     /// Returns how long a record lasts, if it expires.
     fn lifetime(&self, record: &KeyRecord<'_>) -> Option<Duration> {
-        let ttl = record
-            .ttl
-            .map(|ttl| Duration::from_millis(u64::from(ttl).saturating_add(record.extra_ttl.0)));
-        if record.deleted { Some(self.grace) } else { ttl }
+        if record.deleted {
+            return Some(self.grace);
+        }
+        Some(Duration::from_millis(u64::from(record.ttl?).saturating_add(record.extra_ttl.0)))
     }
 
     pub(crate) fn has_expired(&self, record: &KeyRecord<'_>) -> bool {
         self.expires_within(record, Duration::ZERO)
     }
 
-    /// Returns whether a record expires within this time.
     pub(super) fn expires_within(&self, record: &KeyRecord<'_>, time: Duration) -> bool {
         let age = Duration::from_millis(record.age.into());
         self.lifetime(record).is_some_and(|lifetime| age + time >= lifetime)
     }
 
-    /// Returns whether a record that has expired here is about to expire at its sender too: the clocks of two nodes
-    /// differ by one part in 256 at most, and it was in transit.
+    /// Returns whether a record that has expired here is about to expire at its sender too. This allows for a clock
+    /// rate error of 1/256, and for a second in transit.
     pub(super) fn expires_soon(&self, record: &KeyRecord<'_>) -> bool {
         let drift = self.lifetime(record).unwrap_or_default() / 256;
         self.expires_within(record, drift + Duration::from_secs(1))
     }
 
-    /// Returns the age of a record. No peer can make a tombstone expire here immediately: this node passes it on first.
+    /// Returns a record's age. A tombstone's age is capped, so that this node has time to forward it.
     pub(super) fn clamped_age(&self, record: &KeyRecord<'_>) -> Duration {
-        let most =
-            if record.deleted { self.grace.saturating_sub(self.linger) } else { Duration::MAX };
-        Duration::from_millis(record.age.into()).min(most)
+        let age = Duration::from_millis(record.age.into());
+        if record.deleted { age.min(self.grace.saturating_sub(self.min_spread_time)) } else { age }
     }
 
-    /// Notes when a record was written, and when it expires.
+    /// Sets or clears the expiry timer of a slot.
     pub(super) fn set_expiry(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
         self.expiring.remove(&slot);
         self.tombstones.remove(&slot);
@@ -150,7 +147,7 @@ impl Store {
         let micros = |time: u128| i64::try_from(time).unwrap_or(i64::MAX);
         let since = micros(now.as_micros().into()).saturating_sub(micros(age.as_micros()));
         let timing = Timing { since, ttl: record.ttl };
-        let ends = if record.deleted { &mut self.tombstones } else { &mut self.expiring };
-        ends.set(slot, now + lifetime.saturating_sub(age), timing);
+        let timers = if record.deleted { &mut self.tombstones } else { &mut self.expiring };
+        timers.set(slot, now + lifetime.saturating_sub(age), timing);
     }
 }

@@ -4,10 +4,11 @@
 //! has them would prevent that, but one absent member would pin them all: 2.6 million after a month at one removal per
 //! second.
 //!
-//! Instead, a node remembers each writer's greatest version and the gaps below it. A version that it has seen but does
-//! not hold was replaced or removed, or has expired, so the node removes it again if it reappears. That tombstone has
-//! the original writer and version, so all nodes write the same bytes. Members
-//! [exchange](crate::keys::sync::history) their histories, so that this knowledge outlives each of them.
+//! Instead, a node remembers each [`Sequence`] (the versions of one writer) as its greatest version and the gaps below
+//! it. A version that it has seen but does not hold was replaced or removed, or has expired. If it reappears, it is a
+//! *zombie*, and the node removes it again. That tombstone has the original writer and version, so all nodes write the
+//! same bytes. Members [exchange](crate::keys::sync::history) their histories, so that this knowledge outlives each of
+//! them.
 //!
 //! Versions cannot show that a write from the other side of a long partition is older than a removal. The most recent
 //! removals of shared keys therefore have an entry each, which counts all earlier versions of the key as seen.
@@ -52,23 +53,23 @@ const MAX_SCANNED: usize = 4_096;
 struct Entry {
     seen: Seen,
     /// When this node last saw a greater version.
-    at: Instant,
+    advanced_at: Instant,
 }
 
 /// The history of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct History {
     entries: SortedMap<Sequence, Entry>,
-    sums: Sums,
-    /// The last versions that were removed or have expired. Most others were replaced, so these survive when gaps are
-    /// shed.
-    ended: VecDeque<(KeyWriter, u64)>,
+    totals: Totals,
+    /// The latest versions that were deleted or have expired. They survive when gaps are shed, because unlike
+    /// overwritten versions, they have no stored successor that would reject them.
+    recently_deleted: VecDeque<(KeyWriter, u64)>,
     capacity: usize,
 }
 
-/// Sums over all entries.
+/// Running totals over all entries.
 #[derive(Clone, Debug)]
-struct Sums {
+struct Totals {
     /// Number of missing ranges.
     gaps: usize,
     /// Number of entries that stand for a removal.
@@ -78,7 +79,7 @@ struct Sums {
     cluster: HashKey,
 }
 
-impl Sums {
+impl Totals {
     fn add(&mut self, of: Sequence, seen: &Seen) {
         self.gaps += seen.gaps();
         self.removals += usize::from(of.is_removal());
@@ -99,23 +100,22 @@ impl Sums {
 impl History {
     /// Creates an empty history of at most `capacity` sequences, and twice as many missing ranges.
     pub(crate) fn new(cluster: HashKey, capacity: usize) -> Self {
-        let sums = Sums { gaps: 0, removals: 0, digest: 0, cluster };
-        Self { entries: SortedMap::default(), sums, ended: VecDeque::new(), capacity }
+        let totals = Totals { gaps: 0, removals: 0, digest: 0, cluster };
+        Self { entries: SortedMap::default(), totals, recently_deleted: VecDeque::new(), capacity }
     }
 
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Returns a hash by which two nodes find out whether they have seen the same shared keys. It may miss a
-    /// difference for a while.
+    /// Returns a hash of the shared keys' history. Different histories can temporarily have the same digest.
     pub(crate) fn digest(&self) -> u64 {
-        self.sums.digest
+        self.totals.digest
     }
 
     /// Returns the number of missing ranges.
     pub(crate) fn gaps(&self) -> usize {
-        self.sums.gaps
+        self.totals.gaps
     }
 
     /// Returns whether this node has seen a version.
@@ -136,137 +136,149 @@ impl History {
     }
 
     /// Adds a version whose key was removed or has expired.
-    pub(crate) fn add_ended(&mut self, now: Instant, writer: KeyWriter, version: u64) {
-        if self.ended.len() > self.capacity / 8 {
-            self.ended.pop_front();
+    pub(crate) fn add_deleted(&mut self, now: Instant, writer: KeyWriter, version: u64) {
+        if self.recently_deleted.len() > self.capacity / 8 {
+            self.recently_deleted.pop_front();
         }
-        self.ended.push_back((writer, version));
+        self.recently_deleted.push_back((writer, version));
         self.add(now, writer, version);
     }
 
-    /// Counts all versions of a sequence up to one as seen.
+    /// Marks all versions up to `last` as seen.
     pub(crate) fn add_all(&mut self, now: Instant, of: Sequence, last: u64) {
         self.change(now, of, |seen| seen.learn(Range { first: 1, last }, core::iter::empty()));
     }
 
-    /// Forgets a version that this node had to drop, and would take again.
+    /// Marks a version as unseen, so that this node accepts it again.
     pub(crate) fn remove(&mut self, now: Instant, of: Sequence, version: u64) {
         if self.has(of, version) {
             self.change(now, of, |seen| seen.remove(version));
         }
     }
 
-    /// Forgets a sequence.
     pub(crate) fn forget(&mut self, of: Sequence) {
         if let Some(entry) = self.entries.remove(&of) {
-            self.sums.remove(of, &entry.seen);
+            self.totals.remove(of, &entry.seen);
         }
     }
 
+    /// Applies a change to a sequence, keeps the totals current, and enforces the limits.
     fn change(&mut self, now: Instant, of: Sequence, change: impl FnOnce(&mut Seen)) {
         if !self.knows(of) {
             self.insert_sequence(now, of);
         }
         let Some(entry) = self.entries.get_mut(&of) else { return };
-        self.sums.remove(of, &entry.seen);
+        self.totals.remove(of, &entry.seen);
         let last = entry.seen.last();
         change(&mut entry.seen);
         if entry.seen.last() > last {
-            entry.at = now;
+            entry.advanced_at = now;
         }
-        self.sums.add(of, &entry.seen);
-        if self.sums.removals > self.capacity.div_ceil(8) {
-            self.drop_earliest_removals();
+        self.totals.add(of, &entry.seen);
+        if self.totals.removals > self.capacity.div_ceil(8) {
+            self.evict_earliest_removals();
         }
-        if self.sums.gaps > 2 * self.capacity {
+        if self.totals.gaps > 2 * self.capacity {
             self.shed_gaps();
         }
     }
 
-    /// Frees a quarter of the space for missing ranges. The entries that have most of them forget their oldest
-    /// versions, so a busy writer costs no other one its history.
+    /// Frees a quarter of the space for gaps. The sequences with the most gaps forget their oldest versions, so a busy
+    /// writer cannot evict a quiet writer's history.
     fn shed_gaps(&mut self) {
-        let mut most = self.entries.iter().map(|(_, entry)| entry.seen.gaps()).max().unwrap_or(0);
-        while most > 1 && 2 * self.sums.gaps > 3 * self.capacity {
-            most /= 2;
+        let mut max_gaps =
+            self.entries.iter().map(|(_, entry)| entry.seen.gaps()).max().unwrap_or(0);
+        while max_gaps > 1 && 2 * self.totals.gaps > 3 * self.capacity {
+            max_gaps /= 2;
             for (&of, entry) in
-                self.entries.iter_mut().filter(|(_, entry)| entry.seen.gaps() > most)
+                self.entries.iter_mut().filter(|(_, entry)| entry.seen.gaps() > max_gaps)
             {
-                self.sums.remove(of, &entry.seen);
-                (most..entry.seen.gaps()).for_each(|_| entry.seen.merge_oldest_gaps());
-                self.sums.add(of, &entry.seen);
+                self.totals.remove(of, &entry.seen);
+                for _ in max_gaps..entry.seen.gaps() {
+                    entry.seen.merge_oldest_gaps();
+                }
+                self.totals.add(of, &entry.seen);
             }
         }
-        for &(writer, version) in &self.ended {
+        for &(writer, version) in &self.recently_deleted {
             let of = writer.sequence();
             if let Some(entry) =
                 self.entries.get_mut(&of).filter(|entry| entry.seen.last() > version)
             {
-                self.sums.remove(of, &entry.seen);
+                self.totals.remove(of, &entry.seen);
                 entry.seen.add(version, writer.counts());
-                self.sums.add(of, &entry.seen);
+                self.totals.add(of, &entry.seen);
             }
         }
     }
 
-    /// Begins a sequence of which this node has seen nothing.
+    /// Adds an empty sequence, and evicts idle ones if the history is full.
     fn insert_sequence(&mut self, now: Instant, of: Sequence) {
         if self.entries.len() >= self.capacity {
-            self.drop_oldest();
+            self.evict_idle_sequences();
         }
         let seen = Seen::default();
-        self.sums.add(of, &seen);
-        self.entries.insert(of, Entry { seen, at: now });
+        self.totals.add(of, &seen);
+        self.entries.insert(of, Entry { seen, advanced_at: now });
     }
 
     /// Drops the eighth of the removals with the smallest stamps, which are the same on all nodes.
-    fn drop_earliest_removals(&mut self) {
+    fn evict_earliest_removals(&mut self) {
         let removals = || self.entries.iter().filter(|(of, _)| of.is_removal());
-        // A stamp is a time.
+        // Only the order matters, so stamps can pose as instants for `nth_time`.
         let time = |entry: &Entry| Instant::from_micros(entry.seen.last());
         let times: Vec<_> = removals().map(|(_, entry)| time(entry)).collect();
         let last = nth_time(&times, times.len() / 8);
         let earliest = removals().filter(|(_, entry)| time(entry) <= last);
         let earliest: Vec<Sequence> = earliest.map(|(of, _)| *of).collect();
-        earliest.into_iter().for_each(|of| self.forget(of));
+        for sequence in earliest {
+            self.forget(sequence);
+        }
     }
 
-    /// Drops the eighth of the entries that had no new version for longest.
-    fn drop_oldest(&mut self) {
-        let times: Vec<_> = self.entries.iter().map(|(_, entry)| entry.at).collect();
-        let (count, last) = (times.len() / 8 + 1, nth_time(&times, times.len() / 8));
-        // Of those of the last moment only as many as are needed.
-        let mut room = count - times.iter().filter(|time| **time < last).count();
+    /// Evicts the eighth of the sequences that have been idle longest.
+    fn evict_idle_sequences(&mut self) {
+        let times: Vec<_> = self.entries.iter().map(|(_, entry)| entry.advanced_at).collect();
+        let count = times.len() / 8 + 1;
+        let cutoff = nth_time(&times, count - 1);
+        // Many sequences can tie at the cutoff, so evict only as many of them as needed.
+        let mut ties_left = count - times.iter().filter(|time| **time < cutoff).count();
         let mut oldest = Vec::with_capacity(count);
         for &(of, ref entry) in self.entries.iter() {
-            if entry.at < last || entry.at == last && room > 0 {
-                room -= usize::from(entry.at == last);
+            let is_tie = entry.advanced_at == cutoff;
+            if entry.advanced_at < cutoff || (is_tie && ties_left > 0) {
+                ties_left -= usize::from(is_tie);
                 oldest.push(of);
             }
         }
-        oldest.into_iter().for_each(|of| self.forget(of));
+        for sequence in oldest {
+            self.forget(sequence);
+        }
     }
 
-    /// Appends extracts of the sequences from `place` on, as many as fit into `room` bytes. `extent_of` gets each with
-    /// the time of its last version and its number of gaps. Returns the next place, if there is one.
+    /// Appends one page of at most `room` bytes, starting at `position`. Returns the start of the next page, if any.
+    ///
+    /// `extent_of` selects how much of each sequence to include, given when it last advanced and its number of gaps.
     pub(crate) fn write(
         &self,
-        place: HistoryPosition,
+        position: HistoryPosition,
         extent_of: impl Fn(&Sequence, Instant, usize) -> Extent,
         room: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<HistoryPosition> {
         let end = bytes.len() + room;
-        for (index, &(of, ref entry)) in self.entries.iter_from(place.of).enumerate() {
-            let first = if of == place.of { place.version } else { 1 };
+        for (index, &(of, ref entry)) in self.entries.iter_from(position.of).enumerate() {
+            let first = if of == position.of { position.version } else { 1 };
             if index == MAX_SCANNED {
                 return Some(HistoryPosition { of, version: first });
             }
-            let extent = extent_of(&of, entry.at, entry.seen.gaps());
-            let gap =
-                entry.seen.missing_from(first).next().filter(|_| extent == Extent::UpToFirstGap);
-            let last_version = gap.map_or(entry.seen.last(), |gap| gap.first - 1);
-            if first > last_version || extent == Extent::Nothing {
+            let first_omitted_gap = match extent_of(&of, entry.advanced_at, entry.seen.gaps()) {
+                Extent::Nothing => continue,
+                Extent::UpToFirstGap => entry.seen.missing_from(first).next(),
+                Extent::All => None,
+            };
+            let last_version = first_omitted_gap.map_or(entry.seen.last(), |gap| gap.first - 1);
+            if first > last_version {
                 continue;
             }
             let room = end.saturating_sub(bytes.len() + Extract::HEAD);
@@ -286,23 +298,23 @@ impl History {
         None
     }
 
-    /// Adds the extract of another node's history.
+    /// Merges an extract of another node's history.
     pub(crate) fn learn(&mut self, now: Instant, extract: &Extract<'_>) {
         self.change(now, extract.of, |seen| seen.learn(extract.range, extract.missing()));
     }
 }
 
-/// The versions of one sequence in a range, as far as a node has seen them.
+/// The encoded form of a part of one sequence: a node has seen all versions in `range` except the `missing` ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Extract<'a> {
     pub(crate) of: Sequence,
     pub(crate) range: Range,
-    /// The missing versions: ranges of sixteen bytes.
+    /// The encoded gaps, in ascending order.
     missing: &'a [u8],
 }
 
 impl<'a> Extract<'a> {
-    /// Bytes of an extract without missing versions, and of each range of them.
+    /// Encoded size of an extract without gaps, and of each gap.
     const HEAD: usize = 29;
     const RANGE: usize = 16;
 
@@ -317,17 +329,16 @@ impl<'a> Extract<'a> {
         }
     }
 
-    /// Iterates over the extracts in these bytes, in the order of their sequences, up to the first one that is
-    /// malformed or breaks this order. So it does not matter how often a page names a sequence.
+    /// Decodes extracts until one is malformed or out of order. A page therefore cannot repeat a sequence.
     pub(crate) fn all(bytes: &'a [u8]) -> impl Iterator<Item = Self> {
-        let (mut reader, mut last) = (Reader(bytes), None);
+        let mut reader = Reader(bytes);
+        let mut last = None;
         core::iter::from_fn(move || {
             let extract = Self::read(&mut reader)?;
             (last.replace(extract.of) < Some(extract.of)).then_some(extract)
         })
     }
 
-    /// Returns whether these bytes are extracts.
     pub(crate) fn is_well_formed(bytes: &'a [u8]) -> bool {
         let mut reader = Reader(bytes);
         while !reader.0.is_empty() {
@@ -340,9 +351,11 @@ impl<'a> Extract<'a> {
 
     /// Reads the next extract. Returns `None` if it is malformed.
     fn read(reader: &mut Reader<'a>) -> Option<Self> {
-        let is_shared = reader.flag()?;
-        let (writer, generation_tag) = (ShortId(reader.fixed32()?), reader.fixed32()?);
-        let of = Sequence { is_shared, writer, generation_tag };
+        let of = Sequence {
+            is_shared: reader.flag()?,
+            writer: ShortId(reader.fixed32()?),
+            generation_tag: reader.fixed32()?,
+        };
         let count = usize::try_from(reader.fixed32()?).ok()?;
         let range = to_range(reader.array()?);
         let missing = reader.slice(count.checked_mul(Self::RANGE)?)?;
@@ -363,11 +376,11 @@ impl<'a> Extract<'a> {
 }
 
 fn to_range(bytes: [u8; Extract::RANGE]) -> Range {
-    let word = |at: usize| u64::from_le_bytes(core::array::from_fn(|index| bytes[at + index]));
-    Range { first: word(0), last: word(8) }
+    let both = u128::from_le_bytes(bytes);
+    Range { first: both as u64, last: (both >> 64) as u64 }
 }
 
-/// Returns an entry's share of the digest. Of the missing ranges, the first one and the number of further ones count.
+/// Returns an entry's share of the digest, as specified in the module docs.
 fn hash(cluster: HashKey, of: Sequence, seen: &Seen) -> u64 {
     let first = seen.missing_from(0).next().map_or(0, |range| range.first);
     let mut bytes = [0; 20];
@@ -379,7 +392,6 @@ fn hash(cluster: HashKey, of: Sequence, seen: &Seen) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use crate::wire::keys::HistoryPosition;
     use proptest::prelude::*;
 
     use super::*;
@@ -404,18 +416,18 @@ mod tests {
 
     fn history(versions: &[(u32, u16)]) -> History {
         let mut history = History::new(HashKey::new(1, 2), 1_000);
-        versions.iter().for_each(|&(tag, number)| {
+        for &(tag, number) in versions {
             history.add(NOW, writer(tag), version(number));
-        });
+        }
         history
     }
 
-    /// Lets a history learn another in pages of `room` bytes.
+    /// Merges one history into another, in pages of `room` bytes.
     fn copy_history(from: &History, to: &mut History, room: usize) {
-        let mut place = Some(HistoryPosition::FIRST);
-        while let Some(next) = place {
+        let mut position = Some(HistoryPosition::FIRST);
+        while let Some(next) = position {
             let mut page = Vec::new();
-            place = from.write(next, |_, _, _| Extent::All, room, &mut page);
+            position = from.write(next, |_, _, _| Extent::All, room, &mut page);
             assert!(page.len() <= room);
             let mut reader = Reader(&page);
             while !reader.0.is_empty() {
@@ -435,28 +447,31 @@ mod tests {
             other in versions(),
             room in 45..400usize,
         ) {
-            let (mut here, mut there) = (history(&one), history(&other));
+            let mut here = history(&one);
+            let mut there = history(&other);
             copy_history(&there, &mut here, room);
             copy_history(&here, &mut there, room);
             for (tag, number) in one.into_iter().chain(other) {
                 prop_assert!(here.has(sequence(tag), version(number)));
             }
-            for number in (0..4).flat_map(|tag| (1..30).map(move |number| (tag, number))) {
-                let (of, version) = (sequence(number.0), version(number.1));
+            for (tag, number) in (0..4).flat_map(|tag| (1..30).map(move |number| (tag, number))) {
+                let of = sequence(tag);
+                let version = version(number);
                 prop_assert_eq!(here.has(of, version), there.has(of, version));
             }
             prop_assert_eq!(here.digest(), there.digest());
         }
 
         #[test]
-        fn any_bytes_are_extracts_or_refused(mut bytes: Vec<u8>, flip: prop::sample::Index) {
+        fn malformed_extracts_do_not_panic(mut bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut page = Vec::new();
             history(&[(1, 1), (1, 4), (2, 3)]).write(HistoryPosition::FIRST, |_, _, _| Extent::All, 1_000, &mut page);
             let index = flip.index(page.len());
             page[index] = page[index].wrapping_add(bytes.len() as u8);
             bytes.truncate(100);
             for bytes in [bytes, page] {
-                let (mut history, mut reader) = (history(&[(1, 2)]), Reader(&bytes));
+                let mut history = history(&[(1, 2)]);
+                let mut reader = Reader(&bytes);
                 while let Some(extract) = Extract::read(&mut reader) {
                     history.learn(NOW, &extract);
                 }
@@ -465,7 +480,7 @@ mod tests {
     }
 
     #[test]
-    fn full_history_drops_the_oldest() {
+    fn full_history_evicts_idle_sequences() {
         let mut history = History::new(HashKey::new(1, 2), 16);
         for tag in 0..100 {
             history.add(NOW + core::time::Duration::from_secs(tag.into()), writer(tag), 1);
@@ -473,19 +488,19 @@ mod tests {
         assert!((14..=16).contains(&history.len()) && !history.knows(sequence(0)));
         assert!((90..100).all(|tag| history.knows(sequence(tag))));
         (0..100).for_each(|tag| history.forget(sequence(tag)));
-        assert_eq!((history.sums.gaps, history.digest()), (0, 0));
+        assert_eq!((history.totals.gaps, history.digest()), (0, 0));
     }
 
     #[test]
-    fn busy_writer_keeps_the_versions_that_have_ended() {
+    fn deleted_versions_survive_gap_shedding() {
         let mut history = History::new(HashKey::new(1, 2), 16);
-        history.add_ended(NOW, writer(1), version(1));
+        history.add_deleted(NOW, writer(1), version(1));
         (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
         assert!(history.has(sequence(1), version(1)) && !history.has(sequence(1), version(2)));
     }
 
     #[test]
-    fn removals_push_out_only_earlier_removals() {
+    fn removals_evict_only_earlier_removals() {
         let mut history = history(&[(2, 1)]);
         let removal = Sequence::of_removal;
         (1..10_000).for_each(|key| history.add_all(NOW, removal(key), version(key as u16)));
@@ -497,12 +512,12 @@ mod tests {
     fn number_of_missing_ranges_is_bounded() {
         let mut history = History::new(HashKey::new(1, 2), 16);
         (1..1_000).for_each(|number| history.add(NOW, writer(1), version(2 * number)));
-        assert!(history.sums.gaps <= 32);
-        assert!(history.has(sequence(1), version(1_998)), "the last ones are remembered");
+        assert!(history.totals.gaps <= 32);
+        assert!(history.has(sequence(1), version(1_998)), "recent versions are kept");
     }
 
     #[test]
-    fn busy_writer_costs_a_quiet_one_nothing() {
+    fn busy_writer_does_not_evict_versions_of_a_quiet_writer() {
         let mut history = History::new(HashKey::new(1, 2), 16);
         for number in 1..1_000 {
             history.add(NOW, writer(1), version(2 * number));

@@ -2,6 +2,9 @@
 //!
 //! It is a two-level B+ tree of slot numbers, which takes about five bytes per key. Tombstones are not indexed, and
 //! overwriting a value does not touch it.
+//!
+//! A [`SortedMap`](crate::util::sorted_map::SortedMap) would need a copy of every key. This tree compares through the
+//! store instead, and copies one key per page.
 
 use alloc::vec::Vec;
 
@@ -93,33 +96,40 @@ impl Store {
         prefix: &'p [u8],
     ) -> impl Iterator<Item = &'a StoredKey> + use<'a, 'p> {
         let slots = self.index.slots_from(self.position(prefix, None));
-        slots.map(|slot| self.records.slot(slot)).take_while(|held| held.key().starts_with(prefix))
+        slots
+            .map(|slot| self.records.slot(slot))
+            .take_while(|stored| stored.key().starts_with(prefix))
     }
 
     /// Adds a key that has become visible.
     pub(super) fn add_to_index(&mut self, slot: u32) {
         self.index.insert(self.position_of(slot), slot, |slot| {
-            let held = self.records.slot(slot);
-            (self.writers.get(held.writer()).writer_id.owner(), held.key().into())
+            let stored = self.records.slot(slot);
+            (self.writers.get(stored.writer()).writer_id.owner(), stored.key().into())
         });
     }
 
     /// Removes a key that was visible. Its record and its writer must still be stored.
     pub(super) fn remove_from_index(&mut self, slot: u32) {
-        self.index.remove(self.position_of(slot));
+        let position = self.position_of(slot);
+        debug_assert!(
+            self.index.slots_from(position).next() == Some(slot),
+            "visible keys are indexed"
+        );
+        self.index.remove(position);
     }
 
     fn position_of(&self, slot: u32) -> Position {
-        let held = self.records.slot(slot);
-        self.position(held.key(), self.owner(held))
+        let stored = self.records.slot(slot);
+        self.position(stored.key(), self.owner(stored))
     }
 
     fn position(&self, key: &[u8], owner: Option<NodeId>) -> Position {
         self.index.search(
             |separator| (&*separator.1, separator.0) < (key, owner),
             |&slot| {
-                let held = self.records.slot(slot);
-                held.key().cmp(key).then_with(|| self.owner(held).cmp(&owner)).is_lt()
+                let stored = self.records.slot(slot);
+                stored.key().cmp(key).then_with(|| self.owner(stored).cmp(&owner)).is_lt()
             },
         )
     }

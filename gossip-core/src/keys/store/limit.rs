@@ -1,4 +1,4 @@
-//! Naming the limit that refuses a write. Writes do not call this, so only programs that ask for it link it.
+//! Reports which limit refuses a write. It is separate from the write path, so that it is linked only if it is used.
 
 use core::fmt::{self, Display};
 
@@ -33,7 +33,8 @@ impl Display for KeyLimit {
                 ("the shared keys that this member created would exceed", "byte")
             }
         };
-        let (value, plural) = (Thousands(self.value), if self.value == 1 { "" } else { "s" });
+        let value = Thousands(self.value);
+        let plural = if self.value == 1 { "" } else { "s" };
         write!(f, "key limit reached: {subject} {value} {unit}{plural} (`{}`)", self.setting)
     }
 }
@@ -56,30 +57,30 @@ impl Store {
     /// Returns the limit for which [`set`](Self::set) refuses a key with a value of this length.
     pub(crate) fn exceeded_limit(&self, scope: Scope, key: &[u8], len: usize) -> Option<KeyLimit> {
         let slot = self.find(self.writer_id(scope), key);
-        let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
+        let before = self.usage_at(slot);
         let after = Usage { keys: 1, bytes: key.len() + len };
         if after.fits(before) {
             return None;
         }
-        let exceeded = |used: Usage, limit: Usage, scope, [keys, bytes]: [&'static str; 2]| {
+        let check = |used: Usage, limit: Usage, scope, keys_setting, bytes_setting| {
             let used = used - before + after;
             let counts_bytes = used.keys <= limit.keys;
-            let (setting, value) =
-                if counts_bytes { (bytes, limit.bytes) } else { (keys, limit.keys) };
+            let setting = if counts_bytes { bytes_setting } else { keys_setting };
+            let value = if counts_bytes { limit.bytes } else { limit.keys };
             (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
         };
-        exceeded(self.usage, self.limits.store, None, ["keys.max", "keys.max_bytes"]).or_else(
-            || {
-                let used = match scope {
-                    Scope::Own => self.writers.usage(self.writer_id(scope)),
-                    Scope::Shared if before == Usage::default() || self.is_created(slot) => {
-                        self.created
-                    }
-                    Scope::Shared => return None,
-                };
-                let settings = ["keys.max_per_member", "keys.max_bytes_per_member"];
-                exceeded(used, self.limits.owner, Some(scope), settings)
-            },
+        if let Some(limit) =
+            check(self.usage, self.limits.store, None, "keys.max", "keys.max_bytes")
+        {
+            return Some(limit);
+        }
+        let used = self.quota_usage(scope, slot)?;
+        check(
+            used,
+            self.limits.owner,
+            Some(scope),
+            "keys.max_per_member",
+            "keys.max_bytes_per_member",
         )
     }
 }

@@ -1,4 +1,4 @@
-//! Merging records of keys into the store.
+//! Merging records into the store. The greater version wins, unless it is a zombie or exceeds a limit.
 
 use alloc::boxed::Box;
 use core::cmp::Ordering;
@@ -13,27 +13,26 @@ use crate::keys::message::{ExtraTtl, KeyRecord, Value};
 use crate::replica::Entry;
 use crate::{Instant, NodeId};
 
-/// Maximum number of keys with the same short id. By chance not even three keys share one.
+/// Maximum number of keys with the same short id. Even three are unlikely without an attack.
 const MAX_SAME_SHORT: usize = 8;
 
-/// The outcome of merging the record of a key.
+/// The outcome of merging a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeyMerge {
-    /// The store already held all of it.
+    /// The store already has this version or a greater one.
     Known,
     /// The record is newer, but came without its value.
     NeedsValue {
         short: ShortId,
     },
     Refused(Refusal),
-    /// This node has seen the version, and no longer holds the key: it was removed, or has expired. The sender does not
-    /// know that.
+    /// The sender has resurrected a key: this node has seen the version, but it was since deleted or has expired.
     Zombie,
     /// The store changed.
     Changed(KeyChange),
 }
 
-/// Reason why the store refused the record of a key.
+/// The reason why the store refused a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refusal {
     /// The record exceeds a limit for replicated keys.
@@ -50,11 +49,11 @@ pub(crate) enum Refusal {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KeyChange {
     pub(crate) slot: u32,
-    /// Whether the application saw the key before.
-    pub(crate) was_shown: bool,
+    /// Whether the key was visible to the application before.
+    pub(crate) was_visible: bool,
     /// Whether the application sees the same value as before.
-    pub(crate) is_same: bool,
-    /// A shown key of the same owner that was evicted.
+    pub(crate) is_same_value: bool,
+    /// A visible key of the same owner that was evicted to make room.
     pub(crate) evicted: Option<KeyName>,
 }
 
@@ -62,14 +61,15 @@ pub(crate) struct KeyChange {
 pub(crate) type KeyName = (Option<NodeId>, Box<[u8]>);
 
 impl Store {
-    /// Merges a record from another node, which says that the holder wrote it.
+    /// Merges a received or restored record. The caller has resolved its writer to `writer_id`.
     pub(crate) fn merge(
         &mut self,
         now: Instant,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
-        if record.stamp == 0 || record.writer.is_shared() && !self.clock.observe(now, record.stamp)
+        if record.stamp == 0
+            || (record.writer.is_shared() && !self.clock.observe(now, record.stamp))
         {
             return KeyMerge::Refused(Refusal::Implausible);
         }
@@ -81,7 +81,7 @@ impl Store {
             match self.order(slot, record) {
                 Ordering::Greater => {
                     self.confirm_quarantined(now, slot, false);
-                    // The version that is held has replaced it.
+                    // The record is obsolete, so it counts as seen.
                     self.history.add(now, record.writer, record.stamp);
                     return KeyMerge::Known;
                 }
@@ -99,12 +99,12 @@ impl Store {
         self.put(now, writer_id, record)
     }
 
-    /// Takes a new name if others know a write of this node that it does not know itself: its memory was restored
-    /// from an image, and it would number its writes anew.
+    /// Picks a new writer name if a peer has a write under this node's name that this node does not remember. The node
+    /// was then restored from a memory image, and would reuse write numbers.
     fn detect_rollback(&mut self, record: &KeyRecord<'_>) {
-        let (of, version) = (record.writer.sequence(), record.stamp);
-        if self.is_own(&of) && !self.history.has(of, version) {
-            self.rotate_writer_name(version);
+        let sequence = record.writer.sequence();
+        if self.is_own(&sequence) && !self.history.has(sequence, record.stamp) {
+            self.rotate_writer_name(record.stamp);
         }
     }
 
@@ -115,38 +115,39 @@ impl Store {
 
     /// Compares the version in a slot with that of a record of the same key.
     pub(super) fn order(&self, slot: u32, record: &KeyRecord<'_>) -> Ordering {
-        let held = self.records.slot(slot);
+        let stored = self.records.slot(slot);
         let ttl = self.timing(slot).and_then(|timing| timing.ttl);
-        held.order(self.writers.get(held.writer()).short, record, ttl)
+        stored.order(self.writers.get(stored.writer()).short, record, ttl)
     }
 
-    /// Takes the greater age of two equal records, and the longer TTL: members of minor version 0 pass on the first
-    /// 49.7 days of it.
+    /// Keeps the greater age and the longer TTL of two equal records. The TTLs can differ because members of minor
+    /// version 0 truncate them to 49.7 days.
     fn merge_age(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
         let Some(known) = self.timing(slot).map(|timing| timing.age(now)) else { return };
-        let (known_extra, age) =
-            (self.extra_ttl(slot, millis(known), now), self.clamped_age(record));
+        let known_extra = self.extra_ttl(slot, millis(known), now);
+        let age = self.clamped_age(record);
         if age > known || record.extra_ttl > known_extra {
-            let (age, extra_ttl) = (millis(age.max(known)), record.extra_ttl.max(known_extra));
+            let age = millis(age.max(known));
+            let extra_ttl = record.extra_ttl.max(known_extra);
             self.set_expiry(now, slot, &KeyRecord { age, extra_ttl, ..*record });
         }
     }
 
     /// Returns whether this node has seen a version and does not hold it.
     fn is_zombie(&self, slot: Option<u32>, record: &KeyRecord<'_>) -> bool {
-        let is_held = slot.is_some_and(|slot| {
-            let held = self.records.slot(slot);
-            let writer = self.writers.get(held.writer()).short;
-            (held.stamp, writer) == (record.stamp, record.writer.short())
+        let is_stored = slot.is_some_and(|slot| {
+            let stored = self.records.slot(slot);
+            let writer = self.writers.get(stored.writer()).short;
+            stored.stamp == record.stamp && writer == record.writer.short()
         });
-        !is_held && self.has_seen(record)
+        !is_stored && self.has_seen(record)
     }
 
     /// Returns whether this node has seen a version, or a later removal of its key.
     pub(crate) fn has_seen(&self, record: &KeyRecord<'_>) -> bool {
         let has = |of| self.history.has(of, record.stamp);
         has(record.writer.sequence())
-            || record.writer.is_shared() && has(self.removal_sequence(record.key))
+            || (record.writer.is_shared() && has(self.removal_sequence(record.key)))
     }
 
     fn merge_zombie(
@@ -156,49 +157,56 @@ impl Store {
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
-        let has_value = slot.is_some_and(|slot| self.records.slot(slot).is_set());
-        match record.deleted {
-            // All nodes hold the same tombstones, but none begins anew with one that it has just dropped.
-            true if has_value || !self.is_tombstone_expiring(record) => {
-                self.put(now, writer_id, record)
-            }
-            true => KeyMerge::Known,
-            false if self.expires_soon(record) => KeyMerge::Refused(Refusal::Expired),
-            false => KeyMerge::Zombie,
+        if !record.deleted {
+            return if self.expires_soon(record) {
+                KeyMerge::Refused(Refusal::Expired)
+            } else {
+                KeyMerge::Zombie
+            };
+        }
+        // Digests match only if all nodes hold the same tombstones, but a node must not take back one that it has just
+        // dropped.
+        let deletes_value = slot.is_some_and(|slot| self.records.slot(slot).is_set());
+        if deletes_value || !self.is_tombstone_expiring(record) {
+            self.put(now, writer_id, record)
+        } else {
+            KeyMerge::Known
         }
     }
 
-    /// Learns from the history of a node that holds equal keys.
+    /// Merges an extract of another history. This node must already have all keys that the extract's author had.
     pub(crate) fn learn(&mut self, now: Instant, extract: &Extract<'_>) {
         if !extract.of.is_shared || self.clock.observe(now, extract.range.last) {
             self.history.learn(now, extract);
         }
     }
 
-    /// Removes from the history a version that this node had to refuse, and would take again.
+    /// Marks a refused record as unseen, so that this node can accept it later.
     pub(crate) fn forget_version(&mut self, now: Instant, record: &KeyRecord<'_>) {
         if !self.has_expired(record) {
             self.history.remove(now, record.writer.sequence(), record.stamp);
         }
     }
 
-    /// Removes a zombie from the cluster, by the tombstone that all nodes write for it.
-    pub(crate) fn remove_again(
+    /// Writes the tombstone for a zombie. It keeps the zombie's writer and stamp, so all nodes write the same one.
+    pub(crate) fn delete_zombie(
         &mut self,
         now: Instant,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
-        let value = Value::Whole(&[]);
-        let (ttl, extra_ttl) = (None, ExtraTtl(0));
-        self.put(
-            now,
-            writer_id,
-            &KeyRecord { age: 0, deleted: true, ttl, extra_ttl, value, ..*record },
-        )
+        let tombstone = KeyRecord {
+            age: 0,
+            deleted: true,
+            ttl: None,
+            extra_ttl: ExtraTtl(0),
+            value: Value::Whole(&[]),
+            ..*record
+        };
+        self.put(now, writer_id, &tombstone)
     }
 
-    /// Puts a record with a new version into its place.
+    /// Stores a record if the limits allow it. The caller has checked that it supersedes the stored version.
     pub(crate) fn put(
         &mut self,
         now: Instant,
@@ -206,27 +214,26 @@ impl Store {
         record: &KeyRecord<'_>,
     ) -> KeyMerge {
         let slot = self.find(writer_id, record.key);
-        let is_whole = matches!(record.value, Value::Whole(_));
-        let merge = match slot {
-            None if self.has_expired(record) => KeyMerge::Refused(Refusal::Expired),
-            _ => match self.make_room(now, slot, writer_id, record) {
+        let merge = if slot.is_none() && self.has_expired(record) {
+            KeyMerge::Refused(Refusal::Expired)
+        } else {
+            let evicted = match self.make_room(now, slot, writer_id, record) {
+                Ok(evicted) => evicted,
                 Err(refusal) => return KeyMerge::Refused(refusal),
-                Ok(_) if !is_whole => {
-                    return KeyMerge::NeedsValue { short: self.short(writer_id, record.key) };
-                }
-                Ok(evicted) => {
-                    KeyMerge::Changed(self.write_record(now, slot, writer_id, record, evicted))
-                }
-            },
+            };
+            if !record.has_value() {
+                return KeyMerge::NeedsValue { short: self.short(writer_id, record.key) };
+            }
+            KeyMerge::Changed(self.write_record(now, slot, writer_id, record, evicted))
         };
-        // A record without its value has no signature.
-        if is_whole {
+        // A record without its value has no signature, so it must not enter the history.
+        if record.has_value() {
             self.history.add(now, record.writer, record.stamp);
         }
         merge
     }
 
-    /// Checks that a record has space in the place of the one in a slot. Returns the name of a key that was evicted.
+    /// Checks the limits for a record that replaces the one in `slot`. Returns the key that it evicted, if any.
     fn make_room(
         &mut self,
         now: Instant,
@@ -245,39 +252,41 @@ impl Store {
                 Ok(None)
             };
         }
-        let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
+        let before = self.usage_at(slot);
         let after = Usage { keys: 1, bytes: record.key.len() + record.value.len() };
         if after.fits(before) {
             return Ok(None);
         }
-        // First the owner's own quota: a full store compares no keys any more.
-        let last = match writer_id {
+        // Check the owner's quota first, so that one owner cannot mark the store as full and stop anti-entropy.
+        let victim = match writer_id {
             WriterId::Owner(_) => {
                 let usage = self.writers.usage(writer_id) - before + after;
-                self.make_room_of_owner(writer_id, short, usage)?
+                self.check_owner_quota(writer_id, short, usage)?
             }
             WriterId::Last(_) => None,
         };
         let usage = self.usage - before + after;
-        let max = self.limits_of_others.store;
-        if last.is_none() && !usage.fits(max) {
+        let max = self.replica_limits.store;
+        if victim.is_none() && !usage.fits(max) {
             self.records.overflow();
             let limit = if usage.keys > max.keys { Limit::Keys } else { Limit::Bytes };
             return Err(Refusal::Exceeds(limit));
         }
-        let is_whole = matches!(record.value, Value::Whole(_));
-        Ok(last.filter(|_| is_whole).and_then(|last| self.evict(now, last)))
+        match victim {
+            Some(victim) if record.has_value() => Ok(self.evict(now, victim)),
+            _ => Ok(None),
+        }
     }
 
-    /// Checks that a key is within the quota of its owner, who would then use this much. Of an owner with too many
-    /// keys all nodes keep the same: those with the smallest short ids. Returns the slot of the one to drop.
-    fn make_room_of_owner(
+    /// Checks an owner's `usage`, including a new key, against its quota. Returns the slot to evict, if any. All nodes
+    /// keep the same keys of an owner that has too many: those with the smallest short ids.
+    fn check_owner_quota(
         &self,
         writer_id: WriterId,
         short: ShortId,
         usage: Usage,
     ) -> Result<Option<u32>, Refusal> {
-        let limit = self.limits_of_others.owner;
+        let limit = self.replica_limits.owner;
         if usage.bytes > limit.bytes {
             return Err(Refusal::Exceeds(Limit::OwnerBytes));
         }
@@ -285,20 +294,21 @@ impl Store {
             return Ok(None);
         }
         let last = self.writers.find(writer_id).and_then(|writer| self.writers.last_key(writer));
-        let greater = last.filter(|&last| self.records.slot(last).short() > short);
-        greater.map(Some).ok_or(Refusal::Exceeds(Limit::OwnerKeys))
+        match last {
+            Some(slot) if self.records.slot(slot).short() > short => Ok(last),
+            _ => Err(Refusal::Exceeds(Limit::OwnerKeys)),
+        }
     }
 
-    /// Drops a key that exists, and that this node would take again.
+    /// Evicts a key, and marks it as unseen because it was not deleted.
     fn evict(&mut self, now: Instant, slot: u32) -> Option<KeyName> {
-        if let Some(record) = self.record(slot, 0, now) {
-            let (of, version) = (record.writer.sequence(), record.stamp);
-            self.history.remove(now, of, version);
+        if let Some(KeyRecord { writer, stamp, .. }) = self.record(slot, 0, now) {
+            self.history.remove(now, writer.sequence(), stamp);
         }
         self.remove(slot)
     }
 
-    /// Writes a record that has space.
+    /// Stores a record that has passed all checks, and updates the indexes.
     fn write_record(
         &mut self,
         now: Instant,
@@ -308,14 +318,17 @@ impl Store {
         evicted: Option<KeyName>,
     ) -> KeyChange {
         if record.deleted {
-            slot.into_iter().for_each(|slot| self.add_value_to_history(now, slot));
-            self.drop_tombstone(now);
+            if let Some(slot) = slot {
+                self.add_value_to_history(now, slot);
+            }
+            self.evict_tombstone_if_full(now);
         }
+        // The evicted tombstone may have been this key's.
         let slot = slot.filter(|&slot| self.records.get(slot).is_some());
-        let held = slot.map(|slot| self.records.slot(slot)).filter(|held| held.is_shown());
-        let was_shown = held.is_some();
-        let is_same =
-            !record.deleted && held.is_some_and(|held| record.value == Value::Whole(held.value()));
+        let stored = slot.map(|slot| self.records.slot(slot)).filter(|stored| stored.is_visible());
+        let was_visible = stored.is_some();
+        let is_same_value = !record.deleted
+            && stored.is_some_and(|stored| record.value == Value::Whole(stored.value()));
         let before = self.usage;
         if let Some(slot) = slot {
             self.remove_usage(slot);
@@ -323,9 +336,9 @@ impl Store {
         let writer = self.writers.get_or_insert(writer_id, record.writer);
         let slot = match slot {
             Some(slot) => {
-                let held = self.records.slot_mut(slot);
-                held.write(record);
-                held.set_writer(writer);
+                let stored = self.records.slot_mut(slot);
+                stored.write(record);
+                stored.set_writer(writer);
                 slot
             }
             None => {
@@ -334,74 +347,84 @@ impl Store {
             }
         };
         self.add_usage(slot);
-        match (was_shown, self.records.slot(slot).is_shown()) {
+        match (was_visible, self.records.slot(slot).is_visible()) {
             (false, true) => self.add_to_index(slot),
             (true, false) => self.remove_from_index(slot),
             _ => {}
         }
-        if !before.fits(self.usage) {
+        let has_shrunk = !before.fits(self.usage);
+        if has_shrunk {
             self.records.make_room();
         }
         self.set_expiry(now, slot, record);
-        self.recount(slot);
-        KeyChange { slot, was_shown, is_same, evicted }
+        self.rehash(slot);
+        KeyChange { slot, was_visible, is_same_value, evicted }
     }
 
-    /// Adds a record to the sums.
+    /// Returns the usage of the record that a write replaces, if there is one.
+    pub(super) fn usage_at(&self, slot: Option<u32>) -> Usage {
+        slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage())
+    }
+
+    /// Adds a record to the usage totals and to its writer.
     fn add_usage(&mut self, slot: u32) {
-        let held = self.records.slot(slot);
-        self.bytes += held.len();
-        self.usage += held.usage();
-        if held.is_created() {
-            self.created += held.usage();
+        let stored = self.records.slot(slot);
+        self.bytes += stored.len();
+        self.usage += stored.usage();
+        if stored.is_created() {
+            self.created += stored.usage();
         }
-        self.writers.add(slot, held);
-        self.note_if_reserved(slot);
+        self.writers.add(slot, stored);
+        self.track_reserved_change(slot);
     }
 
-    /// Takes a record out of the sums.
+    /// Removes a record from the usage totals and from its writer.
     pub(super) fn remove_usage(&mut self, slot: u32) {
-        self.note_if_reserved(slot);
-        let held = self.records.slot(slot);
-        self.bytes -= held.len();
-        self.usage -= held.usage();
-        if held.is_created() {
-            self.created -= held.usage();
+        self.track_reserved_change(slot);
+        let stored = self.records.slot(slot);
+        self.bytes -= stored.len();
+        self.usage -= stored.usage();
+        if stored.is_created() {
+            self.created -= stored.usage();
         }
-        self.writers.remove(slot, held);
+        self.writers.remove(slot, stored);
     }
 
-    fn note_if_reserved(&mut self, slot: u32) {
-        let held = self.records.slot(slot);
-        if is_reserved(held.key()) {
-            self.reserved_changes.extend(self.owner(held));
+    fn track_reserved_change(&mut self, slot: u32) {
+        let stored = self.records.slot(slot);
+        if is_reserved(stored.key()) {
+            self.reserved_changes.extend(self.owner(stored));
         }
     }
 
     pub(crate) fn key_name(&self, slot: u32) -> KeyName {
-        let held = self.records.slot(slot);
-        (self.owner(held), held.key().into())
+        let stored = self.records.slot(slot);
+        (self.owner(stored), stored.key().into())
     }
 
-    /// Updates a record's share of the fingerprint. The share is a hash of all that
-    /// becomes equal on all nodes. Only a key in quarantine has none, which zero stands for.
-    pub(super) fn recount(&mut self, slot: u32) {
-        let held = self.records.slot(slot);
+    /// Updates a record's share of the fingerprint, which is a hash of all fields that converge. Zero is reserved for
+    /// quarantined keys, which peers must not see.
+    pub(super) fn rehash(&mut self, slot: u32) {
+        let stored = self.records.slot(slot);
         let ttl = self.timing(slot).and_then(|timing| timing.ttl);
-        let writer_id = match self.writers.get(held.writer()).writer_id {
+        let writer_id = match self.writers.get(stored.writer()).writer_id {
             WriterId::Owner(id) => id.0,
             WriterId::Last(short) => u128::from(short.0).to_le_bytes(),
         };
-        let [key, value] = [held.key(), held.value()].map(|bytes| self.cluster.hash(bytes));
-        let whole = (writer_id, held.is_shared(), held.stamp, held.is_deleted(), ttl, key, value);
+        let key = self.cluster.hash(stored.key());
+        let value = self.cluster.hash(stored.value());
+        let fields =
+            (writer_id, stored.is_shared(), stored.stamp, stored.is_deleted(), ttl, key, value);
         let mut bytes = [0; 64];
-        let Ok(bytes) = postcard::to_slice(&whole, &mut bytes) else {
+        let Ok(bytes) = postcard::to_slice(&fields, &mut bytes) else {
             unreachable!("these are at most 54 bytes")
         };
-        let share = if held.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
-        if held.is_shared() {
-            self.shared_fingerprint =
-                self.shared_fingerprint.wrapping_sub(held.fingerprint_share()).wrapping_add(share);
+        let share = if stored.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
+        if stored.is_shared() {
+            self.shared_fingerprint = self
+                .shared_fingerprint
+                .wrapping_sub(stored.fingerprint_share())
+                .wrapping_add(share);
         }
         self.records.set_share(slot, share);
     }

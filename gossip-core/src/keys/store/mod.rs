@@ -8,6 +8,10 @@
 //! `keys.grace`. After that, the [`history`] keeps the key from coming back. A node that receives a nearly expired
 //! tombstone treats it as younger, so that there is time to forward it.
 //!
+//! [`merge`] decides whether a received record wins, and [`write`](mod@write) creates this node's records. Both store
+//! them through `put`, which maintains the Merkle trie, the prefix [`index`], the keys by [`writers`], the [`usage`]
+//! totals and the [`expiry`] timers.
+//!
 //! # Quotas
 //!
 //! `keys.max` and the related settings limit what the application can write. Removals can arrive after the writes that
@@ -81,19 +85,18 @@ pub enum Scope {
     Shared,
 }
 
-/// This node, as the writer of keys.
+/// This node's identity as a writer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OwnWriter {
     pub(crate) id: NodeId,
     pub(crate) short: ShortId,
-    /// The tag of its generation.
     pub(crate) generation_tag: u32,
-    /// Its name as a writer of shared keys. It is new after each start: a node with an old file would repeat
-    /// versions that others have seen.
+    /// The writer name for shared keys. It is new after each start, because a node with an old keys file would
+    /// otherwise reuse versions that peers have seen.
     pub(crate) name: ShortId,
 }
 
-/// When a key was written, and its TTL, if either matters.
+/// The write time and TTL of a record that expires.
 #[derive(Clone, Copy, Debug)]
 struct Timing {
     /// Microseconds, negative before the origin of this node's clock.
@@ -116,8 +119,9 @@ pub(crate) struct Store {
     index: Index,
     writers: Writers,
     pub(crate) history: History,
-    /// Keys with a TTL, and tombstones.
+    /// The expiry timers of keys with a TTL, by slot.
     expiring: Deadlines<u32, Timing>,
+    /// The expiry timers of tombstones, by slot.
     tombstones: Deadlines<u32, Timing>,
     pub(crate) clock: Clock,
     cluster: HashKey,
@@ -125,20 +129,23 @@ pub(crate) struct Store {
     bytes: usize,
     /// Fingerprint of the shared keys and their tombstones.
     pub(crate) shared_fingerprint: u64,
-    /// The number and bytes of all keys, and the limits for the writes of this node and of others.
+    /// The number and bytes of all keys, without tombstones.
     usage: Usage,
     /// The number and bytes of the shared keys that this node created.
     created: Usage,
+    /// The limits for local writes.
     limits: Limits,
-    limits_of_others: Limits,
+    /// The higher limits for replicated records.
+    replica_limits: Limits,
+    /// The lifetime of a tombstone.
     grace: Duration,
-    /// Time for which this node passes on a tombstone, however old it is.
-    linger: Duration,
+    /// Minimum time for which this node keeps and forwards a received tombstone, however old it is.
+    min_spread_time: Duration,
     own: OwnWriter,
     /// The greatest version of this node's own keys.
     counter: u64,
     pub(crate) quarantine: Option<Quarantine>,
-    /// The owners whose reserved keys have changed since the protocol last looked.
+    /// The owners whose reserved keys have changed since annotations were last updated.
     pub(crate) reserved_changes: Vec<NodeId>,
     /// Whether anti-entropy is paused, because it would only bring keys that this node refuses.
     pub(crate) is_paused: bool,
@@ -164,9 +171,9 @@ impl Store {
             usage: Usage::default(),
             created: Usage::default(),
             limits,
-            limits_of_others: limits.of_others(),
+            replica_limits: limits.with_headroom(),
             grace: keys.grace,
-            linger: config.min_spread_time(keys.grace),
+            min_spread_time: config.min_spread_time(keys.grace),
             own,
             counter: 0,
             quarantine: None,
@@ -186,53 +193,53 @@ impl Store {
         self
     }
 
-    /// Returns the bytes of all keys and values.
+    /// Returns the total size of all keys and values.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
     /// Returns the slot of a key. For a shared key, any last writer matches.
     pub(crate) fn find(&self, writer_id: WriterId, key: &[u8]) -> Option<u32> {
-        let is_match = |held: &StoredKey| {
-            let fits = match writer_id {
+        let is_match = |stored: &StoredKey| {
+            let is_same_owner = match writer_id {
                 WriterId::Owner(_) => {
-                    !held.is_shared() && self.writers.get(held.writer()).writer_id == writer_id
+                    !stored.is_shared() && self.writers.get(stored.writer()).writer_id == writer_id
                 }
-                WriterId::Last(_) => held.is_shared(),
+                WriterId::Last(_) => stored.is_shared(),
             };
-            fits && held.key() == key
+            is_same_owner && stored.key() == key
         };
         self.records.find(self.short(writer_id, key), is_match)
     }
 
-    /// Returns a key that the application sees.
+    /// Returns a key if it is visible to the application.
     pub(crate) fn get(&self, writer_id: WriterId, key: &[u8]) -> Option<&StoredKey> {
         let slot = self.find(writer_id, key)?;
-        Some(self.records.slot(slot)).filter(|held| held.is_shown())
+        Some(self.records.slot(slot)).filter(|stored| stored.is_visible())
     }
 
-    /// Returns the value of a key, also of one that the application does not see.
+    /// Returns the value of a key, which may be reserved.
     pub(crate) fn value_of(&self, writer_id: WriterId, key: &[u8]) -> Option<&[u8]> {
-        let held = self.records.slot(self.find(writer_id, key)?);
-        held.is_set().then(|| held.value())
+        let stored = self.records.slot(self.find(writer_id, key)?);
+        stored.is_set().then(|| stored.value())
     }
 
     /// Returns the visible keys of an owner, in the order of their short ids.
     pub(crate) fn shown_of(&self, owner: NodeId) -> impl Iterator<Item = &StoredKey> {
         let writer = self.writers.find(WriterId::Owner(owner));
         let slots = writer.into_iter().flat_map(|writer| self.writers.keys(writer));
-        slots.map(|slot| self.records.slot(slot)).filter(|held| held.is_shown())
+        slots.map(|slot| self.records.slot(slot)).filter(|stored| stored.is_visible())
     }
 
     /// Returns the owner of a key, or `None` if it is shared.
-    pub(crate) fn owner(&self, held: &StoredKey) -> Option<NodeId> {
-        self.writers.get(held.writer()).writer_id.owner()
+    pub(crate) fn owner(&self, stored: &StoredKey) -> Option<NodeId> {
+        self.writers.get(stored.writer()).writer_id.owner()
     }
 
     /// Returns the record in a slot, as this node sends it.
     pub(crate) fn record(&self, slot: u32, round: u8, now: Instant) -> Option<KeyRecord<'_>> {
-        let held = self.records.get(slot)?;
-        let writer = self.writers.get(held.writer());
+        let stored = self.records.get(slot)?;
+        let writer = self.writers.get(stored.writer());
         let timing = self.timing(slot);
         let age = timing.map_or(0, |timing| millis(timing.age(now)));
         Some(KeyRecord {
@@ -244,12 +251,12 @@ impl Store {
                 }
                 WriterId::Last(short) => KeyWriter::Last { short, counts: writer.counts },
             },
-            stamp: held.stamp,
-            deleted: held.is_deleted(),
+            stamp: stored.stamp,
+            deleted: stored.is_deleted(),
             ttl: timing.and_then(|timing| timing.ttl),
             extra_ttl: self.extra_ttl(slot, age, now),
-            key: held.key(),
-            value: Value::Whole(held.value()),
+            key: stored.key(),
+            value: Value::Whole(stored.value()),
         })
     }
 
@@ -257,7 +264,7 @@ impl Store {
         self.expiring.get(&slot).or_else(|| self.tombstones.get(&slot))
     }
 
-    /// Returns how much longer a key lives than its TTL and its age imply, if that was longer than 2^32 ms.
+    /// Returns the part of a key's remaining lifetime that the record's 32-bit TTL and `age` cannot express.
     fn extra_ttl(&self, slot: u32, age: u32, now: Instant) -> ExtraTtl {
         match self.expiring.entry(&slot) {
             Some((end, &Timing { ttl: Some(u32::MAX), .. })) => {

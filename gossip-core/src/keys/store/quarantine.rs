@@ -25,18 +25,19 @@ use crate::wire::NOT_A_RUMOR;
 /// A quarantine in progress.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Quarantine {
-    /// When the file was written, in milliseconds since 1970.
+    /// When the file was written, in milliseconds since the Unix epoch.
     pub(crate) written_at: u64,
     /// Whether a peer has a key of the file in the same version. A cluster that started empty has none.
     pub(crate) has_common_key: bool,
     /// Number of times that a peer had equal keys.
     pub(crate) agreements: u8,
     /// When the next agreement counts.
-    pub(crate) next_count: Instant,
+    pub(crate) next_agreement_at: Instant,
 }
 
 impl Store {
-    /// Releases a key in quarantine of which a peer has sent the same version or an earlier one: it was not removed.
+    /// Releases a quarantined key after a peer has sent the same or an earlier version, which shows that the key was
+    /// not deleted.
     pub(super) fn confirm_quarantined(&mut self, now: Instant, slot: u32, is_same_version: bool) {
         if let Some(quarantine) = &mut self.quarantine
             && self.records.slot(slot).is_quarantined()
@@ -46,28 +47,29 @@ impl Store {
         }
     }
 
-    /// Returns whether a time is more than the grace period later than another one.
+    /// Returns whether `time` is more than `keys.grace` after `than`. Both are in milliseconds.
     pub(crate) fn is_beyond_grace(&self, time: u64, than: u64) -> bool {
         Duration::from_millis(time.saturating_sub(than)) > self.grace
     }
 
-    /// Hides a key from peers if the store has this version of it. Returns whether it has.
+    /// Hides a key from peers. Returns `false` for a tombstone, or if the store does not have this version.
     pub(crate) fn put_in_quarantine(&mut self, now: Instant, record: &KeyRecord<'_>) -> bool {
-        let slot = self.find(WriterId::Last(record.writer.short()), record.key);
-        let Some(slot) = slot.filter(|&slot| !record.deleted && self.order(slot, record).is_eq())
-        else {
+        let Some(slot) = self.find(WriterId::Last(record.writer.short()), record.key) else {
             return false;
         };
+        if record.deleted || self.order(slot, record).is_ne() {
+            return false;
+        }
         self.records.slot_mut(slot).set_quarantined(true);
-        self.recount(slot);
-        // A peer that learnt this version from the history would take the key for a removed one.
+        self.rehash(slot);
+        // A peer that learnt this version from the history would treat the key as deleted.
         self.history.remove(now, record.writer.sequence(), record.stamp);
         true
     }
 
     pub(crate) fn release(&mut self, now: Instant, slot: u32) {
         self.records.slot_mut(slot).set_quarantined(false);
-        self.recount(slot);
+        self.rehash(slot);
         if let Some(KeyRecord { writer, stamp, .. }) = self.record(slot, NOT_A_RUMOR, now) {
             self.history.add(now, writer, stamp);
         }

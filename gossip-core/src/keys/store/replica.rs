@@ -20,7 +20,7 @@ impl Replica for Store {
     }
 
     fn is_full(&self) -> bool {
-        self.usage.keys >= self.limits_of_others.store.keys
+        self.usage.keys >= self.replica_limits.store.keys
     }
 
     fn is_overflowing(&self) -> bool {
@@ -40,9 +40,9 @@ impl Replica for Store {
     }
 
     fn advert(&self, slot: u32) -> Option<Advert> {
-        let held = self.records.get(slot)?;
-        let share = held.fingerprint_share();
-        (share != 0).then_some(Advert { short: held.short(), version: (share >> 48) as u16 })
+        let stored = self.records.get(slot)?;
+        let share = stored.fingerprint_share();
+        (share != 0).then_some(Advert { short: stored.short(), version: (share >> 48) as u16 })
     }
 
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
@@ -50,12 +50,8 @@ impl Replica for Store {
     }
 
     fn max_len(&self, slot: u32) -> usize {
-        self.records.get(slot).map_or(0, |held| {
-            HEADER
-                + KeyRecord::OVERHEAD
-                + held.key().len()
-                + held.value().len()
-                + held.signature().len()
+        self.records.get(slot).map_or(0, |stored| {
+            HEADER + KeyRecord::OVERHEAD + stored.len() + stored.signature().len()
         })
     }
 

@@ -1,4 +1,4 @@
-//! The keys that nodes use themselves. Applications neither see nor set them.
+//! Keys that are reserved for the protocol. Applications can neither read nor write them.
 
 /// The key in which a member announces its keyring.
 pub(crate) const KEYRING: &[u8] = b"\0seal";

@@ -1,4 +1,4 @@
-//! Shared keys and the history of this node as bytes to persist: length-prefixed entries.
+//! The export format: the history of shared keys, then the keys themselves, as length-prefixed entries.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -6,21 +6,21 @@ use core::time::Duration;
 use super::history::{Extent, Extract};
 use super::{Store, StoredKey, millis};
 use crate::Instant;
-use crate::keys::message::{ExtraTtl, KeyRecord, Value};
+use crate::keys::message::{ExtraTtl, KeyRecord};
 use crate::wire::keys::{HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader};
 
-/// Bytes of the length before an entry.
+/// Size of an entry's length prefix.
 const LENGTH: usize = 4;
 
-/// Flag in the length of an entry that holds a part of the history.
+/// Flag in the length prefix that marks a history entry.
 const HISTORY: u32 = 1 << 31;
 
-/// Number of slots in a page, and the bytes after which it ends: what a driver reads under one lock.
+/// Limits of one export page, which bound how long a driver holds its lock.
 const PAGE_SLOTS: usize = 1_024;
 const PAGE_BYTES: usize = 1 << 18;
 
-/// An entry.
+/// An entry of an export.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Saved<'a> {
     Key(KeyRecord<'a>),
@@ -29,17 +29,18 @@ pub(crate) enum Saved<'a> {
 }
 
 impl Store {
-    /// Appends a page of all shared keys and tombstones. Returns where the next one begins, if there is one.
+    /// Appends one page of the export. Returns the position of the next page, if any.
     ///
-    /// The first one, at 0, has the history, so that the later ones have each key that it knows, or a later version.
+    /// Position 0 is the history, and position n starts at slot n - 1. The store can change between pages, so the
+    /// history comes first: it must not contain a version whose key the export has missed.
     pub(crate) fn save_shared(
         &self,
         now: Instant,
-        place: usize,
+        position: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<usize> {
         let slots = self.records.slots();
-        let Some(first) = place.checked_sub(1) else {
+        let Some(first) = position.checked_sub(1) else {
             self.save_history(bytes);
             return (slots > 0).then_some(1);
         };
@@ -66,9 +67,9 @@ impl Store {
         bytes.resize(start, 0);
         let extent_of =
             |of: &Sequence, _, _| if of.is_shared { Extent::All } else { Extent::Nothing };
-        let mut place = Some(HistoryPosition::FIRST);
-        while let Some(next) = place {
-            place = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
+        let mut position = Some(HistoryPosition::FIRST);
+        while let Some(next) = position {
+            position = self.history.write(next, extent_of, HISTORY as usize / 2, bytes);
         }
         let len = (bytes.len() - start) as u32 | HISTORY;
         bytes[start - LENGTH..start].copy_from_slice(&len.to_le_bytes());
@@ -109,18 +110,16 @@ fn read<'a>(reader: &mut Reader<'a>) -> Option<Saved<'a>> {
         return Extract::is_well_formed(body).then_some(Saved::History(body));
     }
     let record = KeyRecord::read(body)?;
-    let is_whole = matches!(record.value, Value::Whole(_));
-    (record.writer.is_shared() && is_whole).then_some(Saved::Key(record))
+    (record.writer.is_shared() && record.has_value()).then_some(Saved::Key(record))
 }
 
-/// Returns a record that was saved `away` ago. A tombstone keeps its age: members that were down as well still
-/// need it.
-pub(crate) fn with_added_age(record: KeyRecord<'_>, away: Duration) -> KeyRecord<'_> {
+/// Ages a record by the node's `downtime`. A tombstone keeps its age, because peers that were down still need it.
+pub(crate) fn with_added_age(record: KeyRecord<'_>, downtime: Duration) -> KeyRecord<'_> {
     if record.deleted {
         return record;
     }
-    let age = away.saturating_add(Duration::from_millis(record.age.into()));
-    // An age beyond 32 bits shortens the part of the TTL that is beyond them.
+    let age = downtime.saturating_add(Duration::from_millis(record.age.into()));
+    // The age that does not fit 32 bits is deducted from the extra TTL.
     let excess = u64::try_from(age.as_millis() - u128::from(millis(age))).unwrap_or(u64::MAX);
     KeyRecord {
         age: millis(age),
@@ -137,6 +136,7 @@ mod tests {
 
     use super::*;
     use crate::id::ShortId;
+    use crate::keys::message::Value;
     use crate::keys::store::sequence::KeyWriter;
 
     fn record(key: &[u8]) -> KeyRecord<'_> {
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn longest_record_is_read() {
+    fn longest_record_round_trips() {
         let mut bytes = vec![];
         append(&mut bytes, &record(&[1; 255]));
         append(&mut bytes, &record(&[2]));
@@ -166,8 +166,8 @@ mod tests {
 
     #[test]
     fn key_ages_beyond_32_bits_and_tombstone_does_not_age() {
-        let after = |away| {
-            let record = with_added_age(record(b"a"), away);
+        let after = |downtime| {
+            let record = with_added_age(record(b"a"), downtime);
             (record.age, record.extra_ttl)
         };
         assert_eq!(after(Duration::from_secs(2)), (u32::MAX - 3_000, ExtraTtl(u64::MAX)));
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn owned_records_and_those_without_value_are_refused() {
+    fn node_owned_and_valueless_records_are_rejected() {
         for refused in [
             KeyRecord {
                 writer: KeyWriter::Owner { short: ShortId(1), generation_tag: 2 },
@@ -194,7 +194,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_bytes_end_in_records_or_refusal(bytes: Vec<u8>, flip: prop::sample::Index) {
+        fn reading_stops_at_the_first_malformed_entry(bytes: Vec<u8>, flip: prop::sample::Index) {
             let mut whole = vec![];
             append(&mut whole, &record(&[1; 9]));
             append(&mut whole, &record(b"b"));

@@ -5,7 +5,7 @@ use core::iter;
 
 use crate::util::sorted_map::SortedMap;
 
-/// Versions from `first` to `last`.
+/// An inclusive range of versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Range {
     pub(crate) first: u64,
@@ -18,16 +18,15 @@ impl Range {
     }
 }
 
-/// The versions that a node has seen: the greatest one, and the ranges below it that are missing. Next to a range
-/// is a version of the sequence.
+/// A set of versions, stored as the greatest version and the gaps below it. The versions next to a gap are real writes.
 ///
-/// Versions of shared keys grow by more than one, since they hold the time of a write. If their lowest sixteen bits
-/// count the writes, they show whether any version lies between two.
+/// The stamps of shared keys contain a time, so they are not consecutive. If their low 16 bits count the writes, those
+/// bits show whether a write is missing between two stamps.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Seen {
     last: u64,
-    /// The last version of each missing range, by the first one. A node that copies many keys receives their versions
-    /// in any order, and has as many ranges for a moment.
+    /// The gaps, as a map from first to last version. A bulk transfer delivers versions in random order, so there can
+    /// briefly be about as many gaps as keys.
     missing: SortedMap<u64, u64>,
 }
 
@@ -46,11 +45,11 @@ impl Seen {
         self.missing.len()
     }
 
-    /// Iterates over the missing ranges from a version on.
+    /// Iterates over the gaps, clipped to start no earlier than `first`.
     pub(crate) fn missing_from(&self, first: u64) -> impl Iterator<Item = Range> {
-        let begun = self.missing_at(first).filter(|range| range.first < first);
-        let begun = begun.map(|range| Range { first, ..range });
-        begun.into_iter().chain(self.missing.iter_from(first).map(to_range))
+        let straddling = self.missing_at(first).filter(|range| range.first < first);
+        let clipped = straddling.map(|range| Range { first, ..range });
+        clipped.into_iter().chain(self.missing.iter_from(first).map(to_range))
     }
 
     fn missing_at(&self, version: u64) -> Option<Range> {
@@ -64,7 +63,7 @@ impl Seen {
         }
     }
 
-    /// Adds a version. `counts` is whether its lowest bits are the number of the write.
+    /// Adds a version, which splits the gap around it. `counts` is whether its low bits count the writes.
     pub(crate) fn add(&mut self, version: u64, counts: bool) {
         let gap = if version > self.last {
             let last = core::mem::replace(&mut self.last, version);
@@ -83,33 +82,35 @@ impl Seen {
         }
     }
 
-    /// Forgets a version.
     pub(crate) fn remove(&mut self, version: u64) {
         if self.has(version) {
             self.missing.insert(version, version);
         }
     }
 
-    /// Adds what another node has seen: all versions of a range but those that are `missing` there.
+    /// Adds all versions in `range`, except for the `missing` ones.
     pub(crate) fn learn(&mut self, range: Range, missing: impl Iterator<Item = Range>) {
         if range.last > self.last {
             let last = core::mem::replace(&mut self.last, range.last);
             self.add_gap(Range::new(last + 1, range.last));
         }
+        // Remove the local gaps within `range`, but keep their parts outside it.
         let here = self.missing_from(range.first).take_while(|gap| gap.first <= range.last);
         let here: Vec<Range> = here.collect();
         for gap in &here {
             if self.missing.remove(&gap.first).is_none()
-                && let Some(begun) = self.missing_at(gap.first)
+                && let Some(straddling) = self.missing_at(gap.first)
             {
-                self.missing.insert(begun.first, range.first - 1);
+                self.missing.insert(straddling.first, range.first - 1);
             }
             self.add_gap(range.last.checked_add(1).and_then(|next| Range::new(next, gap.last)));
         }
-        let both: Vec<Range> = intersect(here.into_iter(), missing).collect();
-        both.into_iter().for_each(|gap| self.add_gap(Some(gap)));
+        // Restore the gaps that both nodes have.
+        for gap in intersect(here.into_iter(), missing) {
+            self.missing.insert(gap.first, gap.last);
+        }
         if self.gaps() == 0 {
-            // An emptied map keeps a page.
+            // Free the page that an emptied map keeps.
             self.missing = SortedMap::default();
         }
     }
@@ -128,7 +129,7 @@ fn to_range(&(first, last): &(u64, u64)) -> Range {
     Range { first, last }
 }
 
-/// Returns whether no write lies between two of the same sequence, which counts them.
+/// Returns whether two stamps have consecutive write counts.
 fn follows(before: u64, after: u64) -> bool {
     after as u16 == (before as u16).wrapping_add(1)
 }
@@ -138,10 +139,16 @@ fn intersect(
     one: impl Iterator<Item = Range>,
     other: impl Iterator<Item = Range>,
 ) -> impl Iterator<Item = Range> {
-    let (mut one, mut other) = (one.peekable(), other.peekable());
+    let mut one = one.peekable();
+    let mut other = other.peekable();
     let pairs = iter::from_fn(move || {
-        let (&a, &b) = (one.peek()?, other.peek()?);
-        _ = if a.last <= b.last { one.next() } else { other.next() };
+        let a = *one.peek()?;
+        let b = *other.peek()?;
+        if a.last <= b.last {
+            one.next();
+        } else {
+            other.next();
+        }
         Some((a, b))
     });
     pairs.filter_map(|(a, b)| Range::new(a.first.max(b.first), a.last.min(b.last)))
@@ -155,7 +162,7 @@ mod tests {
 
     use super::*;
 
-    /// The versions of a sequence: as stamps, with the number of the write in the lowest bits.
+    /// Returns the stamp of the write with this number.
     fn version(number: u16) -> u64 {
         (u64::from(number) * 5) << 16 | u64::from(number)
     }
@@ -168,7 +175,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn it_has_what_was_added_and_learned(
+        fn seen_versions_match_a_set_model(
             one in prop::collection::vec(1..40u16, 0..40),
             other in prop::collection::vec(1..40u16, 0..40),
             removed in prop::collection::vec(1..40u16, 0..4),
@@ -199,7 +206,7 @@ mod tests {
         }
 
         #[test]
-        fn complete_sequence_misses_nothing(count in 1..200u16, order in any::<u64>()) {
+        fn complete_sequence_has_no_gaps(count in 1..200u16, order in any::<u64>()) {
             let mut numbers: Vec<u16> = (1..=count).collect();
             numbers.sort_by_key(|&number| u64::from(number).wrapping_mul(order | 1));
             let seen = seen(&numbers);
@@ -217,14 +224,14 @@ mod tests {
     }
 
     #[test]
-    fn version_without_a_count_implies_no_other() {
+    fn uncounted_version_does_not_close_a_gap() {
         let mut seen = Seen::default();
         seen.add(version(2) & !0xffff | 1, false);
         assert!(!seen.has(version(1)) && !seen.has(1));
     }
 
     #[test]
-    fn greatest_version_has_no_successor() {
+    fn maximum_version_does_not_overflow() {
         let mut seen = Seen::default();
         seen.add(u64::MAX, false);
         assert_eq!((seen.has(u64::MAX), seen.has(7), seen.last()), (true, false, u64::MAX));

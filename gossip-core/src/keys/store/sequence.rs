@@ -3,13 +3,13 @@
 use crate::id::ShortId;
 use crate::wire::keys::Sequence;
 
-/// The only node that may write a key, or the last of all that may.
+/// The writer of a record, as identified on the wire. [`WriterId`](super::WriterId) is the resolved form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyWriter {
-    /// The owner, and the tag of its generation.
+    /// One generation of a node-owned key's owner.
     Owner { short: ShortId, generation_tag: u32 },
-    /// The last writer of a shared key, by its name, and whether its stamps count its writes. Those of minor
-    /// version 0 do not.
+    /// The last writer of a shared key. `short` is its writer name, and `counts` is whether the low bits of its stamps
+    /// count its writes, as they do since minor version 1.
     Last { short: ShortId, counts: bool },
 }
 
@@ -29,7 +29,7 @@ impl KeyWriter {
         matches!(self, Self::Last { counts: true, .. })
     }
 
-    /// Returns the tag of the generation of an owner, or 0.
+    /// Returns an owner's generation tag, or 0 for a shared key.
     pub(crate) fn generation(self) -> u32 {
         match self {
             Self::Owner { generation_tag, .. } => generation_tag,
@@ -39,13 +39,10 @@ impl KeyWriter {
 
     /// Returns the sequence of its versions.
     pub(crate) fn sequence(self) -> Sequence {
-        match self {
-            Self::Owner { short, generation_tag } => {
-                Sequence { is_shared: false, writer: short, generation_tag }
-            }
-            Self::Last { short, .. } => {
-                Sequence { is_shared: true, writer: short, generation_tag: 0 }
-            }
+        Sequence {
+            is_shared: self.is_shared(),
+            writer: self.short(),
+            generation_tag: self.generation(),
         }
     }
 }

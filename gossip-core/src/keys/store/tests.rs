@@ -1,4 +1,4 @@
-//! Laws of the store.
+//! Tests of the store's merge laws, quotas and expiry.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -62,7 +62,7 @@ impl Update {
             // No two keys have the same version of one writer.
             stamp: self.stamp << 8 | u64::from(self.key),
             deleted: self.deleted,
-            ttl: self.ttl.filter(|_| !self.deleted),
+            ttl: if self.deleted { None } else { self.ttl },
             extra_ttl: ExtraTtl(0),
             key: &[self.key],
             value: Value::Whole(if self.deleted { &[] } else { &self.value }),
@@ -89,11 +89,11 @@ fn update() -> impl Strategy<Value = Update> {
 /// Owner, key, version, whether it is a tombstone, and value.
 type Content = (Option<NodeId>, Vec<u8>, u64, bool, Vec<u8>);
 
-/// Returns all that becomes equal on all nodes, in order.
+/// Returns the replicated state, sorted.
 fn contents(store: &Store) -> Vec<Content> {
-    let item = |held: &StoredKey| {
-        let owner = store.owner(held);
-        (owner, held.key().into(), held.stamp, held.is_deleted(), held.value().into())
+    let item = |stored: &StoredKey| {
+        let owner = store.owner(stored);
+        (owner, stored.key().into(), stored.stamp, stored.is_deleted(), stored.value().into())
     };
     let mut all: Vec<_> = store.records.iter().map(item).collect();
     all.sort();
@@ -102,11 +102,11 @@ fn contents(store: &Store) -> Vec<Content> {
 
 /// Checks prefix reads against a sorted scan.
 fn check_index(store: &Store) {
-    let name = |held: &StoredKey| (held.key().to_vec(), store.owner(held));
+    let name = |stored: &StoredKey| (stored.key().to_vec(), store.owner(stored));
     for prefix in [&[][..], &[0], &[3], &[3, 0], &[255]] {
-        let visible = store.records.all().filter(|held| held.is_shown());
+        let visible = store.records.all().filter(|stored| stored.is_visible());
         let mut scan: Vec<_> =
-            visible.filter(|held| held.key().starts_with(prefix)).map(name).collect();
+            visible.filter(|stored| stored.key().starts_with(prefix)).map(name).collect();
         scan.sort();
         assert_eq!(store.with_prefix(prefix).map(name).collect::<Vec<_>>(), scan);
     }
@@ -117,17 +117,16 @@ fn check_sums(store: &Store) {
     check_index(store);
     let slots = (0..store.records.slots() as u32).filter_map(|slot| store.records.get(slot));
     let all: Vec<&StoredKey> = slots.collect();
-    assert_eq!(store.bytes, all.iter().map(|held| held.len()).sum::<usize>());
-    let shares = all.iter().fold(0u64, |sum, held| sum.wrapping_add(held.fingerprint_share()));
+    assert_eq!(store.bytes, all.iter().map(|stored| stored.len()).sum::<usize>());
+    let shares = all.iter().fold(0u64, |sum, stored| sum.wrapping_add(stored.fingerprint_share()));
     assert_eq!(store.records.fingerprint(), shares);
     assert_eq!(store.records.len(), all.len());
-    let usage = all.iter().fold(Usage::default(), |sum, held| sum + held.usage());
+    let usage = all.iter().fold(Usage::default(), |sum, stored| sum + stored.usage());
     assert_eq!(store.usage, usage);
-    for held in all.into_iter().filter(|held| !held.is_shared()) {
-        let (keys, removed) =
-            (store.writers.keys(held.writer()), store.writers.removed(held.writer()));
-        let mut listed = keys.chain(removed);
-        assert!(listed.any(|slot| core::ptr::eq(store.records.slot(slot), held)));
+    for stored in all.into_iter().filter(|stored| !stored.is_shared()) {
+        let writer = stored.writer();
+        let mut listed = store.writers.keys(writer).chain(store.writers.tombstones(writer));
+        assert!(listed.any(|slot| core::ptr::eq(store.records.slot(slot), stored)));
     }
 }
 
@@ -146,7 +145,8 @@ proptest! {
         updates in prop::collection::vec(update(), 0..60),
         seed in any::<u8>(),
     ) {
-        let (mut one, mut other) = (store(&Config::lan()), store(&Config::lan()));
+        let mut one = store(&Config::lan());
+        let mut other = store(&Config::lan());
         for update in &updates {
             update.merge(&mut one);
             check_sums(&one);
@@ -177,7 +177,8 @@ proptest! {
                 value: [key].into(),
             })
             .collect();
-        let (mut one, mut other) = (store(&config), store(&config));
+        let mut one = store(&config);
+        let mut other = store(&config);
         for update in &updates {
             update.merge(&mut one);
         }
@@ -231,7 +232,7 @@ fn owners_of_one_key_stay_sorted_across_pages() {
 }
 
 #[test]
-fn owner_supersedes_what_it_did_not_write() {
+fn owner_refutes_forged_records() {
     let mut store = store(&Config::lan());
     store.set(NOW, Scope::Own, b"a", b"mine", None).unwrap();
     let generation_tag = 1;
@@ -248,20 +249,20 @@ fn owner_supersedes_what_it_did_not_write() {
     };
     let is_changed = |merge| matches!(merge, KeyMerge::Changed(_));
     assert!(is_changed(store.refute(NOW, &forged(b"a", 9))));
-    let held = store.get(store.writer_id(Scope::Own), b"a").unwrap();
-    assert_eq!((held.value(), held.stamp), (&b"mine"[..], 10));
+    let stored = store.get(store.writer_id(Scope::Own), b"a").unwrap();
+    assert_eq!((stored.value(), stored.stamp), (&b"mine"[..], 10));
     assert!(is_changed(store.refute(NOW, &forged(b"b", 20))));
     let slot = store.find(store.writer_id(Scope::Own), b"b").unwrap();
     assert!(store.records.slot(slot).is_deleted());
     assert!(store.records.slot(slot).stamp > 20);
-    assert_eq!(store.refute(NOW, &forged(b"b", 20)), KeyMerge::Known, "it is older");
+    assert_eq!(store.refute(NOW, &forged(b"b", 20)), KeyMerge::Known, "the record is older");
     store.set(NOW, Scope::Own, b"c", b"mine", None).unwrap();
-    let held = store.get(store.writer_id(Scope::Own), b"c").unwrap();
-    assert_eq!(held.stamp, 22, "no two keys have the same version");
+    let stored = store.get(store.writer_id(Scope::Own), b"c").unwrap();
+    assert_eq!(stored.stamp, 22, "no two keys have the same version");
     store.set(NOW, Scope::Own, b"d", b"mine", Some(1)).unwrap();
     store.expire(NOW + Duration::from_millis(1)).unwrap();
-    assert!(is_changed(store.refute(NOW, &forged(b"d", 9))), "the key has ended");
-    // Another node slept, and sends what has expired.
+    assert!(is_changed(store.refute(NOW, &forged(b"d", 9))), "the key has expired");
+    // A peer that was suspended sends expired records.
     let late = |deleted| KeyRecord {
         age: u32::MAX,
         deleted,
@@ -272,11 +273,11 @@ fn owner_supersedes_what_it_did_not_write() {
     assert_eq!(store.refute(NOW, &late(true)), KeyMerge::Known);
     assert_eq!(store.refute(NOW, &late(false)), KeyMerge::Refused(Refusal::Expired));
     let tombstone = KeyRecord { age: 1, ..late(true) };
-    assert!(is_changed(store.refute(NOW, &tombstone)), "it is kept as it is");
+    assert!(is_changed(store.refute(NOW, &tombstone)), "the tombstone is adopted");
     let slot = store.find(store.writer_id(Scope::Own), b"e").unwrap();
     assert_eq!(store.records.slot(slot).stamp, 9);
     let refused = KeyMerge::Refused(Refusal::Implausible);
-    assert_eq!(store.refute(NOW, &forged(b"a", u64::MAX - 1)), refused, "only a new life helps");
+    assert_eq!(store.refute(NOW, &forged(b"a", u64::MAX - 1)), refused, "needs a new generation");
     check_sums(&store);
 }
 
@@ -291,7 +292,7 @@ fn new_generation_needs_no_tombstones() {
     store.set(NOW, Scope::Own, b"a", b"1", None).unwrap();
     store.set(NOW, Scope::Own, b"b", b"1", None).unwrap();
     store.unset(NOW, Scope::Own, b"b").unwrap();
-    assert!(!store.begin_generation(1), "it is the present generation");
+    assert!(!store.begin_generation(1), "the generation is unchanged");
     assert_eq!(store.records.len(), 2);
     assert!(store.begin_generation(2));
     assert_eq!(store.records.len(), 1);
@@ -327,14 +328,14 @@ fn record_without_value_and_with_another_ttl_changes_nothing() {
     assert_eq!(store.next_expiry(), end);
 }
 
-/// Returns a shared removal, or a key of an owner with a long value.
+/// Returns a node-owned key with a long value, or a shared tombstone if there is no `owner`.
 fn write_of(owner: Option<u128>, key: u8) -> Update {
     let value = if owner.is_some() { vec![0; 1_000] } else { Vec::new() };
     Update { owner, writer: 1, stamp: 1, deleted: owner.is_none(), ttl: None, key, value }
 }
 
 #[test]
-fn many_owners_together_have_a_limit_of_bytes() {
+fn byte_limit_applies_across_owners() {
     let config = Config::lan().with(|config| {
         config.keys.max_bytes = 64 << 10;
         config.keys.max_bytes_per_member = 8 << 10;
@@ -348,7 +349,7 @@ fn many_owners_together_have_a_limit_of_bytes() {
 }
 
 #[test]
-fn no_peer_expires_a_tombstone_at_once() {
+fn nearly_expired_tombstone_is_kept_long_enough_to_spread() {
     let mut store = store(&Config::lan());
     let record = KeyRecord {
         round: NOT_A_RUMOR,
@@ -362,11 +363,11 @@ fn no_peer_expires_a_tombstone_at_once() {
         value: Value::Whole(&[]),
     };
     assert!(matches!(store.merge(NOW, WriterId::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
-    assert_eq!(store.next_expiry(), Some(NOW + Duration::from_secs(60)), "others hear of it first");
+    assert_eq!(store.next_expiry(), Some(NOW + Duration::from_secs(60)));
 }
 
 #[test]
-fn grace_may_be_shorter_than_lingering() {
+fn grace_may_be_shorter_than_the_spread_time() {
     let config = Config::wan().with(|config| config.keys.grace = Duration::from_secs(1));
     let mut store = store(&config);
     let update = write_of(None, 1);
@@ -375,7 +376,7 @@ fn grace_may_be_shorter_than_lingering() {
 }
 
 #[test]
-fn writes_go_on_when_the_wall_clock_goes_back() {
+fn writes_succeed_after_the_wall_clock_steps_back() {
     let mut store = store(&Config::lan());
     store.clock.set(WallTime::at(NOW, 10_000_000));
     store.set(NOW, Scope::Shared, b"a", b"1", None).unwrap();
@@ -385,22 +386,25 @@ fn writes_go_on_when_the_wall_clock_goes_back() {
 }
 
 #[test]
-fn record_needs_little_memory_beside_its_content() {
-    // The index has a load of at least 7/16, with one byte per place.
-    let (index, order, advert, listed) = (4 + 3, 4, 7, 4);
+fn overhead_per_key_is_at_most_64_bytes() {
+    // The index has a load factor of at least 7/16, with one byte per bucket.
+    let index = 4 + 3;
+    let order = 4;
+    let advert = 7;
+    let listed = 4;
     let version = size_of::<u64>();
     let bytes = size_of::<Option<StoredKey>>() - version + index + order + advert + listed;
     assert!(bytes <= 64, "{bytes}");
 }
 
 #[test]
-fn expired_key_leaves_nothing() {
+fn expired_key_leaves_no_tombstone() {
     let mut store = store(&Config::lan());
     store.set(NOW, Scope::Own, b"a", b"1", Some(1_000)).unwrap();
     let at = store.next_expiry().unwrap();
     assert_eq!(at, NOW + Duration::from_secs(1));
     assert_eq!(
-        store.expire(at).map(|(name, shown)| (name.1, shown)),
+        store.expire(at).map(|(name, visible)| (name.1, visible)),
         Some((b"a"[..].into(), true))
     );
     assert_eq!((store.records.len(), store.records.fingerprint()), (0, 0));
@@ -411,7 +415,7 @@ fn written(store: &mut Store, key: &[u8], value: &[u8]) -> u32 {
     store.set(NOW, Scope::Shared, key, value, None).unwrap().unwrap().slot
 }
 
-/// Sends a store the records in some slots of another, in this order. Returns whether it takes each.
+/// Merges the records in `slots` into another store. Returns whether each one changed it.
 fn replicate(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
     let merge = |&slot: &u32| {
         let record = from.record(slot, NOT_A_RUMOR, NOW).unwrap();
@@ -422,8 +426,9 @@ fn replicate(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
 }
 
 #[test]
-fn many_writes_hide_no_earlier_one() {
-    let (mut here, mut there) = (store(&Config::lan()), store(&Config::lan()));
+fn write_counter_rollover_does_not_hide_earlier_writes() {
+    let mut here = store(&Config::lan());
+    let mut there = store(&Config::lan());
     there.set_writer_name(ShortId(8));
     let [first, second] = [b"a", b"b"].map(|key| written(&mut here, key, b"1"));
     let last = (3..=65_538u32).map(|write| written(&mut here, b"c", &write.to_le_bytes()));
@@ -432,8 +437,9 @@ fn many_writes_hide_no_earlier_one() {
 }
 
 #[test]
-fn write_beyond_the_last_stamp_hides_no_later_one() {
-    let (mut here, mut there) = (store(&Config::lan()), store(&Config::lan()));
+fn write_above_the_maximum_stamp_does_not_hide_later_writes() {
+    let mut here = store(&Config::lan());
+    let mut there = store(&Config::lan());
     there.set_writer_name(ShortId(8));
     let record = KeyRecord {
         round: NOT_A_RUMOR,
@@ -452,7 +458,7 @@ fn write_beyond_the_last_stamp_hides_no_later_one() {
 }
 
 #[test]
-fn writer_of_minor_version_0_loses_no_key() {
+fn reordered_writes_of_minor_version_0_are_all_accepted() {
     let mut store = store(&Config::lan());
     let millis = |millis: u64, count: u64| (1_700_000_000_000 + millis) << 16 | count;
     // The last two were written within one millisecond, and the counter of the clock tells them apart.
@@ -460,15 +466,14 @@ fn writer_of_minor_version_0_loses_no_key() {
     for (key, stamp) in writes.into_iter().rev() {
         let writer = KeyWriter::Last { short: ShortId(1), counts: false };
         let value = Value::Whole(b"1");
-        let (round, extra_ttl) = (NOT_A_RUMOR, ExtraTtl(0));
         let record = KeyRecord {
-            round,
+            round: NOT_A_RUMOR,
             age: 0,
             writer,
             stamp,
             deleted: false,
             ttl: None,
-            extra_ttl,
+            extra_ttl: ExtraTtl(0),
             key,
             value,
         };
@@ -478,7 +483,7 @@ fn writer_of_minor_version_0_loses_no_key() {
 }
 
 #[test]
-fn created_keys_count_for_their_creator_as_they_grow() {
+fn growing_shared_key_counts_towards_its_creators_quota() {
     let config = Config::lan().with(|config| config.keys.max_bytes_per_member = 8 << 10);
     let mut store = store(&config);
     let set = |store: &mut Store, key: &[u8], len: usize| {

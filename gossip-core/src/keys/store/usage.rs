@@ -1,4 +1,4 @@
-//! The room that keys take in the store, and its limits.
+//! Quota accounting.
 
 use core::ops::{Add, AddAssign, Sub, SubAssign};
 
@@ -28,7 +28,7 @@ impl Limit {
     }
 }
 
-/// A number of keys, and the bytes of them and their values. Removed keys take nothing.
+/// A number of keys, and their total size including values. Tombstones do not count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Usage {
     pub(crate) keys: usize,
@@ -69,27 +69,32 @@ impl SubAssign for Usage {
     }
 }
 
-/// The limits of one writing application, and the wider ones for what other members have accepted. A write that one
-/// member accepted must find space on all, even if they receive other writes meanwhile.
+/// The limits of a store.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Limits {
-    /// Limit of all keys.
+    /// The limit for all keys together.
     pub(super) store: Usage,
-    /// Limit of the keys that one member owns, and of the shared keys that it created.
+    /// The quota for the keys that one member owns, and separately for the shared keys that it created.
     pub(super) owner: Usage,
 }
 
 impl Limits {
-    /// Returns the limits of the writes of this node.
+    /// Returns the limits for local writes.
     pub(super) fn own(config: &KeysConfig) -> Self {
-        let store = Usage { keys: config.max as usize, bytes: config.max_bytes };
-        let (keys, bytes) = (config.max_per_member as usize, config.max_bytes_per_member);
-        Self { store, owner: Usage { keys, bytes } }
+        Self {
+            store: Usage { keys: config.max as usize, bytes: config.max_bytes },
+            owner: Usage {
+                keys: config.max_per_member as usize,
+                bytes: config.max_bytes_per_member,
+            },
+        }
     }
 
-    /// Returns the limits of the writes of others: an eighth more of all, since several members may take the last
-    /// place concurrently, and twice the keys of an owner, since its removals may come after its new keys.
-    pub(super) fn of_others(self) -> Self {
+    /// Returns the limits for replicated records, so that a write that succeeds locally fits on every node.
+    ///
+    /// The store gets 12.5% headroom, because several members can fill it concurrently. An owner gets twice its quota,
+    /// because its deletions can arrive after its new keys.
+    pub(super) fn with_headroom(self) -> Self {
         let Self { store, owner } = self;
         let eighth = Usage { keys: store.keys / 8, bytes: store.bytes / 8 };
         Self { store: store + eighth, owner: owner + owner }

@@ -1,4 +1,4 @@
-//! Writes of this node, and its answers to records of its own keys.
+//! Local writes, and the refutation of forged records that name this node as their owner.
 
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -15,11 +15,11 @@ use crate::keys::message::{ExtraTtl, KeyRecord, Value};
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::keys::Sequence;
 
-/// The counter from which an owner supersedes no forged record: it leaves room for later writes.
-const MAX_FORGED: u64 = 1 << 63;
+/// An owner supersedes only forged counters below this, which leaves room for later writes.
+const MAX_REFUTABLE: u64 = 1 << 63;
 
 impl Store {
-    /// Returns the holder that stands for this node in a scope.
+    /// Returns this node's writer id in a scope.
     pub(crate) fn writer_id(&self, scope: Scope) -> WriterId {
         match scope {
             Scope::Own => WriterId::Owner(self.own.id),
@@ -27,14 +27,13 @@ impl Store {
         }
     }
 
-    /// Gives this node a new name as a writer of shared keys. It needs one whenever it may have gone back to an
-    /// earlier state.
+    /// Sets the writer name for shared keys. The node needs a new one whenever its state may have been rolled back.
     pub(crate) fn set_writer_name(&mut self, name: ShortId) {
         self.own.name = name;
         self.clock.reset_count();
     }
 
-    /// Takes another name after the write of a version.
+    /// Derives a new writer name from the current name and its last `version`.
     pub(super) fn rotate_writer_name(&mut self, version: u64) {
         let mut bytes = [0; 12];
         bytes[..4].copy_from_slice(&self.own.name.0.to_le_bytes());
@@ -42,15 +41,25 @@ impl Store {
         self.set_writer_name(ShortId(self.cluster.hash(&bytes) as u32));
     }
 
-    /// Returns whether this node numbers the versions of a sequence at present.
+    /// Returns whether this node currently writes to a sequence.
     pub(crate) fn is_own(&self, of: &Sequence) -> bool {
-        let OwnWriter { short, generation_tag, name, .. } = self.own;
-        (of.writer, of.generation_tag)
-            == if of.is_shared { (name, 0) } else { (short, generation_tag) }
+        let scope = if of.is_shared { Scope::Shared } else { Scope::Own };
+        *of == self.key_writer(scope).sequence()
     }
 
-    /// Sets a key, with a TTL in milliseconds. Returns `None` if an own key already had the value, for good. A shared
-    /// key is still written, since this node may have missed another write of it.
+    /// Returns the writer that this node's records name in a scope.
+    fn key_writer(&self, scope: Scope) -> KeyWriter {
+        let OwnWriter { short, generation_tag, name, .. } = self.own;
+        match scope {
+            Scope::Own => KeyWriter::Owner { short, generation_tag },
+            Scope::Shared => KeyWriter::Last { short: name, counts: true },
+        }
+    }
+
+    /// Sets a key, with a TTL in milliseconds.
+    ///
+    /// Returns `None` if a node-owned key already has this value, and neither version has a TTL. A shared key is always
+    /// written, because this node may have missed another member's write.
     pub(crate) fn set(
         &mut self,
         now: Instant,
@@ -60,51 +69,53 @@ impl Store {
         ttl: Option<u64>,
     ) -> Result<Option<KeyChange>, Refusal> {
         let slot = self.find(self.writer_id(scope), key);
-        let is_same = slot.is_some_and(|slot| {
-            let held = self.records.slot(slot);
-            held.is_set() && held.value() == value && self.expiring.get(&slot).is_none()
+        let is_same_value = slot.is_some_and(|slot| {
+            let stored = self.records.slot(slot);
+            stored.is_set() && stored.value() == value && self.expiring.get(&slot).is_none()
         });
-        if scope == Scope::Own && is_same && ttl.is_none() {
+        if scope == Scope::Own && is_same_value && ttl.is_none() {
             return Ok(None);
         }
-        // No key of the application may keep a node out of a rotation or a survey. Others have space for a little more.
-        if !is_reserved(key) {
-            self.ensure_room(scope, slot, Usage { keys: 1, bytes: key.len() + value.len() })?;
+        // Reserved keys use the headroom, so that a full store cannot block a keyring rotation or a survey.
+        let usage = Usage { keys: 1, bytes: key.len() + value.len() };
+        if !is_reserved(key) && !self.has_room(scope, slot, usage) {
+            return Err(Refusal::Quota);
         }
         let is_new = slot.is_none_or(|slot| !self.records.slot(slot).is_set());
         let change = self.write(now, scope, key, Some(value), ttl)?;
-        if let Some(change) = change.as_ref().filter(|_| is_new && scope == Scope::Shared) {
-            let held = self.records.slot_mut(change.slot);
-            held.set_created();
-            self.created += held.usage();
+        if is_new
+            && scope == Scope::Shared
+            && let Some(change) = &change
+        {
+            let stored = self.records.slot_mut(change.slot);
+            stored.set_created();
+            self.created += stored.usage();
         }
         Ok(change)
     }
 
-    /// Checks that a key of this node is within the limits in the place of the one in a slot.
+    /// Returns whether a local write that replaces the record in `slot` is within the limits.
     /// [`exceeded_limit`](Self::exceeded_limit) follows the same rules.
-    fn ensure_room(&self, scope: Scope, slot: Option<u32>, after: Usage) -> Result<(), Refusal> {
-        let before = slot.map_or(Usage::default(), |slot| self.records.slot(slot).usage());
+    fn has_room(&self, scope: Scope, slot: Option<u32>, after: Usage) -> bool {
+        let before = self.usage_at(slot);
         if after.fits(before) {
-            return Ok(());
+            return true;
         }
-        if !(self.usage - before + after).fits(self.limits.store) {
-            return Err(Refusal::Quota);
-        }
-        let (usage, before) = match scope {
-            Scope::Own => (self.writers.usage(self.writer_id(scope)), before),
-            // A key counts for the member that created it, even if another writes it again.
-            Scope::Shared if before == Usage::default() || self.is_created(slot) => {
-                (self.created, before)
-            }
-            Scope::Shared => return Ok(()),
-        };
-        if (usage - before + after).fits(self.limits.owner) { Ok(()) } else { Err(Refusal::Quota) }
+        let fits = |used: Usage, limit| (used - before + after).fits(limit);
+        fits(self.usage, self.limits.store)
+            && self.quota_usage(scope, slot).is_none_or(|used| fits(used, self.limits.owner))
     }
 
-    /// Returns whether this node created the shared key in a slot.
-    pub(super) fn is_created(&self, slot: Option<u32>) -> bool {
-        slot.is_some_and(|slot| self.records.slot(slot).is_created())
+    /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for
+    /// the member that created it, so overwriting another member's key returns `None`.
+    pub(super) fn quota_usage(&self, scope: Scope, slot: Option<u32>) -> Option<Usage> {
+        if scope == Scope::Own {
+            return Some(self.writers.usage(self.writer_id(scope)));
+        }
+        match slot.map(|slot| self.records.slot(slot)) {
+            Some(stored) if stored.is_set() && !stored.is_created() => None,
+            _ => Some(self.created),
+        }
     }
 
     /// Removes a key. Returns `None` if there is no such key.
@@ -120,8 +131,10 @@ impl Store {
         }
     }
 
-    /// Repeats the write in a slot after the clock has moved to a `stamp`, if this node wrote without that clock:
-    /// within the last `drift`, while that stamp is further ahead of the wall clock, or without a wall clock.
+    /// Repeats a shared write that this node made before it received the cluster's clock reading, `stamp`.
+    ///
+    /// This applies to writes within the last `drift` if `stamp` is more than `drift` ahead of the wall clock, and to
+    /// all writes if there is no wall clock.
     pub(crate) fn restamp_write(
         &mut self,
         now: Instant,
@@ -144,7 +157,7 @@ impl Store {
         self.write(now, Scope::Shared, &key, value.as_deref(), ttl).ok()?
     }
 
-    /// Writes a value, or a tombstone.
+    /// Writes a value, or a tombstone if `value` is `None`.
     fn write(
         &mut self,
         now: Instant,
@@ -154,10 +167,10 @@ impl Store {
         ttl: Option<u64>,
     ) -> Result<Option<KeyChange>, Refusal> {
         let writer_id = self.writer_id(scope);
-        let held = self.find(writer_id, key).map_or(0, |slot| self.records.slot(slot).stamp);
+        let stored = self.find(writer_id, key).map_or(0, |slot| self.records.slot(slot).stamp);
         let stamp = match scope {
-            Scope::Own => self.next_own_version(held),
-            Scope::Shared => self.clock.tick(now, held).ok_or(Refusal::Implausible)?,
+            Scope::Own => self.next_own_version(stored),
+            Scope::Shared => self.clock.tick(now, stored).ok_or(Refusal::Implausible)?,
         };
         let record = self.own_record(scope, stamp, key, value, ttl);
         if scope == Scope::Shared && self.clock.needs_new_name(stamp) {
@@ -170,7 +183,7 @@ impl Store {
         }
     }
 
-    /// Returns the version of a new write of an own key, which exceeds `above`.
+    /// Returns the next version for a node-owned key, which exceeds `above`.
     fn next_own_version(&mut self, above: u64) -> u64 {
         self.counter = self.counter.max(above).saturating_add(1);
         self.counter
@@ -184,46 +197,39 @@ impl Store {
         value: Option<&'a [u8]>,
         ttl: Option<u64>,
     ) -> KeyRecord<'a> {
-        let short = ttl.map(|ttl| u32::try_from(ttl).unwrap_or(u32::MAX));
-        let extra_ttl = ExtraTtl(ttl.zip(short).map_or(0, |(ttl, short)| ttl - u64::from(short)));
+        let extra_ttl = ExtraTtl(ttl.unwrap_or(0).saturating_sub(u32::MAX.into()));
         KeyRecord {
             round: NOT_A_RUMOR,
             age: 0,
-            writer: match scope {
-                Scope::Own => KeyWriter::Owner {
-                    short: self.own.short,
-                    generation_tag: self.own.generation_tag,
-                },
-                Scope::Shared => KeyWriter::Last { short: self.own.name, counts: true },
-            },
+            writer: self.key_writer(scope),
             stamp,
             deleted: value.is_none(),
-            ttl: short,
+            ttl: ttl.map(|ttl| u32::try_from(ttl).unwrap_or(u32::MAX)),
             extra_ttl,
             key,
             value: Value::Whole(value.unwrap_or_default()),
         }
     }
 
-    /// Handles a record of a key of this node. This node owns exactly the keys that it has set: it supersedes a version
-    /// that it did not write, and removes a key that it does not have.
+    /// Handles a received record that names this node as its owner. The owner is authoritative: it supersedes a version
+    /// that it did not write, and deletes a key that it does not have.
     ///
-    /// It refuses a record that it cannot supersede. Only a new generation of this node voids that.
+    /// Returns a refusal if the record cannot be superseded. Only a new generation voids such a record.
     pub(crate) fn refute(&mut self, now: Instant, record: &KeyRecord<'_>) -> KeyMerge {
         let writer_id = self.writer_id(Scope::Own);
         let slot = self.find(writer_id, record.key);
         if slot.is_some_and(|slot| self.order(slot, record) != Ordering::Less) {
             return KeyMerge::Known;
         }
-        if record.stamp >= MAX_FORGED {
+        if record.stamp >= MAX_REFUTABLE {
             return KeyMerge::Refused(Refusal::Implausible);
         }
         if let Some(slot) = slot.filter(|&slot| self.records.slot(slot).is_set()) {
             return self.supersede(now, slot, record.stamp);
         }
         if record.deleted {
-            // Others remember a tombstone for longer, or it is forged and does no harm. Superseding it would keep it
-            // indefinitely.
+            // Peers have kept this tombstone for longer, or it is a harmless forgery. Superseding it would keep it
+            // alive indefinitely.
             let adopted = self.put(now, writer_id, record);
             let is_changed = matches!(adopted, KeyMerge::Changed(_));
             return if is_changed { adopted } else { KeyMerge::Known };
@@ -236,20 +242,18 @@ impl Store {
         self.put(now, writer_id, &tombstone)
     }
 
-    /// Writes the value of an own key again, with a greater version.
+    /// Gives a node-owned key a version above `stamp`, and keeps its value.
     fn supersede(&mut self, now: Instant, slot: u32, stamp: u64) -> KeyMerge {
         let stamp = self.next_own_version(stamp);
         self.records.slot_mut(slot).stamp = stamp;
-        let writer =
-            KeyWriter::Owner { short: self.own.short, generation_tag: self.own.generation_tag };
-        self.history.add(now, writer, stamp);
-        self.recount(slot);
-        let was_shown = self.records.slot(slot).is_shown();
-        KeyMerge::Changed(KeyChange { slot, was_shown, is_same: true, evicted: None })
+        self.history.add(now, self.key_writer(Scope::Own), stamp);
+        self.rehash(slot);
+        let was_visible = self.records.slot(slot).is_visible();
+        KeyMerge::Changed(KeyChange { slot, was_visible, is_same_value: true, evicted: None })
     }
 
-    /// Begins a new generation of this node, to which its keys belong from now on. It needs no tombstones of the
-    /// former. Returns whether there are keys.
+    /// Moves this node's keys to a new generation, and drops the old generation's tombstones. Returns whether any
+    /// record was affected.
     pub(crate) fn begin_generation(&mut self, generation_tag: u32) -> bool {
         if self.own.generation_tag == generation_tag {
             return false;
@@ -258,7 +262,7 @@ impl Store {
         let writer_id = self.writer_id(Scope::Own);
         let Some(writer) = self.writers.find(writer_id) else { return false };
         self.writers.set_generation(writer, generation_tag);
-        let tombstones: Vec<u32> = self.writers.removed(writer).collect();
+        let tombstones: Vec<u32> = self.writers.tombstones(writer).collect();
         for slot in tombstones {
             self.remove(slot);
         }

@@ -1,4 +1,4 @@
-//! The writers of keys, and the keys that each owner has.
+//! The writers of stored records. Records refer to them by index, and each owner lists its keys and quota usage.
 
 use alloc::vec::Vec;
 
@@ -12,7 +12,7 @@ use crate::util::hash::HashKey;
 use crate::util::index_map::IndexMap;
 use crate::util::sorted_map::SortedMap;
 
-/// The owner of owned keys, or the last writer of shared ones.
+/// The owner of a node-owned key, or the name of a shared key's last writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum WriterId {
     Owner(NodeId),
@@ -44,7 +44,7 @@ pub(crate) struct Writer {
     /// The keys of an owner, in the order of their short ids.
     keys: Trie,
     /// The slots of its tombstones.
-    removed: SortedMap<u32, ()>,
+    tombstones: SortedMap<u32, ()>,
     usage: Usage,
 }
 
@@ -73,7 +73,6 @@ impl Writers {
         self.all[writer as usize].as_mut().expect("a writer of keys is kept")
     }
 
-    /// Sets the tag of an owner's generation.
     pub(super) fn set_generation(&mut self, writer: u32, generation_tag: u32) {
         self.get_mut(writer).generation_tag = generation_tag;
     }
@@ -83,35 +82,39 @@ impl Writers {
         self.get(owner).keys.numbers(0)
     }
 
-    /// Returns the slot of the last of them.
+    /// Returns the slot of an owner's key with the greatest short id.
     pub(super) fn last_key(&self, owner: u32) -> Option<u32> {
         let keys = &self.get(owner).keys;
         keys.numbers(keys.len().checked_sub(1)?).next()
     }
 
-    /// Returns the slots of its tombstones.
-    pub(super) fn removed(&self, owner: u32) -> impl Iterator<Item = u32> {
-        self.get(owner).removed.iter().map(|(slot, ())| *slot)
+    /// Returns the slots of an owner's tombstones.
+    pub(super) fn tombstones(&self, owner: u32) -> impl Iterator<Item = u32> {
+        self.get(owner).tombstones.iter().map(|(slot, ())| *slot)
     }
 
-    /// Returns the keys of an owner and their bytes, or nothing for the writer of shared keys.
+    /// Returns an owner's quota usage. It is zero for a writer of shared keys.
     pub(super) fn usage(&self, writer_id: WriterId) -> Usage {
         self.find(writer_id).map_or(Usage::default(), |writer| self.get(writer).usage)
     }
 
-    /// Returns the writer, known or new. A new one must get a record.
+    /// Returns a writer's index. The caller must `add` a record to a new writer, or it is never freed.
     pub(super) fn get_or_insert(&mut self, writer_id: WriterId, writer: KeyWriter) -> u32 {
         if let Some(known) = self.find(writer_id) {
-            // A member of minor version 0 passes records on without this fact.
+            // Members of minor version 0 drop this flag when they forward a record.
             self.get_mut(known).counts |= writer.counts();
             return known;
         }
-        let (keys, removed) = (Trie::new(), SortedMap::default());
-        let usage = Usage::default();
-        let (short, generation_tag, counts) =
-            (writer.short(), writer.generation(), writer.counts());
-        let writer =
-            Writer { writer_id, short, generation_tag, counts, records: 0, keys, removed, usage };
+        let writer = Writer {
+            writer_id,
+            short: writer.short(),
+            generation_tag: writer.generation(),
+            counts: writer.counts(),
+            records: 0,
+            keys: Trie::new(),
+            tombstones: SortedMap::default(),
+            usage: Usage::default(),
+        };
         let index = self.free.pop().unwrap_or_else(|| {
             self.all.push(None);
             (self.all.len() - 1) as u32
@@ -121,34 +124,38 @@ impl Writers {
         index
     }
 
-    /// Adds a record to those of its writer.
-    pub(super) fn add(&mut self, slot: u32, held: &StoredKey) {
-        let writer = self.get_mut(held.writer());
+    /// Adds a record to its writer.
+    pub(super) fn add(&mut self, slot: u32, stored: &StoredKey) {
+        let writer = self.get_mut(stored.writer());
         writer.records += 1;
-        if !held.is_shared() {
-            writer.usage += held.usage();
-            if held.is_set() {
-                writer.keys.insert(held.short(), slot, &no_share);
+        if !stored.is_shared() {
+            writer.usage += stored.usage();
+            if stored.is_set() {
+                writer.keys.insert(stored.short(), slot, &no_share);
             } else {
-                writer.removed.insert(slot, ());
+                writer.tombstones.insert(slot, ());
             }
         }
     }
 
     /// Removes a record. A writer without records is dropped.
-    pub(super) fn remove(&mut self, slot: u32, held: &StoredKey) {
-        let index = held.writer();
+    pub(super) fn remove(&mut self, slot: u32, stored: &StoredKey) {
+        let index = stored.writer();
         let writer = self.get_mut(index);
         writer.records -= 1;
-        if !held.is_shared() {
-            writer.usage -= held.usage();
-            if held.is_set() {
-                writer.keys.remove(held.short(), slot, &no_share);
+        if !stored.is_shared() {
+            writer.usage -= stored.usage();
+            if stored.is_set() {
+                writer.keys.remove(stored.short(), slot, &no_share);
             } else {
-                writer.removed.remove(&slot);
+                writer.tombstones.remove(&slot);
             }
         }
         if writer.records == 0 {
+            debug_assert!(
+                writer.usage == Usage::default(),
+                "a writer without records uses no quota"
+            );
             let writer_id = writer.writer_id;
             self.index.remove(&writer_id);
             self.all[index as usize] = None;

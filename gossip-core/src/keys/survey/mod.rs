@@ -29,20 +29,23 @@ use crate::membership::timing::backoff::MAX_LEVEL;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId};
 
-/// Number of regions that a surveyor measures. They are the same ones everywhere.
+/// Maximum number of measured regions. All surveyors pick the same ones.
 const MAX_REGIONS: usize = 64;
 
-/// Number of RTTs to each destination, and the number that is enough when the time is over.
+/// Number of RTT samples per destination, and the minimum that counts when the survey times out.
 const SAMPLES: usize = 7;
 const MIN_SAMPLES: usize = 3;
 
-/// Probe intervals from one survey to the next, the least of them if zones have come or gone, and the most that one
-/// takes.
+/// Probe intervals between surveys.
 const PERIOD: u32 = 60;
+
+/// Probe intervals between surveys if the topology has changed.
 const MIN_PERIOD: u32 = 5;
+
+/// Probe intervals after which a survey times out.
 const MAX_DURATION: u32 = 10;
 
-/// Microseconds by which an RTT must change to be published, besides a quarter. Short ones vary more than that.
+/// An RTT is republished if it changes by a quarter and by this many microseconds. Short RTTs often vary by a quarter.
 const MIN_CHANGE: u32 = 1_000;
 
 /// The same for an increase. A smaller one is usually queueing, and publishing it would add to the load.
@@ -52,7 +55,7 @@ const MIN_INCREASE: u32 = 5_000;
 #[derive(Clone, Debug)]
 pub(crate) struct Survey {
     rng: Rng,
-    /// When the last survey began, and what it had to measure.
+    /// The start time and topology of the last survey.
     last: Option<(Instant, Topology)>,
     /// The destinations of the survey in progress.
     destinations: Vec<Destination>,
@@ -74,7 +77,7 @@ struct Topology {
 #[derive(Clone, Debug)]
 struct Destination {
     region: Region,
-    /// RTTs in microseconds, in order.
+    /// RTTs in microseconds. The first `count` are valid, and sorted.
     samples: [u32; SAMPLES],
     count: usize,
     ping: Option<Ping>,
@@ -89,17 +92,21 @@ struct Ping {
 
 impl Survey {
     pub(crate) fn new(entropy: &[u8; 32]) -> Self {
-        let (rng, agreement) = (Rng::new(entropy, "zones"), Agreement::default());
-        Self { rng, last: None, destinations: Vec::new(), agreement }
+        Self {
+            rng: Rng::new(entropy, "zones"),
+            last: None,
+            destinations: Vec::new(),
+            agreement: Agreement::default(),
+        }
     }
 
-    /// Ends the surveys: this node is no surveyor.
+    /// Cancels the survey. The next call to `advance` starts a new one immediately.
     pub(crate) fn stop(&mut self) {
-        (self.last, self.destinations) = (None, Vec::new());
+        self.last = None;
+        self.destinations = Vec::new();
     }
 
-    /// Begins a survey that is due, or advances it. Returns the next value of the key, if a survey has ended that
-    /// differs enough from `published`.
+    /// Starts or advances a survey. Returns the value to publish if a finished survey differs enough from `published`.
     pub(crate) fn advance<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -108,7 +115,7 @@ impl Survey {
         let interval = cx.config.detector.probe_interval;
         let topology = Topology::of(cx);
         if topology.backoff_level == MAX_LEVEL {
-            // It would measure the queue.
+            // The survey would measure queueing delay.
             self.stop();
             return None;
         }
@@ -125,9 +132,9 @@ impl Survey {
             }
             return self.finish(published);
         }
-        let lost = cx.now.saturating_sub(cx.config.detector.probe_timeout * 2);
+        let lost_before = cx.now.saturating_sub(cx.config.detector.probe_timeout * 2);
         for destination in &mut self.destinations {
-            if destination.ping.is_none_or(|ping| ping.sent < lost) {
+            if destination.ping.is_none_or(|ping| ping.sent < lost_before) {
                 destination.ping(cx, &mut self.rng);
             }
         }
@@ -143,6 +150,7 @@ impl Survey {
         if !topology.is_alone {
             add(OWN_ZONE);
         }
+        // Skip the members without a zone, which sort first.
         let mut next = zones.before(Zone(1));
         for _ in 0..MAX_REGIONS {
             let Some((zone, _)) = zones.all().get(next) else { break };
@@ -159,7 +167,7 @@ impl Survey {
     fn finish(&mut self, published: &[u8]) -> Option<Vec<u8>> {
         let differs = |to: &Destination| match (to.median(), read(published, to.region)) {
             (Some(_), Some(before)) => to.rules_out(before),
-            (now, _) => now.is_some(),
+            (median, _) => median.is_some(),
         };
         let value = self.destinations.iter().any(differs).then(|| {
             let mut value = Vec::new();
@@ -178,7 +186,7 @@ impl Survey {
         value
     }
 
-    /// Handles an ack. Returns the member that answered, if the ping was one of the survey.
+    /// Handles an ack. Returns its sender if it belongs to the survey.
     pub(crate) fn on_ack<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -195,12 +203,12 @@ impl Survey {
 
 impl Topology {
     fn of<A: Address>(cx: &Context<'_, A>) -> Self {
-        let (zones, own) = (&cx.table.zones, cx.table.own_zone());
-        let is_alone = zones.size(own) == 1;
+        let zones = &cx.table.zones;
+        let own = cx.table.own_zone();
         Self {
             zones: zones.all().len(),
             own,
-            is_alone,
+            is_alone: zones.size(own) == 1,
             generation_tag: cx.table.local_tag(),
             backoff_level: cx.timing.backoff.level(),
         }
@@ -213,8 +221,8 @@ impl Destination {
         if self.count == SAMPLES {
             return;
         }
-        let (zones, own) = (&cx.table.zones, cx.table.own_zone());
-        let own = zones.before(own);
+        let zones = &cx.table.zones;
+        let own = zones.before(cx.table.own_zone());
         let number = if self.region == OWN_ZONE {
             Some(own)
         } else {
@@ -229,10 +237,11 @@ impl Destination {
     }
 
     fn add(&mut self, rtt: Duration) {
+        debug_assert!(self.count < SAMPLES, "a complete destination is not pinged");
         let micros = u32::try_from(rtt.as_micros()).unwrap_or(u32::MAX);
-        let place = self.samples[..self.count].partition_point(|sample| *sample < micros);
-        self.samples.copy_within(place..self.count, place + 1);
-        self.samples[place] = micros;
+        let index = self.samples[..self.count].partition_point(|sample| *sample < micros);
+        self.samples.copy_within(index..self.count, index + 1);
+        self.samples[index] = micros;
         self.count += 1;
     }
 

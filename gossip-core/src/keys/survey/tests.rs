@@ -1,4 +1,4 @@
-//! Tests of the index, of the key of RTTs, and of the check of tags. Surveys run in the simulator.
+//! Tests of the zone index, the RTT key and the tag check. Whole surveys are tested in the simulator.
 
 use alloc::format;
 use alloc::vec::Vec;
@@ -23,7 +23,7 @@ fn learn(world: &mut World, index: u32, claim: &Claim<u32, impl AsRef<[u8]>>) {
 }
 
 #[test]
-fn first_step_of_a_path_is_its_region() {
+fn first_path_segment_is_the_region() {
     let [one, other, bare, far] = ["eu/a", "eu/b/7", "eu", "us/a"].map(zone);
     assert!(one != other && one != bare);
     assert_eq!([other, bare, far].map(|it| it.region() == one.region()), [true, true, false]);
@@ -42,7 +42,7 @@ fn index_is_empty_until_a_member_has_a_zone() {
 }
 
 #[test]
-fn old_member_keeps_messages_on_one_ring() {
+fn zone_routing_is_disabled_while_an_old_member_is_live() {
     let mut world = World::in_zones(0, &["a", "b"]);
     assert!(world.table.zones.is_multi_zone());
     learn(&mut world, 2, &Claim { versions: [0, 0], ..tagged(2, 0, [("zone", "a")]) });
@@ -52,7 +52,7 @@ fn old_member_keeps_messages_on_one_ring() {
 }
 
 #[test]
-fn so_do_too_many_zones() {
+fn zone_routing_is_disabled_above_1024_zones() {
     let paths: Vec<_> = (0..1_100).map(|index| format!("r{}/{index}", index % 50)).collect();
     assert!(World::in_zones(0, &paths[..1_024]).table.zones.is_multi_zone());
     let world = World::in_zones(0, &paths);
@@ -60,7 +60,7 @@ fn so_do_too_many_zones() {
 }
 
 #[test]
-fn value_is_read_up_to_its_damage() {
+fn truncated_rtt_value_yields_its_complete_entries() {
     let value = [7, 0, 0xac, 2, 0, 1, 5, 9, 0, 0x80];
     assert_eq!([7, 256, 9, 1].map(|to| read(&value, to)), [Some(300), Some(5), None, None]);
 }
@@ -97,9 +97,12 @@ proptest! {
             let listed = table.zones.all().iter().flat_map(|(zone, members)| {
                 members.numbers(0).map(|slot| (*zone, table.records.slot(slot).short))
             });
-            let live = table.live().chain([table.local()]).filter(|_| table.zones.is_used());
+            let live = table.live().chain([table.local()]);
             let mut live: Vec<_> = live.map(|slot| (table.zone_from_tag(&slot.member), slot.short)).collect();
             live.sort_unstable();
+            if !table.zones.is_used() {
+                live.clear();
+            }
             prop_assert_eq!(listed.collect::<Vec<_>>(), live);
         }
     }

@@ -1,6 +1,7 @@
-//! Barriers, hand-over, and the answers that advance a round.
+//! The inputs of the [`Synchronizer`](super::Synchronizer): application calls, digests, replies and timeouts.
 
-use super::round::Step;
+use super::round::RoundEvent;
+use super::sweep::Progress;
 use super::{Barrier, Handover, trust_deadline};
 use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
@@ -14,12 +15,14 @@ use crate::transport::source::Source;
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
 impl ReplicatedKeys {
+    /// Sets a barrier and starts its round. If an earlier barrier's round is running, the new round follows it, so that
+    /// frequent barriers cannot starve each other.
     pub(crate) fn keys_barrier<A: Address>(&mut self, base: &mut Membership<A>) -> Barrier {
         let sync = &mut *self.sync;
         let is_queued = sync.round.is_some() && sync.covered_barrier > sync.passed_barrier;
         sync.last_barrier.0 += 1;
         if !base.state.is_stopped && !is_queued && sync.handover.is_none() {
-            sync.begin_round(&StoreContext::new(base, &self.store));
+            sync.begin_round(base.state.now);
             self.advance_round(base);
         }
         self.sync.last_barrier
@@ -32,35 +35,38 @@ impl ReplicatedKeys {
         barrier <= self.sync.passed_barrier && self.sync.state.has_joined()
     }
 
-    /// Returns whether peers have the writes of this node, and this node had their keys recently.
+    /// Returns whether the keys have converged: this node recently had its peers' keys, and they have its writes.
     pub(crate) fn are_keys_settled<A: Address>(&self, base: &Membership<A>) -> bool {
         self.sync.state.is_settled(base.state.now, self.are_keys_quiet(base))
     }
 
-    /// Returns whether this node had the keys of its peers recently, and has their history.
+    /// Returns whether this node recently had its peers' keys, and is not still fetching its first history.
     pub(crate) fn is_caught_up<A: Address>(&self, base: &Membership<A>) -> bool {
         self.sync.state.is_caught_up(base.state.now, self.do_digests_agree(base))
-            && !self.sync.history.is_first()
+            && !self.sync.history.is_first_running()
     }
 
+    /// Returns whether digests agree and no rumour is active.
     fn are_keys_quiet<A: Address>(&self, base: &Membership<A>) -> bool {
         self.replication.is_settled(base.state.table.peer_count(Group::Keys))
     }
 
+    /// Returns whether the last three peers, or all in a smaller cluster, had this node's digest.
     fn do_digests_agree<A: Address>(&self, base: &Membership<A>) -> bool {
         self.replication.reconciler.is_settled(base.state.table.peer_count(Group::Keys))
     }
 
-    /// Notes any change of the keys.
+    /// Handles any change to the store, including expiry.
     pub(crate) fn on_keys_changed<A: Address>(&mut self, base: &mut Membership<A>) {
         self.update_annotations(base);
         self.replication.reconciler.on_change();
         self.sync.on_divergence(base.state.now, &base.state.config);
     }
 
-    /// Notes a write of the application. A node that is leaving hands a shared key over, too.
+    /// Handles a write by the application. A shared write during a leave restarts the hand-over.
     pub(crate) fn on_key_written<A: Address>(&mut self, base: &mut Membership<A>, is_shared: bool) {
-        self.sync.on_write();
+        self.sync.has_written = true;
+        self.sync.state.on_write();
         if is_shared && base.is_leaving() {
             self.hand_over(base);
         }
@@ -70,20 +76,20 @@ impl ReplicatedKeys {
     pub(crate) fn hand_over<A: Address>(&mut self, base: &mut Membership<A>) {
         if self.store.shared_fingerprint != 0 {
             self.sync.handover = Some(Handover::Running);
-            self.sync.begin_round(&StoreContext::new(base, &self.store));
+            self.sync.begin_round(base.state.now);
             self.advance_round(base);
         }
     }
 
-    /// Reports that this node stops with shared keys that a peer may lack. The last member of a cluster has no peer.
+    /// Reports a leave whose hand-over was not confirmed. The last member of a cluster reports nothing, unless a dead
+    /// member may still return.
     pub(crate) fn report_handover<A: Address>(&mut self, base: &mut Membership<A>) {
         let is_missed = match self.sync.handover {
             Some(Handover::Running) => true,
-            Some(Handover::Impossible) => base
-                .state
-                .table
-                .members()
-                .any(|it| it.record_status() == Status::Dead && it.has_keys()),
+            Some(Handover::Impossible) => {
+                let mut members = base.state.table.members();
+                members.any(|member| member.record_status() == Status::Dead && member.has_keys())
+            }
             Some(Handover::Confirmed) | None => false,
         };
         if is_missed {
@@ -111,18 +117,18 @@ impl ReplicatedKeys {
         self.review_quarantine(base, with);
     }
 
-    /// Handles an ack if it answers a ping of the round, and returns whether it does.
+    /// Handles an ack. Returns `false` if it does not belong to the round.
     pub(crate) fn on_round_ack<A: Address>(
         &mut self,
         base: &mut Membership<A>,
-        from: Option<NodeId>,
+        from: NodeId,
         nonce: u32,
         digest: u32,
     ) -> bool {
         let round = self.sync.round.as_ref();
-        let is_asked =
-            |from: &NodeId| round.is_some_and(|it| it.nonce(&base.state.table, from) == nonce);
-        let Some(from) = from.filter(is_asked) else { return false };
+        if round.is_none_or(|round| round.nonce(&base.state.table, &from) != nonce) {
+            return false;
+        }
         let is_equal = digest == self.store.records.digest();
         if let Some(round) = &mut self.sync.round {
             round.on_ack(&StoreContext::new(base, &self.store), from, is_equal);
@@ -134,41 +140,41 @@ impl ReplicatedKeys {
         true
     }
 
-    /// Handles an anti-entropy message if it answers the sweep, and returns whether it does.
-    pub(crate) fn on_sweep_answer<A: Address>(
+    /// Passes an anti-entropy message to the sweep. Returns `false` if it does not belong to the sweep.
+    pub(crate) fn on_sweep_reply<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         from: Option<NodeId>,
         message: &RepairMessage<'_>,
     ) -> bool {
         let Some(sweep) = self.sync.sweep_with(from) else { return false };
-        let is_progress = match message {
+        let progress = match message {
             RepairMessage::Digests(digests) => {
-                sweep.on_digests(&self.store, digests).then_some(true)
+                sweep.on_digests(&self.store, digests).then_some(Progress::Advanced)
             }
             RepairMessage::Sync(list) => {
                 sweep.on_list(&mut StoreContext::new(base, &self.store), *list)
             }
             RepairMessage::Roots(_) | RepairMessage::SyncEnd(_) => None,
         };
-        if is_progress == Some(true) {
+        if progress == Some(Progress::Advanced) {
             self.on_sweep_progress(base);
         }
-        is_progress.is_some()
+        progress.is_some()
     }
 
-    /// Shows the sweep a record that the store has handled.
-    pub(crate) fn on_swept_record<A: Address>(
+    /// Lets a merged record complete its key in the sweep.
+    pub(crate) fn pass_record_to_sweep<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         source: &Source<'_, A>,
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) {
-        let sweep = self.sync.round.as_mut().and_then(|round| round.sweep.as_mut());
-        if sweep.is_some_and(|sweep| {
-            sweep.on_record(&self.store, writer_id, record, source.member, source.via)
-        }) {
+        if let Some(round) = &mut self.sync.round
+            && let Some(sweep) = &mut round.sweep
+            && sweep.on_record(&self.store, writer_id, record, source.member, source.via)
+        {
             self.on_sweep_progress(base);
         }
     }
@@ -180,7 +186,7 @@ impl ReplicatedKeys {
         self.advance_round(base);
     }
 
-    /// Handles a page of a peer's history.
+    /// Applies a page of a peer's history if the fingerprints match. Otherwise schedules the sweep that it needs.
     pub(crate) fn on_history_page<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -193,54 +199,55 @@ impl ReplicatedKeys {
         }
         let sync = &mut *self.sync;
         sync.history.on_page(&mut StoreContext::new(base, &self.store), from, page, is_equal);
-        if let Some((_, ready)) = sync.history.awaited_sweep() {
+        if let Some(ready) = sync.history.sweep_from() {
             sync.schedule(ready);
         }
     }
 
-    /// Handles the timeout of the round, or the time for the next one.
-    pub(crate) fn on_round_due<A: Address>(&mut self, base: &mut Membership<A>) {
+    /// Handles the timeouts of the history fetch and of the round, and starts a scheduled round.
+    pub(crate) fn on_sync_timeout<A: Address>(&mut self, base: &mut Membership<A>) {
+        self.sync.history.on_timeout(&mut base.cx());
         if self.sync.due.is_none_or(|due| due > base.state.now) {
             return;
         }
         let is_awaited = self.sync.has_pending_barrier() || self.sync.is_handing_over();
         if base.state.timing.is_congested() && !base.has_all_members() && !is_awaited {
-            // Members come first, since keys need their owners.
+            // On a congested link the member list comes first, because keys of unknown owners are dropped.
             self.sync.due = Some(base.state.now + base.state.timing.repair_interval());
             return;
         }
-        let sweep = self.sync.round.as_ref().and_then(|round| round.sweep.as_ref());
-        if sweep.is_some_and(|sweep| self.downloads.keys().any(|key| sweep.awaits_value(key)))
-            && !self.sync.is_handing_over()
+        if !self.sync.is_handing_over()
             && let Some(round) = &mut self.sync.round
+            && let Some(sweep) = &round.sweep
+            && self.downloads.keys().any(|key| sweep.awaits_value(key))
         {
             // The peer is not at fault, and the download has its own retries.
             round.on_downloading();
             return self.advance_round(base);
         }
         let is_quiet = self.are_keys_quiet(base);
-        let is_syncing = base.state.transport.requests.is_syncing(Set::Keys);
-        if self.sync.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_syncing) {
+        let is_transferring = base.state.transport.requests.is_syncing(Set::Keys);
+        if self.sync.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_transferring) {
             self.advance_round(base);
         }
     }
 
     pub(super) fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
-        while let Some(step) = self.sync.advance(&mut StoreContext::new(base, &self.store)) {
-            match step {
-                Step::Swept(peer) => {
+        while let Some(event) = self.sync.advance(&mut StoreContext::new(base, &self.store)) {
+            match event {
+                RoundEvent::Swept(peer) => {
                     self.on_round_confirmed(base, peer, false);
                     self.review_quarantine(base, peer);
                 }
-                Step::Finished if !self.sync.state.is_stale() => {
+                RoundEvent::Finished if !self.sync.state.is_stale() => {
                     self.replication.reconciler.end_catch_up();
                 }
-                Step::Finished | Step::Overdue(_) => {}
+                RoundEvent::Finished | RoundEvent::Overdue(_) => {}
             }
         }
     }
 
-    /// Notes that this node has all keys that a peer had when the round began, so it may learn its earlier history.
+    /// Handles a confirmation in the round, which makes the peer's earlier history pages safe to apply.
     fn on_round_confirmed<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -250,10 +257,11 @@ impl ReplicatedKeys {
         let Some(began) = self.sync.round.as_ref().map(|round| round.began) else { return };
         self.sync.state.extend_trust(trust_deadline(base.state.now, &base.state.config));
         if self.sync.handover.is_none()
-            && let Some(pages) =
-                self.sync.history.take_pages(&StoreContext::new(base, &self.store), peer, began)
+            && let Some(pages) = self.sync.history.take_pages(&base.cx(), peer, began)
         {
-            pages.iter().for_each(|page| self.learn_history(base, page));
+            for page in &pages {
+                self.learn_history(base, page);
+            }
             self.sync.history.request_next_page(&mut StoreContext::new(base, &self.store));
         }
         self.sync.on_confirmed(&mut StoreContext::new(base, &self.store), peer, is_equal);

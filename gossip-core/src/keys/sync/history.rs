@@ -1,4 +1,4 @@
-//! The exchange of histories, which preserves the key versions that a member has seen after that member is gone.
+//! Fetching a peer's [history](crate::keys::store::history), so that knowledge of deleted keys outlives each member.
 //!
 //! A node requests a peer's history page by page: four times after startup, first from the member that admitted it,
 //! then once per `keys.grace`, and earlier after 64 new gaps.
@@ -18,88 +18,96 @@ use core::time::Duration;
 
 use crate::keys::context::StoreContext;
 use crate::keys::message::HistoryPage;
+use crate::membership::context::Context;
 use crate::transport::draft::KeysDraft;
+use crate::util::backoff::Backoff;
 use crate::wire::keys::HistoryPosition;
 use crate::{Address, Instant, NodeId};
 
 /// Number of requests for one page before a node gives up on the peer.
 const MAX_TRIES: u8 = 3;
 
-/// Number of exchanges that follow the first one soon, because a peer that is new itself has little history.
+/// Number of fetches that soon follow the first, because the first peer may be new and have little history.
 const EARLY_REPEATS: u8 = 3;
 
-/// Minimum pause between two exchanges, per page.
+/// Minimum pause between two fetches, per page fetched.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 
-/// Number of new gaps in its history that trigger an early exchange, and the minimum pause before it.
+/// Number of new gaps in the local history that trigger an early fetch, and the minimum pause before it.
 const GAP_THRESHOLD: usize = 64;
 const GAP_PAUSE: Duration = Duration::from_secs(10);
 
 /// Number of pages that may wait for a sweep.
 const MAX_PAGES: usize = 64;
 
-/// The peer whose history is requested, and the tag of its generation.
-type Source = (NodeId, u32);
+/// The generation of the peer whose history is fetched.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Source {
+    id: NodeId,
+    generation_tag: u32,
+}
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// The next exchange begins at `due`, or from `earliest` on if the history has more than this many `gaps`.
-    Idle {
-        due: Instant,
-        earliest: Instant,
-        gaps: usize,
-    },
-    Requesting {
-        source: Source,
-        timeout: Instant,
-        tries: u8,
-    },
-    /// Pages wait for a sweep that begins after `ready`. By then no earlier answer of the peer is still on its way.
-    Waiting {
-        source: Source,
-        ready: Instant,
-    },
+    /// The next fetch starts at `due`, or after `earliest` if the history has more than `gaps` gaps.
+    Idle { due: Instant, earliest: Instant, gaps: usize },
+    /// A page request is in flight.
+    Requesting { source: Source, timeout: Instant, tries: u8 },
+    /// Pages wait for a sweep that begins after `ready`. By then, no older reply from the peer is still in transit.
+    Waiting { source: Source, ready: Instant },
 }
 
 /// This node's fetch of a peer's history.
 #[derive(Clone, Debug)]
-pub(super) struct Exchange {
+pub(super) struct HistoryFetch {
     stage: Stage,
     /// Where the next page begins, or `None` after the last one.
-    place: Option<HistoryPosition>,
-    /// The pages that wait for a sweep, and the number of all pages so far.
+    next_page: Option<HistoryPosition>,
+    /// The pages that wait for a sweep.
     pages: Vec<Box<[u8]>>,
-    count: u32,
-    /// Number of exchanges that have ended.
-    ended: u8,
+    /// Number of pages received in this fetch.
+    page_count: u32,
+    /// Number of finished fetches. A failed fetch counts only if it is the first.
+    finished: u8,
     /// Whether a member with keys has admitted this node, so the cluster has a history.
     pub(super) is_expected: bool,
 }
 
-impl Exchange {
+impl HistoryFetch {
     pub(super) fn new(now: Instant) -> Self {
         let stage = Stage::Idle { due: now, earliest: now, gaps: 0 };
-        Self { stage, place: None, pages: Vec::new(), count: 0, ended: 0, is_expected: false }
-    }
-
-    /// Returns whether the first exchange is in progress.
-    pub(super) fn is_first(&self) -> bool {
-        self.ended == 0 && !matches!(self.stage, Stage::Idle { .. })
-    }
-
-    pub(super) fn has_ended_once(&self) -> bool {
-        self.ended > 0
-    }
-
-    /// Returns the peer whose pages wait for a sweep, and the earliest start of that sweep.
-    pub(super) fn awaited_sweep(&self) -> Option<(NodeId, Instant)> {
-        match self.stage {
-            Stage::Waiting { source, ready } => Some((source.0, ready)),
-            _ => None,
+        Self {
+            stage,
+            next_page: None,
+            pages: Vec::new(),
+            page_count: 0,
+            finished: 0,
+            is_expected: false,
         }
     }
 
-    /// Begins an exchange if it is time, with a peer whose keys are equal or were swept.
+    /// Returns whether the first fetch is in progress, which delays readiness.
+    pub(super) fn is_first_running(&self) -> bool {
+        self.finished == 0 && !matches!(self.stage, Stage::Idle { .. })
+    }
+
+    pub(super) fn has_finished_once(&self) -> bool {
+        self.finished > 0
+    }
+
+    /// Returns the earliest start of the sweep that pages are waiting for, if any are.
+    pub(super) fn sweep_from(&self) -> Option<Instant> {
+        let Stage::Waiting { ready, .. } = self.stage else { return None };
+        Some(ready)
+    }
+
+    /// Returns the peer whose waiting pages can be applied after a round that starts at `round_start`.
+    pub(super) fn source_to_sweep(&self, round_start: Instant) -> Option<NodeId> {
+        let Stage::Waiting { source, ready } = self.stage else { return None };
+        (ready <= round_start).then_some(source.id)
+    }
+
+    /// Starts a fetch from a peer that has just confirmed, if one is due.
     pub(super) fn begin_if_due<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -111,25 +119,26 @@ impl Exchange {
         if due > cx.now && !has_gaps {
             return;
         }
-        let claim = cx.table.get(&with).map(|slot| &slot.member.claim);
-        if claim.is_some_and(|it| it.always_shares_history() || is_equal && it.supports_histories())
-            && let Some(source) = source_of(cx, with)
-        {
-            (self.place, self.count) = (Some(HistoryPosition::FIRST), 0);
+        let Some(slot) = cx.table.get(&with) else { return };
+        let claim = &slot.member.claim;
+        let will_reply = claim.always_shares_history() || (is_equal && claim.supports_histories());
+        if will_reply && let Some(source) = source_of(cx, with) {
+            debug_assert!(self.pages.is_empty(), "no page outlives its fetch");
+            self.next_page = Some(HistoryPosition::FIRST);
+            self.page_count = 0;
             self.request_page(cx, source, 0);
         }
     }
 
-    fn request_page<A>(&mut self, cx: &mut StoreContext<'_, A>, source: Source, tries: u8) {
+    fn request_page<A>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
+        debug_assert!(self.pages.len() < MAX_PAGES, "the requested page has room to wait");
         let timeout = cx.now + cx.timing.probe_timeout();
         self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
-        cx.send(
-            source.0,
-            KeysDraft::HistoryRequest { from: self.place.unwrap_or(HistoryPosition::FIRST) },
-        );
+        let from = self.next_page.unwrap_or(HistoryPosition::FIRST);
+        cx.send(source.id, KeysDraft::HistoryRequest { from });
     }
 
-    /// Handles a page, which this node has learnt already if its sender's keys are `equal`.
+    /// Handles a page. If the fingerprints match (`is_equal`), the caller has already applied it.
     pub(super) fn on_page<A>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -138,72 +147,73 @@ impl Exchange {
         is_equal: bool,
     ) {
         let Stage::Requesting { source, .. } = self.stage else { return };
-        let is_repeated = page.place.is_some() && page.place <= self.place;
-        if source.0 != from || is_repeated {
+        let is_repeated = page.place.is_some() && page.place <= self.next_page;
+        if source.id != from || is_repeated {
             return;
         }
-        (self.place, self.count) = (page.place, self.count.saturating_add(1));
+        self.next_page = page.place;
+        self.page_count = self.page_count.saturating_add(1);
         // A full history takes about 64 bytes for each key that fits into the store.
-        if self.count > MAX_PAGES as u32 + cx.config.keys.max / 4 {
+        if self.page_count > MAX_PAGES as u32 + cx.config.keys.max / 4 {
             return self.give_up(cx.now);
         }
         if !is_equal && !page.extracts.is_empty() {
             self.pages.push(page.extracts.into());
         }
         self.stage = Stage::Waiting { source, ready: cx.now + cx.config.detector.probe_timeout };
-        if self.pages.is_empty() || self.place.is_some() && self.pages.len() < MAX_PAGES {
+        if self.pages.is_empty() || (self.next_page.is_some() && self.pages.len() < MAX_PAGES) {
             self.request_next_page(cx);
         }
     }
 
-    /// Returns the pages that waited for a peer, which was swept in a round that `began` then.
-    /// [`request_next_page`](Self::request_next_page) must follow.
+    /// Takes the pages that are safe to apply now that `peer` has confirmed in a round that started at `began`. The
+    /// caller must apply them, and then call [`request_next_page`](Self::request_next_page).
     pub(super) fn take_pages<A: Address>(
         &mut self,
-        cx: &StoreContext<'_, A>,
+        cx: &Context<'_, A>,
         peer: NodeId,
         began: Instant,
     ) -> Option<Vec<Box<[u8]>>> {
         let Stage::Waiting { source, ready } = self.stage else { return None };
-        if source.0 != peer || began < ready {
+        if source.id != peer || began < ready {
             return None;
         }
         if source_of(cx, peer) != Some(source) {
-            // It has restarted, and may have lost the keys.
+            // The peer has restarted, and may have lost keys that its pages cover.
             self.give_up(cx.now);
             return None;
         }
         Some(core::mem::take(&mut self.pages))
     }
 
-    /// Requests the next page, or ends the exchange after the last one.
+    /// Requests the next page, or finishes the fetch and schedules the next one.
     pub(super) fn request_next_page<A>(&mut self, cx: &mut StoreContext<'_, A>) {
         let Stage::Waiting { source, .. } = self.stage else { return };
-        if self.place.is_some() {
+        if self.next_page.is_some() {
             return self.request_page(cx, source, 0);
         }
-        let min_pause = MIN_PAUSE.saturating_mul(self.count);
-        let pause = if self.ended < EARLY_REPEATS {
-            min_pause * (1 << self.ended)
+        let min_pause = MIN_PAUSE.saturating_mul(self.page_count);
+        let pause = if self.finished < EARLY_REPEATS {
+            Backoff::new(self.finished).delay(min_pause)
         } else {
             cx.config.keys.grace
         };
         let gaps = cx.store.history.gaps() + GAP_THRESHOLD;
         self.stage =
             Stage::Idle { due: cx.now + pause, earliest: cx.now + GAP_PAUSE + min_pause, gaps };
-        self.ended = self.ended.saturating_add(1);
+        self.finished = self.finished.saturating_add(1);
     }
 
-    /// Drops the pages of a peer that does not answer, and asks another one soon.
+    /// Abandons the fetch and its pages. The next peer that confirms after a short pause is asked instead.
     pub(super) fn give_up(&mut self, now: Instant) {
         self.stage = Stage::Idle { due: now + MIN_PAUSE, earliest: now + MIN_PAUSE, gaps: 0 };
         self.pages = Vec::new();
-        self.ended = self.ended.max(1);
+        self.finished = self.finished.max(1);
     }
 
     /// Drops the pages of a peer, if they wait for the sweep that has failed.
     pub(super) fn on_sweep_failed(&mut self, now: Instant, peer: NodeId) {
-        if self.awaited_sweep().is_some_and(|(source, _)| source == peer) {
+        if matches!(self.stage, Stage::Waiting { source, .. } if source.id == peer) {
             self.give_up(now);
         }
     }
@@ -215,20 +225,20 @@ impl Exchange {
         }
     }
 
-    pub(super) fn on_timeout<A>(&mut self, cx: &mut StoreContext<'_, A>) {
-        match self.stage {
-            Stage::Requesting { timeout, tries: MAX_TRIES.., .. } if timeout <= cx.now => {
+    pub(super) fn on_timeout<A>(&mut self, cx: &mut Context<'_, A>) {
+        if let Stage::Requesting { source, timeout, tries } = self.stage
+            && timeout <= cx.now
+        {
+            if tries < MAX_TRIES {
+                self.request_page(cx, source, tries);
+            } else {
                 self.give_up(cx.now);
             }
-            Stage::Requesting { source, timeout, tries } if timeout <= cx.now => {
-                self.request_page(cx, source, tries);
-            }
-            _ => {}
         }
     }
 }
 
-fn source_of<A: Address>(cx: &StoreContext<'_, A>, id: NodeId) -> Option<Source> {
+fn source_of<A: Address>(cx: &Context<'_, A>, id: NodeId) -> Option<Source> {
     let slot = cx.table.get(&id)?;
-    Some((id, cx.table.target_tag(&id, slot.member.incarnation())))
+    Some(Source { id, generation_tag: cx.table.target_tag(&id, slot.member.incarnation()) })
 }

@@ -1,8 +1,11 @@
-//! Imports: how members and their [gateway](crate::membership::gateway) bring the keys of other zones into their own.
+//! Imports: keys from other zones enter a zone once, through its [gateway](crate::membership::gateway).
+//!
+//! A member that differs from a remote peer does not fetch from it, but polls the gateway with an [`Import`]. The
+//! gateway contacts that peer, and reports whether it is still importing. The member then gets the keys within its
+//! zone. It bypasses gateways that do not deliver.
 
 use crate::id::ShortIds;
 use crate::keys::ReplicatedKeys;
-use crate::keys::context::StoreContext;
 use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::context::Context;
@@ -13,8 +16,8 @@ use crate::transport::source::{Reply, Source};
 use crate::wire::keys::{Import, ImportStatus};
 use crate::{Address, NodeId};
 
-/// Returns whether this node may exchange keys with `source` once. Otherwise it polls the gateway.
-pub(super) fn is_direct<A: Address>(
+/// Returns whether this node may exchange keys with `source` directly, once. If not, polls the gateway when due.
+pub(super) fn route_or_poll<A: Address>(
     cx: &mut Context<'_, A>,
     gateway: &mut Gateway,
     source: NodeId,
@@ -36,10 +39,10 @@ impl ReplicatedKeys {
         source: NodeId,
     ) -> bool {
         self.transfer.is_importing(base.state.now)
-            || is_direct(&mut base.cx(), &mut self.sync.gateway, source)
+            || route_or_poll(&mut base.cx(), &mut self.sync.gateway, source)
     }
 
-    /// Handles a poll by a member of this zone. A node without room stays silent, so that the member tries another.
+    /// Handles a poll as the gateway. An overflowing node does not reply, so that the member tries the next gateway.
     pub(crate) fn on_import<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -65,15 +68,12 @@ impl ReplicatedKeys {
             return;
         }
         if !is_importing && let Some(key) = import.key {
-            cx.respond(
-                source,
-                reply,
-                RumorDraft::Records(Set::Keys, ShortIds::from_slice(&[key])).into(),
-            );
+            let offer = RumorDraft::Records(Set::Keys, ShortIds::from_slice(&[key]));
+            cx.respond(source, reply, offer.into());
         }
-        // All members of the zone may poll at once.
-        if self.sync.next_import <= cx.now && !(is_importing && import.key.is_some()) {
-            self.sync.next_import = cx.now + cx.timing.repair_interval();
+        // Rate-limited, because all members of the zone may poll at once.
+        if self.sync.next_import_at <= cx.now && !(is_importing && import.key.is_some()) {
+            self.sync.next_import_at = cx.now + cx.timing.repair_interval();
             match import.key {
                 Some(key) => cx.send(import.source, RumorDraft::want(Set::Keys, key)),
                 None => cx.compare_digests(import.source),
@@ -81,6 +81,7 @@ impl ReplicatedKeys {
         }
     }
 
+    /// Handles the gateway's reply to a poll, and resumes a round that was waiting for it.
     pub(crate) fn on_import_status<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -99,7 +100,9 @@ impl ReplicatedKeys {
             if status.is_importing {
                 round.predates_import = true;
             } else if round.predates_import {
-                self.sync.restart_round(&StoreContext::new(base, &self.store));
+                // Start a new round when the gateway can be polled again.
+                self.sync.round = None;
+                self.sync.due = Some(base.state.now + base.state.timing.probe_timeout());
             } else {
                 self.advance_round(base);
             }

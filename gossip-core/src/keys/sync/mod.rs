@@ -1,12 +1,33 @@
-//! Convergence detection: how a node knows that it has the cluster's keys, and that the cluster has its writes.
+//! Key synchronisation: how a node knows that it has the cluster's keys, and that the cluster has its writes.
 //!
-//! In a quiet cluster, the digests in pings show this at no extra cost. With busy writers the digests rarely match, so
-//! the node runs a [`round`] of [`sweep`]s, which also fetches what rumours have missed. A round sweeps:
+//! In a quiet cluster, equal digests in pings show this at no extra cost. Under constant writes, digests rarely match,
+//! so the node runs a [`round`]: it pings a few peers, and [`sweep`]s each peer whose digest differs. A sweep checks
+//! off the trie subtree by subtree, and exchanges the keys that differ. A peer has *confirmed* once its digest was
+//! equal or its sweep is complete. This node then has every key that the peer had when the round began.
 //!
-//! - three members for a [`Barrier`] or after a join, and after a join also the member whose welcome had a hybrid
-//!   clock;
-//! - one member that is staying, when this node leaves and hands over its shared keys;
-//! - one member every 25 × `repair.interval` while digests differ.
+//! | Reason for a round | Starts | Peers that must confirm |
+//! | --- | --- | --- |
+//! | The application sets a [`Barrier`]. | At once, or after the round of an earlier barrier | Three |
+//! | The node is stale: it has joined, or a dead member has returned. | After 5 × `repair.interval` | Three |
+//! | Keys change, or digests differ. | Every 25 × `repair.interval` | One |
+//! | The node leaves, and hands over its shared keys. | At once | One that is staying |
+//!
+//! Except in a hand-over, a round also waits for its *required* peer, if it has one: the seed, or else the peer whose
+//! history pages are waiting. In a periodic round, that peer replaces the random one. A round without a barrier, a
+//! hand-over or a required peer is skipped if digests agree and no rumour is active, or if the store is overflowing.
+//!
+//! # Joining
+//!
+//! 1. [`seed`] finds a member that knows whether the cluster has keys, usually the one that admitted this node.
+//! 2. Anti-entropy fetches the keys. [`repair`] chooses datagrams or a bulk transfer, and [`import`] leaves other zones
+//!    to this zone's gateway.
+//! 3. The seed confirms, and so do three random peers, by equal digests or in a round.
+//! 4. [`history`] fetches the versions that the seed has seen, so that this node recognises deleted keys.
+//!
+//! # Structure
+//!
+//! [`Synchronizer`] schedules the rounds, and records their results in the [`state`] machine. [`handle`] feeds it
+//! messages and timeouts, and answers the application's queries: caught up, settled (converged), and barrier passed.
 
 mod handle;
 pub(crate) mod history;
@@ -19,26 +40,29 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
-use history::Exchange;
-use round::{Round, Step};
+use history::HistoryFetch;
+use round::{Round, RoundEvent};
 use state::SyncState;
 use sweep::Sweep;
 
 use super::context::StoreContext;
 use crate::member::Group;
+use crate::membership::context::Context;
 use crate::membership::dormant::Timer;
 use crate::membership::gateway::Gateway;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};
 
-/// Number of peers that confirm a barrier, or the keys of a node that was behind. Otherwise one is enough.
+/// Number of peers that must confirm for a barrier or a stale node.
 const QUORUM: usize = 3;
 
-/// Repair intervals from a change to a round, unless digests agree by then: for a node that is behind, and for others.
+/// Repair intervals after which a stale node starts a round, unless digests agree by then.
 const CATCH_UP_DELAY: u32 = 5;
+
+/// Repair intervals between periodic rounds.
 const ROUND_PERIOD: u32 = 25;
 
-/// Number of periods without agreement or a finished round after which a node has fallen behind.
+/// Number of round periods for which a node stays caught up without a confirmation.
 const TRUSTED_PERIODS: u32 = 3;
 
 /// A marker for the point in time up to which a node exchanges keys with its peers.
@@ -48,34 +72,35 @@ const TRUSTED_PERIODS: u32 = 3;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Barrier(u64);
 
-/// The state of the hand-over of a node that leaves.
+/// The progress of a leaving node in handing its shared keys to a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Handover {
     Running,
     Confirmed,
-    /// No peer stays.
+    /// No live peer is staying.
     Impossible,
 }
 
-/// The rounds of one node, and what they have shown.
+/// Schedules a node's rounds, one at a time, and tracks their results.
 #[derive(Clone, Debug)]
 pub(crate) struct Synchronizer {
     rng: Rng,
     pub(super) state: SyncState,
     round: Option<Round>,
-    /// The timeout of the round, or the beginning of the next one.
+    /// During a round, its retransmission timeout. Otherwise the start of the next round.
     due: Option<Instant>,
-    /// The last barrier that was set, the last one before the current round, and the last one that was passed.
+    /// The latest barrier that the application has set.
     last_barrier: Barrier,
+    /// The latest barrier that was set before the current round began. It passes when that round succeeds.
     covered_barrier: Barrier,
     passed_barrier: Barrier,
     /// Whether the application has written since the last round began.
     has_written: bool,
     handover: Option<Handover>,
-    history: Exchange,
+    history: HistoryFetch,
     gateway: Gateway,
     /// The earliest time at which this node, as a gateway, contacts another zone for a member.
-    next_import: Instant,
+    next_import_at: Instant,
 }
 
 impl Synchronizer {
@@ -90,15 +115,15 @@ impl Synchronizer {
             passed_barrier: Barrier(0),
             has_written: false,
             handover: None,
-            history: Exchange::new(now),
+            history: HistoryFetch::new(now),
             gateway: Gateway::default(),
-            next_import: now,
+            next_import_at: now,
         }
     }
 
     /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
     pub(crate) fn lacks_history(&self) -> bool {
-        self.history.is_expected && !self.history.has_ended_once()
+        self.history.is_expected && !self.history.has_finished_once()
     }
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
@@ -106,8 +131,9 @@ impl Synchronizer {
         self.handover == Some(Handover::Running)
     }
 
-    /// Notes that peers may have keys that this node lacks.
-    pub(crate) fn fall_behind<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
+    /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round unless it
+    /// is a hand-over, since its confirmations are out of date.
+    pub(crate) fn fall_behind<A>(&mut self, cx: &Context<'_, A>) {
         self.state.become_stale();
         self.gateway.reset();
         if self.handover.is_none() {
@@ -129,7 +155,7 @@ impl Synchronizer {
         self.round.as_mut()?.sweep.as_mut().filter(|sweep| Some(sweep.with) == peer)
     }
 
-    /// Notes a change of the keys, or a peer with other keys.
+    /// Handles a changed key or a differing digest, and schedules a round if none is planned.
     fn on_divergence(&mut self, now: Instant, config: &Config) {
         self.state.on_divergence(trust_deadline(now, config));
         if self.due.is_none() {
@@ -138,20 +164,14 @@ impl Synchronizer {
         }
     }
 
-    /// Begins the next round at this time at the latest.
+    /// Schedules a round to start no later than `at`. Does nothing during a round or a hand-over.
     fn schedule(&mut self, at: Instant) {
         if self.round.is_none() && self.handover.is_none() {
             self.due = time::earliest([self.due, Some(at)]);
         }
     }
 
-    /// Notes a write of the application.
-    fn on_write(&mut self) {
-        self.has_written = true;
-        self.state.on_write();
-    }
-
-    /// Notes that this node has all keys of a peer, since both are `equal` or the peer was swept.
+    /// Handles a confirmation, in or outside a round. `is_equal` is whether it came from a digest instead of a sweep.
     fn on_confirmed<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -167,7 +187,7 @@ impl Synchronizer {
         }
     }
 
-    /// Notes that the last few peers had the same keys as this node.
+    /// Handles equal digests from the last three peers. A seed or a barrier still needs a round, which is cheap now.
     fn on_agreement(&mut self, now: Instant) {
         self.state.on_agreement();
         if self.state.seed().is_some() || self.has_pending_barrier() {
@@ -175,15 +195,18 @@ impl Synchronizer {
         }
     }
 
-    /// Returns the peer without which the current round does not finish.
-    fn required_peer<A: Address>(&mut self, cx: &StoreContext<'_, A>) -> Option<NodeId> {
-        let began = self.round.as_ref().filter(|_| self.handover.is_none())?.began;
+    /// Returns the peer that must confirm before the round can finish: the seed, or else the source of waiting history
+    /// pages. Stops waiting for either if it is no longer live.
+    fn required_peer<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<NodeId> {
+        if self.handover.is_some() {
+            return None;
+        }
+        let began = self.round.as_ref()?.began;
         let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
         if let Some(seed) = self.state.seed().filter(|seed| !is_live(seed)) {
             self.state.release_seed(seed);
         }
-        let source = self.history.awaited_sweep().filter(|(_, ready)| *ready <= began);
-        let source = source.map(|(source, _)| source);
+        let source = self.history.source_to_sweep(began);
         if source.is_some_and(|source| !is_live(&source)) {
             self.history.give_up(cx.now);
             return self.state.seed();
@@ -191,52 +214,52 @@ impl Synchronizer {
         self.state.seed().or(source)
     }
 
-    fn begin_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
+    /// Starts a round, replacing the current one. It sends nothing until `advance` is called.
+    fn begin_round(&mut self, now: Instant) {
+        let is_handover = self.handover.is_some();
         let is_urgent = self.has_pending_barrier() || self.state.is_stale();
-        let has_source = self.history.awaited_sweep().is_some_and(|(_, ready)| ready <= cx.now);
+        let has_required_peer =
+            self.state.seed().is_some() || self.history.source_to_sweep(now).is_some();
         let quorum = match self.handover {
             None if is_urgent => QUORUM,
-            None if has_source || self.state.seed().is_some() => 0,
+            // The required peer's confirmation is enough.
+            None if has_required_peer => 0,
             _ => 1,
         };
-        let mut round = Round::new(cx.now, &mut self.rng, quorum, self.handover.is_some());
+        let mut round = Round::new(now, &mut self.rng, quorum, is_handover);
         round.is_awaited |= self.has_pending_barrier();
-        round.uses_gateway =
-            self.handover.is_none() && (!round.is_awaited || self.state.is_catching_up());
+        round.defers_to_gateway =
+            !is_handover && (!round.is_awaited || self.state.is_catching_up());
         self.round = Some(round);
         self.covered_barrier = self.last_barrier;
         self.has_written = false;
     }
 
-    /// Discards the round, and begins another when the gateway can be polled again.
-    fn restart_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
-        self.round = None;
-        self.due = Some(cx.now + cx.timing.probe_timeout());
-    }
-
     /// Advances the round as far as it can without waiting, and restarts its timeout.
-    fn advance<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) -> Option<Step> {
+    fn advance<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) -> Option<RoundEvent> {
         let required = self.required_peer(cx);
         let round = self.round.as_mut()?;
-        let step = round.advance(cx, &mut self.rng, &mut self.gateway, required);
+        let event = round.advance(cx, &mut self.rng, &mut self.gateway, required);
         self.due = Some(cx.now + round.timeout(cx));
-        match step {
-            Some(Step::Finished) => self.finish_round(cx),
-            Some(Step::Overdue(peer)) => self.history.on_sweep_failed(cx.now, peer),
-            Some(Step::Swept(_)) | None => {}
+        match event {
+            Some(RoundEvent::Finished) => self.finish_round(cx),
+            Some(RoundEvent::Overdue(peer)) => self.history.on_sweep_failed(cx.now, peer),
+            Some(RoundEvent::Swept(_)) | None => {}
         }
-        step
+        event
     }
 
-    fn finish_round<A: Address>(&mut self, cx: &StoreContext<'_, A>) {
+    /// Records the result of the round, and starts or schedules the next one.
+    fn finish_round<A: Address>(&mut self, cx: &Context<'_, A>) {
         let Some(round) = self.round.take() else { return };
-        let is_confirmed = !round.confirmed.is_empty();
+        let has_succeeded = !round.confirmed.is_empty();
         self.due = None;
         if let Some(handover) = &mut self.handover {
-            *handover = if is_confirmed { Handover::Confirmed } else { Handover::Impossible };
+            *handover = if has_succeeded { Handover::Confirmed } else { Handover::Impossible };
             return;
         }
-        if is_confirmed {
+        if has_succeeded {
+            debug_assert!(self.passed_barrier <= self.covered_barrier, "barriers pass in order");
             self.passed_barrier = self.covered_barrier;
             let is_delivered = round.is_delivered && !self.has_written;
             self.state.on_round_finished(trust_deadline(cx.now, cx.config), is_delivered);
@@ -244,26 +267,27 @@ impl Synchronizer {
         if cx.table.peer_count(Group::Keys) == 0 {
             return;
         }
-        let ready = self.history.awaited_sweep().map(|(_, ready)| ready);
-        if self.has_pending_barrier() || ready.is_some_and(|ready| ready <= cx.now) {
-            self.begin_round(cx);
+        if self.has_pending_barrier() || self.history.source_to_sweep(cx.now).is_some() {
+            self.begin_round(cx.now);
         } else {
-            self.due =
-                time::earliest([Some(cx.now + cx.config.repair.interval * ROUND_PERIOD), ready]);
+            let periodic = cx.now + cx.config.repair.interval * ROUND_PERIOD;
+            self.due = time::earliest([Some(periodic), self.history.sweep_from()]);
         }
     }
 
-    /// Begins a round if one is needed, or retransmits the unanswered requests of the current one. Returns whether
-    /// there is a round.
+    /// Handles the expiry of `due`: starts a round, retransmits for the current one, or cancels it if it is no longer
+    /// needed. Returns whether a round is running.
+    ///
+    /// `is_quiet` is whether digests agree and no rumour is active.
     fn on_due<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
         is_quiet: bool,
-        is_syncing: bool,
+        is_transferring: bool,
     ) -> bool {
         let is_needed = self.has_pending_barrier()
             || self.state.seed().is_some()
-            || self.history.awaited_sweep().is_some()
+            || self.history.sweep_from().is_some()
             || self.is_handing_over()
             || (!is_quiet && !cx.store.view().is_overflowing());
         if !is_needed {
@@ -276,9 +300,9 @@ impl Synchronizer {
         }
         let required = self.required_peer(cx);
         match &mut self.round {
-            None => self.begin_round(cx),
+            None => self.begin_round(cx.now),
             Some(round) => {
-                if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_syncing) {
+                if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_transferring) {
                     if round.is_exhausted() {
                         self.state.release_seed(peer);
                     }
@@ -287,10 +311,6 @@ impl Synchronizer {
             }
         }
         true
-    }
-
-    pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) {
-        self.history.on_timeout(cx);
     }
 }
 
@@ -301,7 +321,7 @@ impl Timer for Synchronizer {
     }
 }
 
-/// Returns when a node has fallen behind unless peers agree or a round finishes.
+/// Returns until when a confirmation at `now` keeps this node caught up.
 fn trust_deadline(now: Instant, config: &Config) -> Instant {
     now + config.repair.interval * ROUND_PERIOD * TRUSTED_PERIODS
 }

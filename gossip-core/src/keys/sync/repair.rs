@@ -1,4 +1,7 @@
-//! Repair: whether this node exchanges keys with a member that differs, and how.
+//! Anti-entropy policy for keys: whether this node exchanges keys with a differing member, and over which channel.
+//!
+//! The [reconciler](crate::membership::repair) detects the difference, as it does for members. This module adjusts its
+//! plan so that bulk data crosses each link only once. A *descent* walks down the Merkle trie to the differing keys.
 //!
 //! | Difference | In the same zone, or without zones | In another zone |
 //! | --- | --- | --- |
@@ -8,7 +11,7 @@
 //!
 //! All of these only offer [large values](crate::keys::values).
 
-use super::import::is_direct;
+use super::import::route_or_poll;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
 use crate::keys::transfer::BULK_THRESHOLD;
@@ -28,7 +31,8 @@ use crate::{Address, NodeId};
 const BULK_DIGITS: u32 = 7;
 
 impl ReplicatedKeys {
-    /// Handles a message of anti-entropy, unless it is for the sweep or must wait for the transfer.
+    /// Handles an anti-entropy message. The sweep takes its own replies first, and an exclusive transfer suppresses
+    /// other datagrams.
     pub(crate) fn on_repair_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -37,7 +41,7 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let is_datagram = source.via == Via::Datagram;
-        if is_datagram && source.is_for_us && self.on_sweep_answer(base, source.member, &message) {
+        if is_datagram && source.is_for_us && self.on_sweep_reply(base, source.member, &message) {
             return;
         }
         if let RepairMessage::Roots(roots) = &message {
@@ -55,7 +59,7 @@ impl ReplicatedKeys {
             self.replication.on_message(&mut base.cx(), &self.store, message, source, reply);
         let Some(mut answer) = answer else { return };
         if let Content::Answer { records, wants, more } = &mut answer.content {
-            if self.declines_push(base, source.member, wants) {
+            if self.decline_push(base, source.member, wants) {
                 // `more` without a record ends the sender's sync, which would only list further keys.
                 *more |= records.is_empty() && (!wants.is_empty() || self.store.is_paused);
                 wants.clear();
@@ -67,6 +71,7 @@ impl ReplicatedKeys {
         base.cx().respond(source, reply, answer.into());
     }
 
+    /// Handles the 16 top-level digests of a peer's trie, and starts a descent or an exchange if one is due.
     fn on_roots<A: Address>(&mut self, base: &mut Membership<A>, with: NodeId, roots: &Roots) {
         let table = &base.state.table;
         let is_remote = table.is_remote(&with);
@@ -109,7 +114,8 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Begins to exchange all keys that differ with a member.
+    /// Starts to exchange all differing keys with a member, by bulk transfer or else by datagram. With
+    /// `prefer_request`, even a small store uses a transfer.
     pub(crate) fn begin_exchange<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -122,7 +128,7 @@ impl ReplicatedKeys {
         });
     }
 
-    /// Handles the reply to a page.
+    /// Handles the reply to a transfer page, and requests the next page.
     pub(crate) fn on_page_reply<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -140,8 +146,8 @@ impl ReplicatedKeys {
         let gateway = &mut self.sync.gateway;
         if cx.table.is_remote(&request.to) {
             let has_bypass_ended =
-                gateway.is_importing() == Some(true) && !is_direct(cx, gateway, request.to);
-            // The next gateway takes over from a full one.
+                gateway.is_importing() == Some(true) && !route_or_poll(cx, gateway, request.to);
+            // If this node is a gateway with a full store, the next gateway takes over.
             if has_bypass_ended
                 || (self.store.records.is_overflowing() && !self.is_retrying_refused())
             {
@@ -152,7 +158,7 @@ impl ReplicatedKeys {
         self.transfer.request_page(cx, retries_left.unwrap_or(MAX_RETRIES));
     }
 
-    /// Handles the failure of a page. Datagrams take over if the transfer cannot continue.
+    /// Handles a failed transfer page. Falls back to datagrams if the transfer cannot continue.
     pub(crate) fn on_page_failed<A: Address>(&mut self, base: &mut Membership<A>, source: NodeId) {
         let cx = &mut base.cx();
         if self.store.is_paused {
@@ -165,7 +171,8 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns whether the keys of a member must wait for an exclusive pass or a pause. A leaving member's cannot wait.
+    /// Returns whether anti-entropy with a member must wait for an exclusive pass or an overflow pause to end. A
+    /// leaving member never waits.
     fn defers_keys_of<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
         let table = &base.state.table;
         let source = self.transfer.exclusive_source(base.state.now);
@@ -174,8 +181,9 @@ impl ReplicatedKeys {
             && !member.is_some_and(|member| table.is_leaving(&member))
     }
 
-    /// Handles a member that offers to push keys by request. Returns whether this node gets them in another way.
-    fn declines_push<A: Address>(
+    /// Returns whether to decline the `keys` that a member offers to push over a stream. May start to pull them
+    /// instead.
+    fn decline_push<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         member: Option<NodeId>,
@@ -184,10 +192,10 @@ impl ReplicatedKeys {
         if self.defers_keys_of(base, member) {
             return true;
         }
-        let Some(member) = member.filter(|id| !keys.is_empty() && !base.state.table.is_leaving(id))
-        else {
+        let Some(member) = member else { return false };
+        if keys.is_empty() || base.state.table.is_leaving(&member) {
             return false;
-        };
+        }
         if base.state.table.is_verified(&member) && !self.may_import(base, member) {
             return true;
         }
@@ -198,8 +206,8 @@ impl ReplicatedKeys {
         self.pull_keys(base, member)
     }
 
-    /// Handles an offer of a value that a page would include. Returns whether a transfer brings it.
-    pub(crate) fn leaves_to_transfer<A: Address>(
+    /// Returns whether to leave an offered value to a bulk transfer instead of downloading it. May start that transfer.
+    pub(crate) fn defer_to_transfer<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         from: NodeId,
@@ -210,7 +218,8 @@ impl ReplicatedKeys {
             || (is_bulk && (!self.may_import(base, from) || self.pull_keys(base, from)))
     }
 
-    /// Handles a member that has many keys which this node lacks. Returns whether this node will pull them.
+    /// Starts a transfer from a member, or makes the running one exclusive. Returns whether this node will pull the
+    /// keys.
     fn pull_keys<A: Address>(&mut self, base: &mut Membership<A>, member: NodeId) -> bool {
         if self.transfer.may_begin(base.state.now) {
             let is_begun = base.state.table.is_verified(&member)

@@ -1,10 +1,19 @@
-//! A round: this node pings a few peers, and sweeps one after the other those whose keys differ.
+//! A round: collects confirmations from a quorum of peers.
+//!
+//! 1. The round pings as many random peers as it needs confirmations.
+//! 2. A peer whose ack has this node's digest has confirmed. The others are [swept](super::sweep) one at a time, in
+//!    this zone first.
+//! 3. Once the quorum is reached, the round does the same with its required peer, if it has one.
+//!
+//! Retransmissions back off exponentially. After four consecutive timeouts, the round abandons the sweep and tries
+//! other peers. After a fifth, or after two failed sweeps, it lowers its quorum to the confirmations that it has, but
+//! not below one.
 
 use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::import::is_direct;
+use super::import::route_or_poll;
 use super::sweep::Sweep;
 use crate::keys::context::StoreContext;
 use crate::keys::transfer::BULK_THRESHOLD;
@@ -13,16 +22,26 @@ use crate::membership::effect::Effect;
 use crate::membership::gateway::Gateway;
 use crate::replica::Set;
 use crate::transport::requests::RequestKind;
+use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId};
 
 /// Number of timeouts in a row after which a round gives up on a peer.
 const MAX_TIMEOUTS: u8 = 4;
 
+/// Number of failed sweeps after which a round is exhausted.
+const MAX_FAILURES: u8 = 4;
+
+/// Maximum backoff exponent due to consecutive timeouts.
+const MAX_TIMEOUT_DOUBLINGS: u8 = 3;
+
+/// Maximum backoff exponent, including failed sweeps and the node's congestion level.
+const MAX_DOUBLINGS: u8 = 7;
+
 /// Number of further peers that a round pings during a hand-over, or after a ping timed out.
 const SPARE_PEERS: usize = 2;
 
-/// Number of members of its zone among which a round looks for one that it has not asked.
+/// Number of random draws to find a member of this zone that can replace a remote peer.
 const MAX_DRAWS: usize = 8;
 
 type Peers = SmallVec<[NodeId; 4]>;
@@ -31,42 +50,44 @@ type Peers = SmallVec<[NodeId; 4]>;
 #[derive(Clone, Debug)]
 pub(super) struct Round {
     pub(super) began: Instant,
-    /// Part of the nonces of its pings, so that no earlier ack counts.
+    /// Mixed into ping nonces, so that acks from earlier rounds do not count.
     salt: u32,
-    /// Number of peers that must confirm, as far as there are so many.
+    /// Number of peers that must confirm. A smaller cluster needs all of its peers.
     quorum: usize,
     /// Whether this node hands its shared keys over to a peer that stays.
     is_handover: bool,
-    /// Whether the application waits for peers to get the keys of this node.
+    /// Whether a barrier or a leave waits for this round, which must then push all of this node's keys.
     pub(super) is_awaited: bool,
-    /// Whether sweeps in other zones are left to the gateway, and whether the round waits for its status.
-    pub(super) uses_gateway: bool,
+    /// Whether sweeps of remote peers wait until this zone's gateway is idle.
+    pub(super) defers_to_gateway: bool,
+    /// Whether the round is blocked until the gateway reports its status.
     pub(super) awaits_gateway: bool,
     /// Whether the gateway has reported an import, whose keys the confirmed peers lacked. The round restarts after it.
     pub(super) predates_import: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,
-    /// Whether one of them has the keys of this node.
+    /// Whether a confirmed peer also has this node's keys.
     pub(super) is_delivered: bool,
-    /// The peers that have answered with other keys, and wait for their sweep.
+    /// The peers whose digests differed, queued for a sweep.
     differing: Peers,
-    /// When the last pings were sent, and the longest time that an ack took.
     pinged_at: Instant,
+    /// The longest RTT of this round's pings.
     rtt: Duration,
     /// Number of pings without an answer.
     unanswered: usize,
     pub(super) sweep: Option<Sweep>,
     /// Number of timeouts since the last progress.
     pub(super) timeouts: u8,
-    /// Number of sweeps that were given up.
+    /// Number of sweeps that were abandoned, or skipped because the store is full.
     failures: u8,
     /// Whether the local store was full when the round last advanced.
     was_full: bool,
 }
 
-/// The next thing that has happened in a round.
+/// A result of advancing a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum RoundEvent {
+    /// The sweep with this peer is complete.
     Swept(NodeId),
     /// The sweep with this peer has missed its deadline.
     Overdue(NodeId),
@@ -81,7 +102,7 @@ impl Round {
             quorum,
             is_handover,
             is_awaited: is_handover,
-            uses_gateway: false,
+            defers_to_gateway: false,
             awaits_gateway: false,
             predates_import: false,
             confirmed: Peers::new(),
@@ -105,24 +126,26 @@ impl Round {
     /// Returns the time after which the round retransmits unanswered requests.
     pub(super) fn timeout<A>(&self, cx: &StoreContext<'_, A>) -> Duration {
         let is_idle = self.sweep.is_none() && self.unanswered == 0;
-        let doublings = if is_idle { self.failures.min(7) } else { self.timeouts.min(3) };
-        let backoff =
-            cx.config.repair.interval * (1 << (doublings + cx.timing.backoff.level()).min(7));
+        let doublings =
+            if is_idle { self.failures } else { self.timeouts.min(MAX_TIMEOUT_DOUBLINGS) };
+        let doublings = doublings.saturating_add(cx.timing.backoff.level()).min(MAX_DOUBLINGS);
+        let backoff = Backoff::new(doublings).delay(cx.config.repair.interval);
         let rtt_timeout = (self.rtt * 2).max(cx.paths.rtt().timeout().unwrap_or_default());
         backoff.max(rtt_timeout.min(cx.config.requests.timeout / 2))
     }
 
-    /// Returns whether the round has tried in vain for far longer than it takes to detect a crash.
+    /// Returns whether the round has failed for far longer than it takes to detect a crash. The node then stops waiting
+    /// for its seed.
     pub(super) fn is_exhausted(&self) -> bool {
-        self.timeouts >= 4 * MAX_TIMEOUTS || self.failures >= MAX_TIMEOUTS
+        self.timeouts >= 4 * MAX_TIMEOUTS || self.failures >= MAX_FAILURES
     }
 
-    /// Notes that the sweep waits for a download. However long that takes, it does not exhaust the round.
+    /// Keeps the round from becoming exhausted while its sweep waits for a download.
     pub(super) fn on_downloading(&mut self) {
-        self.failures = self.failures.min(MAX_TIMEOUTS / 2);
+        self.failures = self.failures.min(MAX_FAILURES / 2);
     }
 
-    /// Handles the answer to a ping of this round.
+    /// Handles an ack for this round. `is_equal` is whether it carries this node's digest.
     pub(super) fn on_ack<A: Address>(
         &mut self,
         cx: &StoreContext<'_, A>,
@@ -130,7 +153,7 @@ impl Round {
         is_equal: bool,
     ) {
         self.unanswered = self.unanswered.saturating_sub(1);
-        if !cx.table.get(&from).is_some_and(|slot| self.is_candidate(slot)) {
+        if !self.can_confirm(cx.table, &from) {
             return;
         }
         self.rtt = self.rtt.max(cx.now.saturating_duration_since(self.pinged_at));
@@ -141,7 +164,7 @@ impl Round {
         } else if self.is_handover || !cx.store.view().is_overflowing() {
             self.differing.push(from);
         } else {
-            // A full store stays different.
+            // A sweep cannot complete while the store is full.
             self.failures = self.failures.saturating_add(1);
             self.timeouts = MAX_TIMEOUTS;
         }
@@ -155,21 +178,21 @@ impl Round {
         rng: &mut Rng,
         gateway: &mut Gateway,
         required: Option<NodeId>,
-    ) -> Option<Step> {
+    ) -> Option<RoundEvent> {
         if let Some(sweep) = self.sweep.take_if(|sweep| sweep.is_done())
-            && cx.table.get(&sweep.with).is_some_and(|slot| self.is_candidate(slot))
+            && self.can_confirm(cx.table, &sweep.with)
         {
             self.confirmed.push(sweep.with);
             self.is_delivered |= sweep.pushes;
-            return Some(Step::Swept(sweep.with));
+            return Some(RoundEvent::Swept(sweep.with));
         }
         if let Some(sweep) = self.sweep.take_if(|sweep| sweep.deadline <= cx.now) {
             self.failures = self.failures.saturating_add(1);
-            return Some(Step::Overdue(sweep.with));
+            return Some(RoundEvent::Overdue(sweep.with));
         }
         let is_full = !self.is_handover && cx.store.view().is_overflowing();
         if self.was_full && !is_full {
-            // The peers were not at fault.
+            // The full store caused the failures so far, not the peers.
             self.timeouts = 0;
             self.failures = 0;
         }
@@ -181,7 +204,7 @@ impl Round {
         if self.sweep.is_none() {
             let missing = self.missing_confirmations(cx.table);
             if missing == 0 && required.is_none() {
-                return Some(Step::Finished);
+                return Some(RoundEvent::Finished);
             }
             self.differing.retain(|peer| missing > 0 || Some(*peer) == required);
             let peer = self.next_peer(cx, rng, gateway, required);
@@ -196,7 +219,7 @@ impl Round {
         if !self.is_awaited && cx.table.is_remote(&sweep.with) {
             sweep.stop_bulk_push();
         }
-        sweep.request_parts(cx, false);
+        sweep.request_branches(cx, false);
         None
     }
 
@@ -213,7 +236,7 @@ impl Round {
             return Some(self.differing.remove(index));
         }
         let peer = *self.differing.last()?;
-        if !self.uses_gateway || is_direct(cx, gateway, peer) {
+        if !self.defers_to_gateway || route_or_poll(cx, gateway, peer) {
             return self.differing.pop();
         }
         if gateway.is_importing() != Some(false) {
@@ -225,17 +248,18 @@ impl Round {
         }
         let zone = cx.table.zones.before(cx.table.own_zone());
         let mut near = (0..MAX_DRAWS).filter_map(|_| cx.table.sample_in(rng, zone, None));
-        near.find(|id| cx.table.get(id).is_some_and(|slot| self.is_candidate(slot))).or(Some(peer))
+        near.find(|id| self.can_confirm(cx.table, id)).or(Some(peer))
     }
 
-    /// Retransmits unanswered requests. `is_syncing` is whether a request is transferring keys. Returns a peer that the
-    /// round gives up on.
+    /// Retransmits unanswered requests. Returns the peer that has timed out, if any.
+    ///
+    /// `is_transferring` is whether a bulk transfer is running. A large sweep waits for it, or starts one.
     pub(super) fn on_timeout<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
         rng: &mut Rng,
         required: Option<NodeId>,
-        is_syncing: bool,
+        is_transferring: bool,
     ) -> Option<NodeId> {
         if let Some(sweep) = &mut self.sweep
             && !self.is_awaited
@@ -243,14 +267,15 @@ impl Round {
             sweep.stop_bulk_push();
         }
         let is_bulk = self.sweep.as_ref().is_some_and(|sweep| sweep.backlog() >= BULK_THRESHOLD);
-        if self.awaits_gateway || (is_bulk && is_syncing) {
+        if self.awaits_gateway || (is_bulk && is_transferring) {
             return None;
         }
         self.timeouts = self.timeouts.saturating_add(1);
         let is_timed_out = self.timeouts >= MAX_TIMEOUTS;
         let Some(sweep) = &mut self.sweep else {
             self.ping(cx, rng, required);
-            return required.filter(|_| is_timed_out && self.missing_confirmations(cx.table) == 0);
+            let awaits_only_required = is_timed_out && self.missing_confirmations(cx.table) == 0;
+            return if awaits_only_required { required } else { None };
         };
         let with = sweep.with;
         if is_timed_out || !cx.table.is_live_in(&with, Group::Keys) {
@@ -259,13 +284,14 @@ impl Round {
             self.failures = self.failures.saturating_add(1);
             return Some(with);
         }
-        if !is_syncing && (is_bulk || (self.timeouts > 1 && sweep.pushes)) {
+        if !is_transferring && (is_bulk || (self.timeouts > 1 && sweep.pushes)) {
             cx.push(Effect::Exchange { set: Set::Keys, with, prefer_request: true });
         }
         sweep.retry(cx);
         None
     }
 
+    /// Pings random peers for the missing confirmations, or the `required` peer once the quorum is reached.
     fn ping<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
@@ -282,7 +308,7 @@ impl Round {
         self.pinged_at = cx.now;
         self.unanswered = peers.len();
         for to in peers {
-            // A peer that does not know this node yet would answer no sweep.
+            // A peer ignores sweeps from unknown nodes, so attach this node's member record.
             let attach = (!cx.table.is_verified(&to)).then(|| cx.table.local().member.id);
             let nonce = self.nonce(cx.table, &to);
             cx.push(Effect::Ping { to, nonce, attach, ring: None });
@@ -298,6 +324,10 @@ impl Round {
         let candidates = table.peers(Group::Keys).filter(|slot| self.is_candidate(slot));
         let missing = self.quorum.saturating_sub(self.confirmed.len());
         (self.differing.len() + candidates.take(missing).count()).min(missing)
+    }
+
+    fn can_confirm<A: Address>(&self, table: &Table<A>, id: &NodeId) -> bool {
+        table.get(id).is_some_and(|slot| self.is_candidate(slot))
     }
 
     /// Returns whether a peer could confirm, and has not answered yet.

@@ -1,9 +1,9 @@
 //! Finding a seed that has the cluster's keys.
 //!
-//! A welcome shows whether the cluster has keys, and carries its clock reading. A seed knows neither if it lacks the
-//! key-value protocol or is still joining, so the newcomer then sends joins to random members that have the protocol.
-//! The search ends with the welcome of a member that has joined. It also ends once the newcomer knows all members, and
-//! they, or 16 of them, are searching too: nodes that only name each other are the whole cluster.
+//! A welcome carries a reading of the hybrid clock if the cluster has ever had keys. A seed cannot know that if it
+//! lacks the key-value protocol or is still joining, so the newcomer then sends joins to random members that have the
+//! protocol. The search ends with the welcome of a member that has joined. It also ends once the newcomer knows all
+//! members, and they, or 16 of them, are searching too: nodes that have only each other as seeds form a new cluster.
 //!
 //! A member that waits for its own seed prolongs the search, by at most `join.timeout`.
 //!
@@ -13,7 +13,6 @@
 use alloc::vec::Vec;
 
 use crate::keys::ReplicatedKeys;
-use crate::keys::context::StoreContext;
 use crate::member::{Group, Slot, Table};
 use crate::membership::Membership;
 use crate::membership::context::{Context, State};
@@ -23,22 +22,23 @@ use crate::util::backoff::Backoff;
 use crate::wire::keys::ClockReading;
 use crate::{Address, Instant, NodeId};
 
-/// Number of members without the cluster's keys after which a large cluster is taken to have none.
+/// Number of inconclusive welcomes after which this node assumes that the cluster has no keys.
 const MAX_ASKED: usize = 16;
 
 const MAX_BACKOFF: Backoff = Backoff::new(3);
 
-/// The search for a seed that has the keys of the cluster.
+/// The search for a seed that has the cluster's keys.
 #[derive(Clone, Debug)]
 pub(super) struct SeedSearch {
-    /// When to ask again.
+    /// When to send the next join, or `None` to send it as soon as there is a member to ask.
     pub(super) retry_at: Option<Instant>,
-    /// The backoff while a member waits, and while no welcome arrives.
+    /// The backoff for polling the `waiting` member.
     backoff: Backoff,
+    /// The backoff for joins that get no welcome.
     unanswered: Backoff,
     /// The members that did not have the cluster's keys.
     asked: Vec<NodeId>,
-    /// A member that waits for its own seed, and until when this node waits with it.
+    /// A member that is waiting for its own seed. This node polls it until `deadline`.
     waiting: Option<NodeId>,
     deadline: Instant,
     /// A member that was still joining, but had keys. It becomes the seed if no other is found.
@@ -47,14 +47,13 @@ pub(super) struct SeedSearch {
 
 impl SeedSearch {
     fn new<A>(state: &State<A>) -> Self {
-        let deadline = state.now + state.config.join.timeout;
         Self {
             retry_at: None,
             backoff: Backoff::NONE,
             unanswered: Backoff::NONE,
             asked: Vec::new(),
             waiting: None,
-            deadline,
+            deadline: state.now + state.config.join.timeout,
             fallback: None,
         }
     }
@@ -65,8 +64,8 @@ impl SeedSearch {
 }
 
 impl ReplicatedKeys {
-    /// Handles a welcome.
-    pub(crate) fn on_joined<A: Address>(
+    /// Accepts the sender of a welcome as the seed, or continues the search.
+    pub(crate) fn on_welcome<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         seed: NodeId,
@@ -81,7 +80,7 @@ impl ReplicatedKeys {
         if table.is_outside(&seed, Group::Keys) || (!status.is_joined() && sync.state.is_new()) {
             sync.state.begin_search(SeedSearch::new(&base.state));
         }
-        let is_conclusive = status.is_joined() && (stamp.0.is_some() || all_have_keys(table));
+        let is_conclusive = status.is_joined() && (stamp.0.is_some() || all_support_keys(table));
         let search = match sync.state.search_mut() {
             Some(search) if !is_conclusive => search,
             _ => return self.accept_seed(base, seed, stamp),
@@ -114,17 +113,23 @@ impl ReplicatedKeys {
         seed: NodeId,
         stamp: ClockReading,
     ) {
-        self.sync.state.end_search(stamp.0.and(Some(seed)));
-        self.sync.history.is_expected |= stamp.0.is_some();
+        let cluster_has_keys = stamp.0.is_some();
+        self.sync.state.end_search(cluster_has_keys.then_some(seed));
+        self.sync.history.is_expected |= cluster_has_keys;
         self.replication.reconciler.catch_up_if_different();
         self.on_clock_reading(base, stamp);
-        self.sync.fall_behind(&StoreContext::new(base, &self.store));
+        self.sync.fall_behind(&base.cx());
     }
 
-    /// Begins the search if a new peer is not a seed, or has no keys and may be a seed whose welcome was lost.
-    pub(crate) fn on_new_peer<A: Address>(&mut self, base: &mut Membership<A>, has_keys: bool) {
+    /// Starts the search if a peer appears before any seed has replied, or if it lacks the key-value protocol and may
+    /// be a seed whose welcome was lost.
+    pub(crate) fn on_new_peer<A: Address>(
+        &mut self,
+        base: &mut Membership<A>,
+        supports_keys: bool,
+    ) {
         let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
-        if (!has_keys && may_be_seed && !self.sync.history.is_expected)
+        if (!supports_keys && may_be_seed && !self.sync.history.is_expected)
             || (self.sync.state.is_new() && base.awaits_seed())
         {
             self.sync.state.begin_search(SeedSearch::new(&base.state));
@@ -142,12 +147,12 @@ impl ReplicatedKeys {
         let table = &base.state.table;
         let is_overdue = search.deadline <= now;
         search.waiting.take_if(|id| is_overdue || !table.is_live_in(id, Group::All));
-        let fits = |slot: &Slot<A>| {
+        let is_candidate = |slot: &Slot<A>| {
             search.may_ask(&slot.member.id) && Some(slot.member.id) != search.waiting
         };
-        let mut peers = table.sample_of(Group::Keys, &mut sync.rng, 1, &fits);
+        let mut peers = table.sample_of(Group::Keys, &mut sync.rng, 1, &is_candidate);
         peers.extend(search.waiting);
-        let gives_up = is_overdue && all_have_keys(table);
+        let gives_up = is_overdue && all_support_keys(table);
         if gives_up || (peers.is_empty() && base.has_all_members() && !base.awaits_seed()) {
             match search.fallback {
                 Some((seed, stamp)) => self.accept_seed(base, seed, stamp),
@@ -166,7 +171,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns what a welcome says about the keys of this node.
+    /// Returns the join status and clock reading for a welcome that this node sends.
     pub(crate) fn status_for<A: Address>(
         &self,
         cx: &Context<'_, A>,
@@ -175,13 +180,13 @@ impl ReplicatedKeys {
         let status = self.sync.state.join_status();
         // An older release would end its search at a reading, and take this node's early writes for the cluster's keys.
         let is_misleading = !status.is_joined()
-            && !all_have_keys(cx.table)
+            && !all_support_keys(cx.table)
             && !to.is_some_and(|to| cx.table.supports_parts(&to));
         let stamp = if is_misleading { None } else { self.store.clock_reading(cx.now) };
         KeysStatus { stamp: ClockReading(stamp), status }
     }
 }
 
-fn all_have_keys<A: Address>(table: &Table<A>) -> bool {
+fn all_support_keys<A: Address>(table: &Table<A>) -> bool {
     table.peer_count(Group::Keys) == table.peer_count(Group::All)
 }

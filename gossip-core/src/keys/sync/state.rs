@@ -1,20 +1,21 @@
 //! The state machine that decides whether a node has the cluster's keys. Readiness and barriers derive from it.
 //!
 //! A state is a [`Phase`], which follows the join, and a [`Freshness`], which follows the comparisons with peers. The
-//! two advance concurrently, because a newcomer compares with random peers while it waits for its seed.
+//! two advance concurrently, because a newcomer compares with random peers while it waits for its seed. A node starts
+//! as `New` and `Stale`.
 //!
 //! | From | Event | To |
 //! | --- | --- | --- |
 //! | `New` | A seed is still joining, or a peer arrives before any seed. | `FindingSeed` |
 //! | any phase | A seed lacks the key-value protocol. | `FindingSeed` |
-//! | any phase | A seed that has joined has keys. | `Fetching` |
-//! | `New`, `FindingSeed` | A seed that has joined has none. | `Joined` |
+//! | any phase | A fully joined seed reports that the cluster has keys. | `Fetching` |
+//! | `New`, `FindingSeed` | A fully joined seed reports that it has none. | `Joined` |
 //! | `FindingSeed` | All members are searching, or `join.timeout` has passed. | `Fetching` if one had keys, else `Joined` |
 //! | `Fetching` | The seed has equal keys, was swept, or is gone. | `Joined` |
-//! | any freshness | A welcome arrives, or a dead member returns. | `Stale` |
+//! | any freshness | A seed is accepted, or a dead member returns. | `Stale` |
 //! | `Stale` | Three peers in a row have equal keys. | `Quiet` |
 //! | `Quiet` | A key changes, or a peer differs. | `Busy` |
-//! | any freshness | A round finishes. | `Busy` |
+//! | any freshness | A round finishes with a confirmation. | `Busy` |
 //! | any freshness | A round is due, but peers agree and no rumour is active. | `Quiet` |
 //!
 //! A node in `FindingSeed` or `Fetching` is not caught up, is not settled, and passes no barrier.
@@ -25,15 +26,15 @@ use super::seed::SeedSearch;
 use crate::membership::join::message::JoinStatus;
 use crate::{Instant, NodeId};
 
-/// The progress of a join. `is_first` is whether the node is new to the cluster.
+/// The progress of a join. `is_newcomer` is `false` for a node that has had the cluster's keys before, and rejoins.
 #[derive(Clone, Debug)]
 enum Phase {
     /// No seed has admitted the node. The first node of a cluster stays here.
     New,
     /// The node looks for a member that knows the cluster's keys. It may still be fetching from an earlier `seed`.
-    FindingSeed { search: SeedSearch, seed: Option<NodeId>, is_first: bool },
+    FindingSeed { search: SeedSearch, seed: Option<NodeId>, is_newcomer: bool },
     /// The node waits for the keys of the member that admitted it, because all other peers may be new as well.
-    Fetching { seed: NodeId, is_first: bool },
+    Fetching { seed: NodeId, is_newcomer: bool },
     /// The node waits for no seed.
     Joined,
 }
@@ -45,8 +46,13 @@ enum Freshness {
     Stale,
     /// The digests agreed, and nothing has happened since.
     Quiet,
-    /// Keys change. Peers had all writes of this node at the last round if it `is_confirmed`.
-    Busy { trusted_until: Instant, is_confirmed: bool },
+    /// Keys are changing, so only rounds can show convergence.
+    Busy {
+        /// The node counts as caught up until then.
+        trusted_until: Instant,
+        /// Whether the last round delivered all of this node's writes to a peer, with no write since.
+        is_delivered: bool,
+    },
 }
 
 /// The synchronisation state of one node.
@@ -54,7 +60,8 @@ enum Freshness {
 pub(crate) struct SyncState {
     phase: Phase,
     freshness: Freshness,
-    /// Whether the node has neither had the keys of a cluster nor received its hybrid clock.
+    /// Whether this node's writes may have stamps below the cluster's hybrid clock, because it has received neither
+    /// that clock nor the cluster's keys.
     needs_restamp: bool,
 }
 
@@ -63,6 +70,7 @@ impl SyncState {
     pub(super) const NEW: Self =
         Self { phase: Phase::New, freshness: Freshness::Stale, needs_restamp: true };
 
+    /// Returns whether this node is neither searching for a seed nor waiting for its keys.
     pub(super) fn has_joined(&self) -> bool {
         matches!(self.phase, Phase::New | Phase::Joined)
     }
@@ -74,8 +82,8 @@ impl SyncState {
     /// Returns the status for a welcome. A member that has had the cluster's keys before counts as joined.
     pub(super) fn join_status(&self) -> JoinStatus {
         match self.phase {
-            Phase::FindingSeed { is_first: true, .. } => JoinStatus::Searching,
-            Phase::Fetching { is_first: true, .. } => JoinStatus::Waiting,
+            Phase::FindingSeed { is_newcomer: true, .. } => JoinStatus::Searching,
+            Phase::Fetching { is_newcomer: true, .. } => JoinStatus::Waiting,
             _ => JoinStatus::Joined,
         }
     }
@@ -112,7 +120,7 @@ impl SyncState {
         self.is_stale() || !self.has_joined()
     }
 
-    /// Returns whether this node had the keys of its peers recently.
+    /// Returns whether this node has its peers' keys, or had them recently.
     pub(super) fn is_caught_up(&self, now: Instant, do_digests_agree: bool) -> bool {
         let is_trusted = match self.freshness {
             Freshness::Stale => false,
@@ -122,10 +130,10 @@ impl SyncState {
         self.has_joined() && (is_trusted || do_digests_agree)
     }
 
-    /// Returns whether, in addition, the peers have the writes of this node.
+    /// Returns whether this node is caught up, and its writes have reached its peers.
     pub(super) fn is_settled(&self, now: Instant, is_quiet: bool) -> bool {
-        let is_confirmed = matches!(self.freshness, Freshness::Busy { is_confirmed: true, .. });
-        self.is_caught_up(now, is_quiet) && (is_confirmed || is_quiet)
+        let is_delivered = matches!(self.freshness, Freshness::Busy { is_delivered: true, .. });
+        self.is_caught_up(now, is_quiet) && (is_delivered || is_quiet)
     }
 }
 
@@ -133,18 +141,20 @@ impl SyncState {
 impl SyncState {
     pub(super) fn begin_search(&mut self, search: SeedSearch) {
         if self.search().is_none() {
-            let is_first = self.is_newcomer();
-            self.phase = Phase::FindingSeed { search, seed: self.seed(), is_first };
+            let is_newcomer = self.is_newcomer();
+            self.phase = Phase::FindingSeed { search, seed: self.seed(), is_newcomer };
         }
     }
 
     /// Ends the search, if there is one, and waits for the keys of the seed that was `found`.
     pub(super) fn end_search(&mut self, found: Option<NodeId>) {
-        let is_first = self.is_newcomer();
-        // During the search it may have agreed with other newcomers, and taken their clock.
-        self.needs_restamp |= found.is_some() && is_first && self.search().is_some();
+        let is_newcomer = self.is_newcomer();
+        if found.is_some() && is_newcomer && self.search().is_some() {
+            // Any earlier agreement or clock reading may have come from other newcomers.
+            self.needs_restamp = true;
+        }
         self.phase = match self.seed().or(found) {
-            Some(seed) => Phase::Fetching { seed, is_first },
+            Some(seed) => Phase::Fetching { seed, is_newcomer },
             None => Phase::Joined,
         };
     }
@@ -168,7 +178,9 @@ impl SyncState {
 
     /// Handles equal digests from the last few peers.
     pub(super) fn on_agreement(&mut self) {
-        self.needs_restamp &= self.seed().is_some();
+        if self.seed().is_none() {
+            self.needs_restamp = false;
+        }
         if self.is_stale() {
             self.become_quiet();
         }
@@ -177,14 +189,14 @@ impl SyncState {
     /// Handles a changed key, or a peer that differs.
     pub(super) fn on_divergence(&mut self, trusted_until: Instant) {
         if self.freshness == Freshness::Quiet {
-            self.freshness = Freshness::Busy { trusted_until, is_confirmed: false };
+            self.freshness = Freshness::Busy { trusted_until, is_delivered: false };
         }
     }
 
-    /// Handles a write of the application.
+    /// Handles a write by the application.
     pub(super) fn on_write(&mut self) {
-        if let Freshness::Busy { is_confirmed, .. } = &mut self.freshness {
-            *is_confirmed = false;
+        if let Freshness::Busy { is_delivered, .. } = &mut self.freshness {
+            *is_delivered = false;
         }
     }
 
@@ -195,13 +207,13 @@ impl SyncState {
         }
     }
 
-    pub(super) fn on_round_finished(&mut self, trusted_until: Instant, is_confirmed: bool) {
-        self.freshness = Freshness::Busy { trusted_until, is_confirmed };
+    pub(super) fn on_round_finished(&mut self, trusted_until: Instant, is_delivered: bool) {
+        self.freshness = Freshness::Busy { trusted_until, is_delivered };
         self.needs_restamp = false;
     }
 
-    /// Handles the cluster's clock. Returns whether this node may have written without knowing it.
-    pub(crate) fn on_clock_reading(&mut self) -> bool {
+    /// Returns whether this node must restamp its writes, now that the cluster's clock has arrived.
+    pub(crate) fn take_needs_restamp(&mut self) -> bool {
         mem::take(&mut self.needs_restamp)
     }
 }

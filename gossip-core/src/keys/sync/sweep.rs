@@ -1,13 +1,17 @@
 //! A sweep: one comparison of all keys with one peer, which terminates however fast the keys change.
 //!
-//! A sweep starts with a ping, and is complete if the ack carries this node's digest. Two busy stores are never equal
-//! as a whole, so otherwise the sweep descends the digest tree and completes each part that is equal at some moment. It
-//! inverts the digests of the prefixes that it asks about, which makes the peer describe each of them.
+//! Two busy stores are never equal as a whole. A sweep therefore descends the Merkle trie, and checks off each subtree
+//! that is equal at some moment. It never revisits such a subtree, so later writes there add no work.
 //!
-//! For a key that differs, the node sends its record, if the key is shared or its own, and then a want. The key is
-//! complete once the peer sends at least this node's version, or lists an equal one. Nothing is examined twice, so
-//! later writes add no work. Unless the sweep is for a barrier or a leave, it skips the keys that the peer is missing
-//! entirely once eight of them outlast a timeout.
+//! 1. The node asks the peer to *describe* some subtrees. The request is an ordinary anti-entropy message with inverted
+//!    digests, so that the peer finds a difference in each of them.
+//! 2. The peer describes a large subtree by the digests of its 16 children, and the sweep descends into those that
+//!    differ. It describes a small subtree by a *list* of short ids and sync versions.
+//! 3. For each key that differs, the node sends its record, if the key is shared or its own, and then a want. The key
+//!    is complete once the peer sends at least this node's version, or lists an equal one.
+//!
+//! Unless the sweep is for a barrier or a leave, it stops pushing the keys that the peer lacks entirely once eight of
+//! them outlast a timeout, or are bound for another zone.
 //!
 //! Afterwards, this node has everything that the peer had at the start, or later versions. If the sweep `pushes`, the
 //! peer also has this node's shared and node-owned keys. A sweep uses only anti-entropy messages, so peers of any
@@ -19,7 +23,7 @@ use smallvec::SmallVec;
 
 use crate::id::{ShortId, ShortIds};
 use crate::keys::context::StoreContext;
-use crate::keys::message::{KeyRecord, Value};
+use crate::keys::message::KeyRecord;
 use crate::keys::store::{Scope, Store, WriterId};
 use crate::keys::transfer::BULK_THRESHOLD;
 use crate::membership::repair::encode::LIST_THRESHOLD;
@@ -30,17 +34,17 @@ use crate::transport::source::Via;
 use crate::wire::NOT_A_RUMOR;
 use crate::{Address, Instant, NodeId};
 
-/// Number of requests for digests in flight. Each brings up to sixteen answers.
+/// Maximum number of describe requests in flight. Each has up to 16 replies.
 const WINDOW: usize = 4;
 
-/// Number of parts at which a sweep accepts no further answer. It descends depth-first, so only a malicious peer causes
-/// so many.
-const MAX_PARTS: usize = 1_024;
+/// Number of pending branches at which a sweep ignores further replies. It descends depth-first, so only a malicious
+/// peer can reach this limit.
+const MAX_BRANCHES: usize = 1_024;
 
-/// Number of differing keys from which a sweep descends no further until some are completed.
+/// Number of pending keys at which a sweep ignores further lists. It stops sending requests at a quarter of that.
 const MAX_KEYS: usize = 256;
 
-/// Number of keys of this node below a prefix from which a sweep splits it, although the peer has few.
+/// Number of local keys in a listed subtree above which a sweep descends further instead of comparing them.
 const MAX_LISTED: usize = 4 * LIST_THRESHOLD;
 
 /// Number of keys whose versions a sweep requests again after a timeout.
@@ -49,16 +53,20 @@ const MAX_RECHECKED: usize = 16;
 /// Number of repair intervals that a sweep may take.
 const DEADLINE_INTERVALS: u32 = 300;
 
-/// The fields that order two records of a key: stamp, writer, and whether it is removed.
+/// The bit mask of all 16 children of a prefix.
+const ALL_CHILDREN: u16 = u16::MAX;
+
+/// The fields that order two records of a key: stamp, writer and tombstone flag.
 type Version = (u64, ShortId, bool);
 
 /// No record reaches this version. Keys that share a short id are completed only by equal lists.
 const UNREACHABLE: Version = (u64::MAX, ShortId(u32::MAX), true);
 
-/// The children of a prefix that the peer has yet to describe, one bit for each.
+/// A trie node with children that the peer has yet to describe.
 #[derive(Clone, Copy, Debug)]
-struct Part {
+struct Branch {
     parent: Prefix,
+    /// One bit per pending child.
     digits: u16,
     is_requested: bool,
 }
@@ -75,34 +83,46 @@ struct Difference {
     offered: Option<Version>,
 }
 
+/// The effect of a reply that belongs to a sweep.
+#[derive(Debug, PartialEq)]
+pub(super) enum Progress {
+    Advanced,
+    Unchanged,
+}
+
 /// A sweep in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Sweep {
     pub(super) with: NodeId,
-    /// When the sweep fails although the peer answers. The next one profits from the keys that have arrived.
+    /// When the sweep fails even if the peer keeps replying. The keys that have arrived shorten the next sweep.
     pub(super) deadline: Instant,
-    /// Whether only the shared keys of this node matter, because it leaves.
+    /// Whether this node is leaving, so that the sweep only pushes shared keys.
     is_handover: bool,
     /// Whether the peer gets the keys that it lacks entirely. Otherwise it must fetch them itself.
     pub(super) pushes: bool,
-    /// The deepest last.
-    parts: Vec<Part>,
-    /// In the order of their short ids.
+    /// The stack of the depth-first descent.
+    branches: Vec<Branch>,
+    /// The keys that are being exchanged, sorted by short id.
     keys: Vec<Difference>,
 }
 
 impl Sweep {
     pub(super) fn new<A>(cx: &StoreContext<'_, A>, with: NodeId, is_handover: bool) -> Self {
         let deadline = cx.now + cx.config.repair.interval * DEADLINE_INTERVALS;
-
-        let mut sweep =
-            Self { with, deadline, is_handover, pushes: true, parts: Vec::new(), keys: Vec::new() };
-        sweep.descend(Prefix::ROOT, u16::MAX);
+        let mut sweep = Self {
+            with,
+            deadline,
+            is_handover,
+            pushes: true,
+            branches: Vec::new(),
+            keys: Vec::new(),
+        };
+        sweep.descend(Prefix::ROOT, ALL_CHILDREN);
         sweep
     }
 
     pub(super) fn is_done(&self) -> bool {
-        self.parts.is_empty() && self.keys.is_empty()
+        self.branches.is_empty() && self.keys.is_empty()
     }
 
     /// Returns the number of keys that are being exchanged.
@@ -124,24 +144,28 @@ impl Sweep {
         }
     }
 
-    /// Requests the next parts, as far as the window allows.
-    pub(super) fn request_parts<A>(&mut self, cx: &mut StoreContext<'_, A>, is_retry: bool) {
+    /// Sends describe requests for the deepest branches, as far as the window allows.
+    pub(super) fn request_branches<A>(&mut self, cx: &mut StoreContext<'_, A>, is_retry: bool) {
         if self.keys.len() > MAX_KEYS / 4 {
             return;
         }
-        let room = WINDOW - self.parts.iter().filter(|part| part.is_requested).count();
-        for part in self.parts.iter_mut().rev().filter(|part| !part.is_requested).take(room) {
-            part.is_requested = true;
-            cx.send(self.with, digest_request(part.parent, part.digits, is_retry));
+        let room = WINDOW - self.branches.iter().filter(|branch| branch.is_requested).count();
+        for branch in
+            self.branches.iter_mut().rev().filter(|branch| !branch.is_requested).take(room)
+        {
+            branch.is_requested = true;
+            cx.send(self.with, digest_request(branch.parent, branch.digits, is_retry));
         }
     }
 
     /// Retransmits all unanswered requests.
     pub(super) fn retry<A>(&mut self, cx: &mut StoreContext<'_, A>) {
-        self.parts.iter_mut().for_each(|part| part.is_requested = false);
-        self.request_parts(cx, true);
+        for branch in &mut self.branches {
+            branch.is_requested = false;
+        }
+        self.request_branches(cx, true);
         exchange_keys(cx, self.with, &self.keys);
-        // No record comes for a key that has expired or was refused.
+        // The peer sends no record for a key that has expired or that it refused, so request a list too.
         for key in self.keys.iter().take(MAX_RECHECKED) {
             if let Some((parent, digit)) = Prefix::of(key.short).split() {
                 cx.send(self.with, digest_request(parent, 1 << digit, false));
@@ -149,27 +173,31 @@ impl Sweep {
         }
     }
 
-    /// Handles digests of the peer. Returns whether they were requested.
+    /// Descends into the children whose digests differ. Returns `false` if the sweep did not expect these digests.
     pub(super) fn on_digests(&mut self, store: &Store, digests: &Digests) -> bool {
         let prefix = Prefix::new(digests.first.0, digests.digits);
         if !self.mark_described(prefix) {
             return false;
         }
         let ours = store.records.digests(prefix);
-        let differing = (0..16).filter(|&digit| {
-            let is_empty = ours[digit] == 0;
-            ours[digit].to_le_bytes() != digests.digests[digit] && !(self.is_handover && is_empty)
-        });
-        self.descend(prefix, differing.fold(0, |digits, digit| digits | 1 << digit));
+        let mut differing = 0;
+        for (digit, digest) in ours.into_iter().enumerate() {
+            // A hand-over only pushes, so it skips the subtrees that are empty here.
+            let is_skipped = self.is_handover && digest == 0;
+            if !is_skipped && digest.to_le_bytes() != digests.digests[digit] {
+                differing |= 1 << digit;
+            }
+        }
+        self.descend(prefix, differing);
         true
     }
 
-    /// Handles a list of the peer's versions. Returns `None` if it was not requested, or whether it is progress.
+    /// Handles a list of the peer's versions. Returns `None` if the sweep did not expect it.
     pub(super) fn on_list<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
         list: Sync<'_>,
-    ) -> Option<bool> {
+    ) -> Option<Progress> {
         let prefix = Prefix::of_range(list.first, list.last)?;
         if list.iter().nth(LIST_THRESHOLD).is_some() {
             return None;
@@ -177,29 +205,32 @@ impl Sweep {
         if let Ok(index) = self.find(list.first)
             && list.first == list.last
         {
+            // This is the list for a single key that `retry` requested.
             let Some(Difference { to_push, .. }) = self.compare(cx, list.first, list) else {
                 self.keys.remove(index);
-                return Some(true);
+                return Some(Progress::Advanced);
             };
             self.keys[index].to_push = self.keys[index].to_push.min(to_push);
-            return Some(false);
+            return Some(Progress::Unchanged);
         }
         if self.keys.len() >= MAX_KEYS {
-            self.part(prefix)?.0.is_requested = false;
-            return Some(false);
+            // Request the list again when the backlog has shrunk.
+            let (branch, _) = self.branch(prefix)?;
+            branch.is_requested = false;
+            return Some(Progress::Unchanged);
         }
         if !self.mark_described(prefix) {
             return None;
         }
         if !self.pushes && list.iter().next().is_none() {
-            return Some(true);
+            return Some(Progress::Advanced);
         }
         if cx.store.view().count(prefix) > MAX_LISTED {
-            self.descend(prefix, u16::MAX);
+            self.descend(prefix, ALL_CHILDREN);
         } else {
             self.exchange_differences(cx, list);
         }
-        Some(true)
+        Some(Progress::Advanced)
     }
 
     fn exchange_differences<A>(&mut self, cx: &mut StoreContext<'_, A>, list: Sync<'_>) {
@@ -217,7 +248,7 @@ impl Sweep {
         exchange_keys(cx, self.with, &found);
     }
 
-    /// Handles a record, after the store has. Returns whether that completes a key.
+    /// Handles a record from any member, after the store has merged it. Returns whether it completes a key.
     pub(super) fn on_record(
         &mut self,
         store: &Store,
@@ -232,14 +263,11 @@ impl Sweep {
         // A frame may have been in transit since before the list, so it can hold an older version than the peer has.
         let is_current = via == Via::Datagram
             || key.listed.is_none_or(|listed| {
-                store
-                    .records
-                    .slots_by_short(short)
-                    .any(|slot| store.records.slot(slot).version() == listed)
+                store.records.all_by_short(short).any(|stored| stored.version() == listed)
             });
         let is_answer =
             from == Some(self.with) && is_current && Some(version(record)) >= key.to_push;
-        if is_answer && matches!(record.value, Value::Absent(_)) {
+        if is_answer && !record.has_value() {
             key.offered.get_or_insert(version(record));
         }
         let is_exchanged = if store.knows(writer_id, record) {
@@ -254,7 +282,7 @@ impl Sweep {
         is_done
     }
 
-    /// Returns the difference between this node and a list of the peer in one short id, if it matters.
+    /// Compares the local records of one short id with the peer's list. Returns `None` if there is nothing to exchange.
     fn compare<A>(
         &self,
         cx: &StoreContext<'_, A>,
@@ -276,7 +304,8 @@ impl Sweep {
         };
         let is_listed = !theirs.is_empty();
         let is_wanted = is_listed && !self.is_handover;
-        (to_push.is_some() && (is_listed || self.pushes) || is_wanted).then_some(Difference {
+        let must_push = to_push.is_some() && (is_listed || self.pushes);
+        (must_push || is_wanted).then_some(Difference {
             short,
             to_push,
             listed: theirs.first().copied(),
@@ -284,8 +313,8 @@ impl Sweep {
         })
     }
 
-    /// Returns the version in a slot if the peer must get it from this node. Other owners look after their own keys,
-    /// and a peer refuses a tombstone that is about to expire.
+    /// Returns the version in a slot if this node must push it. Other owners push their own keys, and a peer would
+    /// refuse a tombstone that is about to expire.
     fn version_to_push<A>(&self, cx: &StoreContext<'_, A>, slot: u32) -> Option<Version> {
         let store = cx.store;
         let record = store.record(slot, NOT_A_RUMOR, cx.now)?;
@@ -305,23 +334,26 @@ impl Sweep {
 
     fn descend(&mut self, parent: Prefix, digits: u16) {
         if digits != 0 {
-            self.parts.push(Part { parent, digits, is_requested: false });
+            self.branches.push(Branch { parent, digits, is_requested: false });
         }
     }
 
-    /// Returns the part that waits for the description of a prefix, and the bit of that prefix.
-    fn part(&mut self, prefix: Prefix) -> Option<(&mut Part, u16)> {
+    /// Returns the branch in which a prefix is pending, and the prefix's bit in it.
+    fn branch(&mut self, prefix: Prefix) -> Option<(&mut Branch, u16)> {
         let (parent, digit) = prefix.split()?;
-        let part = self.parts.iter_mut().rev().find(|part| part.parent == parent)?;
-        (part.digits >> digit & 1 == 1).then_some((part, 1 << digit))
+        let branch = self.branches.iter_mut().rev().find(|branch| branch.parent == parent)?;
+        let bit = 1 << digit;
+        (branch.digits & bit != 0).then_some((branch, bit))
     }
 
-    /// Notes that the peer has described a prefix. Returns whether a part waited for that.
+    /// Checks off a prefix that the peer has described. Returns `false` if the description must be ignored.
     fn mark_described(&mut self, prefix: Prefix) -> bool {
-        let has_room = self.parts.len() < MAX_PARTS;
-        let Some((part, bit)) = self.part(prefix).filter(|_| has_room) else { return false };
-        part.digits &= !bit;
-        self.parts.retain(|part| part.digits != 0);
+        if self.branches.len() >= MAX_BRANCHES {
+            return false;
+        }
+        let Some((branch, bit)) = self.branch(prefix) else { return false };
+        branch.digits &= !bit;
+        self.branches.retain(|branch| branch.digits != 0);
         true
     }
 }
@@ -334,7 +366,7 @@ fn digest_request(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
     RepairDraft { set: Set::Keys, content: Content::Describe { parent, digits, is_padded } }
 }
 
-/// Pushes this node's versions of some keys, and then requests the peer's, which show that they have arrived.
+/// Pushes this node's records, and then requests the peer's. The replies double as acks for the push.
 fn exchange_keys<A>(cx: &mut StoreContext<'_, A>, with: NodeId, keys: &[Difference]) {
     let to_push = keys.iter().filter(|key| key.to_push.is_some());
     let to_push: ShortIds = to_push.map(|key| key.short).collect();

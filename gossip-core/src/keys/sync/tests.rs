@@ -1,7 +1,8 @@
-//! Rounds with peers that answer, but keep a sweep or a history from ending.
+//! Rounds with peers that reply, but keep a sweep or a history fetch from finishing.
 
 use alloc::collections::VecDeque;
 
+use super::sweep::Progress;
 use super::*;
 use crate::Scope;
 use crate::keys::message::HistoryPage;
@@ -15,11 +16,11 @@ use crate::wire::Items;
 use crate::wire::keys::HistoryPosition;
 
 /// Returns a node that has asked its only peer for its history.
-fn asking(config: Config) -> (World, Synchronizer) {
+fn fetching_history(config: Config) -> (World, Synchronizer) {
     let mut world = World::new(config, 1);
     let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
     sync.history.begin_if_due(&mut world.cx(), id(1), false);
-    assert!(sync.history.is_first());
+    assert!(sync.history.is_first_running());
     (world, sync)
 }
 
@@ -38,28 +39,29 @@ fn invented_digests() -> impl Iterator<Item = Digests> {
 }
 
 #[test]
-fn history_without_a_last_page_is_given_up() {
-    let (mut world, mut sync) = asking(Config::lan().with(|config| config.keys.max = 1_000));
+fn endless_history_fetch_is_abandoned() {
+    let (mut world, mut sync) =
+        fetching_history(Config::lan().with(|config| config.keys.max = 1_000));
     let history = &mut sync.history;
     let pages = (2..1_000).position(|version| {
         let next = HistoryPosition { version, ..HistoryPosition::FIRST };
         history.on_page(&mut world.cx(), id(1), &page(Some(next), &[]), true);
-        !history.is_first()
+        !history.is_first_running()
     });
     assert!(pages.is_some_and(|pages| pages >= 250), "{pages:?}");
 }
 
 #[test]
-fn history_of_a_peer_whose_sweep_never_ends_is_given_up() {
-    let (mut world, mut sync) = asking(Config::lan());
+fn history_fetch_is_abandoned_at_the_sweep_deadline() {
+    let (mut world, mut sync) = fetching_history(Config::lan());
     sync.history.on_page(&mut world.cx(), id(1), &page(None, &[0]), false);
     world.base.wait(1_000);
-    sync.begin_round(&world.cx());
+    sync.begin_round(world.base.now);
     sync.advance(&mut world.cx());
     sync.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
     sync.advance(&mut world.cx());
     for digests in invented_digests().take(600) {
-        assert!(sync.history.awaited_sweep().is_some());
+        assert!(sync.history.sweep_from().is_some());
         assert!(sync.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
         world.base.wait(100);
         sync.advance(&mut world.cx());
@@ -75,25 +77,25 @@ fn invented_digests_take_bounded_memory() {
     assert!(digests.filter(|digests| sweep.on_digests(&world.store, digests)).count() < 2_000);
 }
 
-/// Shows the sweep with a peer that it has no keys below the prefixes of these digits.
+/// Replies to the sweep with an empty list from `peer` for each top-level prefix in the mask `digits`.
 fn list_nothing(world: &mut World, sync: &mut Synchronizer, peer: u32, digits: u16) {
     for prefix in Prefix::ROOT.children(digits) {
         let (first, last) = prefix.range();
         let sweep = sync.sweep_with(Some(id(peer))).unwrap();
         let list = Sync { first, last, items: Items(&[]) };
-        assert_eq!(sweep.on_list(&mut world.cx(), list), Some(true));
+        assert_eq!(sweep.on_list(&mut world.cx(), list), Some(Progress::Advanced));
     }
 }
 
 #[test]
-fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer() {
+fn sweep_of_empty_peer_completes_without_a_bulk_push() {
     let mut world = World::new(Config::lan(), 3);
     let now = world.base.now;
     for key in 0..400_u16 {
         world.store.set(now, Scope::Shared, &key.to_le_bytes(), b"value", None).unwrap();
     }
     let mut sync = Synchronizer::new(now, &[0; 32]);
-    sync.begin_round(&world.cx());
+    sync.begin_round(now);
     sync.advance(&mut world.cx());
     for peer in 1..=3 {
         sync.round.as_mut().unwrap().on_ack(&world.cx(), id(peer), peer == 1);
@@ -106,14 +108,14 @@ fn peers_that_lack_many_keys_are_swept_to_the_end_without_a_second_bulk_transfer
         assert_eq!(sync.advance(&mut world.cx()), None);
         list_nothing(&mut world, &mut sync, peer, 0xff00);
         assert!(sync.state.is_stale());
-        assert_eq!(sync.advance(&mut world.cx()), Some(Step::Swept(id(peer))));
+        assert_eq!(sync.advance(&mut world.cx()), Some(RoundEvent::Swept(id(peer))));
     }
-    assert_eq!(sync.advance(&mut world.cx()), Some(Step::Finished));
+    assert_eq!(sync.advance(&mut world.cx()), Some(RoundEvent::Finished));
     assert!(!world.base.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
 }
 
 #[test]
-fn frame_with_an_older_version_than_the_listed_one_completes_no_key() {
+fn frame_older_than_the_listed_version_does_not_complete_a_key() {
     let mut world = World::new(Config::lan(), 1);
     let now = world.base.now;
     let slot = world.store.set(now, Scope::Shared, b"key", b"old", None).unwrap().unwrap().slot;

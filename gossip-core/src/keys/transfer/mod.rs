@@ -30,19 +30,20 @@
 //! If the first page fails, the node falls back to datagrams and lets peers push. Further passes back off with jitter,
 //! and each starts with a quarter of the width.
 
-mod request;
 #[cfg(test)]
 mod tests;
 
 use core::time::Duration;
 
 use crate::id::ShortId;
-use crate::transport::requests::Delivered;
+use crate::membership::context::Context;
+use crate::replica::Set;
+use crate::transport::requests::{Delivered, MAX_RETRIES, RequestKind};
 use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
-use crate::{Config, Instant, NodeId};
+use crate::{Address, Config, Instant, NodeId};
 
-/// Number of keys from which a pass transfers them better than datagrams or pushes.
+/// Minimum number of keys for which a pass is better than datagrams or pushes.
 pub(crate) const BULK_THRESHOLD: usize = 8;
 
 /// Number of short ids.
@@ -57,6 +58,9 @@ const MIN_REPLY: u64 = 32 << 10;
 
 /// Bytes per second that a pass must deliver to stay exclusive.
 const MIN_RATE: u64 = 16 << 10;
+
+/// Number of pages that fit into `requests.timeout`. The margin is for unevenly distributed keys.
+const PAGES_PER_TIMEOUT: u64 = 3;
 
 const MAX_BACKOFF: Backoff = Backoff::new(7);
 
@@ -76,7 +80,7 @@ pub(crate) struct Transfer {
 
 #[derive(Clone, Copy, Debug)]
 enum Stage {
-    /// No peer can start a pass before this time, so none can keep the node away from the others.
+    /// Peers cannot trigger a pass before `until`, so that no peer can monopolise this node.
     Cooldown {
         until: Instant,
     },
@@ -94,12 +98,13 @@ struct Pass {
     /// Another member with differing keys. It takes over after `turn_ends`, or when a page fails after a reply.
     successor: Option<NodeId>,
     turn_ends: Instant,
-    /// Number of short ids in the rest of the pass, and at most in its current page.
-    left: u64,
+    /// Number of short ids that the pass has yet to cover.
+    remaining: u64,
+    /// Maximum number of short ids in the current page.
     width: u64,
     /// When the current page was requested, and when it is overdue.
     requested_at: Instant,
-    due: Instant,
+    overdue_at: Instant,
     has_reply: bool,
     /// Whether this node is known to lack keys. Otherwise the pass may only find that the source lacks some.
     lacks_keys: bool,
@@ -125,7 +130,7 @@ impl Transfer {
         }
     }
 
-    /// Notes a key or a page that anti-entropy has brought from another zone.
+    /// Extends the import after anti-entropy has delivered a key or a page from another zone.
     pub(crate) fn on_imported(&mut self, now: Instant, config: &Config) {
         match self.stage {
             Stage::Running(_) => self.importing_until = now + config.requests.timeout,
@@ -151,7 +156,7 @@ impl Transfer {
     /// Returns the source of the pass, if that is exclusive.
     pub(crate) fn exclusive_source(&self, now: Instant) -> Option<NodeId> {
         let Stage::Running(pass) = &self.stage else { return None };
-        (pass.lacks_keys && now < pass.due).then_some(pass.source)
+        (pass.lacks_keys && now < pass.overdue_at).then_some(pass.source)
     }
 
     /// Returns whether a peer may cause a pass to begin.
@@ -163,9 +168,40 @@ impl Transfer {
     pub(crate) fn can_pull(&self, now: Instant) -> bool {
         match self.stage {
             Stage::Cooldown { .. } => true,
-            Stage::Running(pass) => pass.has_reply || now < pass.due,
+            Stage::Running(pass) => pass.has_reply || now < pass.overdue_at,
             Stage::Failed { until } => until <= now,
         }
+    }
+
+    /// Starts a pass and requests its first page. Returns `false` during a backoff, or if the request fails. With
+    /// `lacks_keys`, the pass is exclusive from the start.
+    pub(crate) fn pull<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        source: NodeId,
+        lacks_keys: bool,
+    ) -> bool {
+        if cx.now < self.retry_at {
+            return false;
+        }
+        self.begin(cx.now, cx.config, source, lacks_keys);
+        self.request_page(cx, MAX_RETRIES)
+    }
+
+    /// Requests the current page, if there is one. Returns whether it is in flight.
+    pub(crate) fn request_page<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        retries_left: u8,
+    ) -> bool {
+        while let Some(Page { source, first, last }) = self.page() {
+            let kind = RequestKind::Sync { set: Set::Keys, first, last, next: None, retries_left };
+            if cx.request(source, kind) {
+                return true;
+            }
+            self.on_failure(cx.now, cx.config);
+        }
+        false
     }
 
     /// Begins a pass. After a failure it is not exclusive before its first reply.
@@ -174,23 +210,27 @@ impl Transfer {
             source,
             successor: None,
             turn_ends: now + config.requests.timeout,
-            left: ID_SPACE,
+            remaining: ID_SPACE,
             width: FIRST_WIDTH / u64::from(self.backoff.factor().pow(2)),
             requested_at: now,
-            due: if self.can_pull(now) { now + page_timeout(config, MIN_REPLY) } else { now },
+            overdue_at: if self.can_pull(now) {
+                now + page_timeout(config, MIN_REPLY)
+            } else {
+                now
+            },
             has_reply: false,
             lacks_keys,
         });
     }
 
-    /// Notes that this node lacks many keys.
+    /// Makes the running pass exclusive, because this node turns out to lack many keys.
     pub(crate) fn on_missing_keys(&mut self) {
         if let Stage::Running(pass) = &mut self.stage {
             pass.lacks_keys = true;
         }
     }
 
-    /// Notes a member whose keys differ from those of this node.
+    /// Remembers a member whose keys differ as the next source.
     pub(crate) fn on_difference(&mut self, with: NodeId) {
         if let Stage::Running(pass) = &mut self.stage
             && pass.source != with
@@ -199,7 +239,7 @@ impl Transfer {
         }
     }
 
-    /// Moves on after a reply. If the page is unfinished, the next one begins at `rest`.
+    /// Moves to the next page. If the reply was truncated, that page starts at `rest`.
     pub(crate) fn on_reply(
         &mut self,
         now: Instant,
@@ -212,16 +252,17 @@ impl Transfer {
         let done = rest.map_or(width, |rest| u64::from(rest.0 - self.cursor.0));
         self.backoff = Backoff::NONE;
         self.advance(done);
-        pass.left -= done;
+        pass.remaining -= done;
         pass.adapt(now, config, reply, if done == 0 { width } else { done });
-        if pass.left == 0 {
+        if pass.remaining == 0 {
             return self.begin_cooldown(now, config);
         }
         if pass.turn_ends <= now
             && let Some(successor) = pass.successor.take()
         {
             // The next pass finds what the former source has left out.
-            (pass.source, pass.turn_ends) = (successor, now + config.requests.timeout);
+            pass.source = successor;
+            pass.turn_ends = now + config.requests.timeout;
         }
         self.stage = Stage::Running(pass);
     }
@@ -259,25 +300,25 @@ impl Transfer {
 impl Pass {
     /// Returns the width of the page that begins at `first`. No page wraps around.
     fn width_from(&self, first: ShortId) -> u64 {
-        self.width.min(self.left).min(ID_SPACE - u64::from(first.0))
+        debug_assert!(self.width > 0 && self.remaining > 0, "a running pass has a non-empty page");
+        self.width.min(self.remaining).min(ID_SPACE - u64::from(first.0))
     }
 
-    /// Sizes the next page so that it takes a third of the timeout, given the reply to a page of `width`. The margin
-    /// is for keys that are unevenly spread.
+    /// Sizes the next page from the throughput of the last one, which covered `width` short ids.
     fn adapt(&mut self, now: Instant, config: &Config, reply: Delivered, width: u64) {
         let bytes = reply.bytes.max(1) as u64;
-        let took = now.saturating_duration_since(self.requested_at).as_micros().max(1) as u64;
-        let target = config.requests.timeout.as_micros() as u64 / 3;
-        let expected = (bytes * target / took).max(MIN_REPLY).min(bytes * MAX_GROWTH);
+        let elapsed = now.saturating_duration_since(self.requested_at).as_micros().max(1) as u64;
+        let target = config.requests.timeout.as_micros() as u64 / PAGES_PER_TIMEOUT;
+        let expected = (bytes * target / elapsed).max(MIN_REPLY).min(bytes * MAX_GROWTH);
         self.width = (width * expected / bytes).clamp(1, ID_SPACE);
         self.requested_at = now;
-        self.due = now + page_timeout(config, if reply.is_progress { expected } else { 0 });
+        self.overdue_at = now + page_timeout(config, if reply.is_progress { expected } else { 0 });
         self.has_reply = true;
         self.lacks_keys |= reply.is_progress;
     }
 }
 
-/// Returns the time after which a page is overdue whose reply should have this many bytes.
+/// Returns the time after which a page with an expected reply of `bytes` is overdue.
 fn page_timeout(config: &Config, bytes: u64) -> Duration {
     config.detector.probe_interval + Duration::from_millis(bytes.max(MIN_REPLY) * 1_000 / MIN_RATE)
 }

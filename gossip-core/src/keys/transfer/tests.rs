@@ -28,8 +28,8 @@ impl Running {
         u64::from(self.page().last.0 - self.page().first.0) + 1
     }
 
-    fn reply(&mut self, took: Duration, bytes: usize) {
-        self.now = self.now + took;
+    fn reply(&mut self, elapsed: Duration, bytes: usize) {
+        self.now = self.now + elapsed;
         self.transfer.on_reply(self.now, &CONFIG, Delivered { bytes, is_progress: true }, None);
     }
 
@@ -65,14 +65,14 @@ fn pages_aim_at_a_third_of_the_timeout() {
 }
 
 #[test]
-fn slow_small_reply_shrinks_no_page() {
+fn slow_small_reply_does_not_shrink_pages() {
     let mut running = Running::new(true);
     running.reply(9 * SECOND, MIN_REPLY as usize);
     assert_eq!(running.width(), FIRST_WIDTH);
 }
 
 #[test]
-fn unfinished_page_resumes_at_its_rest() {
+fn truncated_page_resumes_where_the_reply_stopped() {
     for rest in [ShortId(0), ShortId(1_000)] {
         let mut running = Running::new(true);
         let reply = Delivered { bytes: 1 << 20, is_progress: true };
@@ -105,7 +105,7 @@ fn successor_takes_over_after_a_turn_and_ends_the_pass() {
 }
 
 #[test]
-fn no_peer_starts_passes_back_to_back() {
+fn cooldown_separates_passes() {
     let mut running = Running::new(true);
     running.finish();
     assert!(!running.transfer.may_begin(running.now));
@@ -124,7 +124,7 @@ fn failed_page_is_narrowed_and_then_skipped() {
 
     running.transfer.begin(running.now, &CONFIG, id(2), true);
     assert_eq!(running.page().first.0, first.0 + FIRST_WIDTH as u32);
-    assert!(!running.is_exclusive_after(Duration::ZERO), "streams are in doubt");
+    assert!(!running.is_exclusive_after(Duration::ZERO), "streams may be blocked");
     assert_eq!(running.width(), FIRST_WIDTH / 4);
 }
 

@@ -14,13 +14,18 @@ use crate::membership::dormant::Timer;
 use crate::membership::gateway::{Gateway, Route};
 use crate::transport::draft::KeysDraft;
 use crate::transport::requests::{Delivered, RequestKind};
+use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
 use crate::wire::keys::{Import, PieceWant, ValuePosition};
 use crate::{Address, Instant, NodeId, time};
 
-/// Number of members whose state is kept, of requests in flight, and of incomplete values in memory.
+/// Maximum number of sources whose congestion state is kept.
 const MAX_PEERS: usize = 32;
+
+/// Maximum number of requests in flight, to all sources together.
 const MAX_REQUESTS: usize = 2;
+
+/// Maximum number of partly downloaded values in memory.
 const MAX_STARTED: usize = 4;
 
 /// Number of failures in a row after which a member's offers are dropped. The bytes that have arrived stay.
@@ -36,7 +41,7 @@ const MIN_PROGRESS: usize = 64;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Outcome {
     Progress,
-    /// The member serves too many others.
+    /// The source has no free upload slot.
     Refused,
     /// The member has nothing that this node lacks.
     Obsolete,
@@ -54,6 +59,7 @@ pub(crate) struct Downloads {
     pub(crate) gateway: Gateway,
     /// The value for which this node polls the gateway.
     polled_key: Option<ShortId>,
+    /// Until when downloads use datagrams instead of streams.
     datagrams_until: Instant,
     due: Option<Instant>,
 }
@@ -99,7 +105,7 @@ impl Downloads {
         self.wanted.iter().any(|wanted| wanted.is_remote() && !wanted.is_rumor())
     }
 
-    /// Notes that a member has the value of a record.
+    /// Queues a value for download, or adds `from` to its sources.
     pub(crate) fn on_offer<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -109,7 +115,7 @@ impl Downloads {
     ) {
         let index = self.position(key).unwrap_or(self.wanted.len());
         if index == self.wanted.len() {
-            // One member may take half of the room.
+            // A single source may fill at most half of the queue.
             let max = cx.config.queues.max_pending;
             if index == max || self.offered_by(from).count() >= max / 2 {
                 return;
@@ -128,7 +134,7 @@ impl Downloads {
         });
     }
 
-    /// Drops the offers that a whole record makes obsolete. Returns the age of their rumour.
+    /// Drops the offers that a complete record makes obsolete. Returns their rumour's round.
     pub(crate) fn on_record(&mut self, key: ShortId, stamp: u64) -> Option<u8> {
         let index = self.position(key)?;
         let wanted = &mut self.wanted[index];
@@ -242,8 +248,9 @@ impl Downloads {
             } else if (is_stalled && wanted.on_stall())
                 || (outcome == Outcome::Failed && !wanted.is_pinned())
             {
+                // Fail over to any other source, even if it has another version.
                 wanted.offers.rotate_left(1);
-                wanted.restarts = 0;
+                wanted.part_scale = Backoff::NONE;
             } else if (outcome == Outcome::Refused || slice_bytes.is_some()) && !wanted.is_pinned()
             {
                 wanted.switch_source();
@@ -284,8 +291,10 @@ impl Downloads {
                 if peer.ready_at <= cx.now {
                     self.send_request(cx, index);
                 }
-                let ready_at = Some(self.peers[index].ready_at).filter(|at| *at > cx.now);
-                self.due = time::earliest([self.due, ready_at]);
+                let ready_at = self.peers[index].ready_at;
+                if ready_at > cx.now {
+                    self.due = time::earliest([self.due, Some(ready_at)]);
+                }
             }
             self.due = time::earliest([self.due, deadline(&self.peers[index])]);
         }
@@ -313,7 +322,7 @@ impl Downloads {
         }
     }
 
-    /// Adds a member if there is room, or if the least recently used one is idle.
+    /// Adds a source. If the list is full, evicts the least recently used idle source, or else does nothing.
     fn add_peer(&mut self, peer: Peer) {
         if self.peers.iter().any(|known| known.id == peer.id) {
             return;
@@ -347,10 +356,12 @@ impl Downloads {
         self.polled_key.is_none()
     }
 
-    /// Requests whole values from a peer, or else a part of one.
+    /// Sends a source its next request: for a batch of whole values, for one part on a stream, or for one part by
+    /// datagram.
     fn send_request<A: Address>(&mut self, cx: &mut Context<'_, A>, index: usize) {
         let has_room = self.make_room();
         let peer = &self.peers[index];
+        debug_assert!(peer.request.is_none(), "a source has at most one request in flight");
         let has_streams = cx.config.requests.enabled && self.datagrams_until <= cx.now;
         let has_parts = cx.table.supports_parts(&peer.id);
         let is_whole = |wanted: &Wanted| {
@@ -361,6 +372,7 @@ impl Downloads {
             .filter(|wanted| has_room || wanted.is_started() || is_whole(wanted));
         let overtakes =
             |wanted: &Wanted| peer.prefers_rumors && wanted.is_rumor() && !wanted.is_large();
+        // Small rumours come first if it is their turn, then started values, then the oldest.
         let Some(next) = possible.min_by_key(|wanted| (!overtakes(wanted), !wanted.is_started()))
         else {
             return;
@@ -378,18 +390,17 @@ impl Downloads {
         let gap = next.partial.gap().unwrap_or(usize::MAX);
         let at = ValuePosition { of: next.key, first: request.offset as u32 };
         let is_sent = if is_whole(next) {
-            for wanted in
-                self.offered_by(peer.id).filter(|wanted| wanted.key != next.key && is_whole(wanted))
-            {
-                if request.len + wanted.offers[0].len <= peer.part {
-                    request.len += wanted.offers[0].len;
+            for wanted in self.offered_by(peer.id) {
+                let total = request.len + wanted.offers[0].len;
+                if wanted.key != next.key && is_whole(wanted) && total <= peer.part {
+                    request.len = total;
                     request.keys.push(wanted.key);
                 }
             }
             cx.request(peer.id, RequestKind::Fetch(request.keys.clone()))
         } else if has_streams && has_parts {
-            request.len =
-                peer.part.saturating_mul(1 << next.restarts).min(cx.config.requests.max_frame);
+            let scale = next.part_scale.factor() as usize;
+            request.len = peer.part.saturating_mul(scale).min(cx.config.requests.max_frame);
             cx.request(peer.id, RequestKind::Part(PieceWant { at, len: Some(request.len as u32) }))
         } else {
             if has_parts {
@@ -418,15 +429,18 @@ impl Downloads {
         if self.wanted.iter().filter(|wanted| wanted.is_started()).count() < MAX_STARTED {
             return true;
         }
-        let orphan = self.wanted.iter().position(|wanted| wanted.offers.is_empty());
-        orphan.map(|index| self.wanted.remove(index)).is_some()
+        let Some(orphan) = self.wanted.iter().position(|wanted| wanted.offers.is_empty()) else {
+            return false;
+        };
+        self.wanted.remove(orphan);
+        true
     }
 
     fn position(&self, key: ShortId) -> Option<usize> {
         self.wanted.iter().position(|wanted| wanted.key == key)
     }
 
-    /// Iterates over the values whose current source is a member.
+    /// Iterates over the values whose current source is `member`.
     fn offered_by(&self, member: NodeId) -> impl Iterator<Item = &Wanted> {
         self.wanted.iter().filter(move |wanted| wanted.is_from(member))
     }

@@ -1,10 +1,11 @@
-//! Messages about large values.
+//! Handlers for offers, piece requests and pieces.
 
-use super::upload::longest;
+use super::upload::slot_of_longest;
 use super::{FIRST_PART, MAX_PIECES};
 use crate::Address;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
+use crate::keys::command::fits_on_wire;
 use crate::keys::message::{KeyRecord, Piece, Value};
 use crate::membership::Membership;
 use crate::replica::Entry;
@@ -25,7 +26,7 @@ impl ReplicatedKeys {
         let Some(from) = source.proven_member() else { return };
         let is_in_pages =
             record.value.len() <= FIRST_PART || !base.state.table.supports_parts(&from);
-        if record.round == NOT_A_RUMOR && is_in_pages && self.leaves_to_transfer(base, from) {
+        if record.round == NOT_A_RUMOR && is_in_pages && self.defer_to_transfer(base, from) {
             return;
         }
         self.downloads.on_offer(&base.cx(), from, key, record);
@@ -40,7 +41,7 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let Some(member) = source.member else { return };
-        let Some(slot) = longest(&self.store, want.at.of) else { return };
+        let Some(slot) = slot_of_longest(&self.store, want.at.of) else { return };
         if source.via != Via::Request && !source.is_verified {
             return;
         }
@@ -72,17 +73,17 @@ impl ReplicatedKeys {
         if piece.bytes.is_empty() {
             self.on_signed_key(base, &record, || None, source, reply);
         }
-        if self.max_value(base, record.key.len()).is_none_or(|limit| record.value.len() > limit) {
+        if !fits_on_wire(base, record.key, record.value.len()) {
             return;
         }
-        let records = &self.store.records;
-        let slot =
-            records.slots_by_short(at.of).find(|&slot| records.slot(slot).key() == record.key);
-        if let Some(held) = slot.map(|slot| records.slot(slot)) {
-            if held.stamp > record.stamp || piece.version == Some(held.version().to_le_bytes()) {
+        let stored =
+            self.store.records.all_by_short(at.of).find(|stored| stored.key() == record.key);
+        if let Some(stored) = stored {
+            if stored.stamp > record.stamp || piece.version == Some(stored.version().to_le_bytes())
+            {
                 return;
             }
-            if held.stamp == record.stamp && piece.bytes.is_empty() {
+            if stored.stamp == record.stamp && piece.bytes.is_empty() {
                 // Only the values can order these two records.
                 self.on_offer(base, at.of, &record, source);
             }

@@ -1,7 +1,8 @@
 //! Transfer of values that do not fit into a datagram.
 //!
 //! Rumours and anti-entropy only *offer* such a value, as a record without it. The receiver downloads it, because only
-//! the receiver knows what is already in transit.
+//! the receiver knows what is already in transit. It requests one byte range, a *part*, at a time. The part arrives in
+//! one *piece* on a stream, or in up to 16 pieces by datagram.
 //!
 //! - [`download`] decides what to request, and from whom. Across zones, only the gateway downloads.
 //! - [`peer`] sizes each request so that it finishes well before its timeout, and backs off after failures.

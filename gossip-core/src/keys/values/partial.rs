@@ -10,13 +10,14 @@ use crate::keys::store::sequence::KeyWriter;
 /// Number of pieces that may wait behind a gap.
 const MAX_REORDERED: usize = 2 * MAX_PIECES as usize;
 
-/// What all pieces of one value have in common.
+/// Identifies the version of a value, so that pieces of different versions are never mixed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     writer: KeyWriter,
     stamp: u64,
     len: usize,
-    /// Two values can have the same stamp. Pieces without a hash must therefore come from one member.
+    /// The sync version, because two values can have the same stamp. Older releases omit it, so `Err` holds the sender
+    /// instead, and all pieces must come from that member.
     hash: Result<[u8; 4], NodeId>,
 }
 
@@ -64,6 +65,7 @@ impl Partial {
     }
 
     fn append(&mut self, offset: usize, bytes: &[u8]) {
+        debug_assert!(offset <= self.prefix.len(), "the prefix has no gaps");
         let new = bytes.get(self.prefix.len() - offset..).unwrap_or_default();
         self.prefix.extend_from_slice(new);
     }

@@ -51,7 +51,7 @@ impl Request {
         if piece.at.first as usize + len >= end
             && let Some(deadline) = &mut self.deadline
         {
-            // The pieces before the last one are lost, unless they are only reordered.
+            // The last piece has arrived, so missing pieces are lost or reordered. Wait only briefly for them.
             *deadline = (*deadline).min(now + now.saturating_duration_since(self.sent_at) / 2);
         }
         end
@@ -91,8 +91,9 @@ pub(super) struct Peer {
     pub(super) prefers_rumors: bool,
     /// Number of requests in a row that failed or were refused.
     pub(super) failures: u8,
-    /// Bytes to request at a time: on a stream, and by datagram.
+    /// Bytes per request on a stream.
     pub(super) part: usize,
+    /// Bytes per request by datagram: the congestion window.
     pub(super) window: usize,
     /// The retransmission timeout for datagrams.
     pub(super) timeout: Duration,
@@ -114,21 +115,21 @@ impl Peer {
     }
 
     /// Sizes the next part, given the time that a reply of `bytes` took.
-    pub(super) fn on_reply(&mut self, config: &Config, bytes: usize, took: Duration) {
+    pub(super) fn on_reply(&mut self, config: &Config, bytes: usize, elapsed: Duration) {
         let target = config.requests.timeout / PARTS_PER_TIMEOUT;
         let fitting = (bytes as u64).saturating_mul(target.as_micros() as u64)
-            / (took.as_micros() as u64).max(1);
+            / (elapsed.as_micros() as u64).max(1);
         let limit = bytes.saturating_mul(MAX_GROWTH).min(config.requests.max_frame);
-        // A short reply in good time shows the latency, and no limit on the bandwidth.
-        let floor = if took < target { self.part } else { MIN_PART };
+        // A small, timely reply measures latency and not bandwidth, so it must not shrink the part.
+        let floor = if elapsed < target { self.part } else { MIN_PART };
         self.part = (fitting.min(limit as u64) as usize).max(floor);
     }
 
     /// Adapts the congestion window (AIMD) and the timeout after a part by datagram. A long queue counts as a loss.
-    pub(super) fn on_datagrams(&mut self, config: &Config, has_loss: bool, took: Duration) {
-        let timeout = (took * 3 / 2).max(self.timeout * 3 / 4);
+    pub(super) fn on_datagrams(&mut self, config: &Config, has_loss: bool, elapsed: Duration) {
+        let timeout = (elapsed * 3 / 2).max(self.timeout * 3 / 4);
         self.timeout = timeout.min(config.requests.timeout / 2).max(config.detector.probe_timeout);
-        let is_congested = has_loss || took > config.requests.timeout / PARTS_PER_TIMEOUT;
+        let is_congested = has_loss || elapsed > config.requests.timeout / PARTS_PER_TIMEOUT;
         let window = if is_congested { self.window / 2 } else { self.window + MIN_WINDOW };
         self.window = window.min(config.datagram_budget * usize::from(MAX_PIECES)).max(MIN_WINDOW);
     }

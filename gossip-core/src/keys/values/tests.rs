@@ -14,8 +14,8 @@ use crate::{Config, NodeId, Scope};
 
 const KEY: ShortId = ShortId(1);
 
-/// Downloads by datagram from members 1 and 2, which answer each request with `len` bytes after 400 ms. Member 2 offers
-/// a version that is `newer` by so much. Returns the member and the offset of each request.
+/// Downloads by datagram from members 1 and 2, which answer each request with `len` bytes after 400 ms. Member 2's
+/// stamp is greater by `newer`. Returns the member and the offset of each request.
 fn requests(len: usize, newer: u64) -> Vec<(NodeId, u32)> {
     let mut world = World::new(Config::lan().with(|it| it.requests.enabled = false), 2);
     let World { base, store } = &mut world;
@@ -57,7 +57,7 @@ fn another_source_resumes_after_a_time_slice() {
 }
 
 #[test]
-fn only_a_trickling_source_loses_a_download_to_another_version() {
+fn download_switches_versions_only_if_its_source_stalls() {
     assert!(requests(20_000, 1).iter().all(|(to, _)| *to == id(1)));
     assert!(requests(100, 1).iter().any(|(to, _)| *to == id(2)));
 }

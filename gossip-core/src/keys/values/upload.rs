@@ -27,7 +27,8 @@ impl Uploads {
             return true;
         }
         if self.0.len() == MAX_UPLOADS {
-            if now < self.0[0].1 {
+            let (_, oldest_slice_end) = self.0[0];
+            if now < oldest_slice_end {
                 return false;
             }
             self.0.remove(0);
@@ -41,17 +42,18 @@ impl Uploads {
     }
 }
 
-/// Removes the keys from a page that its receiver downloads separately, and returns them.
+/// Removes the keys with large values from a transfer page, and returns them to be offered instead.
 ///
-/// A download cannot tell keys with the same short id apart, and an owner needs a whole record to refute it.
+/// Two kinds stay in the page: keys that share a short id, which a download cannot tell apart, and the receiver's own
+/// keys, which it needs whole to refute them.
 pub(crate) fn take_large(store: &Store, page: &mut ShortIds, receiver: NodeId) -> ShortIds {
     let mut large = ShortIds::new();
     page.retain(|&mut key| {
-        let Some(slot) = longest(store, key) else { return true };
-        let held = store.records.slot(slot);
-        let is_large = held.value().len() > FIRST_PART
+        let Some(slot) = slot_of_longest(store, key) else { return true };
+        let stored = store.records.slot(slot);
+        let is_large = stored.value().len() > FIRST_PART
             && store.records.count_by_short(key) == 1
-            && store.owner(held) != Some(receiver);
+            && store.owner(stored) != Some(receiver);
         if is_large {
             large.push(key);
         }
@@ -61,7 +63,7 @@ pub(crate) fn take_large(store: &Store, page: &mut ShortIds, receiver: NodeId) -
 }
 
 /// Returns the slot of the longest value with a short id.
-pub(super) fn longest(store: &Store, key: ShortId) -> Option<u32> {
+pub(super) fn slot_of_longest(store: &Store, key: ShortId) -> Option<u32> {
     store.records.slots_by_short(key).max_by_key(|&slot| store.records.slot(slot).value().len())
 }
 
@@ -82,14 +84,14 @@ pub(crate) fn write_piece<A>(
     end: u32,
     writer: &mut Writer<'_>,
 ) -> bool {
-    let Some(slot) = longest(cx.store, next.of) else { return false };
+    let Some(slot) = slot_of_longest(cx.store, next.of) else { return false };
     let Some(record) = cx.store.record(slot, NOT_A_RUMOR, cx.now) else { return false };
     if record.deleted {
         cx.store.view().write(writer, slot, NOT_A_RUMOR, cx.now);
         return false;
     }
-    let held = cx.store.records.slot(slot);
-    let value = held.value();
+    let stored = cx.store.records.slot(slot);
+    let value = stored.value();
     let wanted = end.saturating_sub(next.first) as usize;
     if next.first as usize >= value.len() {
         // The value has changed since the first piece, so the receiver restarts.
@@ -97,14 +99,14 @@ pub(crate) fn write_piece<A>(
     }
     let rest = &value[next.first as usize..];
     let rest = &rest[..wanted.min(rest.len())];
-    let overhead = HEADER + Piece::OVERHEAD + record.key.len() + held.signature().len();
+    let overhead = HEADER + Piece::OVERHEAD + record.key.len() + stored.signature().len();
     let len = writer.room().saturating_sub(overhead).min(rest.len());
     let piece = Piece {
         at: *next,
         bytes: &rest[..len],
         record: KeyRecord { value: Value::Absent(value.len() as u32), ..record },
-        signature: held.signature(),
-        version: Some(held.version().to_le_bytes()),
+        signature: stored.signature(),
+        version: Some(stored.version().to_le_bytes()),
     };
     next.first += len as u32;
     writer.put(PIECE, &piece) && 0 < len && len < rest.len()
@@ -116,7 +118,7 @@ mod tests {
     use crate::membership::testing::id;
 
     #[test]
-    fn slots_are_few_and_a_slow_member_loses_its_own() {
+    fn upload_slot_is_reassigned_after_its_time_slice() {
         let config = Config::lan();
         let mut uploads = Uploads::default();
         let mut admit = |seconds: u64, member| {
@@ -125,7 +127,7 @@ mod tests {
         assert!(admit(0, 1));
         assert!((1..=4).all(|member| admit(4, member)));
         assert!(!admit(4, 5));
-        assert!(admit(6, 1), "nobody else has asked");
+        assert!(admit(6, 1), "an expired slot is kept until another member needs it");
         assert!(admit(6, 5));
         assert!(!admit(6, 1));
     }

@@ -8,13 +8,13 @@ use super::partial::{Identity, Partial};
 use crate::NodeId;
 use crate::id::ShortId;
 use crate::keys::message::Piece;
+use crate::util::backoff::Backoff;
 use crate::wire::NOT_A_RUMOR;
 
 /// Number of members that a node remembers for each value.
 const MAX_OFFERS: usize = 4;
 
-/// Number of times that the parts of a changing value double in size.
-const MAX_RESTARTS: u8 = 5;
+const MAX_PART_SCALE: Backoff = Backoff::new(5);
 
 /// A member's version of a value.
 #[derive(Clone, Copy, Debug)]
@@ -35,8 +35,8 @@ pub(super) struct Wanted {
     pub(super) offers: Vec<Offer>,
     identity: Option<Identity>,
     pub(super) partial: Partial,
-    /// How often the value has changed during the download. Each time doubles the parts, until one holds all of it.
-    pub(super) restarts: u8,
+    /// Doubles the part size each time the value changes during the download, until one part holds all of it.
+    pub(super) part_scale: Backoff,
     /// Number of time slices with almost no progress.
     stalls: u32,
 }
@@ -49,7 +49,7 @@ impl Wanted {
             offers: Vec::new(),
             identity: None,
             partial: Partial::default(),
-            restarts: 0,
+            part_scale: Backoff::NONE,
             stalls: 0,
         }
     }
@@ -75,7 +75,7 @@ impl Wanted {
         self.round != NOT_A_RUMOR
     }
 
-    /// Returns whether another source would discard the bytes so far, because older releases do not identify them.
+    /// Returns whether switching sources could discard the received bytes, because older releases send no sync version.
     pub(super) fn is_pinned(&self) -> bool {
         self.is_started() && self.offers.iter().any(|offer| !offer.supports_parts)
     }
@@ -87,7 +87,7 @@ impl Wanted {
         self.stalls.is_power_of_two()
     }
 
-    /// Discards the bytes so far.
+    /// Discards the received bytes.
     pub(super) fn clear(&mut self) {
         self.identity = None;
         self.partial = Partial::default();
@@ -100,7 +100,8 @@ impl Wanted {
             return;
         }
         let is_first = self.offers.is_empty() || (self.is_remote() && !offer.is_remote);
-        self.offers.insert(usize::from(!is_first), offer);
+        let index = if is_first { 0 } else { 1 };
+        self.offers.insert(index, offer);
         self.offers.truncate(MAX_OFFERS);
     }
 
@@ -108,7 +109,7 @@ impl Wanted {
     pub(super) fn switch_source(&mut self) {
         let current = self.offers[0];
         let fits =
-            |offer: &Offer| offer.stamp == current.stamp && offer.is_remote <= current.is_remote;
+            |offer: &Offer| offer.stamp == current.stamp && (current.is_remote || !offer.is_remote);
         if let Some(index) = self.offers[1..].iter().position(fits) {
             self.offers.rotate_left(index + 1);
         }
@@ -119,7 +120,7 @@ impl Wanted {
         let identity = Identity::of(piece, from);
         if self.identity.replace(identity).is_some_and(|known| known != identity) {
             self.partial = Partial::default();
-            self.restarts = (self.restarts + 1).min(MAX_RESTARTS);
+            self.part_scale.increase(MAX_PART_SCALE);
         }
         self.partial.add(piece.at.first as usize, piece.bytes);
         if self.partial.prefix.len() < piece.record.value.len() {
