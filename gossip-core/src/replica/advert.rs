@@ -2,7 +2,7 @@
 
 use crate::id::ShortId;
 
-/// The name of one version of a record.
+/// Identifies one version of a record, so that a peer can request it if its own differs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Advert {
     pub(crate) short: ShortId,

@@ -1,10 +1,10 @@
-//! Prefixes of short ids, digit by digit.
+//! Prefixes of short ids, which name the nodes of the trie.
 
 use smallvec::SmallVec;
 
 use crate::id::ShortId;
 
-/// Number of digits of a short id.
+/// Number of hexadecimal digits in a short id.
 pub(crate) const DIGITS: u8 = 8;
 
 /// The first digits of a short id.
@@ -15,14 +15,14 @@ pub(crate) struct Prefix {
     digits: u8,
 }
 
-/// A list of prefixes. Tables that differ little differ in one or two parts, which need no heap.
+/// A list of prefixes. Nearly equal sets differ in one or two subtrees, which needs no allocation.
 pub(crate) type Prefixes = SmallVec<[Prefix; 2]>;
 
 impl Prefix {
     /// The prefix of every short id.
     pub(crate) const ROOT: Self = Self { first: 0, digits: 0 };
 
-    /// Returns the first `digits` digits of `first`, at most all of them.
+    /// Returns the first `digits` digits of `first`. The count is capped at [`DIGITS`].
     pub(crate) fn new(first: u32, digits: u8) -> Self {
         let digits = digits.min(DIGITS);
         Self { first: first & !suffix_mask(digits), digits }

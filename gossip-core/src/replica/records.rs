@@ -9,7 +9,7 @@ use super::trie::Trie;
 use super::{Advert, Prefix};
 use crate::id::ShortId;
 
-/// A record, as its set sees it.
+/// A record that [`Records`] can store.
 pub(crate) trait Entry {
     fn short(&self) -> ShortId;
 
@@ -18,10 +18,10 @@ pub(crate) trait Entry {
 
     fn set_share(&mut self, share: u64);
 
-    /// Returns whether the record takes no part in comparisons with peers.
+    /// Returns whether the record is hidden from peers. All other records are *visible*.
     fn is_expired(&self) -> bool;
 
-    /// Returns the version of the record in a comparison.
+    /// Returns the sync version, a hash that anti-entropy compares for equality.
     fn version(&self) -> u32 {
         self.fingerprint_share() as u32
     }
@@ -32,12 +32,10 @@ pub(crate) trait Entry {
 #[derive(Clone, Debug)]
 pub(crate) struct Records<E> {
     slots: Vec<Option<E>>,
-    /// The adverts of the records in the slots. They are stored apart, because callers read the
-    /// adverts of dozens of records at a time and nothing else of each. It stays empty in a set that
-    /// derives its adverts from the shares.
+    /// The advert of each slot. Callers read dozens at a time, so a separate array saves cache misses. It stays empty
+    /// in a set that derives its adverts from the shares.
     adverts: Vec<Option<[u8; Advert::SIZE]>>,
     free: Vec<u32>,
-    /// The order of the slots by short id, and the fingerprints of the set and its parts.
     trie: Trie,
     capacity: usize,
     /// Set if the set refused a record since it last had room.
@@ -65,18 +63,17 @@ impl<E: Entry> Records<E> {
         self.len() >= self.capacity
     }
 
-    /// Returns whether more than half of the room is taken.
+    /// Returns whether the set is more than half full.
     pub(crate) fn is_crowded(&self) -> bool {
         2 * self.len() > self.capacity
     }
 
-    /// Returns whether the set refused a record for lack of room. It then stays different from those
-    /// of other nodes.
+    /// Returns whether the set has refused a record for lack of room, and so cannot converge with its peers.
     pub(crate) fn is_overflowing(&self) -> bool {
         self.overflowing
     }
 
-    /// Notes that the set refused a record for lack of room.
+    /// Marks the set as overflowing.
     pub(crate) fn overflow(&mut self) {
         self.overflowing = true;
     }
@@ -92,7 +89,7 @@ impl<E: Entry> Records<E> {
         digest(self.fingerprint())
     }
 
-    /// Returns the digests of the sixteen parts of the set below a prefix of short ids.
+    /// Returns the digests of the 16 children of a prefix.
     pub(crate) fn digests(&self, prefix: Prefix) -> [u32; 16] {
         self.trie.children(prefix, &share(&self.slots)).map(digest)
     }
@@ -107,7 +104,7 @@ impl<E: Entry> Records<E> {
         self.slots.get(slot as usize)?.as_ref()
     }
 
-    /// Returns the record in a slot that is taken.
+    /// Returns the record in a slot. Panics if the slot is free.
     pub(crate) fn slot(&self, slot: u32) -> &E {
         self.slots[slot as usize].as_ref().expect("indexed slots are taken")
     }
@@ -164,11 +161,11 @@ impl<E: Entry> Records<E> {
         key: impl Fn(&E) -> K,
     ) -> SmallVec<[u32; 2]> {
         let mut slots = SmallVec::<[u32; 2]>::new();
-        // A call of `sort` would take kilobytes of a firmware's code and stack.
+        // An insertion sort, because `sort` would cost firmware kilobytes of code and stack.
         for slot in self.slots_by_short(short) {
-            let place =
+            let index =
                 slots.partition_point(|&other| key(self.slot(other)) <= key(self.slot(slot)));
-            slots.insert(place, slot);
+            slots.insert(index, slot);
         }
         slots
     }
@@ -178,7 +175,7 @@ impl<E: Entry> Records<E> {
         self.adverts.get(slot as usize).copied().flatten().map(Advert::from_bytes)
     }
 
-    /// Notes that a record became smaller, or an end of a key, so that the set has room again.
+    /// Clears the overflow flag, for example after a record has shrunk.
     pub(crate) fn make_room(&mut self) {
         self.overflowing = false;
     }
@@ -191,13 +188,13 @@ impl<E: Entry> Records<E> {
             self.slots.push(None);
             (self.slots.len() - 1) as u32
         });
+        debug_assert!(self.get(slot).is_none(), "the free list has only empty slots");
         self.slots[slot as usize] = Some(entry);
         self.trie.insert(short, slot, &share(&self.slots));
         slot
     }
 
-    /// Updates a record's share of the fingerprint, and its name: `version` is that of a visible
-    /// record.
+    /// Updates a record's share of the fingerprint and its advert. `version` is `None` for a hidden record.
     pub(crate) fn update_share(&mut self, slot: u32, share: u64, version: Option<u16>) {
         let short = self.slot(slot).short();
         let advert = version.map(|version| Advert { short, version });
@@ -218,7 +215,7 @@ impl<E: Entry> Records<E> {
         self.trie.change(short, before, share);
     }
 
-    /// Removes a record that left the fingerprint or makes room. Returns it.
+    /// Removes and returns a record, and clears the overflow flag.
     pub(crate) fn remove(&mut self, slot: u32) -> E {
         self.trie.remove(self.slot(slot).short(), slot, &share(&self.slots));
         if let Some(advert) = self.adverts.get_mut(slot as usize) {
@@ -232,10 +229,11 @@ impl<E: Entry> Records<E> {
 
 /// Returns the item of an iterator that has exactly one.
 pub(crate) fn only<T>(mut matches: impl Iterator<Item = T>) -> Option<T> {
-    matches.next().filter(|_| matches.next().is_none())
+    let first = matches.next()?;
+    matches.next().is_none().then_some(first)
 }
 
-/// Returns what the trie needs to add up records: the share of the one in a slot.
+/// Returns the function with which the trie looks up a slot's share.
 fn share<E: Entry>(slots: &[Option<E>]) -> impl Fn(u32) -> u64 {
     |slot| slots[slot as usize].as_ref().map_or(0, E::fingerprint_share)
 }

@@ -5,14 +5,12 @@ use crate::wire::kind::OF_KEYS;
 /// A set of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Set {
-    /// The records of the members.
     Members,
-    /// The keys.
     Keys,
 }
 
 impl Set {
-    /// Returns the kind of a message about records of this set: `kind` is that about members.
+    /// Converts a message kind for members to the corresponding kind for this set.
     pub(crate) const fn kind(self, kind: u8) -> u8 {
         match self {
             Self::Members => kind,
@@ -20,7 +18,7 @@ impl Set {
         }
     }
 
-    /// Splits the kind of a message about records into the set and the kind about members.
+    /// The inverse of [`kind`](Self::kind).
     pub(crate) const fn split(kind: u8) -> (Self, u8) {
         if kind & OF_KEYS == 0 { (Self::Members, kind) } else { (Self::Keys, kind & !OF_KEYS) }
     }

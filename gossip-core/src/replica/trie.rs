@@ -1,29 +1,27 @@
-//! The order of all records, and fingerprints of them and of parts of them.
+//! A 16-way Merkle trie that orders records by short id.
 //!
-//! The trie orders records by short id. The 32 bits of a short id are eight hexadecimal digits. Each
-//! prefix of digits has a sum: that of the keyed hashes of all records below the prefix. Two nodes
-//! compare their tables digit by digit, sixteen sums at a time, and find *d* differences among *n*
-//! records in O(d log n) bytes. This is a Merkle trie with addition, so that the trie can subtract
-//! the share of a record again. The sums depend on the set of records only.
+//! A short id has eight hexadecimal digits. The hash of a prefix is the sum of the keyed hashes of all records below
+//! it, so it can be updated incrementally, and does not depend on the order of insertion. Two nodes compare their sets
+//! 16 sums at a time, and find *d* differences among *n* records in O(d log n) bytes.
 //!
-//! A small set is a single leaf. A leaf with too many records splits into sixteen, and these join again
-//! when few are left. Each change therefore does bounded work, however large the set is. With one flat vector
-//! instead, setting 300,000 keys takes six times as long.
+//! A small set is a single leaf. A full leaf splits into 16, which merge again when few records are left. Each change
+//! therefore does bounded work, however large the set is. With one flat vector, setting 300,000 keys takes six times as
+//! long.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::ops::Range;
 use core::{array, iter};
 
-use super::leaf::{Leaf, Share};
+use super::leaf::{Leaf, ShareFn};
 use super::prefix::{DIGITS, Prefix, digit};
 use crate::id::ShortId;
 
 /// Number of records above which a leaf splits into sixteen.
 const MAX_LEAF: usize = 256;
 
-/// The order and the sums of records that the caller stores by number. The caller passes `share`, the
-/// hash of a record by its number.
+/// An index of records that the caller stores in numbered slots. It stores only sums, so its methods take a `share`
+/// function that returns the hash of a slot's record.
 #[derive(Clone, Debug)]
 pub(crate) struct Trie {
     root: Node,
@@ -36,8 +34,7 @@ enum Node {
     Inner(Box<Inner>),
 }
 
-/// The nodes below the sixteen prefixes that are one digit longer, with the number and the sum of all
-/// their records.
+/// An inner node, with the count and the hash sum of all records below it.
 #[derive(Clone, Debug)]
 struct Inner {
     len: usize,
@@ -59,10 +56,11 @@ impl Trie {
         self.root.total()
     }
 
-    /// Returns the numbers of the records with this short id, usually one.
+    /// Returns the slots of the records with this short id, usually one.
     #[cfg_attr(not(target_os = "none"), inline(always))]
     pub(crate) fn find(&self, short: ShortId) -> impl Iterator<Item = u32> {
-        let (mut node, mut digits) = (&self.root, 0);
+        let mut node = &self.root;
+        let mut digits = 0;
         let leaf = loop {
             match node {
                 Node::Leaf(leaf) => break leaf,
@@ -70,24 +68,25 @@ impl Trie {
             }
             digits += 1;
         };
-        let entries = leaf.entries[leaf.before(short)..].iter();
+        let entries = leaf.entries[leaf.rank(short)..].iter();
         entries.take_while(move |entry| entry.0 == short).map(|entry| entry.1)
     }
 
     /// Inserts a record. `share` must already find it.
-    pub(crate) fn insert(&mut self, short: ShortId, number: u32, share: Share<'_>) {
-        let leaf = self.leaf_mut(short, 1, share(number));
-        leaf.insert(short, number, share);
+    pub(crate) fn insert(&mut self, short: ShortId, slot: u32, share: ShareFn<'_>) {
+        let leaf = self.leaf_mut(short, 1, share(slot));
+        leaf.insert(short, slot, share);
         if leaf.entries.len() > MAX_LEAF && leaf.digits < DIGITS {
             let inner = Inner::split(leaf, share);
-            *self.node_mut(short, |_| false).0 = Node::Inner(Box::new(inner));
+            let (node, _) = self.node_mut(short, |_| false);
+            *node = Node::Inner(Box::new(inner));
         }
     }
 
     /// Removes a record. `share` must still find it.
-    pub(crate) fn remove(&mut self, short: ShortId, number: u32, share: Share<'_>) {
-        let leaf = self.leaf_mut(short, usize::MAX, share(number).wrapping_neg());
-        leaf.remove(short, number, share);
+    pub(crate) fn remove(&mut self, short: ShortId, slot: u32, share: ShareFn<'_>) {
+        let leaf = self.leaf_mut(short, -1, share(slot).wrapping_neg());
+        leaf.remove(short, slot, share);
         let (node, digits) = self.node_mut(short, |node| node.len() <= MAX_LEAF / 2);
         if let Node::Inner(_) = node {
             let entries = node.entries(0).collect();
@@ -95,26 +94,27 @@ impl Trie {
         }
     }
 
-    /// Updates the sums after a change of the hash of a record with this short id.
+    /// Updates the sums after a record's hash has changed.
     pub(super) fn change(&mut self, short: ShortId, before: u64, after: u64) {
         let difference = after.wrapping_sub(before);
         self.leaf_mut(short, 0, difference).change(short, difference);
     }
 
-    /// Returns the places of all records from short id `first` to `last`, in the order of short ids.
+    /// Returns the ranks, in short id order, of the records from `first` to `last` inclusive.
     pub(crate) fn between(&self, first: ShortId, last: ShortId) -> Range<usize> {
-        let end = last.0.checked_add(1).map_or(self.len(), |next| self.before(ShortId(next)));
-        self.before(first)..end
+        let end = last.0.checked_add(1).map_or(self.len(), |next| self.rank(ShortId(next)));
+        self.rank(first)..end
     }
 
-    /// Returns the numbers of the records from a place on, in the order of short ids.
+    /// Iterates over the slots in short id order, starting at rank `from`.
     pub(crate) fn numbers(&self, from: usize) -> impl Iterator<Item = u32> {
         self.root.entries(from).map(|entry| entry.1)
     }
 
-    /// Returns the sums of the sixteen prefixes that are one digit longer.
-    pub(super) fn children(&self, prefix: Prefix, share: Share<'_>) -> [u64; 16] {
-        let (mut node, mut digits) = (&self.root, 0);
+    /// Returns the sums of the 16 children of a prefix.
+    pub(super) fn children(&self, prefix: Prefix, share: ShareFn<'_>) -> [u64; 16] {
+        let mut node = &self.root;
+        let mut digits = 0;
         loop {
             match node {
                 Node::Leaf(leaf) => return leaf.children(prefix, share),
@@ -128,11 +128,13 @@ impl Trie {
     }
 
     /// Returns the number of records before short id `first`.
-    fn before(&self, first: ShortId) -> usize {
-        let (mut node, mut digits, mut before) = (&self.root, 0, 0);
+    fn rank(&self, first: ShortId) -> usize {
+        let mut node = &self.root;
+        let mut digits = 0;
+        let mut before = 0;
         loop {
             match node {
-                Node::Leaf(leaf) => return before + leaf.before(first),
+                Node::Leaf(leaf) => return before + leaf.rank(first),
                 Node::Inner(inner) => {
                     let (left, right) = inner.children.split_at(digit(first, digits));
                     before += left.iter().map(Node::len).sum::<usize>();
@@ -143,14 +145,15 @@ impl Trie {
         }
     }
 
-    /// Returns the leaf of a short id, and changes number and sum of all nodes above it.
-    fn leaf_mut(&mut self, short: ShortId, len_difference: usize, difference: u64) -> &mut Leaf {
-        let (mut node, mut digits) = (&mut self.root, 0);
+    /// Returns the leaf of a short id, and adds the differences to the count and the sum of each ancestor.
+    fn leaf_mut(&mut self, short: ShortId, len_difference: isize, difference: u64) -> &mut Leaf {
+        let mut node = &mut self.root;
+        let mut digits = 0;
         loop {
             match node {
                 Node::Leaf(leaf) => return leaf,
                 Node::Inner(inner) => {
-                    inner.len = inner.len.wrapping_add(len_difference);
+                    inner.len = inner.len.wrapping_add_signed(len_difference);
                     inner.total = inner.total.wrapping_add(difference);
                     node = &mut inner.children[digit(short, digits)];
                 }
@@ -159,10 +162,10 @@ impl Trie {
         }
     }
 
-    /// Returns the first node above a short id that `is_match` accepts, or its leaf, with the number of digits
-    /// of its prefix.
+    /// Returns the first node on the path to a short id that `is_match` accepts, or else the leaf, and its depth.
     fn node_mut(&mut self, short: ShortId, is_match: impl Fn(&Node) -> bool) -> (&mut Node, u8) {
-        let (mut node, mut digits) = (&mut self.root, 0);
+        let mut node = &mut self.root;
+        let mut digits = 0;
         while !is_match(node)
             && let Node::Inner(inner) = node
         {
@@ -188,7 +191,7 @@ impl Node {
         }
     }
 
-    /// Returns the entries from a place on.
+    /// Iterates over the entries, starting at rank `from`.
     fn entries(&self, mut from: usize) -> impl Iterator<Item = (ShortId, u32)> {
         let runs = iter::from_fn(move || {
             let run = self.run(from);
@@ -198,7 +201,7 @@ impl Node {
         runs.flatten().copied()
     }
 
-    /// Returns the entries from a place to the end of its leaf.
+    /// Returns the entries from rank `from` to the end of its leaf.
     fn run(&self, mut from: usize) -> &[(ShortId, u32)] {
         let mut node = self;
         loop {
@@ -222,7 +225,7 @@ impl Node {
 
 impl Inner {
     /// Splits the records of a leaf by their next digit.
-    fn split(leaf: &Leaf, share: Share<'_>) -> Self {
+    fn split(leaf: &Leaf, share: ShareFn<'_>) -> Self {
         let mut rest = &leaf.entries[..];
         let children = array::from_fn(|child| {
             let end = rest.partition_point(|entry| digit(entry.0, leaf.digits) <= child);
@@ -234,7 +237,7 @@ impl Inner {
     }
 }
 
-/// The share of each record in an order whose fingerprints no node compares.
+/// The `share` function for a trie that is used only for its order.
 pub(crate) fn no_share(_: u32) -> u64 {
     0
 }
@@ -245,11 +248,11 @@ mod tests {
 
     use super::*;
 
-    /// Short id and hash of each record, by number.
+    /// The short id and hash of each record, by slot.
     type Records = Vec<(ShortId, u64)>;
 
     fn share(records: &Records) -> impl Fn(u32) -> u64 {
-        |number| records[number as usize].1
+        |slot| records[slot as usize].1
     }
 
     /// Generates records. Many short ids share digits, and some are equal.
@@ -260,7 +263,7 @@ mod tests {
 
     fn build(records: &Records, numbers: impl Iterator<Item = u32>) -> Trie {
         let mut trie = Trie::new();
-        numbers.for_each(|number| trie.insert(records[number as usize].0, number, &share(records)));
+        numbers.for_each(|slot| trie.insert(records[slot as usize].0, slot, &share(records)));
         trie
     }
 
@@ -268,7 +271,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(64))]
 
         #[test]
-        fn sums_ignore_history(
+        fn sums_are_independent_of_insertion_and_removal_order(
             records in records(),
             removed in prop::collection::vec(any::<bool>(), 1_200),
             digits in 0..9u8,
@@ -276,10 +279,10 @@ mod tests {
         ) {
             let all = 0..records.len() as u32;
             let mut one = build(&records, all.clone());
-            for number in all.clone().filter(|&number| removed[number as usize]) {
-                one.remove(records[number as usize].0, number, &share(&records));
+            for slot in all.clone().filter(|&slot| removed[slot as usize]) {
+                one.remove(records[slot as usize].0, slot, &share(&records));
             }
-            let left = all.clone().filter(|&number| !removed[number as usize]);
+            let left = all.clone().filter(|&slot| !removed[slot as usize]);
             let other = build(&records, left.clone().rev());
 
             let prefixes = [Prefix::ROOT, Prefix::new(first, digits), Prefix::new(first & 63, digits)];
@@ -287,8 +290,8 @@ mod tests {
                 let (low, high) = prefix.range();
                 let mut naive = [0u64; 16];
                 let mut count = 0;
-                for number in left.clone() {
-                    let (short, hash) = records[number as usize];
+                for slot in left.clone() {
+                    let (short, hash) = records[slot as usize];
                     if (low..=high).contains(&short) {
                         count += 1;
                         if let Some(shift) = 28u32.checked_sub(4 * u32::from(prefix.digits())) {
@@ -307,12 +310,12 @@ mod tests {
                 prop_assert_eq!((trie.total(), trie.len()), (total, left.clone().count()));
                 let from = trie.between(ShortId(first), ShortId(u32::MAX));
                 let walked: Vec<_> = trie.numbers(from.start).collect();
-                let shorts: Vec<_> = walked.iter().map(|&number| records[number as usize].0).collect();
+                let shorts: Vec<_> = walked.iter().map(|&slot| records[slot as usize].0).collect();
                 prop_assert!(shorts.is_sorted() && shorts.iter().all(|short| short.0 >= first));
                 prop_assert_eq!(walked.len(), from.len());
-                for number in all.clone() {
-                    let mut found = trie.find(records[number as usize].0);
-                    prop_assert_eq!(found.any(|other| other == number), !removed[number as usize]);
+                for slot in all.clone() {
+                    let mut found = trie.find(records[slot as usize].0);
+                    prop_assert_eq!(found.any(|other| other == slot), !removed[slot as usize]);
                 }
             }
         }

@@ -13,19 +13,18 @@ use crate::wire::Writer;
 
 /// A set of records that all nodes of a cluster hold.
 pub(crate) trait Replica {
-    /// Returns which set this is.
     fn set(&self) -> Set;
 
     /// Returns the slots in the order of their short ids, expired ones included.
     fn order(&self) -> &Trie;
 
-    /// Returns whether the set takes no further record.
+    /// Returns whether the set is at its capacity.
     fn is_full(&self) -> bool;
 
     /// Returns whether the set has refused a record since it last had room.
     fn is_overflowing(&self) -> bool;
 
-    /// Returns the digests of the sixteen parts of the set below a prefix of short ids.
+    /// Returns the digests of the 16 children of a prefix.
     fn digests(&self, prefix: Prefix) -> [u32; 16];
 
     /// Returns the short id of the record in a slot, if the slot is taken.
@@ -40,7 +39,7 @@ pub(crate) trait Replica {
     /// Returns the slots of the visible records with a short id, usually one, in an order that all nodes share.
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]>;
 
-    /// Returns an upper bound of the bytes that the record in a slot takes on the wire.
+    /// Returns an upper bound for the encoded size of the record in a slot.
     fn max_len(&self, _slot: u32) -> usize {
         usize::MAX
     }
@@ -48,7 +47,7 @@ pub(crate) trait Replica {
     /// Appends the record in a slot. Returns whether it fits.
     fn write(&self, writer: &mut Writer<'_>, slot: u32, round: u8, now: Instant) -> bool;
 
-    /// Appends a record that does not fit whole, without its value. Returns whether that is possible, and fits.
+    /// Appends a record without its value. Returns `false` if it has no such form, or still does not fit.
     fn write_without_value(
         &self,
         _: &mut Writer<'_>,
@@ -83,7 +82,7 @@ impl dyn Replica + '_ {
         only(self.order().find(short).filter_map(|slot| self.advert(slot)))
     }
 
-    /// Returns short id and version of the visible records from short id `first` on, in this order.
+    /// Iterates over the short ids and sync versions of the visible records, in ascending order from `first`.
     pub(crate) fn versions(&self, first: ShortId) -> impl Iterator<Item = (ShortId, u32)> {
         let order = self.order();
         let from = order.between(first, ShortId(u32::MAX)).start;

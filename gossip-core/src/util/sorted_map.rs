@@ -65,7 +65,10 @@ impl<K: Ord, V> SortedMap<K, V> {
 
     pub(crate) fn insert(&mut self, key: K, value: V) {
         let (page, offset) = match self.search(&key) {
-            (page, Ok(offset)) => return self.pages[page][offset].1 = value,
+            (page, Ok(offset)) => {
+                self.pages[page][offset].1 = value;
+                return;
+            }
             (page, Err(offset)) => (page, offset),
         };
         if self.pages.is_empty() {
