@@ -1,5 +1,8 @@
 //! The candidate's side: it requests the leases that it wants, and renews those that it holds.
 //!
+//! Each request is a [`Round`], and can cover many leases. An *attempt* is a request for a lease that the node does not
+//! hold, and a *term* is a fencing token.
+//!
 //! A holder renews after an eighth to a quarter of the duration. A candidate that misses the quorum releases its
 //! grants, and so does a holder that loses or gives up its lease. A release cancels only the grants of earlier
 //! requests, so a delayed release is harmless.
@@ -24,34 +27,35 @@ use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 /// Number of durations without a quorum after which a candidate warns.
 const WARN_AFTER: u32 = 3;
 
-/// Numbers of rounds without a quorum at which attempts and releases wait, and so gather in fewer requests.
+/// Numbers of unanswered rounds at which attempts and releases are held back, and so batched into fewer requests.
 const MAX_ROUNDS_TO_ATTEMPT: usize = 8;
 const MAX_ROUNDS_TO_RELEASE: usize = 32;
 
 /// Number of rounds that a quorum has answered, and that keep retransmitting to the other voters.
 const MAX_ANSWERED_ROUNDS: usize = 32;
 
-// A release that left after a later attempt would cancel the grants of that attempt.
+// A release that is sent after a later attempt would cancel that attempt's grants.
 const _: () = assert!(MAX_ROUNDS_TO_ATTEMPT <= MAX_ROUNDS_TO_RELEASE);
 
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
     duration: Duration,
     rng: Rng,
+    /// The random id under which voters know this process.
     process: u64,
     /// The number of the last request.
     number: u64,
     /// The last term that a quorum has granted.
     last_term: u64,
-    /// The time in which a quorum last answered.
+    /// How long a quorum last took to respond.
     rtt: Duration,
     /// When a round last ended without a quorum, and who answered it, unless a quorum has answered since.
-    shortfall: Option<(Instant, Votes)>,
+    missed_quorum: Option<(Instant, Votes)>,
     wanted: BTreeMap<NameHash, Wanted>,
     rounds: Vec<Round>,
     /// The leases whose grants the next request releases.
     releases: BTreeMap<NameHash, Action>,
-    /// When those are sent.
+    /// When to send `releases`.
     release_at: Option<Instant>,
 }
 
@@ -65,7 +69,7 @@ impl Candidate {
             number: 0,
             last_term: 0,
             rtt: Duration::ZERO,
-            shortfall: None,
+            missed_quorum: None,
             wanted: BTreeMap::new(),
             rounds: Vec::new(),
             releases: BTreeMap::new(),
@@ -98,21 +102,20 @@ impl Candidate {
         self.wanted.get(&NameHash::new(name)).filter(|wanted| *wanted.name == *name)?.tenure
     }
 
-    /// Becomes another process for the seats. The old grants are left to expire: a copy may still count on them.
+    /// Picks a new process id. The old grants are left to expire, because a clone of this process may rely on them.
     pub(super) fn reseed<A: Address>(&mut self, cx: &mut Context<'_, A>, entropy: &[u8; 32]) {
         self.rng = Rng::new(entropy, "lease");
         self.process = self.rng.next_u64() ^ cx.now.wall;
-        self.rounds
-            .iter_mut()
-            .flat_map(|round| &mut round.tallies)
-            .for_each(|it| it.is_closed = true);
+        for tally in self.rounds.iter_mut().flat_map(|round| &mut round.tallies) {
+            tally.is_closed = true;
+        }
         for wanted in self.wanted.values_mut() {
             wanted.lose(cx);
-            wanted.ask_at = Some(cx.now.monotonic);
+            wanted.request_at = Some(cx.now.monotonic);
         }
     }
 
-    /// Asks soon for a lease whose holder has ended, rather than when its grants would have expired.
+    /// Retries early for a lease whose holder key has disappeared, instead of waiting for its grants to expire.
     pub(super) fn on_key<A: Address>(&mut self, node: &Node<A>, now: Instant, event: &KeyEvent) {
         let name = match event {
             KeyEvent::Removed { owner: Some(_), key } => match directory::lease_of(key) {
@@ -123,14 +126,14 @@ impl Candidate {
             KeyEvent::Voided { .. } => None,
             _ => return,
         };
-        let ask_at = now + self.jitter();
+        let request_at = now + self.jitter();
         for wanted in self.wanted.values_mut().filter(|wanted| wanted.tenure.is_none()) {
-            let is_vacated = name.map_or_else(
-                || directory::holder(node, &wanted.name).is_none(),
-                |name| *wanted.name == *name,
-            );
+            let is_vacated = match name {
+                Some(name) => *wanted.name == *name,
+                None => directory::holder(node, &wanted.name).is_none(),
+            };
             if is_vacated {
-                wanted.on_vacated(ask_at);
+                wanted.on_vacated(request_at);
             }
         }
     }
@@ -143,22 +146,24 @@ impl Candidate {
         let timeout = (2 * self.rtt).max(self.duration / 8);
         for round in &mut self.rounds {
             if round.tallies.iter().any(|it| it.name == name && it.is_open_attempt()) {
-                round.give_up_at.get_or_insert(round.asked.monotonic + timeout);
+                round.give_up_at.get_or_insert(round.sent_at.monotonic + timeout);
             }
         }
     }
 
-    /// Returns the voters that answered the last round, if it is recent and they are no quorum.
-    pub(super) fn shortfall(&self, now: Instant) -> Option<Votes> {
-        let (at, answered) = self.shortfall?;
+    /// Returns the voters that answered the last round, if it is recent and missed the quorum.
+    pub(super) fn missed_quorum(&self, now: Instant) -> Option<Votes> {
+        let (at, answered) = self.missed_quorum?;
         (now < at + self.duration).then_some(answered)
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        let may_ask = |wanted: &&Wanted| wanted.tenure.is_some() || self.may_attempt();
-        let requests = self.wanted.values().filter(may_ask).filter_map(|wanted| wanted.ask_at);
+        let may_request = |wanted: &&Wanted| wanted.tenure.is_some() || self.may_attempt();
+        let requests =
+            self.wanted.values().filter(may_request).filter_map(|wanted| wanted.request_at);
         let rounds = self.rounds.iter().filter_map(|round| round.give_up_at);
-        requests.chain(rounds).chain(self.release_at.filter(|_| self.may_release())).min()
+        let release = if self.may_release() { self.release_at } else { None };
+        requests.chain(rounds).chain(release).min()
     }
 
     fn unanswered_rounds(&self) -> usize {
@@ -183,7 +188,7 @@ impl Candidate {
                 self.plan_retries(cx, &failed);
             }
         }
-        // In a request of their own, whose number is below that of a new attempt.
+        // Releases get their own request, so that its number is below that of a new attempt.
         let releases = self.take_releases();
         let items = [self.take_renewals(cx.now), self.take_attempts(cx)].concat();
         let config = cx.node.config();
@@ -219,14 +224,13 @@ impl Candidate {
         }
         let renew = |(&name, wanted): (&NameHash, &mut Wanted)| {
             let tenure = wanted.tenure?;
-            wanted.ask_at = Some(now.monotonic + tenure.remaining(now).min(self.duration / 8));
+            wanted.request_at = Some(now.monotonic + tenure.remaining(now).min(self.duration / 8));
             Some((name, Action::Renew { term: tenure.term() }))
         };
         self.wanted.iter_mut().filter_map(renew).collect()
     }
 
-    /// Returns the attempts that are due, and with them those that soon are: each lease would keep its own rhythm of
-    /// requests otherwise.
+    /// Returns the attempts that are due. Includes those that are nearly due, so that leases come to share requests.
     fn take_attempts<A: Address>(&mut self, cx: &Context<'_, A>) -> Vec<Item> {
         let now = cx.now;
         let is_due = |wanted: &Wanted, at| wanted.tenure.is_none() && wanted.is_due(at);
@@ -243,18 +247,23 @@ impl Candidate {
 
     /// Ends the tenures that were not renewed in time.
     fn expire<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let has_ended = |it: &Wanted| it.tenure.is_some_and(|tenure| !tenure.is_held(cx.now));
-        let ended = self.wanted.iter().filter(|(_, wanted)| has_ended(wanted));
-        for name in ended.map(|(name, _)| *name).collect::<Vec<_>>() {
-            self.wanted.entry(name).and_modify(|wanted| wanted.lose(cx));
+        let has_expired = |it: &Wanted| it.tenure.is_some_and(|tenure| !tenure.is_held(cx.now));
+        let expired = self.wanted.iter().filter(|(_, wanted)| has_expired(wanted));
+        for name in expired.map(|(name, _)| *name).collect::<Vec<_>>() {
+            if let Some(wanted) = self.wanted.get_mut(&name) {
+                wanted.lose(cx);
+            }
             self.release_grants(cx.now.monotonic, name, Action::Release);
         }
     }
 
-    /// Releases what seats have granted of a lease so far, and counts on none of it any more.
+    /// Queues the release of a lease's grants, and ignores any that are still in flight.
     fn release_grants(&mut self, now: Instant, name: NameHash, action: Action) {
-        let tallies = self.rounds.iter_mut().flat_map(|round| &mut round.tallies);
-        tallies.filter(|tally| tally.name == name).for_each(|tally| tally.is_closed = true);
+        for tally in self.rounds.iter_mut().flat_map(|round| &mut round.tallies) {
+            if tally.name == name {
+                tally.is_closed = true;
+            }
+        }
         self.releases.insert(name, action);
         self.release_at.get_or_insert(now);
     }
@@ -267,7 +276,7 @@ impl Candidate {
         let voters: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
         let count = voters.len();
         let voters = Targets::Members(voters);
-        // For the offers.
+        // Voters send their offers as queries.
         cx.node.accept_queries(Topic::LEASES);
         let query = cx
             .node
@@ -276,7 +285,7 @@ impl Candidate {
         let round = Round {
             query,
             number,
-            asked: cx.now,
+            sent_at: cx.now,
             targets: if query.is_some() { count } else { 0 },
             answered: Votes::default(),
             rtt: None,
@@ -289,7 +298,7 @@ impl Candidate {
         }
     }
 
-    /// Handles the answer of a seat. Returns whether the query is a round.
+    /// Handles a voter's response. Returns `false` if the query is not a round.
     pub(super) fn on_reply<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -305,16 +314,15 @@ impl Candidate {
         round.count(cx.now.monotonic, answer, self.duration);
         if let Some(rtt) = round.rtt {
             self.rtt = rtt;
-            self.shortfall = None;
+            self.missed_quorum = None;
         }
         let renew_at =
-            round.asked.monotonic + self.duration / 8 + self.rng.within(self.duration / 8);
-        for tally in round.tallies.iter_mut().filter(|it| !it.is_closed && it.granted.is_majority())
-        {
+            round.sent_at.monotonic + self.duration / 8 + self.rng.within(self.duration / 8);
+        for tally in round.tallies.iter_mut().filter(|it| !it.is_closed && it.granted.is_quorum()) {
             let Some(term) = tally.action.term() else { continue };
-            let tenure = Tenure::new(term, round.asked, self.duration);
-            if let Some(wanted) =
-                self.wanted.get_mut(&tally.name).filter(|_| tenure.is_held(cx.now))
+            let tenure = Tenure::new(term, round.sent_at, self.duration);
+            if tenure.is_held(cx.now)
+                && let Some(wanted) = self.wanted.get_mut(&tally.name)
             {
                 wanted.hold(cx, tenure, renew_at);
                 wanted.warn_at = Some(cx.now.monotonic + self.duration * WARN_AFTER);
@@ -322,8 +330,8 @@ impl Candidate {
                 self.last_term = term;
             }
         }
-        // A seat that has just crashed would delay the next attempt until the query times out.
-        if round.tallies.iter().any(|it| it.is_open_attempt() && it.decided.is_majority()) {
+        // A voter that has just crashed would otherwise delay the next attempt until the query times out.
+        if round.tallies.iter().any(|it| it.is_open_attempt() && it.decided.is_quorum()) {
             round.give_up_at.get_or_insert(cx.now.monotonic + self.duration / 16);
         }
         true
@@ -339,8 +347,8 @@ impl Candidate {
             return false;
         };
         let round = self.rounds.remove(index);
-        if !round.answered.is_majority() {
-            self.shortfall = Some((cx.now.monotonic, round.answered));
+        if !round.answered.is_quorum() {
+            self.missed_quorum = Some((cx.now.monotonic, round.answered));
         }
         self.plan_retries(cx, &round);
         true

@@ -14,7 +14,7 @@ const SEAT_KEY: &[u8] = b"gossip/seat";
 /// The prefix of a holder's key, before the name of the lease. Its value is the term, in decimal.
 const HOLDER_PREFIX: &[u8] = b"gossip/lease/";
 
-/// The members that have announced a seat, so that no request has to look at all members.
+/// The members that have announced a seat. It saves a scan of all members for each request.
 #[derive(Clone, Debug)]
 pub(super) struct Directory(BTreeSet<NodeId>);
 
@@ -59,7 +59,7 @@ impl Directory {
     }
 }
 
-/// Announces the seat of this node, unless it is announced.
+/// Announces this node's seat, unless its key is already correct.
 pub(super) fn announce_seat<A: Address>(
     node: &mut Node<A>,
     now: Instant,
@@ -71,7 +71,7 @@ pub(super) fn announce_seat<A: Address>(
     node.set_key(now, Scope::Own, SEAT_KEY, seat.to_string().as_bytes(), None)
 }
 
-/// Announces that this node holds a lease in a term, or no longer. Without space for the key there is no hint.
+/// Sets this node's holder key, or deletes it if `term` is `None`. Errors are ignored, because the key is only a hint.
 pub(super) fn announce_holder<A: Address>(
     node: &mut Node<A>,
     now: Instant,

@@ -18,14 +18,14 @@ use crate::{Instant, NodeId};
 #[derive(Clone, Debug)]
 pub(super) struct Grants {
     duration: Duration,
-    /// The last grant of each name. Those that have ended stay until their space is needed.
+    /// The last grant of each lease. Expired grants stay until their space is needed.
     grants: BTreeMap<NameHash, Grant>,
     queues: Queues,
     /// When to evict the expired waiters.
     sweep_at: Instant,
-    /// When all grants that this voter may have forgotten have ended. Their terms are below this wall clock.
-    silent_until: Clocks,
-    /// The terms from before the start are below this, even if the clock has been set back since.
+    /// When all grants that this voter may have forgotten have expired. Their terms are below this wall clock.
+    abstain_until: Clocks,
+    /// An upper bound for the terms granted before this voter started, even if the clock has been set back since.
     start_term: u64,
     /// The greatest term of the evicted grants.
     evicted_term: u64,
@@ -42,7 +42,7 @@ struct Grant {
     term: u64,
     previous_term: u64,
     end: Instant,
-    /// Whether the process has said that it holds the lease. If not, it may lack a quorum and release the grant soon.
+    /// Whether the process has renewed the grant. Until then, it may lack a quorum and release the grant soon.
     is_renewed: bool,
 }
 
@@ -53,24 +53,24 @@ impl Grants {
             grants: BTreeMap::new(),
             queues: Queues::default(),
             sweep_at: now.monotonic,
-            silent_until: now,
+            abstain_until: now,
             start_term: 0,
             evicted_term: 0,
             offers: BTreeMap::new(),
         };
-        this.fall_silent(now);
-        this.start_term = this.silent_until.wall;
+        this.abstain(now);
+        this.start_term = this.abstain_until.wall;
         this
     }
 
     /// Grants nothing for one duration, because the memory of this process may be out of date.
-    pub(super) fn fall_silent(&mut self, now: Clocks) {
+    pub(super) fn abstain(&mut self, now: Clocks) {
         let wall = now.wall.saturating_add(millis(self.duration).into());
-        self.silent_until = Clocks::new(now.monotonic + self.duration, wall);
+        self.abstain_until = Clocks::new(now.monotonic + self.duration, wall);
     }
 
-    pub(super) fn silent_until(&self) -> Instant {
-        self.silent_until.monotonic
+    pub(super) fn abstain_until(&self) -> Instant {
+        self.abstain_until.monotonic
     }
 
     /// Decides on a request. Returns `None` if the candidate would hold a lease for longer than this voter keeps it.
@@ -85,7 +85,7 @@ impl Grants {
             return None;
         }
         if self.grants.len() + items.len() > Leases::MAX_GRANTS {
-            self.evict_ended(now.monotonic);
+            self.evict_expired(now.monotonic);
         }
         if self.sweep_at <= now.monotonic {
             self.sweep_at = now.monotonic + self.duration;
@@ -108,7 +108,8 @@ impl Grants {
         items.iter().map(decide).collect()
     }
 
-    /// Looks at another member's request. If its clock agrees with this one, a later start time was a wrong reading.
+    /// Lowers `start_term` if another member's request confirms the current wall clock. A start time that is later than
+    /// now must then have been a wrong reading.
     pub(super) fn compare_clocks(&mut self, now: Clocks, items: &[Item]) {
         if let Some(&(_, Action::Enqueue { term, is_from_clock: true, .. })) = items.last()
             && term.abs_diff(now.wall) <= clock_tolerance(self.duration)
@@ -118,14 +119,16 @@ impl Grants {
     }
 
     /// Removes a member that has died or left from the queues. Its grants stay, because it may be alive.
-    pub(super) fn on_gone(&mut self, now: Instant, member: NodeId) {
+    pub(super) fn on_member_departed(&mut self, now: Instant, member: NodeId) {
         for name in self.queues.remove_member(member) {
             self.offer(now, name, member);
         }
     }
 
-    /// Queues a candidate, and grants the lease if it is first. An older candidate has a place, or it would starve.
-    /// It need not be first, because it cannot make the voters agree on its ticket.
+    /// Queues a candidate, and grants the lease if it is first.
+    ///
+    /// A candidate that sends `Acquire`, as older releases do, is queued too, or it would starve. It need not be first,
+    /// because it cannot make the voters agree on its ticket.
     fn enqueue(
         &mut self,
         now: Clocks,
@@ -171,7 +174,7 @@ impl Grants {
         let &Request { process, number, .. } = request;
         let last = self.grants.get(&name);
         if let Some(mut wait) = self.wait_for_holder(now.monotonic, name, process) {
-            // After a split vote without a queue, the greatest process asks again first, and so alone.
+            // After a split vote without a queue, the greatest process id retries first, which breaks the tie.
             if last.is_some_and(|last| !last.is_renewed && process > last.process) {
                 wait = wait.min(self.duration / 32);
             }
@@ -186,8 +189,9 @@ impl Grants {
             _ => {}
         }
         let previous_term = last.map_or(self.evicted_term, |last| last.term);
-        // The wall clock is behind the end of the silence only if it was corrected since.
-        let greatest = previous_term.max(self.start_term).max(self.silent_until.wall.min(now.wall));
+        // The wall clock is behind the end of the abstention only if it was corrected since.
+        let greatest =
+            previous_term.max(self.start_term).max(self.abstain_until.wall.min(now.wall));
         if !self.accepts_term(now, action, greatest) {
             return Decision::StaleTerm { greatest };
         }
@@ -205,7 +209,7 @@ impl Grants {
 
     fn accepts_term(&self, now: Clocks, action: Action, greatest: u64) -> bool {
         match action {
-            // A holder keeps its term, also with a voter that has restarted since.
+            // A holder keeps its term, even with a voter that has restarted since.
             Action::Renew { .. } => true,
             Action::Enqueue { term, is_from_clock: true, .. } if now.wall > 0 => {
                 let lead = term.saturating_sub(now.wall);
@@ -215,7 +219,7 @@ impl Grants {
         }
     }
 
-    /// Ends a grant, unless it was made for a later request: the candidate may count on that one.
+    /// Ends a grant, unless it was made for a later request, which the candidate may rely on.
     fn release(
         &mut self,
         now: Instant,
@@ -254,7 +258,7 @@ impl Grants {
         }
     }
 
-    fn evict_ended(&mut self, now: Instant) {
+    fn evict_expired(&mut self, now: Instant) {
         self.grants.retain(|_, grant| {
             if grant.end <= now {
                 self.evicted_term = self.evicted_term.max(grant.term);

@@ -20,15 +20,15 @@ impl NameHash {
     }
 }
 
-/// The header of a candidate's request to all seats. [`Item`]s follow.
+/// The header of a candidate's request to all voters. [`Item`]s follow.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Request {
-    /// A random number that names the candidate's process.
+    /// The random id of the candidate's process.
     #[serde(with = "postcard::fixint::le")]
     pub(super) process: u64,
-    /// Counts the requests of that process.
+    /// The sequence number of the request within that process.
     pub(super) number: u64,
-    /// The candidate's duration of a lease, in milliseconds.
+    /// The candidate's lease duration, in milliseconds.
     pub(super) duration: u32,
 }
 
@@ -38,7 +38,7 @@ pub(super) type Item = (NameHash, Action);
 /// What a request says about one lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Action {
-    /// Requests the lease regardless of the queue. Voters before the minor version 3 know no other way.
+    /// Requests the lease regardless of the queue. Voters before minor version 3 do not support `Enqueue`.
     Acquire {
         term: u64,
     },
@@ -73,14 +73,14 @@ impl Action {
     }
 }
 
-/// The header of a seat's answer. A [`Decision`] follows for each item of the request.
+/// The header of a voter's response. A [`Decision`] follows for each item of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Reply {
     pub(super) ordinal: u8,
     pub(super) count: u8,
 }
 
-/// What a seat has done about one item.
+/// A voter's decision on one item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Decision {
     Granted,
@@ -92,7 +92,7 @@ pub(super) enum Decision {
     StaleTerm {
         greatest: u64,
     },
-    /// Not granted, because the seat has no space for another lease.
+    /// Not granted, because the voter has reached its limit of grants.
     Full,
     Released,
     /// Not granted. The candidate has this ticket, and asks again on an offer or after `wait` milliseconds.
@@ -104,6 +104,7 @@ pub(super) enum Decision {
 
 /// Splits items into requests that fit into a datagram, as do their answers.
 pub(super) fn batches<'a>(items: &'a [Item], config: &Config) -> Chunks<'a, Item> {
+    // A varint takes up to 10 bytes for a u64, and 5 for a u32.
     const MAX_HEADER: usize = 8 + 10 + 5;
     const MAX_ITEM: usize = 8 + 1 + 10;
     const MAX_ENQUEUE: usize = MAX_ITEM + 1 + 1 + 10;

@@ -99,7 +99,7 @@ pub struct Leases {
     events: VecDeque<LeaseEvent>,
 }
 
-/// What the candidate or the voter needs while it acts.
+/// The state that the candidate and the voter share during a call.
 struct Context<'a, A> {
     node: &'a mut Node<A>,
     now: Clocks,
@@ -165,7 +165,7 @@ impl Leases {
     #[must_use]
     pub fn votes_from<A: Address>(&self, node: &Node<A>) -> Option<Instant> {
         let voter = self.voter.as_ref()?;
-        voter.conflict(node, &self.directory).is_none().then(|| voter.grants.silent_until())
+        voter.conflict(node, &self.directory).is_none().then(|| voter.grants.abstain_until())
     }
 
     /// Returns the ordinals of the voters that did not vote, if this node's last request has missed the quorum.
@@ -173,7 +173,7 @@ impl Leases {
     /// Requests that ended more than a lease duration ago do not count. The list is empty if no voter is known.
     #[must_use]
     pub fn missing_voters<A: Address>(&self, node: &Node<A>, now: Clocks) -> Option<Vec<usize>> {
-        Some(self.candidate.shortfall(now.monotonic)?.missing(self.directory.count(node)))
+        Some(self.candidate.missed_quorum(now.monotonic)?.missing(self.directory.count(node)))
     }
 
     /// Makes this node a voter, and announces its seat in the node-owned key `gossip/seat`.
@@ -190,7 +190,7 @@ impl Leases {
         seat: Seat,
     ) -> Result<(), LeaseError> {
         directory::announce_seat(node, now.monotonic, seat)?;
-        // A driver may discard the events of its set-up.
+        // A driver may have discarded the key events from its setup.
         self.directory = Directory::new(node);
         node.accept_queries(Topic::LEASES);
         self.voter = Some(Voter::new(now, seat, self.duration));
@@ -217,7 +217,7 @@ impl Leases {
     ///
     /// Stop the protected work first, because another member may hold the lease one RTT later.
     pub fn release<A: Address>(&mut self, node: &mut Node<A>, now: Clocks, name: &str) {
-        self.act(node, now, |candidate, cx| candidate.release(cx, name));
+        self.with_candidate(node, now, |candidate, cx| candidate.release(cx, name));
     }
 
     /// Returns the [`Tenure`] of a lease that this node has acquired.
@@ -254,9 +254,9 @@ impl Leases {
     /// [`Node::reseed`].
     pub fn reseed<A: Address>(&mut self, node: &mut Node<A>, now: Clocks, entropy: &[u8; 32]) {
         if let Some(voter) = &mut self.voter {
-            voter.grants.fall_silent(now);
+            voter.grants.abstain(now);
         }
-        self.act(node, now, |candidate, cx| candidate.reseed(cx, entropy));
+        self.with_candidate(node, now, |candidate, cx| candidate.reseed(cx, entropy));
     }
 
     /// Processes a node event.
@@ -273,7 +273,7 @@ impl Leases {
     ) -> bool {
         match event {
             Event::Query(QueryEvent::Asked { question, topic: Topic::LEASES, from, payload }) => {
-                // A candidate that gets no answer asks again.
+                // Errors are harmless, because the candidate retries.
                 _ = match self.on_query(node, now, *from, payload) {
                     Some(reply) => node.answer(now.monotonic, *question, &reply),
                     None => node.decline(now.monotonic, *question),
@@ -281,16 +281,19 @@ impl Leases {
                 return true;
             }
             Event::Query(QueryEvent::Answered { id, payload, .. }) => {
-                return self.act(node, now, |candidate, cx| candidate.on_reply(cx, *id, payload));
+                return self.with_candidate(node, now, |candidate, cx| {
+                    candidate.on_reply(cx, *id, payload)
+                });
             }
             Event::Query(QueryEvent::Finished { id, .. }) => {
                 return self.voter.as_mut().is_some_and(|voter| voter.open_offers.remove(id))
-                    || self.act(node, now, |candidate, cx| candidate.end_round(cx, *id));
+                    || self
+                        .with_candidate(node, now, |candidate, cx| candidate.end_round(cx, *id));
             }
             Event::Member(
                 MemberEvent::Failed { member, .. } | MemberEvent::Left { member, .. },
             ) => {
-                self.with_voter(node, now, |voter, cx| voter.on_gone(cx, member.id()));
+                self.with_voter(node, now, |voter, cx| voter.on_member_departed(cx, member.id()));
             }
             Event::Key(event) => {
                 self.directory.on_key(node, event);
@@ -298,7 +301,7 @@ impl Leases {
             }
             Event::Lagged { .. } => {
                 self.directory = Directory::new(node);
-                self.act(node, now, Candidate::end_rounds);
+                self.with_candidate(node, now, Candidate::end_rounds);
                 self.with_voter(node, now, |voter, cx| voter.cancel_offers(cx.node));
             }
             _ => return false,
@@ -312,7 +315,7 @@ impl Leases {
 
     /// Sends the requests and renewals that are due, and expires leases.
     pub fn handle_timeout<A: Address>(&mut self, node: &mut Node<A>, now: Clocks) {
-        self.act(node, now, Candidate::on_timeout);
+        self.with_candidate(node, now, Candidate::on_timeout);
     }
 
     /// Returns when to call [`handle_timeout`](Self::handle_timeout) next, or `None` if nothing is scheduled.
@@ -327,7 +330,7 @@ impl Leases {
         self.events.pop_front()
     }
 
-    fn act<A: Address, T>(
+    fn with_candidate<A: Address, T>(
         &mut self,
         node: &mut Node<A>,
         now: Clocks,

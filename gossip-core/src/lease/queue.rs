@@ -13,7 +13,7 @@ use crate::{Instant, NodeId};
 /// The ticket for an empty queue.
 pub(super) const FIRST_TICKET: u64 = 1;
 
-/// Number of waiters of all leases. Further ones can be overtaken.
+/// Maximum number of waiters across all leases. Further candidates are not queued, and can be overtaken.
 pub(super) const MAX_WAITERS: usize = 16_384;
 
 /// A candidate's place in a queue.

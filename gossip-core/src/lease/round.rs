@@ -16,13 +16,13 @@ pub(super) struct Round {
     /// The number of the request.
     pub(super) number: u64,
     /// When the request was sent. A tenure counts from then, because every grant begins later.
-    pub(super) asked: Clocks,
-    /// Number of members that were asked.
+    pub(super) sent_at: Clocks,
+    /// Number of voters that the request was sent to.
     pub(super) targets: usize,
     pub(super) answered: Votes,
     /// The time until a quorum had answered.
     pub(super) rtt: Option<Duration>,
-    /// When its attempts fail without waiting for the other seats, because a majority has decided and not granted.
+    /// When the open attempts fail without waiting for the remaining voters.
     pub(super) give_up_at: Option<Instant>,
     /// One for each item of the request.
     pub(super) tallies: Vec<Tally>,
@@ -37,15 +37,16 @@ pub(super) struct Tally {
     /// releases the grants.
     pub(super) is_closed: bool,
     pub(super) granted: Votes,
-    /// The seats that have granted or refused.
+    /// The voters that have granted or refused.
     pub(super) decided: Votes,
     /// What each of them needs to grant the next attempt.
     conditions: Vec<Condition>,
 }
 
+/// What one voter needs to grant the next attempt.
 #[derive(Clone, Copy, Debug)]
 struct Condition {
-    /// When the lease may be free, unless it is.
+    /// When the lease may become free, or `None` if it is free now.
     free_at: Option<Instant>,
     /// The least acceptable term, if the voter has refused the proposed one.
     term: Option<u64>,
@@ -79,7 +80,7 @@ impl Tally {
         Some(Retry {
             at: self.least_for_quorum(|it| it.free_at)?.unwrap_or(now),
             term: self.least_for_quorum(|it| it.term)?,
-            is_stale_at_quorum: self.is_quorum(|it| it.term.is_some()),
+            is_stale_at_quorum: self.has_quorum_with(|it| it.term.is_some()),
         })
     }
 
@@ -92,15 +93,15 @@ impl Tally {
     /// Returns the least value that meets the demands of a quorum.
     fn least_for_quorum<T: Ord>(&self, demand: fn(&Condition) -> T) -> Option<T> {
         let values = self.conditions.iter().map(demand);
-        values.filter(|value| self.is_quorum(|it| demand(it) <= *value)).min()
+        values.filter(|value| self.has_quorum_with(|it| demand(it) <= *value)).min()
     }
 
-    fn is_quorum(&self, includes: impl Fn(&Condition) -> bool) -> bool {
+    fn has_quorum_with(&self, includes: impl Fn(&Condition) -> bool) -> bool {
         let mut votes = Votes::default();
         for condition in self.conditions.iter().filter(|it| includes(it)) {
             votes.insert(condition.seat);
         }
-        votes.is_majority()
+        votes.is_quorum()
     }
 
     /// Returns whether this is an attempt to acquire the lease that has neither succeeded nor failed.
@@ -120,15 +121,15 @@ impl Round {
         before
     }
 
-    /// Counts the answer of a seat. A wait of more than `max_wait` is cut short.
+    /// Tallies a voter's response. Retry delays are capped at `max_wait`.
     pub(super) fn count(&mut self, now: Instant, answer: &[u8], max_wait: Duration) {
         let Some((Reply { ordinal, count }, decisions)) = message::decode(answer) else {
             return;
         };
         let Ok(seat) = Seat::new(ordinal.into(), count.into()) else { return };
         self.answered.insert(seat);
-        if self.answered.is_majority() {
-            self.rtt.get_or_insert(now.saturating_duration_since(self.asked.monotonic));
+        if self.answered.is_quorum() {
+            self.rtt.get_or_insert(now.saturating_duration_since(self.sent_at.monotonic));
         }
         let after = |wait: u32| Some(now + Duration::from_millis(wait.into()).min(max_wait));
         for (tally, decision) in self.tallies.iter_mut().zip(decisions) {

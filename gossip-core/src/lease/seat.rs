@@ -70,7 +70,7 @@ impl FromStr for Seat {
     }
 }
 
-/// A set of seats: the count that each ordinal has named.
+/// A set of voters: the seat count that each has reported, by ordinal.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Votes([Option<u8>; Seat::MAX_COUNT]);
 
@@ -90,8 +90,8 @@ impl Votes {
 
     /// Returns whether these seats are more than half of some count that none of them exceeds.
     ///
-    /// The seats say how many they are, not the candidate: its view of them may be stale while their count changes.
-    pub(super) fn is_majority(&self) -> bool {
+    /// The count comes from the voters, because the candidate's view may be stale while the count is being changed.
+    pub(super) fn is_quorum(&self) -> bool {
         let counts = || self.0.iter().flatten();
         counts().any(|&count| {
             counts().filter(|&&other| other <= count).count() > usize::from(count) / 2
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seat_is_written_as_it_is_parsed() {
+    fn seat_round_trips_and_invalid_text_is_rejected() {
         assert_eq!(" 2 / 3".parse::<Seat>().unwrap().to_string(), "2/3");
         for text in ["", "1", "3/3", "0/0", "-1/3", "0/16", "0/3/5", "256/257"] {
             assert_eq!(text.parse::<Seat>(), Err(LeaseError::Seat), "{text}");
@@ -115,20 +115,20 @@ mod tests {
 
     /// Tries each mix of the counts n and n + 1, and each way to split the seats in two.
     #[test]
-    fn majorities_meet_while_the_count_changes() {
+    fn quorums_intersect_while_the_count_changes() {
         for count in 1..=6 {
             for larger in 0..1_u32 << count {
                 let is_larger = |ordinal: usize| ordinal == count || larger >> ordinal & 1 == 1;
-                let is_majority = |side: u32| {
+                let is_quorum = |side: u32| {
                     let mut votes = Votes::default();
                     for ordinal in (0..=count).filter(|ordinal| side >> ordinal & 1 == 1) {
                         let count = count + usize::from(is_larger(ordinal));
                         votes.insert(Seat::new(ordinal, count).unwrap());
                     }
-                    votes.is_majority()
+                    votes.is_quorum()
                 };
-                assert!(is_majority(!0));
-                assert!((0..2 << count).all(|side| !(is_majority(side) && is_majority(!side))));
+                assert!(is_quorum(!0));
+                assert!((0..2 << count).all(|side| !(is_quorum(side) && is_quorum(!side))));
             }
         }
     }

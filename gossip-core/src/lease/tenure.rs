@@ -37,7 +37,7 @@ pub struct Tenure {
 }
 
 impl Tenure {
-    /// Returns a tenure that ends before the seats' grants do, even if this node's clock is slower by a tenth.
+    /// Creates a tenure that expires before the voters' grants do, even if this node's clock is 10% slower.
     pub(super) fn new(term: u64, asked: Clocks, duration: Duration) -> Self {
         Self { term, asked, length: duration * 9 / 10 }
     }
@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tenure_ends_by_the_faster_clock() {
+    fn tenure_expires_by_the_faster_clock() {
         let clocks = |millis: u64, wall| Clocks::new(Instant::from_micros(1_000 * millis), wall);
         let tenure = Tenure::new(7, clocks(1_000, 50_000), Duration::from_secs(4));
         let remaining = |millis, wall| tenure.remaining(clocks(millis, wall)).as_millis();

@@ -1,4 +1,4 @@
-//! Tests of one machine, with requests and answers in orders that a network rarely produces.
+//! Tests of a single state machine, with messages in orders that a network rarely produces.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -15,7 +15,7 @@ use crate::{Config, Epoch, Event, Instant, Local, Node, NodeId, QueryEvent, Targ
 const T: Duration = Leases::DURATION;
 const NAME: &str = "janitor";
 
-/// The wall clock at the origin, and a term above all that a seat begins with.
+/// The wall clock at the origin, and a term that every new voter accepts.
 const WALL: u64 = 1_000_000;
 const TERM: u64 = 2 * WALL;
 
@@ -23,14 +23,15 @@ fn at(millis: u64) -> Clocks {
     Clocks::new(Instant::from_micros(1_000 * millis), WALL + millis)
 }
 
-fn seat() -> Grants {
+fn voter() -> Grants {
     Grants::new(at(0), T)
 }
 
-/// Returns what a seat decides about the request with this number of a process.
-fn ask(seat: &mut Grants, millis: u64, (process, number): (u64, u64), action: Action) -> Decision {
+/// Returns a voter's decision on one request.
+fn ask(voter: &mut Grants, millis: u64, process: u64, number: u64, action: Action) -> Decision {
     let request = Request { process, number, duration: T.as_millis() as u32 };
-    seat.decide(at(millis), member(process), &request, &[(NameHash::new(NAME), action)]).unwrap()[0]
+    voter.decide(at(millis), member(process), &request, &[(NameHash::new(NAME), action)]).unwrap()
+        [0]
 }
 
 fn member(process: u64) -> NodeId {
@@ -41,8 +42,8 @@ fn enqueue(term: u64, ticket: Option<u64>) -> Action {
     Action::Enqueue { term: TERM + term, is_from_clock: false, ticket }
 }
 
-fn take_offers(seat: &mut Grants) -> Vec<NodeId> {
-    core::mem::take(&mut seat.offers).into_keys().collect()
+fn take_offers(voter: &mut Grants) -> Vec<NodeId> {
+    core::mem::take(&mut voter.offers).into_keys().collect()
 }
 
 fn acquire(term: u64) -> Action {
@@ -55,133 +56,133 @@ fn is_refused(decision: Decision) -> bool {
 
 #[test]
 fn a_grant_excludes_others_for_a_duration_from_its_last_renewal() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (1, 1), acquire(0)), Decision::Granted);
-    assert_eq!(ask(seat, 6_000, (1, 2), Action::Renew { term: TERM }), Decision::Granted);
-    assert_eq!(ask(seat, 9_999, (2, 1), acquire(1)), Decision::Refused { wait: 1 });
-    assert_eq!(ask(seat, 10_000, (2, 2), acquire(0)), Decision::StaleTerm { greatest: TERM });
-    assert_eq!(ask(seat, 10_000, (2, 3), acquire(1)), Decision::Granted);
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 1, 1, acquire(0)), Decision::Granted);
+    assert_eq!(ask(voter, 6_000, 1, 2, Action::Renew { term: TERM }), Decision::Granted);
+    assert_eq!(ask(voter, 9_999, 2, 1, acquire(1)), Decision::Refused { wait: 1 });
+    assert_eq!(ask(voter, 10_000, 2, 2, acquire(0)), Decision::StaleTerm { greatest: TERM });
+    assert_eq!(ask(voter, 10_000, 2, 3, acquire(1)), Decision::Granted);
 }
 
 #[test]
-fn of_candidates_that_split_the_seats_the_greater_process_asks_again_first() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (2, 1), acquire(0)), Decision::Granted);
-    assert_eq!(ask(seat, 5_000, (3, 1), acquire(1)), Decision::Refused { wait: 125 });
-    assert_eq!(ask(seat, 5_000, (1, 1), acquire(1)), Decision::Refused { wait: 1_000 });
+fn greater_process_retries_first_after_a_split_vote() {
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 2, 1, acquire(0)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 3, 1, acquire(1)), Decision::Refused { wait: 125 });
+    assert_eq!(ask(voter, 5_000, 1, 1, acquire(1)), Decision::Refused { wait: 1_000 });
 }
 
 #[test]
 fn a_refused_candidate_waits_until_a_majority_may_grant() {
-    let mut alone = Alone::new();
-    alone.leases.acquire(at(5_000), NAME).unwrap();
-    let replies = alone.ask(5_000);
+    let mut single = SingleVoter::new();
+    single.leases.acquire(at(5_000), NAME).unwrap();
+    let replies = single.ask(5_000);
     let Event::Query(QueryEvent::Answered { id, from, .. }) = replies[0] else { panic!() };
     for (ordinal, wait) in [(0, 3_000), (1, 100), (2, 2_000)] {
         let payload = message::encode(&Reply { ordinal, count: 3 }, &[Decision::Refused { wait }]);
-        alone.handle(5_000, &[Event::Query(QueryEvent::Answered { id, from, payload })]);
+        single.handle(5_000, &[Event::Query(QueryEvent::Answered { id, from, payload })]);
     }
-    alone.handle(5_000, &replies[1..]);
-    let retry_at = alone.leases.poll_timeout().unwrap();
+    single.handle(5_000, &replies[1..]);
+    let retry_at = single.leases.poll_timeout().unwrap();
     assert!((at(7_000).monotonic..=at(7_250).monotonic).contains(&retry_at), "{retry_at:?}");
 }
 
 #[test]
 fn a_release_ends_only_an_earlier_grant_of_its_own_process() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (1, 3), acquire(0)), Decision::Granted);
-    for sender in [(1, 2), (2, 4)] {
-        ask(seat, 5_000, sender, Action::Release);
-        assert!(is_refused(ask(seat, 5_000, (3, 1), acquire(1))), "{sender:?}");
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 1, 3, acquire(0)), Decision::Granted);
+    for (process, number) in [(1, 2), (2, 4)] {
+        ask(voter, 5_000, process, number, Action::Release);
+        assert!(is_refused(ask(voter, 5_000, 3, 1, acquire(1))), "process {process}");
     }
-    ask(seat, 5_000, (1, 4), Action::Release);
-    assert_eq!(ask(seat, 5_000, (3, 2), acquire(1)), Decision::Granted);
+    ask(voter, 5_000, 1, 4, Action::Release);
+    assert_eq!(ask(voter, 5_000, 3, 2, acquire(1)), Decision::Granted);
 }
 
 #[test]
-fn a_late_request_does_not_let_a_late_release_through() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (1, 3), acquire(0)), Decision::Granted);
-    assert!(is_refused(ask(seat, 5_000, (1, 1), Action::Renew { term: 1 })));
-    ask(seat, 5_000, (1, 2), Action::Release);
-    assert!(is_refused(ask(seat, 5_000, (2, 1), acquire(1))));
+fn delayed_request_does_not_validate_a_delayed_release() {
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 1, 3, acquire(0)), Decision::Granted);
+    assert!(is_refused(ask(voter, 5_000, 1, 1, Action::Renew { term: 1 })));
+    ask(voter, 5_000, 1, 2, Action::Release);
+    assert!(is_refused(ask(voter, 5_000, 2, 1, acquire(1))));
 }
 
 #[test]
-fn the_least_term_is_the_wall_clock_at_the_end_of_the_silence() {
-    let seat = &mut seat();
+fn term_must_exceed_the_wall_clock_at_the_end_of_the_abstention() {
+    let voter = &mut voter();
     let greatest = at(4_000).wall;
-    let decision = ask(seat, 3_600_000, (1, 1), Action::Acquire { term: greatest });
+    let decision = ask(voter, 3_600_000, 1, 1, Action::Acquire { term: greatest });
     assert_eq!(decision, Decision::StaleTerm { greatest });
 }
 
 #[test]
 fn a_term_outlives_its_evicted_grant() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (1, 1), acquire(7)), Decision::Granted);
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 1, 1, acquire(7)), Decision::Granted);
     let others = (0..Leases::MAX_GRANTS).map(|number| NameHash::new(&alloc::format!("{number}")));
     let releases: Vec<_> = others.map(|name| (name, Action::Release)).collect();
-    seat.decide(at(9_000), member(2), &Request { process: 2, number: 1, duration: 0 }, &releases);
-    assert_eq!(ask(seat, 9_000, (2, 2), acquire(7)), Decision::StaleTerm { greatest: TERM + 7 });
+    voter.decide(at(9_000), member(2), &Request { process: 2, number: 1, duration: 0 }, &releases);
+    assert_eq!(ask(voter, 9_000, 2, 2, acquire(7)), Decision::StaleTerm { greatest: TERM + 7 });
 }
 
 #[test]
 fn free_lease_is_reserved_for_the_first_waiter_until_its_offer_expires() {
-    let seat = &mut seat();
+    let voter = &mut voter();
     let queued = |wait, ticket| Decision::Queued { wait, ticket };
-    assert_eq!(ask(seat, 5_000, (1, 1), enqueue(0, None)), Decision::Granted);
-    assert_eq!(ask(seat, 5_000, (2, 1), enqueue(1, None)), queued(1_000, 2));
-    assert_eq!(take_offers(seat), []);
-    ask(seat, 5_100, (1, 2), Action::Release);
-    assert_eq!(take_offers(seat), [member(2)]);
-    assert_eq!(ask(seat, 5_200, (1, 3), enqueue(1, None)), queued(900, 3));
-    assert_eq!(take_offers(seat), []);
-    assert_eq!(ask(seat, 6_100, (1, 4), enqueue(1, Some(3))), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 1, 1, enqueue(0, None)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 2, 1, enqueue(1, None)), queued(1_000, 2));
+    assert_eq!(take_offers(voter), []);
+    ask(voter, 5_100, 1, 2, Action::Release);
+    assert_eq!(take_offers(voter), [member(2)]);
+    assert_eq!(ask(voter, 5_200, 1, 3, enqueue(1, None)), queued(900, 3));
+    assert_eq!(take_offers(voter), []);
+    assert_eq!(ask(voter, 6_100, 1, 4, enqueue(1, Some(3))), Decision::Granted);
 }
 
 #[test]
-fn older_candidate_has_a_place_and_a_withdrawn_one_does_not_return() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (1, 1), enqueue(0, None)), Decision::Granted);
-    ask(seat, 5_000, (2, 1), enqueue(1, None));
-    assert!(is_refused(ask(seat, 5_000, (3, 1), acquire(1))));
-    ask(seat, 5_000, (2, 3), Action::Release);
-    ask(seat, 5_000, (2, 2), enqueue(1, Some(2)));
-    ask(seat, 5_100, (1, 2), Action::Release);
-    assert_eq!(take_offers(seat), [member(3)]);
-    assert!(matches!(ask(seat, 5_100, (1, 3), enqueue(1, None)), Decision::Queued { .. }));
-    assert_eq!(ask(seat, 5_300, (3, 2), acquire(1)), Decision::Granted);
+fn legacy_candidate_is_queued_and_withdrawn_candidate_is_not_requeued() {
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 1, 1, enqueue(0, None)), Decision::Granted);
+    ask(voter, 5_000, 2, 1, enqueue(1, None));
+    assert!(is_refused(ask(voter, 5_000, 3, 1, acquire(1))));
+    ask(voter, 5_000, 2, 3, Action::Release);
+    ask(voter, 5_000, 2, 2, enqueue(1, Some(2)));
+    ask(voter, 5_100, 1, 2, Action::Release);
+    assert_eq!(take_offers(voter), [member(3)]);
+    assert!(matches!(ask(voter, 5_100, 1, 3, enqueue(1, None)), Decision::Queued { .. }));
+    assert_eq!(ask(voter, 5_300, 3, 2, acquire(1)), Decision::Granted);
 }
 
 #[test]
 fn clock_that_steps_back_does_not_lower_the_least_term() {
-    let seat = &mut seat();
+    let voter = &mut voter();
     let behind = |millis| Clocks::new(at(millis).monotonic, at(millis).wall - 60_000);
-    seat.fall_silent(behind(5_000));
+    voter.abstain(behind(5_000));
     let action = Action::Enqueue { term: at(9_000).wall, is_from_clock: true, ticket: None };
     let items = [(NameHash::new(NAME), action)];
-    seat.compare_clocks(behind(9_000), &items);
-    let decisions = seat.decide(behind(9_000), member(1), &Request::default(), &items);
+    voter.compare_clocks(behind(9_000), &items);
+    let decisions = voter.decide(behind(9_000), member(1), &Request::default(), &items);
     assert_eq!(decisions.unwrap(), [Decision::StaleTerm { greatest: at(4_000).wall }]);
 }
 
 #[test]
 fn yield_restores_the_term_only_for_the_request_that_it_names() {
-    let seat = &mut seat();
-    assert_eq!(ask(seat, 5_000, (1, 1), enqueue(5, None)), Decision::Granted);
-    ask(seat, 5_000, (1, 4), Action::Yield { number: 3 });
-    assert_eq!(ask(seat, 5_000, (1, 5), enqueue(9, None)), Decision::Granted);
-    ask(seat, 5_000, (1, 6), Action::Yield { number: 5 });
-    assert_eq!(ask(seat, 5_000, (2, 1), acquire(5)), Decision::StaleTerm { greatest: TERM + 5 });
+    let voter = &mut voter();
+    assert_eq!(ask(voter, 5_000, 1, 1, enqueue(5, None)), Decision::Granted);
+    ask(voter, 5_000, 1, 4, Action::Yield { number: 3 });
+    assert_eq!(ask(voter, 5_000, 1, 5, enqueue(9, None)), Decision::Granted);
+    ask(voter, 5_000, 1, 6, Action::Yield { number: 5 });
+    assert_eq!(ask(voter, 5_000, 2, 1, acquire(5)), Decision::StaleTerm { greatest: TERM + 5 });
 }
 
 #[test]
 fn flood_of_waiters_is_bounded_and_expires() {
-    let seat = &mut seat();
+    let voter = &mut voter();
     let mut next_ticket = |millis, name: usize, process| {
         let item = (NameHash::new(&alloc::format!("{name}")), enqueue(millis, None));
         let request = Request { process, number: millis, duration: 0 };
-        match seat.decide(at(millis), member(process), &request, &[item]).unwrap()[0] {
+        match voter.decide(at(millis), member(process), &request, &[item]).unwrap()[0] {
             Decision::Queued { ticket, .. } => Some(ticket),
             _ => None,
         }
@@ -196,13 +197,13 @@ fn flood_of_waiters_is_bounded_and_expires() {
     );
 }
 
-/// A node that has the only seat.
-struct Alone {
+/// A node that is both the candidate and the only voter.
+struct SingleVoter {
     node: Node<u32>,
     leases: Leases,
 }
 
-impl Alone {
+impl SingleVoter {
     fn new() -> Self {
         let local = Local::new(NodeId::from_u128(1), Epoch::default(), 1);
         let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
@@ -213,7 +214,7 @@ impl Alone {
         this
     }
 
-    /// Lets the candidate ask and the seat decide. Returns the answers and the ends of the queries, undelivered.
+    /// Sends the due requests to the voter. Returns the resulting query events without delivering them.
     fn ask(&mut self, millis: u64) -> Vec<Event<u32>> {
         self.leases.handle_timeout(&mut self.node, at(millis));
         let mut replies = Vec::new();
@@ -255,60 +256,64 @@ impl Alone {
 }
 
 #[test]
-fn a_machine_without_leases_has_no_deadline() {
-    let mut alone = Alone::holding();
-    alone.leases.release(&mut alone.node, at(5_000), NAME);
-    alone.deliver(5_000);
-    assert_eq!(alone.leases.poll_timeout(), None);
+fn idle_state_machine_has_no_deadline() {
+    let mut single = SingleVoter::holding();
+    single.leases.release(&mut single.node, at(5_000), NAME);
+    single.deliver(5_000);
+    assert_eq!(single.leases.poll_timeout(), None);
 }
 
 #[test]
-fn a_seat_is_silent_for_a_duration_after_its_start_and_after_a_reseed() {
-    let mut alone = Alone::new();
-    alone.leases.acquire(at(3_999), NAME).unwrap();
+fn voter_abstains_for_one_duration_after_start_and_reseed() {
+    let mut single = SingleVoter::new();
+    single.leases.acquire(at(3_999), NAME).unwrap();
     let is_declined = |replies: &[Event<u32>]| {
         matches!(replies, [Event::Query(QueryEvent::Finished { declined: 1, .. })])
     };
-    assert!(is_declined(&alone.ask(3_999)));
+    assert!(is_declined(&single.ask(3_999)));
 
-    let mut alone = Alone::holding();
-    alone.leases.reseed(&mut alone.node, at(6_000), &[1; 32]);
-    assert!(!alone.holds(6_000));
-    assert!(is_declined(&alone.ask(9_999)));
+    let mut single = SingleVoter::holding();
+    single.leases.reseed(&mut single.node, at(6_000), &[1; 32]);
+    assert!(!single.holds(6_000));
+    assert!(is_declined(&single.ask(9_999)));
 }
 
 #[test]
 fn a_grant_does_not_count_after_its_release() {
-    let mut alone = Alone::new();
-    alone.leases.acquire(at(5_000), NAME).unwrap();
-    let granted = alone.ask(5_000);
-    alone.leases.release(&mut alone.node, at(5_000), NAME);
-    alone.leases.acquire(at(5_000), NAME).unwrap();
-    alone.handle(5_000, &granted);
-    assert!(!alone.holds(5_000));
+    let mut single = SingleVoter::new();
+    single.leases.acquire(at(5_000), NAME).unwrap();
+    let granted = single.ask(5_000);
+    single.leases.release(&mut single.node, at(5_000), NAME);
+    single.leases.acquire(at(5_000), NAME).unwrap();
+    single.handle(5_000, &granted);
+    assert!(!single.holds(5_000));
 }
 
 #[test]
 fn a_late_renewal_does_not_resume_a_tenure() {
-    let mut alone = Alone::holding();
-    let granted = alone.ask(8_000);
-    alone.handle(8_600, &granted);
-    assert!(!alone.holds(8_600));
+    let mut single = SingleVoter::holding();
+    let granted = single.ask(8_000);
+    single.handle(8_600, &granted);
+    assert!(!single.holds(8_600));
 }
 
 #[test]
-fn a_short_sleep_brings_the_report_of_a_loss_forward() {
-    let mut alone = Alone::holding();
+fn suspend_advances_the_expiry_timer() {
+    let mut single = SingleVoter::holding();
     // The wall clock has gained 900 ms, so 100 ms of the tenure are left.
-    alone.leases.handle_timeout(&mut alone.node, Clocks::new(at(7_600).monotonic, at(8_500).wall));
-    assert_eq!(alone.leases.poll_timeout(), Some(at(7_700).monotonic));
-    alone.leases.handle_timeout(&mut alone.node, Clocks::new(at(7_700).monotonic, at(8_600).wall));
-    let last = core::iter::from_fn(|| alone.leases.poll_event()).last();
+    single
+        .leases
+        .handle_timeout(&mut single.node, Clocks::new(at(7_600).monotonic, at(8_500).wall));
+    assert_eq!(single.leases.poll_timeout(), Some(at(7_700).monotonic));
+    single
+        .leases
+        .handle_timeout(&mut single.node, Clocks::new(at(7_700).monotonic, at(8_600).wall));
+    let last = core::iter::from_fn(|| single.leases.poll_event()).last();
     assert!(matches!(last, Some(LeaseEvent::Lost { .. })), "{last:?}");
 }
 
 #[test]
-fn payloads_have_the_bytes_of_the_protocol_page() {
+fn payloads_match_the_protocol_specification() {
     let name = 0xae7d_0880_bf54_ed9a_u64.to_le_bytes();
     let request = Request { process: 1, number: 2, duration: 4_000 };
     let actions = [Action::Acquire { term: 300 }, Action::Renew { term: 5 }, Action::Release];
@@ -317,7 +322,8 @@ fn payloads_have_the_bytes_of_the_protocol_page() {
     let expected = [&header[..], &name, &[0, 0xac, 2], &name, &[1, 5], &name, &[2]].concat();
     assert_eq!(message::encode(&request, &items), expected);
 
-    let (refused, stale) = (Decision::Refused { wait: 300 }, Decision::StaleTerm { greatest: 5 });
+    let refused = Decision::Refused { wait: 300 };
+    let stale = Decision::StaleTerm { greatest: 5 };
     let decisions = [Decision::Granted, refused, stale, Decision::Full, Decision::Released];
     let answer = message::encode(&Reply { ordinal: 1, count: 3 }, &decisions);
     assert_eq!(answer, [1, 3, 0, 1, 0xac, 2, 2, 5, 3, 4]);
@@ -329,13 +335,13 @@ fn payloads_have_the_bytes_of_the_protocol_page() {
     assert_eq!(Topic::LEASES, Topic::new("gossip/lease"));
 }
 
-/// Draws a valid payload with extreme numbers, and damages it or not; or any bytes.
+/// Generates valid payloads, corrupted payloads and random bytes.
 fn payloads(valid: impl Strategy<Value = Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
     let damage = (vec(any::<(usize, u8)>(), 0..3), 0..200_usize);
     let damaged = (valid, damage).prop_map(|(mut bytes, (changes, len))| {
-        for (place, byte) in changes {
-            let place = place % bytes.len();
-            bytes[place] = byte;
+        for (index, byte) in changes {
+            let index = index % bytes.len();
+            bytes[index] = byte;
         }
         bytes.truncate(len);
         bytes
@@ -347,7 +353,7 @@ fn numbers() -> impl Strategy<Value = u64> {
     prop_oneof![Just(0), Just(u64::MAX), any::<u64>()]
 }
 
-fn questions() -> impl Strategy<Value = Vec<u8>> {
+fn queries() -> impl Strategy<Value = Vec<u8>> {
     let item = (0..7_usize, numbers()).prop_map(|(kind, term)| {
         (
             NameHash::new(NAME),
@@ -380,20 +386,20 @@ fn answers() -> impl Strategy<Value = Vec<u8>> {
 
 proptest! {
     #[test]
-    fn no_question_and_no_answer_panics(steps in vec((questions(), answers()), 1..12)) {
-        let mut alone = Alone::new();
-        alone.leases.acquire(at(5_000), NAME).unwrap();
-        for (millis, (question, answer)) in (5_000..).step_by(1_500).zip(steps) {
+    fn arbitrary_payloads_do_not_panic(steps in vec((queries(), answers()), 1..12)) {
+        let mut single = SingleVoter::new();
+        single.leases.acquire(at(5_000), NAME).unwrap();
+        for (millis, (query, answer)) in (5_000..).step_by(1_500).zip(steps) {
             let now = at(millis).monotonic;
-            alone.node.query(now, Topic::LEASES, &question, &Targets::All, T).unwrap();
-            for reply in alone.ask(millis) {
+            single.node.query(now, Topic::LEASES, &query, &Targets::All, T).unwrap();
+            for reply in single.ask(millis) {
                 if let Event::Query(QueryEvent::Answered { id, from, .. }) = reply {
                     let payload = answer.as_slice().into();
-                    alone.handle(millis, &[Event::Query(QueryEvent::Answered { id, from, payload })]);
+                    single.handle(millis, &[Event::Query(QueryEvent::Answered { id, from, payload })]);
                 }
-                alone.handle(millis, &[reply]);
+                single.handle(millis, &[reply]);
             }
-            prop_assert!(alone.leases.poll_timeout().is_some(), "the candidate goes on");
+            prop_assert!(single.leases.poll_timeout().is_some(), "the candidate keeps retrying");
         }
     }
 }

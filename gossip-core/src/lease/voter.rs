@@ -12,7 +12,8 @@ use super::message::{self, Action, Item, Reply, Request};
 use super::{Clocks, Context, LeaseEvent, LeaseWarning, Seat};
 use crate::{Address, Node, NodeId, QueryId, Targets, Topic};
 
-/// Number of unacknowledged offers, which must leave queries for renewals. A waiter also asks without an offer.
+/// Maximum number of unacknowledged offers, so that they leave query slots for renewals. A waiter that gets no offer
+/// retries by itself.
 const MAX_OPEN_OFFERS: usize = 256;
 
 #[derive(Clone, Debug)]
@@ -55,7 +56,7 @@ impl Voter {
         request: &Request,
         items: &[Item],
     ) -> Option<Vec<u8>> {
-        if cx.now.monotonic < self.grants.silent_until() {
+        if cx.now.monotonic < self.grants.abstain_until() {
             // Learn the holders and the queues, or a waiter could take this vote just as the next voter restarts.
             let mut known = items.to_vec();
             known.retain(|(_, action)| {
@@ -84,8 +85,12 @@ impl Voter {
     }
 
     /// Handles a member that has died or left.
-    pub(super) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
-        self.grants.on_gone(cx.now.monotonic, member);
+    pub(super) fn on_member_departed<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        member: NodeId,
+    ) {
+        self.grants.on_member_departed(cx.now.monotonic, member);
         self.send_offers(cx);
     }
 

@@ -11,12 +11,15 @@ use super::round::{Retry, Tally};
 use super::{Clocks, Context, LeaseEvent, Tenure, directory};
 use crate::{Address, Instant};
 
+/// Number of lease durations for which a candidate defers a future term that only a minority demands.
+const FUTURE_TERM_DELAY: u32 = 3;
+
 #[derive(Clone, Debug)]
 pub(super) struct Wanted {
     pub(super) name: Box<str>,
     pub(super) tenure: Option<Tenure>,
     /// When to send the next request, never after the end of the tenure. `None` while an attempt to acquire is open.
-    pub(super) ask_at: Option<Instant>,
+    pub(super) request_at: Option<Instant>,
     /// When to warn unless a quorum decides before. `None` after the warning.
     pub(super) warn_at: Option<Instant>,
     /// The place in the voters' queues.
@@ -25,7 +28,7 @@ pub(super) struct Wanted {
     next_term: Option<u64>,
     /// When a minority of the voters first demanded a term from the future.
     future_term_since: Option<Instant>,
-    /// Whether a holder has ended since the last request, so that the waits of its refusals are too long.
+    /// Whether a holder has given up the lease since the last request, so that the voters' retry delays are outdated.
     is_vacated: bool,
     /// Whether a voter has offered the lease since the last request.
     has_offer: bool,
@@ -38,7 +41,7 @@ impl Wanted {
         Self {
             name: name.into(),
             tenure: None,
-            ask_at: Some(now),
+            request_at: Some(now),
             warn_at: Some(warn_at),
             ticket: None,
             next_term: None,
@@ -50,30 +53,30 @@ impl Wanted {
     }
 
     pub(super) fn is_due(&self, now: Instant) -> bool {
-        self.ask_at.is_some_and(|at| at <= now)
+        self.request_at.is_some_and(|at| at <= now)
     }
 
     /// Handles the end of another member's tenure.
-    pub(super) fn on_vacated(&mut self, ask_at: Instant) {
+    pub(super) fn on_vacated(&mut self, request_at: Instant) {
         self.is_vacated = true;
-        self.ask_by(ask_at);
+        self.request_by(request_at);
     }
 
     pub(super) fn on_offer(&mut self, now: Instant) {
         self.has_offer = true;
         // Candidates without a quorum would take turns at the remaining voters in a busy loop.
         if self.ticket.is_some() {
-            self.ask_by(now);
+            self.request_by(now);
         }
     }
 
-    fn ask_by(&mut self, deadline: Instant) {
-        self.ask_at = self.ask_at.map(|planned| planned.min(deadline));
+    fn request_by(&mut self, deadline: Instant) {
+        self.request_at = self.request_at.map(|planned| planned.min(deadline));
     }
 
     /// Begins an attempt to acquire the lease.
     pub(super) fn attempt(&mut self, clock_term: u64, may_enqueue: bool) -> Action {
-        self.ask_at = None;
+        self.request_at = None;
         self.is_vacated = false;
         self.has_offer = false;
         let is_from_clock = self.next_term.is_none();
@@ -88,11 +91,11 @@ impl Wanted {
     /// Drops a term from the future that only a minority demands, until the other voters have had time to restart.
     pub(super) fn defer_future_term(&mut self, now: Clocks, duration: Duration, retry: &mut Retry) {
         let is_future = retry.term > Some(now.wall.saturating_add(clock_tolerance(duration)));
-        if is_future
-            && now.wall > 0
-            && !retry.is_stale_at_quorum
-            && now.monotonic < *self.future_term_since.get_or_insert(now.monotonic) + 3 * duration
-        {
+        if !is_future || now.wall == 0 || retry.is_stale_at_quorum {
+            return;
+        }
+        let since = *self.future_term_since.get_or_insert(now.monotonic);
+        if now.monotonic < since + duration * FUTURE_TERM_DELAY {
             retry.term = None;
             retry.at = retry.at.max(now.monotonic + duration / 8);
         }
@@ -108,13 +111,14 @@ impl Wanted {
     ) {
         self.has_missed_quorum = false;
         self.next_term = retry.term;
-        self.ask_at = Some(if self.is_vacated { now } else { retry.at.max(now) } + jitter);
+        let earliest = if self.is_vacated { now } else { retry.at.max(now) };
+        self.request_at = Some(earliest + jitter);
         let Action::Enqueue { is_from_clock, ticket, .. } = tally.action else { return };
         self.ticket = ticket.or(tally.ticket());
         // The voters disagree on the order until they have seen the ticket.
         let is_split = ticket.is_none() && tally.granted.len() > 0;
         if self.has_offer || is_split || (is_from_clock && retry.term.is_some()) {
-            self.ask_by(now);
+            self.request_by(now);
         }
     }
 
@@ -123,14 +127,14 @@ impl Wanted {
     /// One miss is normal when the next voter of a rolling restart stops. After another, the candidate goes to the back
     /// of the queues, because it would block the voters that it reaches.
     pub(super) fn on_no_quorum(&mut self, now: Instant, tally: &Tally, backoff: Duration) {
-        self.ask_at = Some(now + backoff);
+        self.request_at = Some(now + backoff);
         if mem::replace(&mut self.has_missed_quorum, true) {
             self.ticket = None;
         } else if let Action::Enqueue { ticket, .. } = tally.action
             && let Some(proposed) = tally.ticket()
         {
             self.ticket = ticket.or(Some(proposed));
-            self.ask_by(now);
+            self.request_by(now);
         }
     }
 
@@ -153,7 +157,7 @@ impl Wanted {
             }
         }
         self.tenure = Some(tenure);
-        self.ask_at = Some(renew_at);
+        self.request_at = Some(renew_at);
         self.ticket = None;
         self.future_term_since = None;
         self.has_missed_quorum = false;
