@@ -49,15 +49,15 @@ impl<P: Copy + Eq> Journal<P> {
         copy: &MessageCopy<'_>,
         from: Sender<P>,
     ) -> bool {
-        let (now, name, sequence) = (host.now(), copy.origin, copy.sequence);
+        let now = host.now();
+        let MessageCopy { origin: name, sequence, .. } = *copy;
         let published = published_at(now, copy.age.into());
         let upto = DatedSequence { sequence, surplus: copy.surplus.total, published };
         let is_deliverable = self.is_deliverable(name, upto);
-        let origin = self.window.get_mut(&name);
-        let Some(origin) = origin.filter(|it| !is_deliverable && !it.seen.contains(sequence))
-        else {
+        let Some(origin) = self.window.get_mut(&name) else { return false };
+        if is_deliverable || origin.seen.contains(sequence) {
             return false;
-        };
+        }
         origin.seen.note_announced(now, sequence);
         if self.wants.get(&name).is_none_or(|want| want.unconfirmed_report.is_none())
             && let Some(want) = self.schedule_request(host, name, None, Duration::ZERO)
@@ -81,21 +81,25 @@ impl<P: Copy + Eq> Journal<P> {
         if from.is_trusted {
             return Some(report);
         }
-        let (peer, wait) = (from.peer?, 3 * self.max_request_interval(host));
-        let unconfirmed_report =
-            &mut self.schedule_request(host, name, None, wait)?.unconfirmed_report;
-        let first = unconfirmed_report
-            .as_deref()
-            .filter(|(first, _)| *first != peer)
-            .map(|&(_, first)| first);
-        if first.is_none_or(|first| first.upto.sequence < report.upto.sequence) {
-            *unconfirmed_report = Some(Box::new((peer, report)));
+        let peer = from.peer?;
+        let want = self.schedule_request(host, name, None, self.confirmation_delay(host))?;
+        let earlier = match want.unconfirmed_report.as_deref() {
+            Some(&(reporter, earlier)) if reporter != peer => Some(earlier),
+            _ => None,
+        };
+        if earlier.is_none_or(|earlier| earlier.upto.sequence < report.upto.sequence) {
+            want.unconfirmed_report = Some(Box::new((peer, report)));
         }
-        let first = first?;
-        let lower = core::cmp::min_by_key(report.upto, first.upto, |dated| dated.sequence);
-        let upto =
-            DatedSequence { published: first.upto.published.max(report.upto.published), ..lower };
-        Some(AgeReport { upto, predates_start: first.predates_start && report.predates_start })
+        // Only what both reports agree on is confirmed: the lower number and the later time.
+        let earlier = earlier?;
+        let mut upto = core::cmp::min_by_key(report.upto, earlier.upto, |dated| dated.sequence);
+        upto.published = earlier.upto.published.max(report.upto.published);
+        Some(AgeReport { upto, predates_start: earlier.predates_start && report.predates_start })
+    }
+
+    /// Returns how long to wait for the next comparison of heads to bring a second report.
+    pub(super) fn confirmation_delay(&self, host: &impl Host) -> Duration {
+        3 * self.max_request_interval(host)
     }
 
     /// Closes the holes up to a number. Nothing is skipped silently above a deliverable message: the age must be wrong.

@@ -31,37 +31,50 @@ impl<P: Copy + Eq> Journal<P> {
         &self,
         now: Instant,
         asks: Asks<'_>,
-        (budget, overhead): (&mut usize, usize),
+        budget: &mut usize,
+        overhead: usize,
         mut serve: impl FnMut(&KeptMessage) -> Service,
     ) -> Option<JournalDraft> {
-        let front = asks.iter().next().filter(|_| *budget > 0)?;
-        let (name, origin) = (front.origin, self.window.get(&front.origin)?);
-        // Nobody is to keep for another window what has expired.
+        if *budget == 0 {
+            return None;
+        }
+        let first_ask = asks.iter().next()?;
+        let name = first_ask.origin;
+        let origin = self.window.get(&name)?;
+        let supports_heads = asks.max_age.is_some();
+        // The requester would retain an expired message for another whole window.
         let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
-        let (mut spans, mut next, mut has_front) = (Vec::<Span>::new(), 0, false);
+        let mut spans = Vec::<Span>::new();
+        let mut next = 0;
+        let mut is_first_served = false;
         let mut from = origin.last_of_age(now, max_age).map_or(0, |kept| kept.sequence + 1);
         'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
-            let is_open = ask.is_open() && asks.max_age.is_some();
+            let is_open = ask.is_open() && supports_heads;
             let end = if is_open { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
             from = from.max(ask.first);
             for kept in origin.kept.range(from..end) {
-                let (sequence, cost) = (kept.sequence, kept.payload.len() + overhead);
+                let sequence = kept.sequence;
+                let cost = kept.payload.len() + overhead;
                 if cost > *budget && (*budget == 0 || !spans.is_empty()) {
                     next = sequence;
                     break 'asks;
                 }
                 from = sequence + 1;
                 *budget = budget.saturating_sub(cost);
-                let is_served = kept.age(now) < max_age && !kept.is_held();
-                has_front |= is_served && sequence == front.first;
-                match (is_served.then(|| serve(kept)), spans.last_mut()) {
-                    (None | Some(Service::Queued), _) => {}
-                    (Some(Service::Refused), _) => {
+                if kept.age(now) >= max_age || kept.is_held() {
+                    continue;
+                }
+                is_first_served |= sequence == first_ask.first;
+                match serve(kept) {
+                    Service::Inline => match spans.last_mut() {
+                        Some(span) if span.last + 1 == sequence => span.last = sequence,
+                        _ => spans.push(Span { first: sequence, last: sequence }),
+                    },
+                    Service::Queued => {}
+                    Service::Refused => {
                         next = 0;
                         break 'asks;
                     }
-                    (_, Some(span)) if span.last + 1 == sequence => span.last = sequence,
-                    _ => spans.push(Span { first: sequence, last: sequence }),
                 }
             }
             // The request may have had no space for further holes.
@@ -69,8 +82,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
         *budget = budget.saturating_sub(overhead);
         spans.reverse();
-        let head = asks.max_age.filter(|_| !has_front).map(|_| max_age);
-        let next = if asks.max_age.is_some() { next } else { 0 };
+        let head = (supports_heads && !is_first_served).then_some(max_age);
+        let next = if supports_heads { next } else { 0 };
         let is_empty = spans.is_empty() && head.is_none() && next == 0;
         (!is_empty).then_some(JournalDraft::Answer { origin: name, spans, head, next })
     }

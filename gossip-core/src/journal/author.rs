@@ -29,7 +29,7 @@ pub(crate) type Generation = (u64, u32);
 pub(crate) type AuthorRef<'a> = Author<&'a [u8]>;
 
 impl Author {
-    pub(crate) fn new(id: NodeId, (epoch, nonce): Generation, proofs: Option<&Proofs>) -> Self {
+    pub(crate) fn new(id: NodeId, epoch: u64, nonce: u32, proofs: Option<&Proofs>) -> Self {
         let credentials = proofs.and_then(|proofs| proofs.credentials(&id));
         let bytes = credentials.into_iter().flat_map(|(key, certificate)| {
             key.0.into_iter().chain(certificate.into_iter().flat_map(|certificate| certificate.0))

@@ -72,8 +72,10 @@ impl<P: Copy + Eq> Journal<P> {
                 self.write_buckets(now, salt, max_age, writer);
             }
             JournalDraft::Heads { ref mut origins, max_age } => {
-                while origins.pop_if(|name| self.write_head(now, *name, max_age, writer)).is_some()
+                while let Some(&name) = origins.last()
+                    && self.write_head(now, name, max_age, writer)
                 {
+                    origins.pop();
                 }
                 return !origins.is_empty() && !writer.is_empty();
             }
@@ -90,10 +92,9 @@ impl<P: Copy + Eq> Journal<P> {
                     spans.pop_if(|span| span.first > span.last);
                 }
                 head.take_if(|max_age| self.write_head(now, origin, *max_age, writer));
-                let is_written = head.is_none()
-                    && (sequence == 0
-                        || writer
-                            .put(self.format.heads_kind, &HeadsMessage::Next { origin, sequence }));
+                let next = HeadsMessage::Next { origin, sequence };
+                let is_written =
+                    head.is_none() && (sequence == 0 || writer.put(self.format.heads_kind, &next));
                 return !is_written && !writer.is_empty();
             }
         }

@@ -53,8 +53,8 @@ impl Schedule {
         let known = self.differences.iter().position(|(known, _)| *known == difference);
         let count = known.map_or(0, |position| self.differences.remove(position).1);
         self.differences.truncate(usize::from(COMPARISONS_BEFORE_BACKOFF) - 1);
-        self.differences
-            .insert(0, (difference, count.checked_add(1).unwrap_or(COMPARISONS_BEFORE_BACKOFF)));
+        let next_count = count.checked_add(1).unwrap_or(COMPARISONS_BEFORE_BACKOFF);
+        self.differences.insert(0, (difference, next_count));
         count < COMPARISONS_BEFORE_BACKOFF || count.is_multiple_of(COMPARISONS_BEFORE_BACKOFF)
     }
 }
@@ -86,7 +86,8 @@ impl<P: Copy + Eq> Journal<P> {
             || now < self.schedule.eager_until
             || self.next_random().is_multiple_of(IDLE_SUM_INTERVAL)
         {
-            let (sum, horizon) = (sum.to_le_bytes(), self.horizon.age(now));
+            let sum = sum.to_le_bytes();
+            let horizon = self.horizon.age(now);
             writer.put(self.format.heads_kind, &HeadsMessage::Sum { sum, horizon });
         }
     }
@@ -127,7 +128,8 @@ impl<P: Copy + Eq> Journal<P> {
         sum: [u8; 8],
         may_compare: bool,
     ) -> Option<JournalDraft> {
-        let (now, difference) = (host.now(), u64::from_le_bytes(sum) ^ self.window.sum);
+        let now = host.now();
+        let difference = u64::from_le_bytes(sum) ^ self.window.sum;
         if difference == 0 {
             return None;
         }
@@ -162,11 +164,12 @@ impl<P: Copy + Eq> Journal<P> {
         max_age: u32,
         writer: &mut Writer<'_>,
     ) {
-        const REST: usize = 24;
-        let count = self.origins_in_sum().count().min(writer.room().saturating_sub(REST) / 2);
+        const OVERHEAD: usize = 24;
+        let count = self.origins_in_sum().count().min(writer.room().saturating_sub(OVERHEAD) / 2);
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..count.clamp(1, MAX_BUCKETS)];
         self.fill_buckets(salt, buckets);
-        let (horizon, hashes) = (self.horizon.age(now), Items(buckets.as_flattened()));
+        let horizon = self.horizon.age(now);
+        let hashes = Items(buckets.as_flattened());
         writer
             .put(self.format.heads_kind, &HeadsMessage::Buckets { salt, horizon, max_age, hashes });
     }
@@ -174,7 +177,9 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns the heads in the buckets that differ, as far as an answer has space: first those with messages to fetch.
     fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<JournalDraft> {
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..hashes.0.len() / 2];
-        buckets.iter_mut().zip(hashes.iter()).for_each(|(bucket, theirs)| *bucket = theirs);
+        for (bucket, theirs) in buckets.iter_mut().zip(hashes.iter()) {
+            *bucket = theirs;
+        }
         self.fill_buckets(salt, buckets);
         let differs = |origin: &&Origin| buckets[bucket_of(origin.name, buckets.len())] != [0; 2];
         // Each answer completes a run of buckets, from another offset.
@@ -198,20 +203,24 @@ impl<P: Copy + Eq> Journal<P> {
         max_age: u32,
         writer: &mut Writer<'_>,
     ) -> bool {
-        self.window.get(&name).filter(|origin| origin.head.sequence > 0).is_none_or(|origin| {
-            // Peers would take what a restarted member lacks for what the origin has dropped.
-            let is_former = name.short == self.window.own.short && name != self.window.own;
-            let old = if is_former {
-                DatedSequence::default()
-            } else {
-                origin.last_too_old(now, max_age)
-            };
-            let (last, old) = (origin.head.aged(now), old.aged(now));
-            let (author, is_dropped) =
-                (origin.author.to_ref(), old.sequence <= origin.last_evicted.sequence);
-            let head = Head { author, last, old, is_dropped, proof: &origin.head_proof() };
-            writer.put(self.format.heads_kind, &HeadsMessage::Head(head))
-        })
+        let Some(origin) = self.window.get(&name).filter(|origin| origin.head.sequence > 0) else {
+            return true;
+        };
+        // After a restart, peers would mistake the messages that this member lacks for messages that it has dropped.
+        let is_former_self = name.short == self.window.own.short && name != self.window.own;
+        let old = if is_former_self {
+            DatedSequence::default()
+        } else {
+            origin.last_too_old(now, max_age)
+        };
+        let head = Head {
+            author: origin.author.to_ref(),
+            last: origin.head.aged(now),
+            old: old.aged(now),
+            is_dropped: old.sequence <= origin.last_evicted.sequence,
+            proof: &origin.head_proof(),
+        };
+        writer.put(self.format.heads_kind, &HeadsMessage::Head(head))
     }
 
     /// Returns whether a head needs a proof before [`on_head`](Self::on_head): it would announce a new number.
@@ -229,7 +238,8 @@ impl<P: Copy + Eq> Journal<P> {
         may_ask: bool,
     ) -> Option<JournalDraft> {
         let now = host.now();
-        let [last, old] = [head.last, head.old].map(|aged| DatedSequence::read(now, aged));
+        let last = DatedSequence::read(now, head.last);
+        let old = DatedSequence::read(now, head.old);
         let is_remembered = !self.horizon.excludes(last.published);
         if self.window.get(&name).is_none()
             && is_remembered
@@ -237,7 +247,7 @@ impl<P: Copy + Eq> Journal<P> {
         {
             self.window.insert(Origin::new(now, name, head.author.into_owned()));
         }
-        let (floor, top) = self.window.change(&name, |origin| {
+        let (floor, highest) = self.window.change(&name, |origin| {
             origin.is_in_sum |= is_remembered && origin.head.sequence == last.sequence;
             origin.note_head(now, last, head.proof);
             if from.is_origin && head.is_dropped {
@@ -255,19 +265,22 @@ impl<P: Copy + Eq> Journal<P> {
             // The numbers that are still missing are not from before this member's start.
             self.give_up_dropped(host, name);
         }
-        // The next comparison brings a second age report, and a young message may still be in flight.
+        // A recent message may still be in flight.
         let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.reorder_delay();
-        let wait = match (is_accepted, is_overdue && may_ask) {
-            (false, _) => 3 * self.max_request_interval(host),
-            (true, true) => Duration::ZERO,
-            (true, false) => host.reorder_delay(),
+        let wait = if !is_accepted {
+            self.confirmation_delay(host)
+        } else if is_overdue && may_ask {
+            Duration::ZERO
+        } else {
+            host.reorder_delay()
         };
-        let has_more = last.sequence > top.max(old.sequence);
+        let has_more = last.sequence > highest.max(old.sequence);
         let floor = self.window.get(&name)?.seen.floor();
         if let Some(want) = self.wants.get_mut(&name) {
             want.on_head(from.peer, has_more, may_ask && old.sequence > floor);
         }
-        self.request_missing(host, name, from.peer.filter(|_| has_more), wait)
+        let source = if has_more { from.peer } else { None };
+        self.request_missing(host, name, source, wait)
     }
 
     /// Returns what the age of a number above the floor means for those up to it, if anything.

@@ -36,7 +36,8 @@ pub(super) struct Horizon {
 
 impl Horizon {
     pub(super) fn new(now: Instant, window: Duration) -> Self {
-        let (now, margin) = (now.as_signed_micros(), window.as_micros() as i64 / 16);
+        let now = now.as_signed_micros();
+        let margin = window.as_micros() as i64 / 16;
         Self { retired_before: None, deliver_since: now, warned: now, margin }
     }
 
@@ -74,14 +75,18 @@ impl<P: Copy + Eq> Journal<P> {
         if !self.window.least_active().is_some_and(Origin::is_evictable) {
             self.adopt_horizon(host, self.window.time.as_millis() as u64);
         }
-        let least =
-            self.window.least_active().filter(|origin| is_for_copy || origin.is_evictable());
-        least.map(|origin| origin.name).inspect(|name| self.remove_origin(host, *name)).is_some()
+        let Some(victim) = self.window.least_active() else { return false };
+        let may_evict = is_for_copy || victim.is_evictable();
+        if may_evict {
+            self.remove_origin(host, victim.name);
+        }
+        may_evict
     }
 
     /// Adopts a horizon of some milliseconds, unless it is known, or so young that messages behind it are still kept.
     pub(crate) fn adopt_horizon(&mut self, host: &mut impl Host, age: u64) {
-        let (now, horizon) = (host.now(), &mut self.horizon);
+        let now = host.now();
+        let horizon = &mut self.horizon;
         let at = published_at(now, age);
         if !self.window.has_expired(now, at) || Some(at - horizon.margin) < horizon.retired_before {
             return;
@@ -90,7 +95,9 @@ impl<P: Copy + Eq> Journal<P> {
         horizon.deliver_since = horizon.deliver_since.max(at + horizon.margin);
         if horizon.warned < horizon.deliver_since {
             horizon.warned = now.as_signed_micros();
-            self.topics.iter().for_each(|topic| self.report_gap(host, None, *topic, (0, 0)));
+            for &topic in &self.topics {
+                self.report_gap(host, None, topic, 0, 0);
+            }
         }
         self.window.retire_before(at);
     }

@@ -65,7 +65,7 @@ impl KeptMessage {
     pub(crate) fn of(copy: &MessageCopy<'_>, now: Instant, spare: Option<Shared>) -> Self {
         Self {
             sequence: copy.sequence,
-            predecessor: before(copy.sequence, copy.predecessor),
+            predecessor: if copy.predecessor == 0 { 0 } else { copy.sequence - copy.predecessor },
             recent: copy.recent,
             surplus: copy.surplus,
             published: published_at(now, copy.age.into()),
@@ -182,10 +182,8 @@ pub(crate) struct DatedSequence {
 }
 
 impl DatedSequence {
-    pub(crate) fn read(
-        now: Instant,
-        AgedSequence { sequence, surplus, age }: AgedSequence,
-    ) -> Self {
+    pub(crate) fn read(now: Instant, aged: AgedSequence) -> Self {
+        let AgedSequence { sequence, surplus, age } = aged;
         Self { sequence, surplus, published: published_at(now, age) }
     }
 
@@ -215,9 +213,4 @@ pub(crate) fn age_of(now: Instant, published: i64) -> u64 {
 /// Returns the time of an age in milliseconds. Ages beyond 34 years are all the same.
 pub(crate) fn published_at(now: Instant, age: u64) -> i64 {
     now.as_signed_micros() - age.min(1 << 40) as i64 * 1_000
-}
-
-/// Returns the number at a distance before another, or zero for no distance.
-fn before(sequence: u64, distance: u64) -> u64 {
-    if distance == 0 { 0 } else { sequence - distance }
 }

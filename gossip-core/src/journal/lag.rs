@@ -28,7 +28,8 @@ impl Lag {
         let age = age.min(core::mem::replace(&mut self.last_age, age));
         let lag = age.saturating_add(age / 2);
         if lag > self.millis(now) {
-            (self.peak, self.at) = (lag.min(max.as_millis() as u32), now);
+            self.peak = lag.min(max.as_millis() as u32);
+            self.at = now;
             self.is_trusted = is_trusted;
         }
     }

@@ -97,7 +97,8 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Writes the summary of a swarm member.
     pub(crate) fn write_filter(&mut self, host: &impl Host, kind: u8, writer: &mut Writer<'_>) {
-        let (salt, window) = (self.next_random() as u8, &self.window);
+        let salt = self.next_random() as u8;
+        let window = &self.window;
         let origins = if window.is_empty() { &[] } else { window.origins() };
         let recent = origins.iter().filter(|origin| origin.last_active + window.time > host.now());
         let room = MAX_FILTER.min(writer.room() / 2);
@@ -148,12 +149,8 @@ impl<P: Copy + Eq> Journal<P> {
         let Some(first) = origin.and_then(|origin| origin.kept.front()) else { return };
         let dropped = first.sequence - first.recent - 1;
         if dropped > 0 && no_head_comes() {
-            self.skip_history(
-                host,
-                name,
-                dropped,
-                first.surplus.total.saturating_sub(first.surplus.recent),
-            );
+            let surplus = first.surplus.total.saturating_sub(first.surplus.recent);
+            self.skip_history(host, name, dropped, surplus);
             self.on_response(host, name);
             self.on_arrival(host, name, None);
         }
@@ -164,9 +161,11 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn limit_backlog(&self, now: Instant, request: &mut JournalDraft) {
         let JournalDraft::Request { origin, spans, .. } = request else { return };
         let is_newcomer = now < self.started + self.window.time;
-        let origin = self.window.get(origin).filter(|_| is_newcomer);
-        let is_backlog = |first| origin.is_some_and(|origin| first < origin.deliver_from);
-        if let Some(span) = spans.first_mut().filter(|span| is_backlog(span.first)) {
+        if is_newcomer
+            && let Some(origin) = self.window.get(origin)
+            && let Some(span) = spans.first_mut()
+            && span.first < origin.deliver_from
+        {
             span.first = span.first.max(span.last.saturating_sub(MAX_BACKLOG - 1));
         }
     }

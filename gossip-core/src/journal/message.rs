@@ -109,7 +109,7 @@ pub(crate) enum Span {
 }
 
 impl Span {
-    fn read(flags: u8, [first, last]: [u32; 2]) -> Option<Self> {
+    fn read(flags: u8, first: u32, last: u32) -> Option<Self> {
         let range = Range { first: ShortId(first), last: ShortId(last) };
         match flags & (IN_ZONE | OF_ZONES) {
             0 => Some(Self::All(range)),
@@ -145,8 +145,8 @@ impl Range {
     /// Returns the ranges before and after a short id. If it is outside, the first is the whole range.
     pub(crate) fn split(self, place: ShortId) -> (Option<Self>, Option<Self>) {
         let Self { first, last } = self;
-        let from = |short: ShortId| short.0.wrapping_sub(first.0);
-        if from(place) > from(last) {
+        let offset = |short: ShortId| short.0.wrapping_sub(first.0);
+        if offset(place) > offset(last) {
             return (Some(self), None);
         }
         let before = Self { first, last: ShortId(place.0.wrapping_sub(1)) };
@@ -182,10 +182,10 @@ pub(crate) struct Surplus {
 }
 
 impl Surplus {
-    /// Reads what is behind a copy and its signature: nothing if the surplus is zero, or the copy comes from a member
-    /// that does not forward it.
-    fn read(behind: &[u8]) -> Self {
-        let mut reader = Reader(behind.get(size_of::<Signature>()..).unwrap_or(behind));
+    /// Reads the bytes after a copy's payload, skipping any signature. The count is absent if it is zero, or if a
+    /// legacy member relayed the copy.
+    fn read(trailer: &[u8]) -> Self {
+        let mut reader = Reader(trailer.get(size_of::<Signature>()..).unwrap_or(trailer));
         let mut count = || reader.varint().unwrap_or(0);
         let total = count();
         Self { total, recent: count().min(total) }
@@ -241,19 +241,24 @@ impl<'a> MessageCopy<'a> {
             OriginName { short: ShortId(reader.fixed32()?), generation_tag: reader.fixed32()? };
         let sequence = reader.varint().filter(|sequence| (1..=MAX_SEQUENCE).contains(sequence))?;
         let mut distance = || reader.varint().filter(|distance| *distance < sequence);
-        let (predecessor, recent) = (distance()?, distance()?);
-        let (age, hops) = (reader.varint32()?, reader.byte()?);
+        let predecessor = distance()?;
+        let recent = distance()?;
+        let age = reader.varint32()?;
+        let hops = reader.byte()?;
         let topic = Topic(reader.fixed32()?);
         let fragment = if has(FRAGMENT) {
             let distance = reader.varint().filter(|distance| *distance < sequence)?;
-            let (index, count) = (reader.varint32()?, reader.varint32()?);
-            let is_inside = index < count && count <= MAX_FRAGMENTS && u64::from(index) <= distance;
-            Some(Fragment { distance, index, count }).filter(|_| is_inside)?.into()
+            let index = reader.varint32()?;
+            let count = reader.varint32()?;
+            if index >= count || count > MAX_FRAGMENTS || u64::from(index) > distance {
+                return None;
+            }
+            Some(Fragment { distance, index, count })
         } else {
             None
         };
         let part = match (has(PUSHED), has(RANGE)) {
-            (true, true) => Part::Span(Span::read(flags, [reader.fixed32()?, reader.fixed32()?])?),
+            (true, true) => Part::Span(Span::read(flags, reader.fixed32()?, reader.fixed32()?)?),
             (true, false) if has(REQUESTED) => Part::Answer,
             (true, false) => Part::Leaf,
             (false, false) => Part::Pulled,
@@ -481,15 +486,10 @@ fn write_origin(bytes: &mut [u8], origin: OriginName) {
 }
 
 /// Appends a message of items of `N` bytes each: as many of the first ones as fit. Returns their number.
-pub(crate) fn write_items<const N: usize>(
-    writer: &mut Writer<'_>,
-    kind: u8,
-    items: &[[u8; N]],
-) -> usize {
+pub(crate) fn write_items<const N: usize>(writer: &mut Writer<'_>, kind: u8, items: &[[u8; N]]) {
     let room = writer.room().saturating_sub(crate::wire::HEADER + 2) / N;
     let fitting = &items[..items.len().min(room)];
     if !fitting.is_empty() {
         writer.put(kind, &fitting.as_flattened());
     }
-    fitting.len()
 }

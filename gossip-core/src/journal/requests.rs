@@ -4,8 +4,8 @@
 //! that revealed a later message, and then in turn to the origin and to other members. Its maximum age is the
 //! requester's uptime plus 1/48 of `broadcast.hold` (at least two timeouts), capped at `broadcast.window`.
 //!
-//! A hole is not requested, and a request is not repeated, while copies [arrive that late](crate::congestion::Lateness).
-//! So repair backs off as soon as it delays first transmissions.
+//! A hole is not requested, and a request is not repeated, while copies [arrive that
+//! late](crate::congestion::Lateness). So repair backs off as soon as it delays first transmissions.
 //!
 //! The maximum age of a delayed request is stale, so the requester may still need a head's old number unless the head
 //! marks it as dropped.
@@ -20,6 +20,7 @@ use super::origin::Origin;
 use super::seen::Span;
 use super::want::Want;
 use super::{Host, Journal};
+use crate::util::backoff::Backoff;
 
 /// Number of holes in a request, if a datagram has space for them.
 pub(super) const MAX_SPANS: usize = 48;
@@ -29,6 +30,9 @@ const EAGER_TRIES: u8 = 8;
 
 /// Number of requests within `hold` at least, so that a member that is back gets what others still keep.
 const TRIES_PER_HOLD: u32 = 48;
+
+/// Maximum number of times that the request interval doubles.
+const MAX_DOUBLINGS: u8 = 6;
 
 /// Number of requests for an origin that is known only from a [`Have`].
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
@@ -59,8 +63,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Returns for how many rounds of two requests the first missing message has not arrived. For a while, other repairs
-    /// within the zone count as progress too, since all of them share a link.
+    /// Returns for how many rounds of two requests the first missing message has not arrived. For a while, other
+    /// repairs within the zone count as progress too, since all of them share a link.
     pub(crate) fn stalled_rounds(&self, host: &impl Host, want: &Want<P>) -> u64 {
         let since =
             self.zone_progress_at.clamp(want.progress_at, want.progress_at + host.hold() / 3);
@@ -129,7 +133,7 @@ impl<P: Copy + Eq> Journal<P> {
             && want.answer_deadline <= host.now()
             && want.responder.is_none()
             && !is_unconfirmed;
-        is_due.then(|| self.build_request(host, name))?
+        if is_due { self.build_request(host, name) } else { None }
     }
 
     /// Handles a peer's [`Have`]. Returns the request for it if there is no need to `wait`.
@@ -142,13 +146,18 @@ impl<P: Copy + Eq> Journal<P> {
         from: P,
         wait: Duration,
     ) -> Option<JournalDraft> {
-        let (now, name) = (host.now(), have.origin);
+        let now = host.now();
+        let name = have.origin;
         if let Some(origin) = self.window.get_mut(&name) {
             origin.seen.note_announced(now, have.high);
-            let is_lacked = have.high > origin.seen.floor();
-            return is_lacked.then(|| self.request_missing(host, name, Some(from), wait))?;
+            if have.high <= origin.seen.floor() {
+                return None;
+            }
+            return self.request_missing(host, name, Some(from), wait);
         }
-        let (source, announced) = (Some(from), have.high);
+        // The origin is unknown and may be invented, so each peer gets only a share of the pending requests.
+        let source = Some(from);
+        let announced = have.high;
         let share = || self.wants.values().filter(|want| want.source == source).count();
         let has_room =
             || self.wants.len() < self.max_pending && share() < (self.max_pending / 16).max(4);
@@ -167,7 +176,8 @@ impl<P: Copy + Eq> Journal<P> {
         name: Name,
         sequence: u64,
     ) -> Option<JournalDraft> {
-        self.wants.get_mut(&name).filter(|want| sequence > want.requested.first)?.next = sequence;
+        let want = self.wants.get_mut(&name).filter(|want| sequence > want.requested.first)?;
+        want.next = sequence;
         self.build_request(host, name)
     }
 
@@ -180,14 +190,15 @@ impl<P: Copy + Eq> Journal<P> {
         let now = host.now();
         while let Some((name, want)) = self.wants.pop(now) {
             self.give_up_overdue(host, name);
-            let backoff = 2 * host.timeout() * (1 << want.tries.saturating_sub(1).min(6));
+            let backoff = Backoff::new(want.tries.saturating_sub(1).min(MAX_DOUBLINGS));
+            let interval = backoff.delay(2 * host.timeout()).min(self.max_request_interval(host));
             let is_early = now < want.answer_deadline;
-            let interval = backoff.min(self.max_request_interval(host));
             let mut due = if is_early { want.answer_deadline } else { now + interval };
-            match self.window.get(&name).map(Origin::first_noticed) {
-                Some(Some(noticed)) => due = due.min(noticed + host.hold()),
-                None if want.announced > 0 && want.tries < UNKNOWN_ORIGIN_TRIES => {}
-                _ => continue,
+            if let Some(origin) = self.window.get(&name) {
+                let Some(noticed) = origin.first_noticed() else { continue };
+                due = due.min(noticed + host.hold());
+            } else if want.announced == 0 || want.tries >= UNKNOWN_ORIGIN_TRIES {
+                continue;
             }
             self.wants.set(name, due, want.clone());
             if !is_early && let Some(request) = self.build_request(host, name) {
@@ -213,7 +224,7 @@ impl<P: Copy + Eq> Journal<P> {
         match self.window.get(&name) {
             None => spans.push(Span { first: want.announced, last: want.announced }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
-                let mut missing = origin.missing(from, (host.now(), lag), host.timeout());
+                let mut missing = origin.missing(from, host.now(), lag, host.timeout());
                 for span in missing.by_ref().take(self.format.max_spans) {
                     spans.push(span);
                     if Ask::of(name, span).is_open() {

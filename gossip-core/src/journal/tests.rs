@@ -51,8 +51,8 @@ impl Host for Application {
 
     fn deliver(&mut self, _: &Author, _: CompleteMessage) {}
 
-    fn report_gap(&mut self, _: Option<&Author>, _: Topic, numbers: (u64, u64)) {
-        self.gaps.push(numbers);
+    fn report_gap(&mut self, _: Option<&Author>, _: Topic, first: u64, last: u64) {
+        self.gaps.push((first, last));
     }
 }
 
@@ -64,12 +64,14 @@ struct Member {
 impl Member {
     /// Returns a member that has run for some time.
     fn new(uptime: Duration) -> Self {
-        let (now, limits) = (Instant::ORIGIN + uptime, crate::Config::lan().broadcast);
+        let now = Instant::ORIGIN + uptime;
+        let limits = crate::Config::lan().broadcast;
         let mut host = Application { now, limits, stats: Default::default(), gaps: Vec::new() };
-        let (own, format) = (Name { short: ShortId(0), ..ORIGIN }, Format::new(0, 0, 1_200));
-        let (window, secret) = (host.limits.window, HashKey::new(1, 2));
-        let mut journal =
-            Journal::new(Instant::ORIGIN, own, (format, TOPIC), window, 1_024, secret);
+        let own = Name { short: ShortId(0), ..ORIGIN };
+        let format = Format::new(0, 0, 1_200);
+        let window = host.limits.window;
+        let secret = HashKey::new(1, 2);
+        let mut journal = Journal::new(Instant::ORIGIN, own, format, TOPIC, window, 1_024, secret);
         journal.insert_origin(&mut host, ORIGIN, author());
         Self { host, journal }
     }
@@ -104,9 +106,15 @@ impl Member {
             surplus: copy.surplus.total,
             age: if copy.sequence == old.sequence { EXPIRED } else { 0 },
         };
-        let (author, proof) = (author(), &signed(last, self.host.now).proof(ORIGIN));
-        let (author, last, old) = (author.to_ref(), aged(last), aged(old));
-        let head = Head { author, last, old, is_dropped: true, proof };
+        let author = author();
+        let proof = &signed(last, self.host.now).proof(ORIGIN);
+        let head = Head {
+            author: author.to_ref(),
+            last: aged(last),
+            old: aged(old),
+            is_dropped: true,
+            proof,
+        };
         self.journal.on_head(&mut self.host, ORIGIN, &head, PEER, true);
     }
 
@@ -123,7 +131,8 @@ impl Member {
     /// Returns the head that peers learn from this member, after checking that they would accept its proof.
     fn head(&self) -> u64 {
         let origin = self.journal.window.get(&ORIGIN).unwrap();
-        let (author, last) = (origin.author.to_ref(), origin.head.aged(self.host.now));
+        let author = origin.author.to_ref();
+        let last = origin.head.aged(self.host.now);
         let head = Head { author, last, old: last, is_dropped: true, proof: &origin.head_proof() };
         assert!(last.sequence == 0 || head.signed(ORIGIN).is_some());
         assert_eq!(self.journal.window.sum == 0, last.sequence == 0);
@@ -206,11 +215,11 @@ fn head_covers_a_loss_before_a_rejected_message() {
     assert_eq!((member.gaps(), member.head()), ([].into(), 2));
     member.take_head(message(3), message(2));
     member.pass_window();
-    assert_eq!((member.gaps(), member.head()), ([].into(), 2), "the rejected message is no head");
+    assert_eq!((member.gaps(), member.head()), ([].into(), 2), "message 3 was rejected");
 }
 
 #[test]
-fn refused_message_without_a_signature_is_no_head() {
+fn refused_message_without_a_signature_does_not_advance_the_head() {
     let mut member = Member::subscribed();
     let Member { host, journal } = &mut member;
     let Arrival::New(kept) = journal.note_copy(host, &message(2), PEER) else { panic!() };
@@ -246,7 +255,7 @@ fn payload_that_expires_in_parts_below_an_arrival_is_one_gap() {
 }
 
 #[test]
-fn false_surplus_hides_nothing_published_after_a_gap() {
+fn false_continuation_count_hides_no_loss_after_a_gap() {
     let mut member = Member::subscribed();
     member.take_head(message(2), message(2));
     assert_eq!(member.gaps(), [(2, 2)]);
@@ -260,7 +269,7 @@ fn false_surplus_hides_nothing_published_after_a_gap() {
 }
 
 #[test]
-fn false_surplus_hides_nothing_behind_a_delivery() {
+fn false_continuation_count_hides_no_loss_after_a_delivery() {
     let mut member = Member::subscribed();
     member.take_head(message(9), message(2));
     member.take_pending(message(3));
@@ -271,7 +280,7 @@ fn false_surplus_hides_nothing_behind_a_delivery() {
 }
 
 #[test]
-fn false_surplus_hides_nothing_behind_skipped_history() {
+fn false_continuation_count_hides_no_loss_after_skipped_history() {
     let mut member = Member::new(Duration::from_secs(100));
     member.take_pending(message(9));
     member.journal.skip_history(&mut member.host, ORIGIN, 2, 0);
@@ -280,7 +289,7 @@ fn false_surplus_hides_nothing_behind_skipped_history() {
 }
 
 #[test]
-fn message_between_the_fragments_of_a_lost_payload_is_no_gap() {
+fn message_between_the_fragments_of_a_lost_payload_is_not_reported_as_lost() {
     let mut member = Member::subscribed();
     member.journal.window.get_mut(&ORIGIN).unwrap().author.credentials = [].into();
     // Message 2 has the sequence numbers 2, 4 and 5.

@@ -55,8 +55,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topic_is_same_on_all_nodes() {
-        // As in the vectors of the wire.
+    fn topic_hash_is_stable() {
+        // The wire test vectors use the same value.
         assert_eq!(Topic::new("deploy").to_string(), "401ca319");
         assert_ne!(Topic::new("deploy"), Topic::new("cache"));
         assert_eq!(Topic(0x1a).to_string(), "0000001a");

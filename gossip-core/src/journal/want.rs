@@ -102,11 +102,18 @@ impl<P: Copy + Eq> Want<P> {
         &self,
         preferred: Option<P>,
         salt: u32,
-        (mut peers, count): (impl Iterator<Item = P>, usize),
+        mut peers: impl Iterator<Item = P>,
+        count: usize,
     ) -> Option<P> {
         let is_odd = self.turn % 2 == 1;
-        let chosen = if is_odd { preferred } else { self.source.filter(|_| self.tries == 0) };
-        let turn = usize::from(self.turn >> u8::from(preferred.is_some()));
+        let chosen = if is_odd {
+            preferred
+        } else if self.tries == 0 {
+            self.source
+        } else {
+            None
+        };
+        let turn = usize::from(if preferred.is_some() { self.turn / 2 } else { self.turn });
         self.responder
             .or(chosen)
             .or_else(|| peers.nth((salt as usize / 2 + turn).checked_rem(count)?))

@@ -32,7 +32,8 @@ pub(super) fn overhead(author: &Author) -> usize {
 
 /// Reads the author of a copy.
 pub(super) fn read<'a>(reader: &mut Reader<'a>) -> Option<AuthorRef<'a>> {
-    let (id, nonce) = (NodeId(reader.array()?), reader.fixed32()?);
+    let id = NodeId(reader.array()?);
+    let nonce = reader.fixed32()?;
     let len = reader.byte().map(usize::from).filter(|len| AuthorRef::CREDENTIALS.contains(len))?;
     Some(Author { id, epoch: 0, nonce, credentials: reader.slice(len)? })
 }

@@ -177,17 +177,17 @@ impl<A: Address> Swarm<A> {
         let mut rng = Rng::new(&seed, "swarm");
         // Others can observe the output of `rng`, so no secret comes from it.
         let mut secrets = Rng::new(&seed, "keys");
-        let [secret, table_key] =
-            [(); 2].map(|()| HashKey::new(secrets.next_u64(), secrets.next_u64()));
+        let secret = HashKey::new(secrets.next_u64(), secrets.next_u64());
+        let table_key = HashKey::new(secrets.next_u64(), secrets.next_u64());
         let cluster = HashKey::of_signed_cluster(&local.name);
         let proofs =
             local.identity.map(|identity| Proofs::new(identity, cluster, table_key)).map(Box::new);
         if proofs.as_ref().is_some_and(|proofs| !proofs.admits_itself()) {
             return Err(ConfigError::NotAdmitted);
         }
-        let author = Author::new(local.id, (0, secrets.next_u32()), proofs.as_deref());
+        let author = Author::new(local.id, 0, secrets.next_u32(), proofs.as_deref());
         let name = author::name(author.to_ref());
-        let format = (Format::new(wire::HEADS, wire::ASK, config.datagram_budget), wire::TOPIC);
+        let format = Format::new(wire::HEADS, wire::ASK, config.datagram_budget);
         let swarm = HashKey::of_swarm(&local.name, proofs.is_some());
         let process =
             [&swarm.to_bytes()[..], &author.id.0, &now.as_micros().to_le_bytes()].concat();
@@ -208,6 +208,7 @@ impl<A: Address> Swarm<A> {
                 now,
                 name,
                 format,
+                wire::TOPIC,
                 config.broadcast.window,
                 config.queues.max_pending,
                 table_key,

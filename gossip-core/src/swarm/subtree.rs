@@ -43,7 +43,7 @@ impl Name {
     /// Returns the number of first digits that two names have in common.
     #[inline]
     pub(super) fn common_prefix_len(self, other: Self) -> u8 {
-        ((self.position() ^ other.position()).leading_zeros() / 2) as u8
+        (self.distance(other).leading_zeros() / 2) as u8
     }
 
     /// Returns Kademlia's XOR distance.
@@ -56,7 +56,7 @@ impl Name {
     #[inline]
     pub(super) fn subtree_of(self, other: Self) -> Subtree {
         let level = self.common_prefix_len(other).min(LEVELS - 1);
-        let digit = (self.position() ^ other.position()) << (2 * level) >> 62;
+        let digit = self.distance(other) << (2 * level) >> 62;
         Subtree(3 * level + digit as u8 - 1)
     }
 
@@ -91,9 +91,10 @@ mod tests {
     proptest! {
         /// This is why each member gets one copy.
         #[test]
-        fn subtrees_divide_all_others(own: u64, difference: u64, shift in 0..64_u32) {
+        fn subtrees_partition_all_other_names(own: u64, difference: u64, shift in 0..64_u32) {
             let name = |at: u64| Name { short: ShortId((at >> 32) as u32), generation_tag: at as u32 };
-            let (own, other) = (name(own), name(own ^ (difference >> shift).max(1)));
+            let other = name(own ^ (difference >> shift).max(1));
+            let own = name(own);
             let subtree = own.subtree_of(other);
             for any in (0..3 * LEVELS).map(Subtree) {
                 prop_assert_eq!(own.span(any).contains(&other.position()), any == subtree);

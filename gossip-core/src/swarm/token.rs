@@ -32,7 +32,7 @@ pub(crate) struct Token(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 impl Token {
     pub(super) fn new(secret: HashKey, now: Instant, to: &impl Address) -> Self {
         let micros = now.as_micros();
-        Self(hash(secret, micros, to) << 32 | micros & 0xffff_ffff)
+        Self((hash(secret, micros, to) << 32) | (micros & 0xffff_ffff))
     }
 
     /// Returns the RTT, which is the age of this token, if it was made for this address and has not expired.

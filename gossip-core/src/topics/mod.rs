@@ -29,6 +29,9 @@ use crate::wire::kind::{QUERY_KINDS, group};
 use crate::wire::{ReadError, Writer};
 use crate::{Address, Event, Instant, NodeId, Status, time};
 
+/// Clock steps up to this many milliseconds are ignored, so that rounding errors do not accumulate.
+const MAX_CLOCK_JITTER: i64 = 10;
+
 /// The topics of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Topics {
@@ -56,8 +59,7 @@ impl Topics {
     /// Handles a step of the wall clock, in milliseconds. The node cannot tell it from a sleep that its own clock has
     /// missed.
     pub(crate) fn on_clock_step(&mut self, step: i64) {
-        // Rounding must not add up.
-        if step > 10 {
+        if step > MAX_CLOCK_JITTER {
             self.broadcast.journal.on_sleep(step as u64);
         }
     }
@@ -101,11 +103,10 @@ impl<A: Address> Protocol<A> for Topics {
     fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
         match *notice {
             Notice::MemberChanged { id, change } => {
-                // A member that restarts without topics is gone as well.
-                match (
-                    change.before.is_some_and(Status::is_live),
-                    base.state.table.is_live_in(&id, Group::Topics),
-                ) {
+                let was_live = change.before.is_some_and(Status::is_live);
+                // A member that restarts without topics also counts as gone.
+                let is_live = base.state.table.is_live_in(&id, Group::Topics);
+                match (was_live, is_live) {
                     (false, true) if !self.broadcast.is_idle() => {
                         self.broadcast.journal.expect_differences(base.state.now);
                     }
@@ -129,7 +130,11 @@ impl<A: Address> Protocol<A> for Topics {
                 self.broadcast.leave(&mut base.cx());
                 self.queries.refuse_waiting(&mut base.cx());
             }
-            Notice::Stopped => self.queries.stop().for_each(|end| _ = base.emit(Event::Query(end))),
+            Notice::Stopped => {
+                for finished in self.queries.stop() {
+                    base.emit(Event::Query(finished));
+                }
+            }
             _ => {}
         }
     }
@@ -179,7 +184,9 @@ impl<A: Address> Protocol<A> for Topics {
         _: bool,
         writer: &mut Writer<'_>,
     ) {
-        if let Some(to) = to.filter(|_| !self.broadcast.is_idle()) {
+        if !self.broadcast.is_idle()
+            && let Some(to) = to
+        {
             self.broadcast.write_summary(&base.cx(), &to, writer);
         }
     }

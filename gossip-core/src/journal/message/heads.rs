@@ -44,7 +44,8 @@ impl<'a> HeadsMessage<'a> {
         if body.first().is_some_and(|variant| *variant >= VARIANTS) {
             return Err(ReadError::Unknown);
         }
-        Some(take::<Self>(body)?).filter(Self::is_valid).ok_or(ReadError::Malformed)
+        let message: Self = take(body)?;
+        if message.is_valid() { Ok(message) } else { Err(ReadError::Malformed) }
     }
 
     fn is_valid(&self) -> bool {
@@ -82,9 +83,10 @@ impl<'a> Head<'a> {
         origin: OriginName,
     ) -> Option<(MessageCopy<'a>, &'a [u8; 32], Signature)> {
         let mut reader = Reader(self.proof);
-        let is_last =
-            |copy: &MessageCopy<'_>| (copy.origin, copy.sequence) == (origin, self.last.sequence);
-        let copy = MessageCopy::take(&mut reader).filter(is_last)?;
+        let copy = MessageCopy::take(&mut reader)?;
+        if copy.origin != origin || copy.sequence != self.last.sequence {
+            return None;
+        }
         Some((copy, copy.payload.try_into().ok()?, reader.array()?))
     }
 }

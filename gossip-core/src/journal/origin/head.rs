@@ -26,7 +26,9 @@ impl Origin {
     /// Takes a kept message as the head if it is the last one.
     pub(crate) fn raise_head(&mut self, dated: DatedSequence) {
         if dated.sequence > self.head.sequence {
-            (self.head, self.proof, self.is_in_sum) = (dated, Box::default(), true);
+            self.head = dated;
+            self.proof = Box::default();
+            self.is_in_sum = true;
         }
     }
 
@@ -73,7 +75,9 @@ impl Origin {
             self.peer_head.take_if(|peer_head| peer_head.head.sequence <= self.seen.floor())
             && peer_head.head.sequence > self.head.sequence
         {
-            (self.head, self.proof, self.is_in_sum) = (peer_head.head, peer_head.proof, true);
+            self.head = peer_head.head;
+            self.proof = peer_head.proof;
+            self.is_in_sum = true;
         }
     }
 

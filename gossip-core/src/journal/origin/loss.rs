@@ -25,11 +25,11 @@ impl Origin {
         self.adopt_head();
         self.shrink();
         let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
-        let cut: SmallVec<[u64; 2]> = begun
+        let incomplete: SmallVec<[u64; 2]> = begun
             .filter(|waiting| waiting.missing > 0 && self.may_lack_fragments(**waiting, lost))
             .map(|waiting| waiting.base)
             .collect();
-        cut.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
+        incomplete.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
     }
 
     /// Returns whether fragments of a payload may be among some lost numbers: they are not if the ones
@@ -81,7 +81,7 @@ impl Origin {
         // Small messages may have left between its fragments.
         let is_interleaved = self.author.credentials.is_empty()
             && before.map_or(0, |part| sequence_of(&part)) < self.last_lost;
-        lost.len() <= missing.into() || self.follows_loss(lost) && is_covered || is_interleaved
+        lost.len() <= missing.into() || (self.follows_loss(lost) && is_covered) || is_interleaved
     }
 
     /// Returns whether some lost numbers directly follow the last ones.

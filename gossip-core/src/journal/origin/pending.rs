@@ -50,10 +50,15 @@ impl Origin {
         let position =
             self.complete_queue_index(base).filter(|&position| self.waiting[position].is_held)?;
         let waiting = &mut self.waiting[position];
-        (waiting.is_held, waiting.is_delivered) = (false, !is_accepted);
-        self.waiting_bytes -= if is_accepted { 0 } else { waiting.bytes };
-        let last = self.fragments_of(self.waiting[position]).next_back().filter(|_| is_accepted);
-        self.raise_head(last.map(KeptMessage::dated).unwrap_or_default());
-        Some(self.fragments_of(self.waiting[position]).map(|kept| kept.sequence).collect())
+        waiting.is_held = false;
+        waiting.is_delivered = !is_accepted;
+        let waiting = *waiting;
+        if is_accepted {
+            let last = self.fragments_of(waiting).next_back();
+            self.raise_head(last.map(KeptMessage::dated).unwrap_or_default());
+        } else {
+            self.waiting_bytes -= waiting.bytes;
+        }
+        Some(self.fragments_of(waiting).map(|kept| kept.sequence).collect())
     }
 }

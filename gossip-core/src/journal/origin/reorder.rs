@@ -14,24 +14,12 @@ use crate::{Instant, NodeId};
 const MAX_SKIPPED: usize = 32;
 
 impl Origin {
-    /// Returns the message that waits with this number. What has left the window is taken for no fragment.
-    fn waiting_with(&self, sequence: u64) -> Option<&Waiting> {
+    /// Returns the queue entry that a sequence number belongs to, if its message is undelivered. A number that has left
+    /// the window counts as unfragmented.
+    pub(crate) fn undelivered(&self, sequence: u64) -> Option<&Waiting> {
         let base = self.get(sequence).map_or(sequence, KeptMessage::base);
-        self.queue_index(base).ok().map(|position| &self.waiting[position])
-    }
-
-    /// Returns the first number of a message, or of the payload of a fragment, that is still to be delivered.
-    pub(crate) fn waiting_base(&self, sequence: u64) -> Option<u64> {
-        self.waiting_with(sequence)
-            .filter(|waiting| !waiting.is_delivered)
-            .map(|waiting| waiting.base)
-    }
-
-    /// Returns when the latest part arrived of the message with this number, if it is still to be delivered.
-    pub(crate) fn grown_at(&self, sequence: u64) -> Option<Instant> {
-        self.waiting_with(sequence)
-            .filter(|waiting| !waiting.is_delivered)
-            .map(|waiting| waiting.grown_at)
+        let waiting = &self.waiting[self.queue_index(base).ok()?];
+        (!waiting.is_delivered).then_some(waiting)
     }
 
     /// Returns the position, across origins, of the first message that is missing or incomplete. Where there is no
@@ -79,15 +67,13 @@ impl Origin {
             }
             if self.waiting[position].is_delivered && is_next {
                 self.waiting.remove(position);
-            } else if is_single_topic
-                || self
-                    .get(from)
-                    .is_some_and(|kept| kept.topic == waiting.topic || position == limit)
-            {
-                break;
-            } else {
-                position += 1;
+                continue;
             }
+            let ends_scan = |start: &KeptMessage| start.topic == waiting.topic || position == limit;
+            if is_single_topic || self.get(from).is_some_and(ends_scan) {
+                break;
+            }
+            position += 1;
         }
         trim(&mut self.waiting);
     }
@@ -127,8 +113,10 @@ impl Origin {
     }
 
     pub(super) fn reassemble(&self, now: Instant, waiting: Waiting) -> CompleteMessage {
+        debug_assert_eq!(waiting.missing, 0, "only complete messages are reassembled");
         let last = self.get(waiting.last);
-        let (hops, age) = last.map_or((0, 0), |kept| (kept.hops, kept.age(now)));
+        let hops = last.map_or(0, |kept| kept.hops);
+        let age = last.map_or(0, |kept| kept.age(now));
         let (number, payload) = match last {
             Some(kept) if kept.sequence == waiting.base => {
                 (kept.number(), Payload::Shared(kept.payload.clone()))

@@ -180,7 +180,8 @@ impl Publisher {
             max_buffered.map_or(CAPACITY, |bytes| (bytes as usize).div_ceil(fragment_size));
         let fits = self.pieces < capacity.min(CAPACITY);
         let is_burst = !self.is_blocked && self.next_burst <= now;
-        if !(starts_now || is_urgent && room.small || is_burst && fits) {
+        let is_accepted = starts_now || (is_urgent && room.small) || (is_burst && fits);
+        if !is_accepted {
             self.is_blocked = true;
             return None;
         }
@@ -199,7 +200,7 @@ impl Publisher {
             fragment_size,
             pieces: pieces as u32,
             number,
-            has_surplus: had_surplus || pieces > 1 && offer.has_surplus,
+            has_surplus: had_surplus || (pieces > 1 && offer.has_surplus),
             is_urgent,
         });
         Some(number)
@@ -239,11 +240,18 @@ impl Publisher {
         });
         let piece = if may_start {
             self.start_next(now)?
+        } else if room.next_fragment {
+            self.next_fragment(now)?
         } else {
-            room.next_fragment.then(|| self.next_fragment(now))??
+            return None;
         };
         self.pieces -= 1;
         self.bytes -= piece.payload.len();
+        debug_assert_eq!(
+            self.is_empty(),
+            self.queue.is_empty() && self.large.is_none(),
+            "the piece count matches the buffer"
+        );
         Some(piece)
     }
 
@@ -254,6 +262,7 @@ impl Publisher {
         if let Buffered { pieces: 1, topic, order, payload, .. } = message {
             return Some(Piece { topic, order, predecessor, fragment: None, payload });
         }
+        debug_assert!(self.large.is_none(), "one payload is fragmented at a time");
         self.numbering.has_surplus |= message.has_surplus;
         let base = self.numbering.last + 1;
         self.large =
@@ -280,8 +289,11 @@ impl Publisher {
 
     /// Continues above a higher sequence number, which moves the buffered messages up as well.
     pub(crate) fn skip_to(&mut self, sequence: u64) {
+        debug_assert!(sequence > self.numbering.last, "sequence numbers only increase");
         let skipped = sequence - core::mem::replace(&mut self.numbering.last, sequence);
-        self.queue.iter_mut().for_each(|message| message.number += skipped);
+        for message in &mut self.queue {
+            message.number += skipped;
+        }
     }
 
     /// Counts from 1 again, for a new generation. The buffered messages get new numbers, and are sent whole.

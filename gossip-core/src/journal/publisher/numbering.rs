@@ -33,24 +33,30 @@ impl Numbering {
         self.last + 1 - self.surplus
     }
 
-    /// Gives a piece the next sequence number, and notes that in `ours`, this member as an origin. The messages
-    /// published `since` then count as recent: members request these.
+    /// Assigns the next sequence number to a piece, and records it in this member's own origin. Receivers will request
+    /// only the messages published since `recent_since`.
     pub(crate) fn number(
         &mut self,
-        (since, now): (Instant, Instant),
+        now: Instant,
+        recent_since: Instant,
         ours: &mut Origin,
-        Piece { topic, order, predecessor, fragment, payload }: Piece,
+        piece: Piece,
     ) -> KeptMessage {
+        let Piece { topic, order, predecessor, fragment, payload } = piece;
         ours.last_active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
         self.surplus += u64::from(self.has_surplus && continues);
         self.note_last_on(topic);
-        let (sequence, total) = (self.last, self.surplus);
+        let sequence = self.last;
+        let total = self.surplus;
+        debug_assert!(total < sequence, "message numbers start at 1");
         let info = SequenceInfo { sequence, surplus: total, continues };
         ours.seen.insert(now, info);
-        let old =
-            ours.kept.last_where(&|kept| kept.received < since).map_or(0, |kept| kept.sequence);
+        let old = ours
+            .kept
+            .last_where(&|kept| kept.received < recent_since)
+            .map_or(0, |kept| kept.sequence);
         let first = ours.kept.tail(old + 1).next().map_or(info, KeptMessage::info);
         KeptMessage {
             sequence,
@@ -80,7 +86,7 @@ impl Numbering {
         if let Some(index) = self.topics.iter().rposition(|(known, _)| *known == topic) {
             self.topics.remove(index);
         } else if self.topics.len() == MAX_TOPICS {
-            (_, self.forgotten) = self.topics.remove(0);
+            self.forgotten = self.topics.remove(0).1;
         }
         self.topics.push((topic, self.last));
     }

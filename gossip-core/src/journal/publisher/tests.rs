@@ -29,10 +29,10 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
 /// Numbers at most `max` pieces.
 fn send(publisher: &mut Publisher, room: Room, max: usize) -> Vec<KeptMessage> {
     let name = OriginName { short: ShortId(1), generation_tag: 1 };
-    let mut ours = Origin::new(NOW, name, Author::new(NodeId::from_name("a"), (1, 1), None));
+    let mut ours = Origin::new(NOW, name, Author::new(NodeId::from_name("a"), 1, 1, None));
     let next = || {
         let piece = publisher.poll(NOW, room)?;
-        Some(publisher.numbering.number((NOW, NOW), &mut ours, piece))
+        Some(publisher.numbering.number(NOW, NOW, &mut ours, piece))
     };
     core::iter::from_fn(next).take(max).collect()
 }
@@ -42,10 +42,11 @@ fn fill(publisher: &mut Publisher, now: Instant, offer: Offer<'_>) -> usize {
 }
 
 #[test]
-fn messages_leave_whole_under_the_numbers_that_were_returned() {
+fn messages_are_sent_intact_with_the_numbers_that_push_returned() {
     for seed in 0..300 {
         let mut publisher = Publisher::default();
-        let (mut accepted, mut sent) = (Vec::new(), Vec::new());
+        let mut accepted = Vec::new();
+        let mut sent = Vec::new();
         for step in 0..60 {
             let [a, b, c, topic, len, max, ..] = HashKey::new(seed, step).hash(&[]).to_le_bytes();
             let room = Room { small: a > 60, first_fragment: b > 60, next_fragment: c > 60 };
@@ -70,7 +71,7 @@ fn messages_leave_whole_under_the_numbers_that_were_returned() {
 }
 
 #[test]
-fn buffer_takes_a_burst_but_no_standing_queue() {
+fn buffer_accepts_a_burst_but_no_standing_queue() {
     let mut publisher = Publisher::default();
     let message = offer("a", &[0; 20]);
     assert_eq!(fill(&mut publisher, NOW, message), CAPACITY / 2);

@@ -9,7 +9,6 @@ use crate::Address;
 use crate::congestion::RecentAcks;
 use crate::swarm::Swarm;
 use crate::swarm::output::Draft;
-use crate::swarm::peers::contact::Contact;
 use crate::swarm::subtree::{LEVELS, Name, Subtree};
 use crate::swarm::wire::{AckFeedback, CopyAck, CopyMessage};
 
@@ -17,7 +16,9 @@ impl<A: Address> Swarm<A> {
     /// Acknowledges a copy.
     pub(super) fn acknowledge(&mut self, to: Name, message: &CopyMessage<'_>) {
         let CopyMessage { token: echo, level, copy, .. } = *message;
-        let (origin, sequence, now) = (copy.origin, copy.sequence, self.state.now);
+        let origin = copy.origin;
+        let sequence = copy.sequence;
+        let now = self.state.now;
         // The time that applications take to validate is no load.
         let lag =
             if self.state.config.judge { Duration::ZERO } else { self.journal.lag.reported(now) };
@@ -31,14 +32,14 @@ impl<A: Address> Swarm<A> {
             let distances = same_stream.filter_map(|(it, _)| {
                 i16::try_from(id.sequence.wrapping_sub(it.sequence) as i32).ok()
             });
-            feedback
-                .earlier
-                .iter_mut()
-                .zip(distances)
-                .for_each(|(slot, distance)| *slot = distance);
+            for (slot, distance) in feedback.earlier.iter_mut().zip(distances) {
+                *slot = distance;
+            }
             self.acks.push(now, to, id);
         }
-        self.table.get_mut(to).into_iter().for_each(Contact::on_exchange);
+        if let Some(peer) = self.table.get_mut(to) {
+            peer.on_exchange();
+        }
         self.send(to, Draft::CopyAck(CopyAck { echo, level, origin, sequence, feedback }));
     }
 
@@ -46,7 +47,9 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn on_copy_ack(&mut self, from: Name, copy_ack: CopyAck, rtt: Duration) {
         let CopyAck { level, origin, sequence, feedback, .. } = copy_ack;
         self.record_rtt(from, rtt);
-        self.table.get_mut(from).into_iter().for_each(Contact::on_exchange);
+        if let Some(peer) = self.table.get_mut(from) {
+            peer.on_exchange();
+        }
         let distances = [0].into_iter().chain(feedback.earlier.into_iter().filter(|it| *it != 0));
         let sequences = distances.map(|distance| sequence.wrapping_sub(i64::from(distance) as u64));
         // The ack of an earlier delegate counts as well.
@@ -64,17 +67,11 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Sends a message to the other peers in a subtree, none of which its `delegate` knows.
-    fn push_to_other_peers(
-        &mut self,
-        Delegation { origin, sequence, subtree }: Delegation,
-        delegate: Name,
-    ) {
-        let Some(packet) =
-            self.kept(origin, sequence).map(|it| direct_packet(self.state.now, origin, it))
-        else {
-            return;
-        };
+    /// Sends a message directly to the other peers in a subtree, because its `delegate` has no peers there.
+    fn push_to_other_peers(&mut self, delegation: Delegation, delegate: Name) {
+        let Delegation { origin, sequence, subtree } = delegation;
+        let Some(kept) = self.kept(origin, sequence) else { return };
+        let packet = direct_packet(self.state.now, origin, kept);
         for index in 0..self.table.in_subtree(subtree).len() {
             let to = self.table.in_subtree(subtree)[index].name;
             if to != delegate && to != origin && !self.sender.is_outstanding(to, packet.id) {

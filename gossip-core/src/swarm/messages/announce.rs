@@ -74,7 +74,8 @@ impl<A: Address> Swarm<A> {
 
     /// Sends the haves that are due. Nobody acknowledges them, so a subtree that has had no copy gets two.
     pub(crate) fn send_announcements(&mut self) {
-        let (now, later) = (self.state.now, self.state.now + self.reorder_delay());
+        let now = self.state.now;
+        let later = now + self.reorder_delay();
         while let Some(((origin, subtree), announcement)) = self.announcements.pop(now) {
             let Announcement { sequence, informed, next } = announcement;
             let delegation = Delegation { origin, sequence, subtree };
@@ -90,15 +91,12 @@ impl<A: Address> Swarm<A> {
                 continue;
             }
             let turn = self.rng.below(1 << 16) as u64;
-            let Some(to) =
-                self.choose_delegate(delegation, (turn, false), informed).map(|peer| peer.name)
-            else {
+            let Some(to) = self.choose_delegate(delegation, turn, false, informed) else {
                 continue;
             };
             self.send(to, Draft::Have { origin, sequence, level: subtree.depth() });
-            if let Some((sequence, informed)) =
-                next.or(informed.is_none().then_some((sequence, Some(to))))
-            {
+            let repeat = informed.is_none().then_some((sequence, Some(to)));
+            if let Some((sequence, informed)) = next.or(repeat) {
                 let at = if informed.is_some() { later } else { now };
                 self.schedule_announcement(Delegation { sequence, ..delegation }, informed, at);
             }

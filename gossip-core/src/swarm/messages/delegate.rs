@@ -69,7 +69,7 @@ pub(super) fn estimate<A: Clone>(peer: &Contact<A>) -> Estimate {
 impl<A: Address> Swarm<A> {
     /// Returns a kept message, unless it is held back for validation.
     pub(crate) fn kept(&self, origin: Name, sequence: u64) -> Option<&KeptMessage> {
-        self.journal.window.get(&origin)?.get(sequence).filter(|kept| !kept.is_held())
+        self.journal.window.message(&origin, sequence).filter(|kept| !kept.is_held())
     }
 
     /// Hands a message to each of some subtrees.
@@ -91,13 +91,16 @@ impl<A: Address> Swarm<A> {
         let Delegation { origin, sequence, subtree } = route.delegation;
         let Some(kept) = self.kept(origin, sequence) else { return };
         let mut packet = kept.packet(origin, self.state.now, route);
-        (packet.id.level, packet.has_duty, packet.is_own) =
-            (subtree.depth(), true, origin == self.name);
+        packet.id.level = subtree.depth();
+        packet.has_duty = true;
+        packet.is_own = origin == self.name;
         if self.state.config.judge && subtree != Subtree::ALL {
             // One subtree gets a whole payload before the next, and can pass it on meanwhile.
             packet.since = Instant::from_micros(packet.since.as_micros() + u64::from(subtree.0));
         }
-        if self.assign_duty(&packet, None).is_some_and(|to| !self.push(to, packet)) {
+        if let Some(to) = self.assign_duty(&packet, None)
+            && !self.push(to, packet)
+        {
             self.state.stats.broadcast.not_passed_on += 1;
         }
     }
@@ -111,12 +114,12 @@ impl<A: Address> Swarm<A> {
     /// Returns the peer that gets the duty of a packet, if possible not the `last` one.
     fn assign_duty(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
         let delegation @ Delegation { origin, sequence, .. } = packet.route.delegation;
-        let choose =
-            |turn| Some(self.choose_delegate(delegation, (turn, packet.is_bulk), last)?.name);
+        let choose = |turn| self.choose_delegate(delegation, turn, packet.is_bulk, last);
         if !packet.is_bulk {
             // A burst takes one path, and shares its datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
-        } else if !self.state.config.judge {
+        }
+        if !self.state.config.judge {
             return choose(self.sender.stripe(sequence));
         }
         let payload = Delegation { sequence: self.kept(origin, sequence)?.base(), ..delegation };
@@ -137,9 +140,10 @@ impl<A: Address> Swarm<A> {
     pub(super) fn choose_delegate(
         &self,
         delegation: Delegation,
-        (turn, is_bulk): (u64, bool),
+        turn: u64,
+        is_bulk: bool,
         last: Option<Name>,
-    ) -> Option<&Contact<A>> {
+    ) -> Option<Name> {
         let peers = self.table.in_subtree(delegation.subtree);
         let nearest = peers.iter().map(Contact::round_trip).min()?.max(MIN_ACK_TIMEOUT / 4);
         let rank = |peer: &&Contact<A>| {
@@ -152,16 +156,16 @@ impl<A: Address> Swarm<A> {
         };
         let first = (turn + u64::from(delegation.origin.generation_tag)) % peers.len() as u64;
         let (before, after) = peers.split_at(first as usize);
-        after.iter().chain(before).filter(|peer| peer.name != delegation.origin).min_by_key(rank)
+        let candidates = after.iter().chain(before).filter(|peer| peer.name != delegation.origin);
+        Some(candidates.min_by_key(rank)?.name)
     }
 
     /// Sends the copies for which the congestion windows have space.
     pub(crate) fn transmit(&mut self) {
         loop {
-            let (window, table) = (&self.journal.window, &self.table);
             let is_wanted = |to, packet: &Packet<Route>| {
                 let Delegation { origin, sequence, .. } = packet.route.delegation;
-                window.has(&origin, sequence) && table.get(to).is_some()
+                self.journal.window.has(&origin, sequence) && self.table.get(to).is_some()
             };
             let Some((to, packet)) = self.sender.poll_transmit(self.state.now, is_wanted) else {
                 return;
@@ -175,17 +179,20 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn retransmit(&mut self) {
         while let Some((from, mut packet, loss)) = self.sender.poll_lost(self.state.now) {
             if let Some(peer) = self.table.get_mut(from) {
-                peer.missed_copies =
-                    peer.missed_copies.saturating_add((loss == Loss::Timeout).into());
+                if loss == Loss::Timeout {
+                    peer.missed_copies = peer.missed_copies.saturating_add(1);
+                }
                 if self.sender.take_black_hole(from) {
                     let address = peer.address().clone();
                     self.state.emit(Event::Contact(ContactEvent::LargeDatagramsLost { address }));
                 }
             }
-            let Route { delegation, has_used_help } = &mut packet.route;
-            *has_used_help =
-                *has_used_help || loss != Loss::Unsent && self.ask_for_help(*delegation);
-            if self.retransmit_target(from, &packet, loss).is_some_and(|to| self.push(to, packet)) {
+            if !packet.route.has_used_help && loss != Loss::Unsent {
+                packet.route.has_used_help = self.ask_for_help(packet.route.delegation);
+            }
+            if let Some(to) = self.retransmit_target(from, &packet, loss)
+                && self.push(to, packet)
+            {
                 self.state.stats.broadcast.handed_over += 1;
             } else {
                 self.state.stats.broadcast.abandoned += 1;
@@ -256,7 +263,8 @@ impl<A: Address> Swarm<A> {
         &self,
         writer: &mut Writer<'_>,
         token: Token,
-        (origin, sequence): (Name, u64),
+        origin: Name,
+        sequence: u64,
         level: Option<u8>,
     ) -> bool {
         let Some((kept, known)) = self.kept(origin, sequence).zip(self.journal.window.get(&origin))

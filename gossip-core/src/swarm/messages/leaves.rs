@@ -15,22 +15,28 @@ impl<A: Address> Swarm<A> {
     /// Passes on a new message that came `from` a peer, or from this member.
     pub(super) fn push_to_leaves(&mut self, origin: Name, sequence: u64, from: Name) {
         let now = self.state.now;
-        let kept = self.table.leaves().first().and_then(|_| self.kept(origin, sequence));
-        let Some(mut packet) = kept.map(|kept| direct_packet(now, origin, kept)) else { return };
+        if self.table.leaves().is_empty() {
+            return;
+        }
+        let Some(kept) = self.kept(origin, sequence) else { return };
+        let mut packet = direct_packet(now, origin, kept);
         packet.id.level = LEAF_LEVEL;
         let is_served =
             |leaf: &&Contact<A>| leaf.role == Role::Leaf && ![origin, from].contains(&leaf.name);
-        // A publisher waits for its own copies. Without a tree, those are the copies for its fastest leaf.
-        let fastest = (origin == self.name && self.table.tree().is_empty()).then(|| {
+        // A publisher's backpressure comes from its own copies. Without a tree, those are the copies for its fastest
+        // leaf.
+        let mut fastest = None;
+        if origin == self.name && self.table.tree().is_empty() {
             let leaves = self.table.leaves().iter().filter(is_served).map(|leaf| leaf.name);
-            leaves.min_by_key(|leaf| self.sender.cost(now, *leaf).of(packet.is_bulk))
-        });
+            fastest = leaves.min_by_key(|leaf| self.sender.cost(now, *leaf).of(packet.is_bulk));
+        }
         for index in 0..self.table.leaves().len() {
-            let Some(to) = Some(&self.table.leaves()[index]).filter(is_served).map(|it| it.name)
-            else {
+            let leaf = &self.table.leaves()[index];
+            if !is_served(&leaf) {
                 continue;
-            };
-            packet.is_own = fastest == Some(Some(to));
+            }
+            let to = leaf.name;
+            packet.is_own = fastest == Some(to);
             // Duties come first: whole subtrees wait for them, whereas a leaf can request what it lacks.
             let is_queued = !self.sender.is_half_full() && self.push(to, packet);
             self.state.stats.broadcast.not_passed_on += u64::from(!is_queued);

@@ -29,20 +29,17 @@ fn cost(copy: &MessageCopy<'_>) -> u64 {
 impl<A: Address> Swarm<A> {
     /// Counts a copy against its sender. Returns whether it is within the rate limit.
     pub(super) fn admit_from_peer(&mut self, peer: Name, copy: &MessageCopy<'_>) -> bool {
-        let (now, rate) = (self.state.now, self.state.config.peer_rate());
-        let is_admitted = self.peer_rates.get_or_insert(peer, Pacer::default()).admit(
-            now,
-            cost(copy),
-            rate,
-            PEER_BURST,
-        );
+        let rate = self.state.config.peer_rate();
+        let pacer = self.peer_rates.get_or_insert(peer, Pacer::default());
+        let is_admitted = pacer.admit(self.state.now, cost(copy), rate, PEER_BURST);
         self.state.stats.screening.over_peer_rate += u64::from(!is_admitted);
         is_admitted
     }
 
     /// Counts an authentic copy against its origin, if it is new. Returns whether it is within the rate limit.
     pub(super) fn admit_from_origin(&mut self, copy: &MessageCopy<'_>) -> bool {
-        let (now, rate) = (self.state.now, self.state.config.origin_rate());
+        let now = self.state.now;
+        let rate = self.state.config.origin_rate();
         let burst = self.journal.window.time;
         let is_admitted = self.journal.window.get_mut(&copy.origin).is_none_or(|origin| {
             origin.seen.contains(copy.sequence) || origin.rate.admit(now, cost(copy), rate, burst)
@@ -61,11 +58,8 @@ impl<A: Address> Swarm<A> {
             Some(it) if it.index + 1 < it.count => len.saturating_mul(it.count as usize - 1) + 1,
             _ => len,
         };
-        let others = self
-            .journal
-            .window
-            .get(&origin)
-            .and_then(|it| it.len_if_one_fragment_missing(kept.base()));
+        let origin = self.journal.window.get(&origin);
+        let others = origin.and_then(|origin| origin.len_if_one_fragment_missing(kept.base()));
         least.max(len + others.unwrap_or(0)) > self.state.config.broadcast.max_payload
     }
 }

@@ -38,22 +38,21 @@ impl<A: Address> Swarm<A> {
         }
         let has_several_senders =
             self.journal.window.get(&origin).is_some_and(|origin| origin.has_several_senders(base));
-        let parts = self
-            .journal
-            .window
-            .change(&origin, |origin| origin.apply_verdict(base, verdict == Verdict::Accept));
-        let Some(parts) = parts.flatten() else { return false };
+        let is_accepted = verdict == Verdict::Accept;
+        let sequences =
+            self.journal.window.change(&origin, |origin| origin.apply_verdict(base, is_accepted));
+        let Some(sequences) = sequences.flatten() else { return false };
         match verdict {
             Verdict::Accept => {
-                parts
-                    .into_iter()
-                    .for_each(|sequence| self.forward_accepted(origin, sequence, from));
+                for sequence in sequences {
+                    self.forward_accepted(origin, sequence, from);
+                }
             }
             Verdict::Ignore => self.state.stats.screening.ignored += 1,
             Verdict::Reject => {
                 self.state.stats.screening.rejected += 1;
-                // An honest peer may have completed the false fragments of another one.
-                if let Some(source) = source.filter(|_| !has_several_senders) {
+                // An honest peer may have completed a payload whose other fragments were forged.
+                if !has_several_senders && let Some(source) = source {
                     self.add_strike(source);
                 }
             }
@@ -64,8 +63,8 @@ impl<A: Address> Swarm<A> {
     }
 
     fn forward_accepted(&mut self, origin: Name, sequence: u64, from: Name) {
-        let kept = self.journal.window.get_mut(&origin).and_then(|origin| origin.get_mut(sequence));
-        if let Some(duty) = kept.map(|kept| kept.duty.end_hold()) {
+        if let Some(kept) = self.journal.window.message_mut(&origin, sequence) {
+            let duty = kept.duty.end_hold();
             self.perform_duty(origin, sequence, duty);
             self.push_to_leaves(origin, sequence, from);
         }

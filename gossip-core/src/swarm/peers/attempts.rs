@@ -10,6 +10,7 @@ use crate::swarm::Swarm;
 use crate::swarm::output::{Draft, PingKind};
 use crate::swarm::subtree::Name;
 use crate::swarm::wire::{Interest, PeerInfo};
+use crate::util::backoff::Backoff;
 use crate::{Address, Instant};
 
 /// Number of pings to a referred member.
@@ -49,7 +50,8 @@ impl<A> Attempt<A> {
     }
 
     fn back_off_until(&mut self, until: Instant) {
-        (self.tries, self.due) = (u8::MAX, until);
+        self.tries = u8::MAX;
+        self.due = until;
     }
 }
 
@@ -72,7 +74,7 @@ impl<A: Address> Attempts<A> {
     }
 
     fn backoff(&self) -> Duration {
-        MIN_BACKOFF * (1 << (self.failures / FAILURES_PER_DOUBLING))
+        Backoff::new(self.failures / FAILURES_PER_DOUBLING).delay(MIN_BACKOFF)
     }
 
     /// Shortens the backoff, including that of failed attempts: until it ends, they count towards `MAX_ATTEMPTS`.
@@ -110,7 +112,8 @@ impl<A: Address> Attempts<A> {
 impl<A: Address> Swarm<A> {
     /// Ends the attempt to reach a member that has answered, unless a walk still waits for its referrals.
     pub(super) fn end_attempt(&mut self, peer: &PeerInfo<A>, is_walk: bool, is_useful: bool) {
-        let (now, attempts) = (self.state.now, &mut self.attempts);
+        let now = self.state.now;
+        let attempts = &mut self.attempts;
         let is_answered = |attempt: &Attempt<A>| {
             attempt.peer.address == peer.address && (is_walk || attempt.kind != PingKind::Walk)
         };
@@ -153,21 +156,27 @@ impl<A: Address> Swarm<A> {
         // A quarter of the slots is reserved for walks and empty subtrees.
         let is_urgent =
             is_step || self.table.in_subtree(self.name.subtree_of(peer.name)).is_empty();
-        if self.attempts.list.len() >= if is_urgent { MAX_ATTEMPTS } else { MAX_ATTEMPTS / 4 * 3 } {
+        let limit = if is_urgent { MAX_ATTEMPTS } else { MAX_ATTEMPTS / 4 * 3 };
+        if self.attempts.list.len() >= limit {
             self.state.stats.contacts.not_tried += 1;
             return;
         }
         // The few members of a subtree may all be full. While idle, one refusal must not trigger the next.
-        let kind = match self.discovery.eager_rounds {
-            _ if is_step || self.table.is_leaf => PingKind::Walk,
-            0 => PingKind::Probe,
-            _ => PingKind::Discover,
+        let kind = if is_step || self.table.is_leaf {
+            PingKind::Walk
+        } else if self.discovery.eager_rounds == 0 {
+            PingKind::Probe
+        } else {
+            PingKind::Discover
         };
         self.send_to(peer.clone(), Draft::Ping(kind));
         let due = self.state.now + 2 * self.state.ack_timeout;
         // The walk of an idle member needs only one slot.
-        self.attempts.list.reserve_exact(usize::from(self.attempts.list.is_empty()));
+        if self.attempts.list.is_empty() {
+            self.attempts.list.reserve_exact(1);
+        }
         self.attempts.list.push(Attempt { peer, referrer, kind, tries: 1, due });
+        debug_assert!(self.attempts.list.len() <= MAX_ATTEMPTS, "attempts are bounded");
     }
 
     /// Returns whether a member is wanted as a peer, given the pending attempts in its subtree.
@@ -187,7 +196,8 @@ impl<A: Address> Swarm<A> {
     /// Pings again the members that have not answered. They may be behind a NAT, so their referrers
     /// ask them to ping as well.
     pub(crate) fn retry_attempts(&mut self) {
-        let (now, mut has_failed) = (self.state.now, false);
+        let now = self.state.now;
+        let mut has_failed = false;
         for index in 0..self.attempts.list.len() {
             let attempt = &mut self.attempts.list[index];
             if !attempt.is_pending() || attempt.due > now {
@@ -234,11 +244,13 @@ mod tests {
 
     #[test]
     fn success_shortens_the_backoff_of_earlier_failures() {
-        let (now, mut attempts) = (Instant::ORIGIN, Attempts::new());
+        let now = Instant::ORIGIN;
+        let mut attempts = Attempts::new();
         for address in 0..40 {
             let peer =
                 PeerInfo { name: Name { short: ShortId(address), generation_tag: 0 }, address };
-            let (referrer, kind) = (peer.clone(), PingKind::Probe);
+            let referrer = peer.clone();
+            let kind = PingKind::Probe;
             attempts.list.push(Attempt { peer, referrer, kind, tries: 1, due: now });
             attempts.on_failure(now, address as usize);
         }

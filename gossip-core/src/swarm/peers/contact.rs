@@ -53,11 +53,10 @@ pub struct Contact<A> {
 
 impl<A: Clone> Contact<A> {
     pub(super) fn new(PeerInfo { name, address }: PeerInfo<A>, role: Role) -> Self {
-        let rtt = PackedRtt::default();
         Self {
             name,
             address,
-            rtt,
+            rtt: PackedRtt::default(),
             idle_rounds: 0,
             unanswered_pings: 0,
             missed_copies: 0,
@@ -127,7 +126,8 @@ impl<A: Clone> Contact<A> {
     }
 
     pub(crate) fn on_heard(&mut self) {
-        (self.unanswered_pings, self.missed_copies) = (0, 0);
+        self.unanswered_pings = 0;
+        self.missed_copies = 0;
     }
 
     /// Notes a request or a reply. Only outgoing datagrams refresh a NAT mapping, so other traffic does not count.

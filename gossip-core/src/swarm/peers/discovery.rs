@@ -15,6 +15,7 @@ use super::table::{NEEDED, WANTED};
 use crate::swarm::Swarm;
 use crate::swarm::output::{Draft, PingKind};
 use crate::swarm::subtree::{Name, Subtree};
+use crate::util::backoff::Backoff;
 use crate::{Address, Instant};
 
 /// Number of seeds that a member without peers pings concurrently.
@@ -59,6 +60,11 @@ impl<A: Address> Discovery<A> {
             is_refused: false,
         }
     }
+
+    fn restart_walks(&mut self, now: Instant) {
+        self.walks = 0;
+        self.next_walk = now;
+    }
 }
 
 impl<A: Address> Swarm<A> {
@@ -94,11 +100,14 @@ impl<A: Address> Swarm<A> {
     /// Begins a walk at a random peer, or each fourth time at a seed: the swarm may have grown in two places.
     pub(super) fn start_walk(&mut self) {
         let peers = self.table.all().len() as u32;
-        let rounds = match self.table.is_leaf && (peers > 0 || self.discovery.is_refused) {
-            true => LEAF_WALK_INTERVAL,
-            false => (2 * peers).clamp(MIN_WALK_INTERVAL, MAX_WALK_INTERVAL),
+        let max_rounds = if self.table.is_leaf && (peers > 0 || self.discovery.is_refused) {
+            LEAF_WALK_INTERVAL
+        } else {
+            (2 * peers).clamp(MIN_WALK_INTERVAL, MAX_WALK_INTERVAL)
         };
-        let rounds = rounds.min(2_u32.saturating_pow(self.discovery.walks / 2));
+        // The interval doubles with every second walk.
+        let doublings = (self.discovery.walks / 2).min(LEAF_WALK_INTERVAL.ilog2());
+        let rounds = Backoff::new(doublings as u8).factor().min(max_rounds);
         self.discovery.next_walk = self.state.now + self.state.config.ping_interval * rounds;
         self.discovery.walks = self.discovery.walks.saturating_add(1);
         match self.table.choose_random(&mut self.rng, 0) {
@@ -131,7 +140,7 @@ impl<A: Address> Swarm<A> {
 
     /// Restarts discovery, as after joining.
     pub(super) fn restart_discovery(&mut self) {
-        (self.discovery.walks, self.discovery.next_walk) = (0, self.state.now);
+        self.discovery.restart_walks(self.state.now);
         self.discovery.eager_rounds = EAGER_ROUNDS;
     }
 
@@ -170,7 +179,7 @@ impl<A: Address> Swarm<A> {
                 self.discovery.eager_rounds.max(if left < NEEDED { EAGER_ROUNDS } else { 2 });
         }
         if self.table.is_leaf || self.table.below(subtree.level()).is_empty() {
-            (self.discovery.walks, self.discovery.next_walk) = (0, self.state.now);
+            self.discovery.restart_walks(self.state.now);
         }
     }
 }

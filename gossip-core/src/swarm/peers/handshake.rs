@@ -28,7 +28,8 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn on_ping(
         &mut self,
         peer: PeerInfo<A>,
-        (ping, nat): (Ping, Option<NatInfo>),
+        ping: Ping,
+        nat: Option<NatInfo>,
         reply_budget: Option<usize>,
     ) {
         // A list of seeds may include this member.
@@ -65,7 +66,8 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn on_ack(
         &mut self,
         peer: PeerInfo<A>,
-        (ack, nat): (Ack, Option<NatInfo>),
+        ack: Ack,
+        nat: Option<NatInfo>,
         rtt: Duration,
     ) -> bool {
         let name = peer.name;
@@ -99,10 +101,11 @@ impl<A: Address> Swarm<A> {
             }
             _ => {}
         }
-        match agreed_role(interest, ack.interest, nat) {
-            role if was_peer => self.update_role(name, role),
-            Some(role) => self.add_peer(Contact::new(peer, role)),
-            None => {}
+        let role = agreed_role(interest, ack.interest, nat);
+        if was_peer {
+            self.update_role(name, role);
+        } else if let Some(role) = role {
+            self.add_peer(Contact::new(peer, role));
         }
         if is_peer {
             self.record_rtt(name, rtt);
@@ -138,11 +141,12 @@ impl<A: Address> Swarm<A> {
 
     /// Applies the negotiated role to a peer, or removes it if there is none.
     fn update_role(&mut self, name: Name, role: Option<Role>) {
-        match role {
-            None => self.remove_peer(name, Parting::Spare),
-            Some(role) if !self.table.set_role(name, role) => {}
-            Some(Role::Leaf | Role::Standby) => self.refill_subtree(self.name.subtree_of(name)),
-            Some(Role::Regular | Role::Overflow) => self.introduce_peer(name),
+        let Some(role) = role else { return self.remove_peer(name, Parting::Spare) };
+        if self.table.set_role(name, role) {
+            match role {
+                Role::Leaf | Role::Standby => self.refill_subtree(self.name.subtree_of(name)),
+                Role::Regular | Role::Overflow => self.introduce_peer(name),
+            }
         }
     }
 
@@ -152,7 +156,8 @@ impl<A: Address> Swarm<A> {
         if self.table.all().is_empty() && self.state.stats.contacts.gained > 1 {
             self.state.emit(Event::Reconnected);
         }
-        let (name, is_leaf) = (peer.name, peer.is_leaf());
+        let name = peer.name;
+        let is_leaf = peer.is_leaf();
         self.discovery.is_refused = false;
         self.attempts.on_success(self.state.now);
         self.table.insert(peer);
@@ -173,7 +178,7 @@ impl<A: Address> Swarm<A> {
         self.peer_rates.remove(&name);
         let address = peer.address().clone();
         // Older releases refuse a member that has moved, until they find its old address silent.
-        if why == Parting::Silent || why == Parting::Spare && self.table.all().is_empty() {
+        if why == Parting::Silent || (why == Parting::Spare && self.table.all().is_empty()) {
             self.maintenance.on_lost(self.state.now, address.clone());
         }
         self.state.emit(Event::Contact(ContactEvent::Down { address, why }));
@@ -189,7 +194,8 @@ impl<A: Address> Swarm<A> {
     pub(crate) fn write_ping(
         &mut self,
         writer: &mut Writer<'_>,
-        (address, name): (&A, Option<Name>),
+        address: &A,
+        name: Option<Name>,
         token: Token,
         kind: PingKind,
     ) -> bool {
@@ -205,7 +211,8 @@ impl<A: Address> Swarm<A> {
             (PingKind::Discover, true) if self.table.tree().len() < 2 => 0,
             (_, true) => u64::MAX,
         };
-        let (is_walk, peer) = (kind == PingKind::Walk, to.filter(|to| self.is_peer(to)));
+        let is_walk = kind == PingKind::Walk;
+        let peer = to.filter(|to| self.is_peer(to));
         let nat = self.nat_info(address, peer.is_some());
         self.nat.on_pinged(nat.observed);
         let ping = Ping { from: self.name, token, interest, is_walk, filled };

@@ -136,7 +136,8 @@ impl<A: Address> Swarm<A> {
         self.outbox.shrink_to(IDLE_OUTBOX_CAPACITY);
         self.state.events.shrink();
         self.journal.window.shrink();
-        (self.pinned_peers, self.acks) = (PinnedPeers::new(), RecentAcks::new());
+        self.pinned_peers = PinnedPeers::new();
+        self.acks = RecentAcks::new();
         self.announcements.shrink();
         self.peer_rates.retain(|_, rate| rate.ready_at(Duration::ZERO) > self.state.now);
         self.peer_rates.shrink_to_fit();
@@ -165,10 +166,11 @@ impl<A: Address> Swarm<A> {
             let peer = &mut self.table.all_mut()[index];
             peer.idle_rounds = peer.idle_rounds.saturating_add(1);
             let peer = &self.table.all()[index];
+            let is_long_idle = peer.idle_rounds > (2 * MAX_UNANSWERED_PINGS).into();
             // A leaf sends keep-alives itself.
-            let is_suspect = is_mass_failure
-                && peer.idle_rounds > (2 * MAX_UNANSWERED_PINGS).into()
-                || peer.is_leaf() && ping_interval * peer.idle_rounds.into() > 2 * keep_alive;
+            let is_overdue_leaf =
+                peer.is_leaf() && ping_interval * peer.idle_rounds.into() > 2 * keep_alive;
+            let is_suspect = (is_mass_failure && is_long_idle) || is_overdue_leaf;
             if peer.unanswered_pings > 0 || peer.missed_copies > 0 || peer.is_stale || is_suspect {
                 self.maintenance.activity.on_loss();
                 self.ping(index, PingKind::Probe);
@@ -189,7 +191,7 @@ impl<A: Address> Swarm<A> {
         let hears_nothing = self.maintenance.last_heard + ping_interval / 2 < now;
         let should_compare = self.is_active() && !self.may_skip_round(hears_nothing);
         if should_compare
-            || self.needs_keep_alive(longest_idle) && self.maintenance.next_idle_ping <= now
+            || (self.needs_keep_alive(longest_idle) && self.maintenance.next_idle_ping <= now)
         {
             self.maintenance.next_idle_ping = now + keep_alive / MAX_IDLE_PINGS;
             self.maintenance.activity.on_ping();

@@ -38,8 +38,9 @@ impl<A: Address> Swarm<A> {
     /// Pings all peers in the tree. Those behind a NAT will not answer at a new address, so it asks the others for
     /// referrals to them, which lead to hole punching.
     pub(super) fn revalidate_peers(&mut self) {
-        let rounds = self.state.config.ping_interval * (2 * MAX_UNANSWERED_PINGS).into();
-        (self.nat.next_revalidation, self.nat.dropped_by) = (self.state.now + rounds, None);
+        let hold_down = self.state.config.ping_interval * (2 * MAX_UNANSWERED_PINGS).into();
+        self.nat.next_revalidation = self.state.now + hold_down;
+        self.nat.dropped_by = None;
         self.nat.restart_detection();
         self.attempts.reset();
         self.maintenance.activity.stay_active();
@@ -57,9 +58,10 @@ impl<A: Address> Swarm<A> {
     /// Notes what a ping or a valid ack of a peer says about NAT.
     pub(super) fn on_nat_info(&mut self, name: Name, nat: Option<NatInfo>, is_ack: bool) {
         let Some(peer) = self.table.get_mut(name) else { return };
-        let (known, was_stale) = (peer.nat, core::mem::take(&mut peer.is_stale));
-        let (could_drop, is_leaf) =
-            (peer.idle_rounds >= MAX_UNANSWERED_PINGS.into(), peer.is_leaf());
+        let known = peer.nat;
+        let was_stale = core::mem::take(&mut peer.is_stale);
+        let could_drop = peer.idle_rounds >= MAX_UNANSWERED_PINGS.into();
+        let is_leaf = peer.is_leaf();
         peer.on_exchange();
         if let Some(nat @ NatInfo { is_hub, observed, .. }) = nat {
             // Anybody can forge the source of a ping.

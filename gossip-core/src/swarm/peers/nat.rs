@@ -195,10 +195,11 @@ impl<A: Address> Swarm<A> {
     /// A member leaves only once all peers have reported. Older releases serve no leaves, so a member with such a peer
     /// stays in the tree.
     pub(super) fn update_leaf_status(&mut self, has_failed: bool) {
-        let (was_leaf, tree) = (self.table.is_leaf, self.table.tree());
+        let was_leaf = self.table.is_leaf;
+        let tree = self.table.tree();
         let is_unreachable = match self.reachability() {
             Some(is_reachable) => !is_reachable,
-            None => was_leaf || has_failed && self.table.leaves().is_empty(),
+            None => was_leaf || (has_failed && self.table.leaves().is_empty()),
         };
         self.table.is_leaf = is_unreachable
             && self.nat.leaf_hold_down_rounds == 0
@@ -211,7 +212,7 @@ impl<A: Address> Swarm<A> {
         if self.table.is_leaf {
             self.drop_spare_hubs();
         }
-        let primary_hub = self.table.is_leaf.then(|| self.table.primary_hub()).flatten();
+        let primary_hub = if self.table.is_leaf { self.table.primary_hub() } else { None };
         let former = core::mem::replace(&mut self.nat.primary_hub, primary_hub);
         let has_changed = self.table.is_leaf != was_leaf;
         if has_changed || former != primary_hub {

@@ -50,10 +50,14 @@ impl<A: Address> Swarm<A> {
     }
 
     pub(super) fn write_referrals(&mut self, writer: &mut Writer<'_>, to: Name, ack: AckDraft) {
-        match ack {
-            AckDraft { is_walk: false, filled: u64::MAX, .. } => {}
-            AckDraft { is_for_leaf: true, is_walk, .. } => self.refer_to_hubs(writer, to, is_walk),
-            AckDraft { filled, is_walk, .. } => self.refer_to_tree(writer, to, filled, is_walk),
+        let AckDraft { filled, is_walk, is_for_leaf, .. } = ack;
+        if !is_walk && filled == u64::MAX {
+            return;
+        }
+        if is_for_leaf {
+            self.refer_to_hubs(writer, to, is_walk);
+        } else {
+            self.refer_to_tree(writer, to, filled, is_walk);
         }
     }
 
@@ -79,7 +83,8 @@ impl<A: Address> Swarm<A> {
     fn refer_to_tree(&mut self, writer: &mut Writer<'_>, to: Name, filled: u64, is_walk: bool) {
         let peers = self.table.tree();
         let others = || peers.iter().filter(|peer| peer.name != to && peer.missed_acks() == 0);
-        let closest = is_walk.then(|| others().min_by_key(|peer| to.distance(peer.name))).flatten();
+        let closest =
+            if is_walk { others().min_by_key(|peer| to.distance(peer.name)) } else { None };
         let missing = others()
             .filter(|peer| to.subtree_of(peer.name).bit() & filled == 0 && Some(*peer) != closest);
         let mut ranked: SmallVec<[_; 128]> =
@@ -100,7 +105,11 @@ impl<A: Address> Swarm<A> {
 /// Writes referrals as far as they fit.
 fn write_each<'a, A: Address + 'a>(
     writer: &mut Writer<'_>,
-    mut peers: impl Iterator<Item = &'a Contact<A>>,
+    peers: impl Iterator<Item = &'a Contact<A>>,
 ) {
-    peers.all(|peer| writer.put(REFERRAL, &peer.info()));
+    for peer in peers {
+        if !writer.put(REFERRAL, &peer.info()) {
+            break;
+        }
+    }
 }

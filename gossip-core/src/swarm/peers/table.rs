@@ -154,11 +154,16 @@ impl<A: Address> RoutingTable<A> {
 
     /// Returns the set of subtrees with at least `least` peers that are neither silent nor stale.
     pub(super) fn filled_subtrees(&self, least: usize) -> u64 {
-        let (mut filled, mut last, mut count) = (0, Subtree::ALL, 0);
+        let mut filled = 0;
+        let mut last = Subtree::ALL;
+        let mut count = 0;
         for peer in self.tree().iter().filter(|peer| !peer.is_silent() && !peer.is_stale) {
             let subtree = self.own.subtree_of(peer.name);
-            (last, count) = (subtree, if subtree == last { count + 1 } else { 1 });
-            filled |= if count == least { subtree.bit() } else { 0 };
+            count = if subtree == last { count + 1 } else { 1 };
+            last = subtree;
+            if count == least {
+                filled |= subtree.bit();
+            }
         }
         filled
     }
@@ -194,7 +199,7 @@ impl<A: Address> RoutingTable<A> {
     fn interest_in_leaf(&self, name: Name) -> Interest {
         let others =
             self.leaves().len() - usize::from(self.get(name).is_some_and(Contact::is_leaf));
-        if others >= self.max_leaves || self.is_leaf && others >= HUBS {
+        if others >= self.max_leaves || (self.is_leaf && others >= HUBS) {
             Interest::Refuses
         } else if self.is_leaf {
             // Leaves that reach each other are about to learn that they need not be leaves.
@@ -212,8 +217,10 @@ impl<A: Address> RoutingTable<A> {
         let distance = self.own.distance(peer.name);
         let closer = hubs.clone().filter(|hub| self.own.distance(hub.name) < distance);
         let is_late = self.hub_selection_rounds == 0 && self.get(peer.name).is_none();
+        if is_late && count_competing(hubs, &peer.address, HUBS) >= HUBS {
+            return Interest::Refuses;
+        }
         match count_competing(closer, &peer.address, HUBS) {
-            _ if is_late && count_competing(hubs, &peer.address, HUBS) >= HUBS => Interest::Refuses,
             0 => Interest::Needs,
             1..HUBS => Interest::Wants,
             _ => Interest::Refuses,
@@ -285,18 +292,23 @@ fn count_competing<'a, A: Address + 'a>(
     wanted: usize,
 ) -> usize {
     // The subnets of the peers that count as independent.
-    let (mut subnets, mut all) = (SmallVec::<[Option<u64>; 16]>::new(), 0);
+    let mut subnets = SmallVec::<[Option<u64>; 16]>::new();
+    let mut all = 0;
     let has_room = |subnets: &[_], subnet: Option<u64>| {
         subnet.is_none()
             || subnets.iter().filter(|known| **known == subnet).count() < MAX_PER_SUBNET
     };
     for subnet in peers.map(|peer| peer.address().subnet()) {
         all += 1;
-        subnets.extend(has_room(&subnets, subnet).then_some(subnet));
+        if has_room(&subnets, subnet) {
+            subnets.push(subnet);
+        }
     }
-    match has_room(&subnets, address.subnet()) {
-        true => subnets.len(),
-        false if subnets.len() < wanted => all,
-        false => usize::MAX,
+    if has_room(&subnets, address.subnet()) {
+        subnets.len()
+    } else if subnets.len() < wanted {
+        all
+    } else {
+        usize::MAX
     }
 }

@@ -94,7 +94,7 @@ impl Pair {
 }
 
 #[test]
-fn replayed_pings_flush_no_window_of_a_peer() {
+fn replayed_pings_do_not_evict_the_replay_window_of_a_peer() {
     let mut pair = Pair::new();
     pair.publish();
     pair.flood();
@@ -105,7 +105,7 @@ fn replayed_pings_flush_no_window_of_a_peer() {
 
 /// The replayed datagrams are a handshake whose token is still valid, a copy, and a bye.
 #[test]
-fn forgotten_session_makes_no_peer() {
+fn replay_of_a_forgotten_session_does_not_add_a_peer() {
     let mut pair = Pair::new();
     pair.publish();
     let joiner = pair.members[JOINER as usize].name;
@@ -120,7 +120,7 @@ fn forgotten_session_makes_no_peer() {
 
 /// The replayed datagram is a bye of the peer's former session.
 #[test]
-fn forgotten_session_has_no_rights_of_a_peer() {
+fn replay_of_a_forgotten_session_does_not_remove_a_peer() {
     let mut pair = Pair::new();
     let joiner = pair.members[JOINER as usize].name;
     pair.members[SEED as usize].send(joiner, Draft::Bye { has_left: false });
@@ -134,7 +134,7 @@ fn forgotten_session_has_no_rights_of_a_peer() {
 }
 
 #[test]
-fn new_session_of_a_peer_counts_at_once_or_after_a_handshake() {
+fn new_session_of_a_peer_is_accepted_immediately_or_after_a_handshake() {
     let mut pair = Pair::new();
     pair.members[SEED as usize].reseed(&[5; 32]);
     pair.publish();
@@ -152,7 +152,7 @@ fn swarms_with_equal_entropy_repeat_no_nonce() {
     let nonces = starts.map(|(name, micros)| {
         let mut member = member(Instant::from_micros(micros), name, 1);
         let Envelope::Seal { marks, .. } = member.envelope(&SEED, None) else {
-            panic!("it encrypts")
+            panic!("the envelope is not encrypted")
         };
         // AES-256-GCM-SIV takes only this part.
         *marks.last_chunk::<12>().unwrap()

@@ -26,11 +26,11 @@ macro_rules! vector {
 }
 
 fn alice() -> Author {
-    Author::new(NodeId(*b"alice's 16 bytes"), (0, GENERATION), None)
+    Author::new(NodeId(*b"alice's 16 bytes"), 0, GENERATION, None)
 }
 
 fn bob() -> Author {
-    Author::new(NodeId(*b"bob, 16 bytes..."), (0, GENERATION), None)
+    Author::new(NodeId(*b"bob, 16 bytes..."), 0, GENERATION, None)
 }
 
 fn observed_bob() -> Fingerprint {
@@ -43,7 +43,8 @@ fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, Soc
         message,
         Message::Copy(CopyMessage { signature: Some(_), .. }) | Message::Heads(_)
     );
-    let (mark, sender) = (HashKey::of_swarm(SWARM, is_signed).mark(), name(alice().to_ref()).short);
+    let mark = HashKey::of_swarm(SWARM, is_signed).mark();
+    let sender = name(alice().to_ref()).short;
     let bytes = check_written(vector, mark, sender, |writer| assert!(writer.put(kind, body)));
     let read = frames(&bytes).flatten().map(|(kind, body)| Message::read(kind, body).ok());
     assert_eq!(read.collect::<Vec<_>>(), [Some(message)]);
@@ -51,7 +52,8 @@ fn check(vector: &str, kind: u8, body: &impl Serialize, message: Message<'_, Soc
 
 #[test]
 fn vector_ping() {
-    let (from, interest) = (name(alice().to_ref()), Interest::Wants);
+    let from = name(alice().to_ref());
+    let interest = Interest::Wants;
     let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
     check(vector!("ping"), PING, &ping, Message::Ping(ping, None));
     let nat = NatInfo {
@@ -66,7 +68,8 @@ fn vector_ping() {
 
 #[test]
 fn vector_ack() {
-    let (from, token) = (name(alice().to_ref()), Some(Token(TOKEN.0.swap_bytes())));
+    let from = name(alice().to_ref());
+    let token = Some(Token(TOKEN.0.swap_bytes()));
     let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
     check(vector!("ack"), ACK, &ack, Message::Ack(ack, None));
     let nat = NatInfo {
@@ -93,7 +96,8 @@ fn vector_referral_and_punch() {
 
 #[test]
 fn vector_punch_request() {
-    let (from, to) = (name(alice().to_ref()), name(bob().to_ref()));
+    let from = name(alice().to_ref());
+    let to = name(bob().to_ref());
     check(vector!("punch_request"), PUNCH_REQUEST, &(from, to), Message::PunchRequest { from, to });
 }
 
@@ -135,7 +139,8 @@ fn check_copy(vector: &str, message: CopyMessage<'_>) {
 #[test]
 fn vector_copy() {
     let bob = bob();
-    let (author, copy) = (bob.to_ref(), copy(&bob));
+    let author = bob.to_ref();
+    let copy = copy(&bob);
     check_copy(
         vector!("copy"),
         CopyMessage { token: TOKEN, level: 2, author, copy, signature: None },
@@ -155,7 +160,7 @@ fn vectors_of_signed_copy_and_head() {
     let local = Local::new(id).name(SWARM).signed(identity.certified(authority.certify(SWARM, id)));
     let member = Swarm::<u8>::new(Instant::ORIGIN, local, Config::default(), [0; 32]).unwrap();
     let proofs = member.proofs.unwrap();
-    let origin = Author::new(id, (0, GENERATION), Some(&proofs));
+    let origin = Author::new(id, 0, GENERATION, Some(&proofs));
     let copy = MessageCopy {
         predecessor: 8,
         fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
@@ -164,7 +169,8 @@ fn vectors_of_signed_copy_and_head() {
         ..copy(&origin)
     };
     let signature = author::sign(&proofs, &copy);
-    let (author, signature) = (origin.to_ref(), Some(&*signature));
+    let author = origin.to_ref();
+    let signature = Some(&*signature);
     check_copy(
         vector!("signed_copy"),
         CopyMessage { token: TOKEN, level: 0, author, copy, signature },
@@ -185,7 +191,8 @@ fn vectors_of_signed_copy_and_head() {
 
 #[test]
 fn vector_copy_ack() {
-    let (origin, feedback) = (name(bob().to_ref()), AckFeedback::default());
+    let origin = name(bob().to_ref());
+    let feedback = AckFeedback::default();
     let copy_ack = CopyAck { echo: TOKEN, level: 2, origin, sequence: 300, feedback };
     check(vector!("receipt"), COPY_ACK, &copy_ack, Message::CopyAck(copy_ack));
 }
@@ -209,8 +216,8 @@ fn ack_feedback_omits_trailing_zeros() {
 
 #[test]
 fn vector_have() {
-    let (level, have) =
-        (2, Have { origin: name(bob().to_ref()), high: 300, count: 41, age: 1_500 });
+    let level = 2;
+    let have = Have { origin: name(bob().to_ref()), high: 300, count: 41, age: 1_500 };
     check(vector!("have"), HAVE, &(level, have.to_bytes()), Message::Have { level, have });
 }
 

@@ -46,6 +46,9 @@ const MAX_TRIES: u8 = 7;
 /// Number of members of a part among which a node looks for the least loaded one.
 const CANDIDATES: usize = 6;
 
+/// Number of consecutive small messages that use the same tree, so that knowledge of silent members stays useful.
+const MESSAGES_PER_TREE: u64 = 4_096;
+
 /// A message, and the part of the ring that a copy of it is for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
@@ -57,7 +60,8 @@ pub(crate) struct Route {
 
 pub(super) fn packet(
     now: Instant,
-    (origin, name): (NodeId, OriginName),
+    origin: NodeId,
+    name: OriginName,
     kept: &KeptMessage,
     part: Part,
 ) -> Packet<Route> {
@@ -85,9 +89,9 @@ impl Broadcast {
         let table = cx.table;
         for part in ring::parts(table, span, packet.route.name.short, parts) {
             let Some(to) = self.choose_relay(cx, &packet, part, None) else { continue };
-            let span = part.span(table).filter(|_| !part.is_single(table));
-            (packet.route.part, packet.has_duty) =
-                (span.map_or(Part::Leaf, Part::Span), span.is_some());
+            let span = if part.is_single(table) { None } else { part.span(table) };
+            packet.route.part = span.map_or(Part::Leaf, Part::Span);
+            packet.has_duty = span.is_some();
             if !self.push(cx, to, packet) {
                 cx.stats.broadcast.not_passed_on += 1;
             }
@@ -104,33 +108,43 @@ impl Broadcast {
         part: Ring,
         last: Option<NodeId>,
     ) -> Option<NodeId> {
-        // A span of zones may hold the origin, which forwards nothing a second time.
-        let other = |id: &NodeId| *id != packet.route.origin;
-        // The tree of small messages stays the same for long, so that what is known of silent members stays useful.
+        // A span of zones may contain the origin, which would not forward its own message again.
+        let is_not_origin = |id: &NodeId| *id != packet.route.origin;
         let sequence = packet.route.sequence;
-        let turn = if packet.is_bulk { self.sender.stripe(sequence) } else { sequence >> 12 };
+        let turn = if packet.is_bulk {
+            self.sender.stripe(sequence)
+        } else {
+            sequence / MESSAGES_PER_TREE
+        };
         let first = turn as usize % 16 + STEP * usize::from(packet.tries);
         if part.is_single(cx.table) {
-            return part.nearest(cx.table, first, &other);
+            return part.nearest(cx.table, first, &is_not_origin);
         }
         let cost = |id: &NodeId| self.sender.cost(cx.now, *id);
-        let fits = |id: &NodeId| other(id) && Some(*id) != last && !cost(id).is_silent;
-        let verified = |id: &NodeId| cx.table.is_verified(id) && fits(id);
-        let nearest = |place| {
-            let known = packet.is_bulk.then(|| part.nearest(cx.table, place, &verified));
-            known.flatten().or_else(|| part.nearest(cx.table, place, &fits))
+        let is_eligible =
+            |id: &NodeId| is_not_origin(id) && Some(*id) != last && !cost(id).is_silent;
+        let is_verified = |id: &NodeId| cx.table.is_verified(id) && is_eligible(id);
+        let candidate_at = |place| {
+            let verified =
+                if packet.is_bulk { part.nearest(cx.table, place, &is_verified) } else { None };
+            let id = verified.or_else(|| part.nearest(cx.table, place, &is_eligible))?;
+            Some((id, cost(&id).of(packet.is_bulk)))
         };
-        let Some(mut best) = nearest(first).map(|id| (cost(&id).of(packet.is_bulk), id)) else {
-            return part.nearest(cx.table, first, &other);
+        let Some((mut best, mut best_cost)) = candidate_at(first) else {
+            return part.nearest(cx.table, first, &is_not_origin);
         };
-        for place in (1..CANDIDATES).map(|step| first + STEP * step) {
-            if best.0 == Cost::default() {
+        for step in 1..CANDIDATES {
+            if best_cost == Cost::default() {
                 break;
             }
-            let candidate = nearest(place).map(|id| (cost(&id).of(packet.is_bulk), id));
-            best = candidate.filter(|(cost, _)| *cost < best.0).unwrap_or(best);
+            if let Some((id, cost)) = candidate_at(first + STEP * step)
+                && cost < best_cost
+            {
+                best = id;
+                best_cost = cost;
+            }
         }
-        Some(best.1)
+        Some(best)
     }
 
     /// Queues a packet for a member. Returns whether there was space.
@@ -150,12 +164,16 @@ impl Broadcast {
 
     /// Sends the copies for which the congestion windows have space.
     pub(super) fn transmit<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let (now, window, table) = (cx.now, &self.journal.window, cx.table);
+        let now = cx.now;
+        let window = &self.journal.window;
+        let table = cx.table;
         let is_wanted = |to, packet: &Packet<Route>| {
-            // One that has not waited was checked when it was queued.
-            packet.since == now && packet.tries == 0
-                || window.has(&packet.route.name, packet.route.sequence)
-                    && (packet.has_duty || table.is_live_in(&to, Group::Topics))
+            // A packet that was queued just now has already been checked.
+            if packet.since == now && packet.tries == 0 {
+                return true;
+            }
+            window.has(&packet.route.name, packet.route.sequence)
+                && (packet.has_duty || table.is_live_in(&to, Group::Topics))
         };
         while let Some((to, packet)) = self.sender.poll_transmit(now, is_wanted) {
             let Route { name: origin, sequence: first, part, .. } = packet.route;
@@ -174,9 +192,11 @@ impl Broadcast {
                 cx.emit(Event::Detector(DetectorEvent::LargeDatagramsLost { id: from }));
             }
             let Route { name, sequence, .. } = packet.route;
-            let is_open = packet.tries < MAX_TRIES && self.journal.window.has(&name, sequence);
-            let next = is_open.then(|| self.next_relay(cx, from, &packet, loss)).flatten();
-            if next.is_some_and(|to| self.push(cx, to, packet)) {
+            if packet.tries < MAX_TRIES
+                && self.journal.window.has(&name, sequence)
+                && let Some(to) = self.next_relay(cx, from, &packet, loss)
+                && self.push(cx, to, packet)
+            {
                 cx.stats.broadcast.handed_over += 1;
             } else {
                 cx.stats.broadcast.abandoned += 1;

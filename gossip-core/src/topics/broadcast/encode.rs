@@ -36,7 +36,8 @@ impl Broadcast {
                     && (self.write_copy(cx.now, *origin, *first, *part, writer)
                         || writer.is_empty())
                 {
-                    (*first, *count) = (*first + 1, *count - 1);
+                    *first += 1;
+                    *count -= 1;
                 }
                 *count > 0
             }

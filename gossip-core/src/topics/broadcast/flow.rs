@@ -86,7 +86,7 @@ impl Broadcast {
                 false,
             ),
             first_fragment: has_room,
-            next_fragment: (has_room && has_credit || is_due) && is_within_rate,
+            next_fragment: ((has_room && has_credit) || is_due) && is_within_rate,
         }
     }
 
@@ -113,7 +113,9 @@ impl Broadcast {
     /// Counts a fragment that leaves. If it is the first of many after a pause, the others leave a moment later.
     pub(super) fn on_fragment<A: Address>(&mut self, cx: &Context<'_, A>, fragment: Fragment) {
         let flow = &mut self.flow;
-        if let Some(large) = self.publisher.large().filter(|_| fragment.index == 0) {
+        if fragment.index == 0
+            && let Some(large) = self.publisher.large()
+        {
             let is_known = flow.sent_at.is_some_and(|at| at + STREAM_IDLE_TIMEOUT > cx.now);
             let is_early = !is_known && large.len() > EARLY_FRAGMENT_THRESHOLD;
             flow.next_tick = if is_early { cx.now + timeout::for_any_member(cx) } else { cx.now };
@@ -131,16 +133,17 @@ impl Broadcast {
     fn in_flight_limit<A: Address>(&self, cx: &Context<'_, A>) -> usize {
         let Some(large) = self.publisher.large() else { return 0 };
         let own = cx.table.local().member.id;
-        let (mut streams, mut before) = (1, 0);
+        let mut streams = 1;
+        let mut origins_ahead = 0;
         for other in self.journal.window.origins().iter().filter(|origin| origin.author.id != own) {
             let Some(last_fragment_at) = other.last_fragment_at else { continue };
             streams += usize::from(last_fragment_at + STREAM_IDLE_TIMEOUT > cx.now);
-            let is_before = other.queue_position().is_some_and(|place| place < (large.base, own));
-            before += u32::from(is_before && last_fragment_at + STALL_TIMEOUT > cx.now);
+            let is_ahead = other.queue_position().is_some_and(|place| place < (large.base, own));
+            origins_ahead += u32::from(is_ahead && last_fragment_at + STALL_TIMEOUT > cx.now);
         }
-        // Where nothing moves, the waiting origins proceed one after the other.
-        let since = cx.now.saturating_duration_since(self.flow.sent_at.unwrap_or(cx.now));
-        let has_turn = since >= STALL_TIMEOUT * before;
+        // If all origins stall, they resume one at a time.
+        let idle_time = cx.now.saturating_duration_since(self.flow.sent_at.unwrap_or(cx.now));
+        let has_turn = idle_time >= STALL_TIMEOUT * origins_ahead;
         if has_turn && self.last_unconfirmed().is_none() {
             // All that is in flight waits for this payload: it has to leave regardless of other traffic.
             return usize::MAX;

@@ -29,7 +29,7 @@ impl Topics {
             BroadcastMessage::Received(items, load) => {
                 let copy_acks = items.iter().map(CopyAck::from_bytes);
                 if let Some(from) = source.member {
-                    self.broadcast.on_copy_acks(&mut base.cx(), (from, load), copy_acks);
+                    self.broadcast.on_copy_acks(&mut base.cx(), from, load, copy_acks);
                 }
             }
             BroadcastMessage::Have(items) => {
@@ -41,7 +41,7 @@ impl Topics {
                 }
             }
             BroadcastMessage::Ask(asks) => {
-                let from = live_sender(base, source).filter(|_| source.is_verified);
+                let from = if source.is_verified { live_sender(base, source) } else { None };
                 let budget = &mut reply.take_answer();
                 if let Some(answer) = self.broadcast.on_ask(&mut base.cx(), asks, from, budget) {
                     send_answer(base, answer, source, reply);
@@ -82,7 +82,10 @@ impl Topics {
             &MessageCopy { part, ..copy },
             attributed_sender,
         );
-        if let Some(from) = from.filter(|_| outcome == Outcome::Accepted && is_pushed) {
+        if outcome == Outcome::Accepted
+            && is_pushed
+            && let Some(from) = from
+        {
             let copy_ack = CopyAck { origin: copy.origin.short, sequence: copy.sequence as u32 };
             if copy.fragment.is_some() {
                 let is_relayed = matches!(part, Part::Span(_));
@@ -103,7 +106,8 @@ impl Topics {
     ) {
         let Some(from) = source.member else { return };
         let attributed_sender = attributed_sender(base, source);
-        let (journal, cx) = (&mut self.broadcast.journal, &mut base.cx());
+        let journal = &mut self.broadcast.journal;
+        let cx = &mut base.cx();
         if let HeadsMessage::Head(head) = message {
             let Some(name) = name_of(cx.table, head.author) else { return };
             let (outcome, request) = self.broadcast.on_head(cx, name, &head, attributed_sender);
@@ -134,24 +138,24 @@ impl Topics {
 /// which it has answered a ping to that one.
 fn live_sender<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Option<NodeId> {
     let table = &base.state.table;
-    let slot = table.get(&source.member.filter(|_| source.via == Via::Datagram)?)?;
-    let is_here = slot.member.claim.address == *source.address
-        || base
-            .state
-            .transport
-            .outbox
-            .unverified
-            .is_validated(table.mapping_hash(slot, source.address));
-    (slot.status().is_live() && is_here).then_some(slot.member.id)
+    if source.via != Via::Datagram {
+        return None;
+    }
+    let slot = table.get(&source.member?)?;
+    let unverified = &base.state.transport.outbox.unverified;
+    let is_at_source = slot.member.claim.address == *source.address
+        || unverified.is_validated(table.mapping_hash(slot, source.address));
+    (slot.status().is_live() && is_at_source).then_some(slot.member.id)
 }
 
 /// Pings a live member in whose name a copy has come from elsewhere. If it is behind a NAT, its answer shows that.
 fn locate_sender<A: Address>(base: &mut Membership<A>, source: &Source<'_, A>, reply: &mut Reply) {
-    let slot = source.member.and_then(|id| base.state.table.get(&id));
-    let live = slot.filter(|slot| slot.status().is_live() && source.via == Via::Datagram);
-    if let Some(id) = live.map(|slot| slot.member.id)
-        && !core::mem::replace(&mut reply.has_pinged, true)
+    if source.via == Via::Datagram
+        && !reply.has_pinged
+        && let Some(id) = source.member
+        && base.state.table.get(&id).is_some_and(|slot| slot.status().is_live())
     {
+        reply.has_pinged = true;
         base.cx().ping_once(id, None);
     }
 }
@@ -200,8 +204,10 @@ fn send_answer<A: Address>(
     source: &Source<'_, A>,
     reply: &mut Reply,
 ) {
-    // The answer takes all bytes that are left.
-    if let Some(id) = source.member.filter(|_| reply.bytes.is_some()) {
+    // The ping goes first, because the response uses up the remaining budget.
+    if reply.bytes.is_some()
+        && let Some(id) = source.member
+    {
         base.cx().ping_back(&id, source, reply);
     }
     base.cx().respond(source, reply, Draft::Broadcast(BroadcastDraft::Journal(answer)));

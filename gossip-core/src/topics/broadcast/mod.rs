@@ -95,7 +95,8 @@ impl Broadcast {
             journal: Journal::new(
                 now,
                 own,
-                (format, Topic::QUERIES),
+                format,
+                Topic::QUERIES,
                 config.broadcast.window,
                 config.queues.max_pending,
                 secret,
@@ -144,7 +145,7 @@ impl Broadcast {
             }
         };
         kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.last_signature()));
-        let packet = delegate::packet(cx.now, (id, name), &kept, copy.part);
+        let packet = delegate::packet(cx.now, id, name, &kept, copy.part);
         self.journal.keep(cx, name, kept, from);
         let table = cx.table;
         self.journal.skip_dropped(cx, name, || has_old_member(table));
@@ -168,10 +169,11 @@ impl Broadcast {
         id: NodeId,
         copy: &MessageCopy<'_>,
     ) {
-        let origin = self.journal.window.get_mut(&copy.origin);
-        let kept = origin.and_then(|origin| origin.get_mut(copy.sequence));
-        let (Some(kept), Part::Span(span)) = (kept, copy.part) else { return };
-        // Later fragments have shown the span the same hole, so its members fetch this one too.
+        let Part::Span(span) = copy.part else { return };
+        let Some(kept) = self.journal.window.message_mut(&copy.origin, copy.sequence) else {
+            return;
+        };
+        // Later fragments have revealed the same hole to the span's members, so they fetch this fragment themselves.
         let is_inner = kept.fragment.is_some_and(|it| it.index + 1 < it.count);
         if is_inner {
             return;
@@ -181,7 +183,7 @@ impl Broadcast {
             Duty::Done if kept.fragment.is_none() && !cx.timing.is_congested() => Duty::DoneTwice,
             _ => return,
         };
-        let packet = delegate::packet(cx.now, (id, copy.origin), kept, copy.part);
+        let packet = delegate::packet(cx.now, id, copy.origin, kept, copy.part);
         self.forward(cx, packet, span, ring::PARTS);
     }
 
@@ -189,7 +191,8 @@ impl Broadcast {
     pub(crate) fn on_copy_acks<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
-        (from, load): (NodeId, Load),
+        from: NodeId,
+        load: Load,
         copy_acks: impl DoubleEndedIterator<Item = CopyAck>,
     ) {
         let ids = copy_acks.rev().map(CopyAck::id);
@@ -313,7 +316,7 @@ impl<A: Address> Host for Context<'_, A> {
         self.report(Report::Message(author.id, whole));
     }
 
-    fn report_gap(&mut self, author: Option<&Author>, topic: Topic, (first, last): (u64, u64)) {
+    fn report_gap(&mut self, author: Option<&Author>, topic: Topic, first: u64, last: u64) {
         let origin = author.map_or(self.table.local().member.id, |author| author.id);
         self.emit(Event::Topic(TopicEvent::Gap { topic, origin, first, last }));
     }
@@ -327,7 +330,8 @@ fn find_origin<A: Address>(table: &Table<A>, name: OriginName) -> Option<&Member
 /// Returns that generation.
 fn author<A: Address>(table: &Table<A>, name: OriginName) -> Option<Author> {
     let member = find_origin(table, name)?;
-    Some(Author::new(member.id, generation(member), table.proofs.as_deref()))
+    let (epoch, nonce) = generation(member);
+    Some(Author::new(member.id, epoch, nonce, table.proofs.as_deref()))
 }
 
 fn generation<A>(member: &Member<A>) -> Generation {

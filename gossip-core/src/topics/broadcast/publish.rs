@@ -46,12 +46,11 @@ impl Broadcast {
             return Err(CommandError::Busy);
         }
         let room = self.room(cx);
-        // A query has a timeout, and can reach its targets directly.
+        // A query must not wait in the buffer, because it has a timeout and can fall back to unicast.
+        let max_delay = cx.config.detector.probe_timeout;
         let is_slow = || {
             self.publisher.has_queue()
-                && !self
-                    .sender
-                    .can_send_within(self.publisher.bytes, cx.config.detector.probe_timeout)
+                && !self.sender.can_send_within(self.publisher.bytes, max_delay)
         };
         if topic == Topic::QUERIES && (!room.small || is_slow()) {
             return Err(CommandError::Busy);
@@ -86,35 +85,30 @@ impl Broadcast {
 
     /// Sends a message or a fragment to all members, this node included.
     fn send_piece<A: Address>(&mut self, cx: &mut Context<'_, A>, piece: Piece) {
-        let (id, name) = (cx.table.local().member.id, self.journal.window.own);
-        let Some(ours) =
-            self.origin_or_insert(cx, name).and_then(|_| self.journal.window.get_mut(&name))
-        else {
-            return;
-        };
-        let mut kept = self.publisher.numbering.number((Instant::ORIGIN, cx.now), ours, piece);
+        let id = cx.table.local().member.id;
+        let name = self.journal.window.own;
+        self.origin_or_insert(cx, name);
+        let Some(ours) = self.journal.window.get_mut(&name) else { return };
+        let mut kept = self.publisher.numbering.number(cx.now, Instant::ORIGIN, ours, piece);
         kept.signature = cx.table.proofs.as_ref().map(|proofs| {
             let copy = kept.copy(name, cx.now, Part::Leaf);
             Box::new(proofs.sign(Statement::Copy, &copy.signed(), copy.payload))
         });
         self.retention.unconfirmed += 1;
         self.retention.unconfirmed_bytes += kept.memory_size();
-        let mut packet = delegate::packet(cx.now, (id, name), &kept, Part::Leaf);
+        let mut packet = delegate::packet(cx.now, id, name, &kept, Part::Leaf);
         packet.is_own = true;
         self.journal.keep(cx, name, kept, None);
         // A fragment crosses the uplink once, to a relay that rotates. So does any message if the uplink is full.
         let uses_one_relay = packet.is_bulk || self.sender.congested_rate().is_some();
-        self.forward(
-            cx,
-            packet,
-            ring::full_span(cx.table),
-            if uses_one_relay { 1 } else { ring::PARTS },
-        );
+        let parts = if uses_one_relay { 1 } else { ring::PARTS };
+        self.forward(cx, packet, ring::full_span(cx.table), parts);
     }
 
     /// Counts from 1 again if this node has begun a new generation.
     fn begin_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
-        let (former, generation_tag) = (self.journal.window.own, cx.table.local_tag());
+        let former = self.journal.window.own;
+        let generation_tag = cx.table.local_tag();
         if former.generation_tag != generation_tag {
             self.publisher.restart();
             self.retention.restart();
@@ -140,14 +134,14 @@ impl Broadcast {
             return Outcome::NeedsNewGeneration;
         }
         self.publisher.skip_to(sequence);
-        let (own, surplus) = (self.journal.window.own, self.publisher.numbering.surplus);
-        if let Some(origin) =
-            self.origin_or_insert(cx, own).and_then(|_| self.journal.window.get_mut(&own))
-        {
-            // Nobody is to wait for the numbers in between.
+        let own = self.journal.window.own;
+        let surplus = self.publisher.numbering.surplus;
+        self.origin_or_insert(cx, own);
+        if let Some(origin) = self.journal.window.get_mut(&own) {
+            // Mark the skipped numbers as expired, so that no member waits for them.
             let published = published_at(cx.now, cx.config.broadcast.window.as_millis() as u64);
-            (origin.seen, origin.last_evicted) =
-                (Seen::above(sequence, surplus), DatedSequence { sequence, surplus, published });
+            origin.seen = Seen::above(sequence, surplus);
+            origin.last_evicted = DatedSequence { sequence, surplus, published };
         }
         Outcome::Accepted
     }

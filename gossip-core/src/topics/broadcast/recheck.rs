@@ -1,7 +1,8 @@
 //! Retries of a comparison of heads during a backoff.
 //!
 //! Probes normally repeat a lost comparison. A node that backs off may see no sum for so long that the messages expire,
-//! so it pings the last member that differed. It does so only while no sum arrives, and at half the rate of idle probes.
+//! so it pings the last member that differed. It does so only while no sum arrives, and at half the rate of idle
+//! probes.
 
 use crate::membership::context::Context;
 use crate::{Address, Instant, NodeId};

@@ -1,5 +1,7 @@
 //! Anti-entropy between nodes: who gets the sums and requests of the [journal](crate::journal), and who is trusted.
 
+use core::time::Duration;
+
 use super::delegate::{estimate, packet};
 use super::source::is_neighbour;
 use super::{Broadcast, Outcome, timeout};
@@ -45,10 +47,8 @@ impl Broadcast {
         if self.is_own(cx, have.origin) {
             // A `Have` is not signed.
             let is_accepted = have.is_valid() && cx.table.proofs.is_none();
-            return (
-                if is_accepted { self.on_own(cx, have.high) } else { Outcome::Accepted },
-                None,
-            );
+            let outcome = if is_accepted { self.on_own(cx, have.high) } else { Outcome::Accepted };
+            return (outcome, None);
         }
         if self.publisher_of(cx.table, have.origin).is_none() {
             cx.stats.broadcast.unknown_origin += 1;
@@ -59,7 +59,7 @@ impl Broadcast {
         }
         let is_late = u128::from(have.age) >= timeout::for_member(cx, &from).as_millis();
         let wait = if is_late && self.may_ask(cx, have.origin, from) {
-            Default::default()
+            Duration::ZERO
         } else {
             cx.reorder_delay()
         };
@@ -79,7 +79,7 @@ impl Broadcast {
         }
         // A name covers only 32 bits of a generation, so the member's own claim counts first.
         let is_new = self.journal.window.get(&name).is_none();
-        let claimed = is_new.then(|| super::author(cx.table, name)).flatten();
+        let claimed = if is_new { super::author(cx.table, name) } else { None };
         let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
         let may_ask = from.is_some_and(|from| self.may_ask(cx, name, from));
         let from = sender(cx.table, from, head.author.id);
@@ -123,12 +123,13 @@ impl Broadcast {
             self.import(cx, asks, from);
         }
         let overhead = COPY_BYTES + cx.table.proofs.as_ref().map_or(0, |_| size_of::<Signature>());
-        let (sender, rate) = (&mut self.sender, cx.config.repair.bytes_per_second);
+        let sender = &mut self.sender;
+        let rate = cx.config.repair.bytes_per_second;
         let is_silent = from.is_none_or(|from| sender.is_silent(from));
         let mut queue_for = from;
-        let answer = self.journal.answer(cx.now, asks, (budget, overhead), |kept| {
+        let answer = self.journal.answer(cx.now, asks, budget, overhead, |kept| {
             let Some(to) = queue_for else { return Service::Inline };
-            let packet = packet(cx.now, (id, name), kept, Part::Answer);
+            let packet = packet(cx.now, id, name, kept, Part::Answer);
             let is_queued = sender.answer(cx.now, to, (packet, rate), || estimate(cx, &to));
             if is_silent {
                 queue_for = None;

@@ -100,8 +100,9 @@ impl Broadcast {
     /// have had a whole window need no stability check.
     pub(super) fn drop_own<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let own = self.journal.window.own;
-        let (window, max) = (cx.config.broadcast.window, cx.config.broadcast.window_bytes);
-        let high = self.last_unconfirmed().filter(|_| !self.has_open_check()).unwrap_or(0);
+        let window = cx.config.broadcast.window;
+        let max = cx.config.broadcast.window_bytes;
+        let high = if self.has_open_check() { 0 } else { self.last_unconfirmed().unwrap_or(0) };
         let is_old =
             |kept: &&KeptMessage| kept.received + window <= cx.now && kept.sequence <= high;
         if let Some(last) = self.pending().take_while(is_old).last().map(|kept| kept.sequence) {
@@ -138,7 +139,7 @@ impl Broadcast {
         is_leaving
             || unconfirmed_bytes > room / 8
             || self.retention.unconfirmed > MAX_UNCONFIRMED / 8
-            || is_old && has_old_member(cx.table)
+            || (is_old && has_old_member(cx.table))
     }
 
     /// Returns when own messages are old: after half of the time for which members keep them.
@@ -156,13 +157,15 @@ impl Broadcast {
     /// Returns when to look at the own messages again: when some are to be dropped, or checked.
     pub(super) fn own_timeout(&self) -> Option<Instant> {
         let first = self.journal.window.own()?.kept.front()?;
-        let has_open_check = self.has_open_check();
-        let high =
-            self.last_unconfirmed().filter(|_| !has_open_check).unwrap_or(self.retention.confirmed);
-        time::earliest([
-            (first.sequence <= high).then_some(first.received + self.journal.window.time),
-            self.stability_check_at().filter(|_| !has_open_check),
-        ])
+        let mut high = self.retention.confirmed;
+        let mut check_at = None;
+        if !self.has_open_check() {
+            high = self.last_unconfirmed().unwrap_or(high);
+            check_at = self.stability_check_at();
+        }
+        let expires_at =
+            (first.sequence <= high).then_some(first.received + self.journal.window.time);
+        time::earliest([expires_at, check_at])
     }
 
     /// Starts a stability check immediately, because this node is about to leave.

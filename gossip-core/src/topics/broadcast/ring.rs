@@ -53,17 +53,15 @@ pub(crate) fn parts<A: Address>(
     origin: ShortId,
     count: usize,
 ) -> impl Iterator<Item = Ring> {
+    debug_assert!(count > 0, "a span has at least one part");
     let own = table.own_zone();
     let (kind, range, zones): (fn(Range) -> Span, _, _) = match span {
         Span::All(range) => (Span::All, Some(range), 0..0),
         Span::InZone(range) => (Span::InZone, Some(range), 0..0),
         Span::Zones(first, last) => {
-            let is_kept = count > 1 && (first..=last).contains(&own);
-            (
-                Span::InZone,
-                is_kept.then(|| Range::all_but(origin)),
-                table.zones.between(first, last),
-            )
+            let keeps_own_zone = count > 1 && (first..=last).contains(&own);
+            let range = keeps_own_zone.then(|| Range::all_but(origin));
+            (Span::InZone, range, table.zones.between(first, last))
         }
     };
     let short = table.local().short;
@@ -80,9 +78,12 @@ fn next_zones<A: Address>(
     rest: &mut ops::Range<usize>,
     count: usize,
 ) -> Option<Ring> {
-    let (zones, own) = (&table.zones, table.own_zone());
+    let zones = &table.zones;
+    let own = table.own_zone();
     let zone = |number: usize| zones.all()[number].0;
-    rest.start += usize::from(count > 1 && rest.start < rest.end && zone(rest.start) == own);
+    if count > 1 && rest.start < rest.end && zone(rest.start) == own {
+        rest.start += 1;
+    }
     let first = rest.clone().next()?;
     let region = zones.in_region(own.region());
     // No part reaches across the next of these.
@@ -112,8 +113,10 @@ pub(crate) fn arcs<A: Address>(
     let (left, right) = range.split(without);
     let [left, right] =
         [left, right].map(|range| range.map_or(EMPTY, |range| Ring::of(table, kind(range))));
-    let (before, after) = (left.len, right.len);
+    let before = left.len;
+    let after = right.len;
     let all = before + after;
+    // The two sides share the parts in proportion to their sizes, with at least one each if possible.
     let share = (count * before + all / 2).checked_div(all).unwrap_or(0);
     let least = usize::from(before > 0);
     let most = count - usize::from(after > 0 && count > 1);
@@ -157,7 +160,8 @@ impl Ring {
     /// Returns a member of the ring by its place in it.
     fn member<A: Address>(self, table: &Table<A>, place: usize) -> Option<(ShortId, &Member<A>)> {
         let members = self.order.members(table);
-        let (place, len) = (self.first + place, members.len());
+        let place = self.first + place;
+        let len = members.len();
         let slot = members.numbers(if place < len { place } else { place - len }).next()?;
         table.records.get(slot).map(|slot| (slot.short, &slot.member))
     }
@@ -174,6 +178,7 @@ impl Ring {
 
     /// Returns the range from the first to the last member. The ring is not one of zones.
     pub(crate) fn range<A: Address>(self, table: &Table<A>) -> Option<Range> {
+        debug_assert_ne!(self.order, Order::Zones, "zones have no range of short ids");
         let short = |place| self.member(table, place).map(|(short, _)| short);
         let last = self.len.checked_sub(1)?;
         Some(Range { first: short(0)?, last: short(last)? })

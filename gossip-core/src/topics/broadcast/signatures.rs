@@ -1,6 +1,6 @@
 //! Signatures of messages and heads, in a signed cluster.
 
-use super::name_of;
+use super::{find_origin, name_of};
 use crate::Address;
 use crate::journal::message::heads::{Head, HeadsMessage};
 use crate::journal::message::{BroadcastMessage, MessageCopy};
@@ -40,13 +40,10 @@ impl Topics {
         let key = match self.broadcast.journal.window.get(&copy.origin) {
             Some(origin) if origin.seen.contains(copy.sequence) => return true,
             Some(origin) => origin.author.to_ref().key(),
-            None => {
-                match base.state.table.of_generation(copy.origin.short, copy.origin.generation_tag)
-                {
-                    Some(member) => base.key_of(&member.id),
-                    None => return true,
-                }
-            }
+            None => match find_origin(&base.state.table, copy.origin) {
+                Some(member) => base.key_of(&member.id),
+                None => return true,
+            },
         };
         let mut rest = Reader(body);
         let signature = MessageCopy::take(&mut rest).and_then(|_| rest.array());
@@ -60,18 +57,15 @@ impl Topics {
         if !self.broadcast.journal.is_news(name, head) {
             return true;
         }
-        let key = match self.broadcast.journal.window.get(&name) {
-            Some(origin) => origin.author.to_ref().key(),
-            None => match table.of_generation(name.short, name.generation_tag) {
-                Some(member) => base.key_of(&member.id),
-                None => match head.author.admit(table.proofs.as_deref()) {
-                    Ok(()) => head.author.key(),
-                    Err(refusal) => {
-                        base.count_refusal(refusal);
-                        return false;
-                    }
-                },
-            },
+        let key = if let Some(origin) = self.broadcast.journal.window.get(&name) {
+            origin.author.to_ref().key()
+        } else if let Some(member) = find_origin(table, name) {
+            base.key_of(&member.id)
+        } else if let Err(refusal) = head.author.admit(table.proofs.as_deref()) {
+            base.count_refusal(refusal);
+            return false;
+        } else {
+            head.author.key()
         };
         let Some((copy, digest, signature)) = head.signed(name) else {
             base.state.stats.proofs.missing += 1;

@@ -35,7 +35,7 @@ impl Broadcast {
         let salt = name.generation_tag ^ table.local_tag();
         if self.may_leave_zone(cx, &want) {
             let peers = table.peers(Group::Topics).map(|slot| slot.member.id);
-            return want.choose(origin, salt, (peers, table.peer_count(Group::Topics)));
+            return want.choose(origin, salt, peers, table.peer_count(Group::Topics));
         }
         let own = table.local().member.id;
         let is_near = |id: &NodeId| !table.is_remote(id);
@@ -46,7 +46,7 @@ impl Broadcast {
             members.map(|member| member.id).filter(|id| *id != own)
         };
         let preferred = origin.filter(is_near).unwrap_or(importer);
-        want.among(is_near).choose(Some(preferred), salt, (neighbours(), neighbours().count()))
+        want.among(is_near).choose(Some(preferred), salt, neighbours(), neighbours().count())
     }
 
     /// Returns whether this node may request an origin's messages from a member that has announced them.
@@ -72,7 +72,7 @@ impl Broadcast {
         let has_turn = rank < candidates.len()
             || (rounds + u64::from(table.local().short.0)).is_multiple_of(BYPASS_ROUNDS);
         rank == 0
-            || rounds >= 2 * rank as u64 && has_turn
+            || (rounds >= 2 * rank as u64 && has_turn)
             || usize::from(want.evictions) >= rank
             || want.is_age_unconfirmed()
     }

@@ -9,6 +9,7 @@
 //! origin does not wait for that member again until it has caught up or, if it was silent and not slow, until it
 //! responds. Either exemption expires after one window.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use smallvec::SmallVec;
@@ -23,6 +24,7 @@ use crate::member::Group;
 use crate::membership::context::Context;
 use crate::membership::timing::suspicion::is_overdue;
 use crate::transport::draft::BroadcastDraft;
+use crate::util::backoff::Backoff;
 use crate::util::deadline::Deadlines;
 use crate::wire::kind::{HAVE, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Items, Writer};
@@ -31,8 +33,8 @@ use crate::{Address, Instant, NodeId};
 /// Number of checks sent to a member until this node asks another one for its part.
 const MAX_TRIES: u8 = 3;
 
-/// Number of times that the retry interval doubles while a member answers that it still waits.
-const MAX_BACKOFF_EXPONENT: u8 = 6;
+/// The limit of the retry backoff while a member reports that it is still waiting.
+const MAX_BACKOFF: Backoff = Backoff::new(6);
 
 /// Number of probe intervals for which an origin waits for a member that is late. A dead one is noticed
 /// before.
@@ -48,8 +50,8 @@ struct Branch {
     /// The member that answers for it.
     to: NodeId,
     tries: u8,
-    /// Number of times that the member said that it still waits.
-    waits: u8,
+    /// Grows each time the member reports that it is still waiting.
+    backoff: Backoff,
     ask_at: Instant,
     has_answered: bool,
 }
@@ -57,7 +59,7 @@ struct Branch {
 impl Branch {
     /// Returns whether the member neither answers nor says that it still waits.
     fn is_silent(&self) -> bool {
-        !self.has_answered && (self.waits == 0 || self.tries >= MAX_TRIES)
+        !self.has_answered && (self.backoff == Backoff::NONE || self.tries >= MAX_TRIES)
     }
 }
 
@@ -86,25 +88,37 @@ impl Check {
     /// Asks all in a range, except for this node.
     fn new<A: Address>(
         cx: &Context<'_, A>,
-        (high, range): (u64, Range),
+        high: u64,
+        range: Range,
         wait: Duration,
         exempt: ShortIds,
     ) -> Self {
         let table = cx.table;
         let fits = |id: &NodeId| !exempt.contains(&table.short(id));
         let branch = |part: Ring| {
-            let (to, range) = (delegate(cx, part, 0, fits)?, part.range(table)?);
-            Some(Branch { range, to, tries: 0, waits: 0, ask_at: cx.now, has_answered: false })
+            let to = delegate(cx, part, 0, fits)?;
+            let range = part.range(table)?;
+            Some(Branch {
+                range,
+                to,
+                tries: 0,
+                backoff: Backoff::NONE,
+                ask_at: cx.now,
+                has_answered: false,
+            })
         };
         let parts = ring::arcs(table, Span::All, range, table.local().short, PARTS);
-        let branches = parts.filter_map(branch).collect();
-        let (end, late) = (cx.now + wait, ShortIds::new());
-        let (parent, has_all, is_over) = (None, false, false);
-        Self { high, range, parent, end, branches, exempt, late, has_all, is_over }
-    }
-
-    fn is_about(&self, high: u64, range: Range) -> bool {
-        (self.high, self.range) == (high, range)
+        Self {
+            high,
+            range,
+            parent: None,
+            end: cx.now + wait,
+            branches: parts.filter_map(branch).collect(),
+            exempt,
+            late: ShortIds::new(),
+            has_all: false,
+            is_over: false,
+        }
     }
 
     pub(super) fn is_open(&self) -> bool {
@@ -126,11 +140,14 @@ impl Check {
     /// Extends all timeouts by a pause of this node.
     pub(super) fn postpone(&mut self, pause: Duration) {
         self.end = self.end + pause;
-        self.branches.iter_mut().for_each(|branch| branch.ask_at = branch.ask_at + pause);
+        for branch in &mut self.branches {
+            branch.ask_at = branch.ask_at + pause;
+        }
     }
 
     /// Notes the late members. The answer stays for a while, for those that ask again.
     fn finish<A: Address>(&mut self, cx: &Context<'_, A>) {
+        debug_assert!(self.is_open(), "a check finishes once");
         if !self.has_all {
             self.note_late(cx.table.local().short);
         }
@@ -149,7 +166,7 @@ impl Check {
     /// Returns whether nothing is left to wait for.
     fn has_ended(&self, now: Instant, own: ShortId) -> bool {
         let is_ready = self.has_all || self.exempt.contains(&own);
-        self.end <= now || is_ready && self.branches.iter().all(|branch| branch.has_answered)
+        self.end <= now || (is_ready && self.branches.iter().all(|branch| branch.has_answered))
     }
 
     /// Asks the parts of the ring that have not answered in time. `silent` members are asked once.
@@ -162,9 +179,9 @@ impl Check {
             // A late member is asked once, so that it can say that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_exempt = branch.tries > 0 && self.exempt.contains(&asked);
-            let is_skipped = is_exempt || branch.tries > 0 && silent.contains(&branch.to);
+            let is_skipped = is_exempt || (branch.tries > 0 && silent.contains(&branch.to));
             let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
-            let next = self.next_delegate(cx, branch).filter(|_| !(is_skipped && is_alone));
+            let next = if is_skipped && is_alone { None } else { self.next_delegate(cx, branch) };
             let branch = &mut self.branches[index];
             let Some(to) = next else {
                 branch.has_answered = true;
@@ -173,10 +190,12 @@ impl Check {
                 }
                 continue;
             };
-            let is_other = to != branch.to;
-            branch.tries = if is_other { 1 } else { branch.tries.saturating_add(1) };
-            branch.waits = if is_other { 0 } else { branch.waits };
-            branch.to = to;
+            if to != branch.to {
+                branch.to = to;
+                branch.tries = 0;
+                branch.backoff = Backoff::NONE;
+            }
+            branch.tries = branch.tries.saturating_add(1);
             // The answer of a part takes a few RTTs.
             branch.ask_at = cx.now + timeout::for_any_member(cx) * 3 * u32::from(branch.tries);
             cx.send(to, BroadcastDraft::StabilityCheck { origin, range: branch.range });
@@ -205,11 +224,12 @@ impl Broadcast {
         }
         if let Some(high) = self.last_unconfirmed() {
             if self.retention.exempt_until <= cx.now {
-                (self.retention.late, self.retention.silent) = Default::default();
+                self.retention.late = ShortIds::new();
+                self.retention.silent = Vec::new();
             }
             let exempt = self.retention.late.clone();
             let range = Range::all_but(cx.table.local().short);
-            let check = Check::new(cx, (high, range), max_wait(cx), exempt);
+            let check = Check::new(cx, high, range, max_wait(cx), exempt);
             self.checks.set(own, check.end, Check { has_all: true, ..check });
             self.advance_check(cx, own);
         }
@@ -227,9 +247,10 @@ impl Broadcast {
         if !is_known || self.is_own(cx, origin) || high > MAX_SEQUENCE {
             return;
         }
-        // The same check again, perhaps from another member, gets the same answer.
-        if let Some(check) =
-            self.checks.get_mut(&origin).filter(|check| check.is_about(high, range))
+        // A retransmitted check gets the current answer, even if it comes from another member.
+        if let Some(check) = self.checks.get_mut(&origin)
+            && check.high == high
+            && check.range == range
         {
             check.parent = Some(from);
             cx.send(from, BroadcastDraft::StabilityAnswer { origin });
@@ -237,7 +258,7 @@ impl Broadcast {
         }
         let exempt = exempt.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
         let wait = Duration::from_millis(wait.into()).min(max_wait(cx));
-        let check = Check::new(cx, (high, range), wait, exempt);
+        let check = Check::new(cx, high, range, wait, exempt);
         self.checks.set(origin, check.end, Check { parent: Some(from), ..check });
         self.advance_check(cx, origin);
     }
@@ -252,11 +273,10 @@ impl Broadcast {
         self.retention.on_response(from);
         let origin = answer.origin;
         let ack_timeout = timeout::for_any_member(cx);
-        let open = self
-            .checks
-            .get_mut(&origin)
-            .filter(|check| check.high == answer.high && !check.is_over);
-        let Some(check) = open else { return };
+        let Some(check) = self.checks.get_mut(&origin) else { return };
+        if check.high != answer.high || check.is_over {
+            return;
+        }
         let is_exempt = check.exempt.contains(&cx.table.short(&from));
         let asked = check.branches.iter_mut().find(|branch| branch.to == from);
         let Some(branch) = asked else { return };
@@ -265,16 +285,16 @@ impl Broadcast {
             let caught_up = cx.table.short(&from);
             check.late.retain(|late| *late != caught_up);
         }
-        if branch.has_answered || answer.is_waiting && is_exempt {
+        if branch.has_answered || (answer.is_waiting && is_exempt) {
             return;
         }
         if answer.is_waiting {
-            // Its answer comes unasked, so a retry only replaces one that was lost.
-            branch.waits = (branch.waits + 1).min(MAX_BACKOFF_EXPONENT);
-            let left = check.end.saturating_duration_since(cx.now);
-            let pause = ack_timeout * (1 << branch.waits);
-            (branch.tries, branch.ask_at) =
-                (1, cx.now + pause.min((left / 4).max(2 * ack_timeout)));
+            // The member sends its final answer unprompted, so retries only guard against the loss of that answer.
+            branch.backoff.increase(MAX_BACKOFF);
+            let remaining = check.end.saturating_duration_since(cx.now);
+            let max_delay = (remaining / 4).max(2 * ack_timeout);
+            branch.ask_at = cx.now + branch.backoff.delay(ack_timeout).min(max_delay);
+            branch.tries = 1;
         } else {
             branch.has_answered = true;
             answer.late.iter().for_each(|id| check.note_late(ShortId::from_bytes(id)));
@@ -313,17 +333,14 @@ impl Broadcast {
         check.has_all |= floor >= check.high;
         let mut has_ended = false;
         if check.is_open() {
-            check.ask(
-                cx,
-                origin,
-                if check.parent.is_none() { &self.retention.silent } else { &[] },
-            );
+            let silent = if check.parent.is_none() { &self.retention.silent[..] } else { &[] };
+            check.ask(cx, origin, silent);
             has_ended = check.has_ended(cx.now, cx.table.local().short);
         }
         if has_ended {
             check.finish(cx);
         }
-        let (high, parent) = (check.high, check.parent);
+        let Check { high, parent, .. } = check;
         if has_ended && parent.is_none() {
             self.retention.late = check.late.clone();
             self.retention.exempt_until = cx.now + cx.config.broadcast.window;
@@ -333,8 +350,10 @@ impl Broadcast {
         }
         let next = if check.is_open() { check.next_timeout() } else { check.end };
         self.checks.set(origin, next, check);
+        if !has_ended {
+            return;
+        }
         match parent {
-            _ if !has_ended => {}
             Some(to) => cx.send(to, BroadcastDraft::StabilityAnswer { origin }),
             None => self.confirm(cx, high),
         }
@@ -350,7 +369,8 @@ impl Broadcast {
         writer: &mut Writer<'_>,
     ) {
         let Some(check) = self.checks.get(&origin).filter(|check| check.is_open()) else { return };
-        let (known, high) = (self.journal.window.get(&origin), check.high);
+        let known = self.journal.window.get(&origin);
+        let high = check.high;
         let first =
             known.and_then(|known| known.kept.front()).map_or(high, |it| it.sequence.min(high));
         let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
@@ -368,7 +388,9 @@ impl Broadcast {
 
     pub(super) fn write_stability_answer(&self, origin: OriginName, writer: &mut Writer<'_>) {
         let Some(check) = self.checks.get(&origin) else { return };
-        let (high, late, is_waiting) = (check.high, id_bytes(&check.late, writer), !check.is_over);
+        let high = check.high;
+        let late = id_bytes(&check.late, writer);
+        let is_waiting = !check.is_over;
         writer.put(
             STABILITY_ANSWER,
             &StabilityAnswer { origin, high, is_waiting, late: Items(&late) },
@@ -378,8 +400,8 @@ impl Broadcast {
 
 /// Returns short ids for the wire: as many as fit behind the rest of a stability check or its answer.
 fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<[u8; 16]> {
-    const REST: usize = 48;
-    let fitting = ids.iter().take(writer.room().saturating_sub(REST) / 4);
+    const OVERHEAD: usize = 48;
+    let fitting = ids.iter().take(writer.room().saturating_sub(OVERHEAD) / 4);
     fitting.flat_map(|id| id.0.to_le_bytes()).collect()
 }
 

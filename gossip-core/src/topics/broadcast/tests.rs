@@ -170,7 +170,8 @@ impl Bench {
 
     /// Begins a new generation of a member.
     fn renew(&mut self, member: u32, nonce: u32) {
-        let (now, mut claim) = (self.world.now, claim(member, 0));
+        let now = self.world.now;
+        let mut claim = claim(member, 0);
         claim.incarnation.nonce = nonce;
         self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
     }
@@ -200,7 +201,7 @@ impl Bench {
         while let Some(at) = self.broadcast.next_timeout().filter(|at| *at <= end) {
             self.world.now = at;
             self.broadcast.on_timeout(&mut self.world.cx());
-            assert!(self.broadcast.next_timeout().is_none_or(|next| next > at), "again at {at:?}");
+            assert!(self.broadcast.next_timeout().is_none_or(|next| next > at), "spins at {at:?}");
         }
         self.world.now = end;
     }

@@ -2,7 +2,7 @@
 
 use core::time::Duration;
 
-use super::asked::{AnswerError, Outcome};
+use super::asked::Outcome;
 use super::call::max_call;
 use super::load::{Flow, MAX_SMALL};
 use super::message::{Answer, Question};
@@ -125,7 +125,8 @@ impl Queries {
         question: QuestionId,
         answer: Option<&[u8]>,
     ) -> Result<(), CommandError> {
-        let (len, is_call) = (answer.map_or(0, <[u8]>::len), self.asked.is_call(&question));
+        let len = answer.map_or(0, <[u8]>::len);
+        let is_call = self.asked.is_call(&question);
         let limit = max_answer(cx.config).max(if is_call { max_call(cx.config) } else { 0 });
         if len > limit {
             return Err(CommandError::TooLarge { limit });
@@ -135,12 +136,9 @@ impl Queries {
             let is_open = self.asked.is_open(cx.now, &question);
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }
-        let may_send = self.asked.store_answer(cx.now, question, answer, is_large);
-        match may_send {
-            Ok(true) => self.send_answer(cx, question),
-            Ok(false) => {}
-            Err(AnswerError::Over) => return Err(CommandError::QuestionOver),
-            Err(AnswerError::Full) => return Err(CommandError::Busy),
+        let may_send = self.asked.store_answer(cx.now, question, answer, is_large)?;
+        if may_send {
+            self.send_answer(cx, question);
         }
         Ok(())
     }
@@ -152,7 +150,8 @@ impl Queries {
         question: QuestionId,
     ) {
         let Some(answer) = self.kept_answer(&question) else { return };
-        let (to, len) = (question.from, answer.map_or(0, <[u8]>::len));
+        let to = question.from;
+        let len = answer.map_or(0, <[u8]>::len);
         if to == cx.table.local().member.id {
             let payload = answer.unwrap_or_default().to_vec();
             let answer = Answer { id: question.id, declined: answer.is_none(), payload: &payload };

@@ -12,7 +12,7 @@ use crate::events::query::QuestionId;
 use crate::transport::requests::MAX_BYTES_PER_MEMBER;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
-use crate::{Instant, NodeId, Topic};
+use crate::{CommandError, Instant, NodeId, Topic};
 
 /// Number of calls that a member can have open.
 const SLOTS: usize = 128;
@@ -110,15 +110,6 @@ pub(super) enum Outcome {
     Over,
 }
 
-/// The reason why an answer is rejected.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AnswerError {
-    /// The requester no longer waits, or has the answer.
-    Over,
-    /// Too many answers are kept.
-    Full,
-}
-
 impl Questions {
     pub(super) fn new(max_pending: usize, secret: HashKey) -> Self {
         Self {
@@ -169,11 +160,8 @@ impl Questions {
     fn keep(&mut self, now: Instant, question: QuestionId, entry: Entry) {
         self.load.set(question, entry.topic, entry.usage(), entry.end);
         let is_delayed = !matches!(entry.state, State::Open(_)) && now < entry.due;
-        self.all.set(
-            question,
-            if is_delayed { entry.due } else { entry.end + QUESTION_RETENTION },
-            entry,
-        );
+        let timer = if is_delayed { entry.due } else { entry.end + QUESTION_RETENTION };
+        self.all.set(question, timer, entry);
     }
 
     /// Remembers of a question only that it is over: the requester has the answer, or waits no longer.
@@ -267,6 +255,7 @@ impl Questions {
     /// Opens a question for which there is room.
     pub(super) fn admit(&mut self, now: Instant, question: &Incoming) {
         let &Incoming { id, flow, slot, due, end, .. } = question;
+        debug_assert!(self.all.get(&id).is_none(), "an admitted query has no earlier entry");
         self.waiting.remove(id);
         if self.all.len() >= self.load.len() + self.max_cached
             && let Some(first) =
@@ -304,14 +293,14 @@ impl Questions {
         question: QuestionId,
         answer: Option<&[u8]>,
         is_large: bool,
-    ) -> Result<bool, AnswerError> {
+    ) -> Result<bool, CommandError> {
         if !self.is_open(now, &question) {
-            return Err(AnswerError::Over);
+            return Err(CommandError::QuestionOver);
         }
         if is_large {
             self.make_room_for_answer(now, question, answer.map_or(0, <[u8]>::len))?;
         }
-        let mut entry = self.all.remove(&question).ok_or(AnswerError::Over)?;
+        let mut entry = self.all.remove(&question).ok_or(CommandError::QuestionOver)?;
         entry.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
         self.waiting.on_answered(entry.topic, now.saturating_duration_since(entry.due));
         entry.due = entry.due.max(now);
@@ -325,7 +314,7 @@ impl Questions {
         now: Instant,
         question: QuestionId,
         len: usize,
-    ) -> Result<(), AnswerError> {
+    ) -> Result<(), CommandError> {
         let is_call = self.is_call(&question);
         let limit = if is_call { MAX_CALL_BYTES } else { MAX_QUERY_BYTES };
         let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
@@ -336,12 +325,13 @@ impl Questions {
                 if entry.slot.is_some() == is_call {
                     bytes += entry.len();
                     let is_in_flight = entry.len() > MAX_SMALL && is_of_use(entry);
-                    of_asker +=
-                        if id.from == question.from && is_in_flight { entry.len() } else { 0 };
+                    if id.from == question.from && is_in_flight {
+                        of_asker += entry.len();
+                    }
                 }
             }
             if is_call && of_asker > 0 && of_asker + len > MAX_BYTES_PER_MEMBER {
-                return Err(AnswerError::Full);
+                return Err(CommandError::Busy);
             }
             if bytes + len.min(MAX_ANSWER) <= limit {
                 return Ok(());
@@ -355,7 +345,7 @@ impl Questions {
                 None if of_asker + len <= limit / 64 && bytes + len <= limit + RESERVED_BYTES => {
                     return Ok(());
                 }
-                None => return Err(AnswerError::Full),
+                None => return Err(CommandError::Busy),
             }
         }
     }

@@ -96,27 +96,37 @@ impl Queries {
         if is_large(len) {
             requests.slots.find(to)?;
         }
-        let (mut all, mut slots, mut in_flight, mut on_topic, mut topic_bytes) =
-            (0, 0_u128, 0, 0, 0);
-        for (open, call) in self.open.iter().filter_map(|open| Some((open, open.call()?))) {
-            all += 1;
-            if call.to == to {
-                slots |= 1 << call.header.slot;
-                in_flight += Some(open.payload_len()).filter(|len| is_large(*len)).unwrap_or(0);
-                if call.topic == topic {
-                    (on_topic, topic_bytes) = (on_topic + 1, topic_bytes + call.len);
-                }
+        let mut total_calls = 0;
+        let mut slots = 0_u128;
+        let mut in_flight = 0;
+        let mut topic_calls = 0;
+        let mut topic_bytes = 0;
+        for open in &self.open {
+            let Some(call) = open.call() else { continue };
+            total_calls += 1;
+            if call.to != to {
+                continue;
+            }
+            slots |= 1 << call.header.slot;
+            if is_large(open.payload_len()) {
+                in_flight += open.payload_len();
+            }
+            if call.topic == topic {
+                topic_calls += 1;
+                topic_bytes += call.len;
             }
         }
-        if all >= config.queues.max_pending {
+        if total_calls >= config.queues.max_pending {
             return Err(Bottleneck::Node);
         }
         if slots == u128::MAX
-            || is_large(len) && in_flight > 0 && in_flight + len > MAX_BYTES_PER_MEMBER
+            || (is_large(len) && in_flight > 0 && in_flight + len > MAX_BYTES_PER_MEMBER)
         {
             return Err(Bottleneck::Member);
         }
-        if on_topic >= MAX_CALLS_PER_TOPIC || is_large(len) && topic_bytes >= MAX_BYTES_PER_TOPIC {
+        if topic_calls >= MAX_CALLS_PER_TOPIC
+            || (is_large(len) && topic_bytes >= MAX_BYTES_PER_TOPIC)
+        {
             return Err(Bottleneck::Topic);
         }
         Ok(slots.trailing_ones() as u8)

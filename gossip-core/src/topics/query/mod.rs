@@ -138,24 +138,27 @@ impl Queries {
         let is_lease = topic == Topic::LEASES;
         let similar =
             self.open.iter().filter(|it| it.call().is_none() && it.is_lease() == is_lease);
-        let max_queries = MAX_QUERIES.min(cx.config.queues.max_pending);
-        if similar.count() >= if is_lease { MAX_LEASE_QUERIES } else { max_queries } {
+        let max_open = if is_lease {
+            MAX_LEASE_QUERIES
+        } else {
+            MAX_QUERIES.min(cx.config.queues.max_pending)
+        };
+        if similar.count() >= max_open {
             return Err(CommandError::Busy);
         }
         let members = self.members(cx, targets);
         let count = members.iter().filter(|id| !cx.table.is_outside(id, Group::Topics)).count();
-        let (timeout, response_timeout) = (times.0.min(MAX_TIMEOUT), times.1);
+        let timeout = times.0.min(MAX_TIMEOUT);
+        let response_timeout = times.1;
         let is_large = count > MAX_UNICAST_TARGETS;
-        let each = if is_large { SPREAD_PER_MEMBER } else { Duration::ZERO };
-        let spread = each * u32::try_from(count).unwrap_or(u32::MAX);
-        let (is_broadcast, spread) =
-            (is_large && *targets == Targets::All, spread.min(timeout / 2));
+        let per_member = if is_large { SPREAD_PER_MEMBER } else { Duration::ZERO };
+        let spread = per_member * u32::try_from(count).unwrap_or(u32::MAX);
         let plan = Plan {
             topic,
             payload: payload.into(),
-            is_broadcast,
+            is_broadcast: is_large && *targets == Targets::All,
             timeout,
-            spread,
+            spread: spread.min(timeout / 2),
             response_timeout,
             call: None,
         };
@@ -179,7 +182,7 @@ impl Queries {
             id = id.wrapping_add(1);
         }
         cx.stats.query.asked += 1;
-        self.open.push(OpenQuery::new(cx.now, id, (members, declined), plan));
+        self.open.push(OpenQuery::new(cx.now, id, members, declined, plan));
         self.finish(cx);
         let Some(open) = self.open.iter().find(|open| open.id == id) else {
             return QueryId(id);
@@ -253,14 +256,18 @@ impl Queries {
         answer: Answer<'_>,
     ) {
         let Answer { id, declined, payload } = answer;
-        let due = self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
-        if !due {
+        let is_expected =
+            self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
+        if !is_expected {
             cx.stats.query.unexpected += 1;
             return;
         }
         if !declined {
-            let (id, payload) = (QueryId(id), payload.into());
-            cx.emit(Event::Query(QueryEvent::Answered { id, from, payload }));
+            cx.emit(Event::Query(QueryEvent::Answered {
+                id: QueryId(id),
+                from,
+                payload: payload.into(),
+            }));
         } else if let Some(history) = answer.refusal_history()
             // The callee may have handled an older call, and forgotten it.
             && self.get(id).is_some_and(|open| open.is_call_younger_than(cx.now, history))
@@ -308,11 +315,13 @@ impl Queries {
     fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some(index) = self.open.iter().position(|open| open.has_ended(cx.now)) {
             let open = self.open.remove(index);
-            if let Some(call) = open.call().filter(|_| open.has_responses())
+            if let Some(call) = open.call()
+                && open.has_responses()
                 && cx.table.get(&call.to).is_some_and(open::remembers_queries)
                 && call.to != cx.table.local().member.id
             {
-                let (due, slot) = (cx.now + open.response_timeout(), call.header.slot);
+                let due = cx.now + open.response_timeout();
+                let slot = call.header.slot;
                 self.acks.push(PendingAck { due, to: call.to, slot, id: open.id });
             }
             cx.emit(Event::Query(open.finish()));

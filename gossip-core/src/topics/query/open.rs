@@ -13,10 +13,14 @@ use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
+use crate::util::backoff::Backoff;
 use crate::{Address, Instant, NodeId, time};
 
 /// Longest time between two retries.
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// High enough that only [`MAX_RETRY_INTERVAL`] limits the retry interval.
+const MAX_BACKOFF: Backoff = Backoff::new(31);
 
 /// Time for which a member of minor version 0 surely remembers a question.
 const LEGACY_RETENTION: Duration = Duration::from_secs(240);
@@ -61,7 +65,7 @@ pub(super) struct OpenQuery {
     started: Instant,
     /// When the silent members are asked again, and the current backoff.
     retry_at: Instant,
-    retry_interval: Duration,
+    backoff: Backoff,
 }
 
 /// What has become of a member that was asked.
@@ -78,13 +82,14 @@ impl OpenQuery {
     pub(super) fn new(
         now: Instant,
         id: u32,
-        (members, declined): (Vec<NodeId>, usize),
+        members: Vec<NodeId>,
+        declined: usize,
         plan: Plan,
     ) -> Self {
-        // The first question to many members takes several hops.
-        let (retry_interval, first_interval) =
-            (plan.response_timeout, plan.spread + 2 * plan.response_timeout);
-        // A heap sorts with far less code, which counts on a microcontroller.
+        debug_assert!(plan.call.is_none() || members.len() <= 1, "a call has one target at most");
+        // A broadcast takes several hops.
+        let first_interval = plan.spread + 2 * plan.response_timeout;
+        // Heapsort needs far less flash than `sort`.
         let members = BinaryHeap::from(members).into_sorted_vec();
         let mut open = Self {
             id,
@@ -95,7 +100,7 @@ impl OpenQuery {
             declined,
             started: now,
             retry_at: now,
-            retry_interval,
+            backoff: Backoff::NONE,
         };
         open.schedule_retry(now, first_interval);
         open
@@ -121,7 +126,8 @@ impl OpenQuery {
     /// Notes that the callee has a large question. Retries then only poll for the answer: they have no payload, and the
     /// topic on which no application answers.
     pub(super) fn on_received(&mut self) {
-        (self.plan.topic, self.plan.payload) = (Topic::QUERIES, Box::default());
+        self.plan.topic = Topic::QUERIES;
+        self.plan.payload = Box::default();
     }
 
     /// Returns whether this is a call that was first sent less than `age` ago.
@@ -166,7 +172,8 @@ impl OpenQuery {
 
     /// Asks the silent members for which `is_target` holds.
     fn ask_each<A: Address>(&self, cx: &mut Context<'_, A>, is_target: impl Fn(&Slot<A>) -> bool) {
-        let (table, own) = (cx.table, cx.table.local().member.id);
+        let table = cx.table;
+        let own = cx.table.local().member.id;
         for &(to, progress) in &self.members {
             if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
             {
@@ -189,8 +196,9 @@ impl OpenQuery {
             return;
         }
         self.plan.spread = Duration::ZERO;
-        self.retry_interval = (2 * self.retry_interval).min(MAX_RETRY_INTERVAL);
-        self.schedule_retry(cx.now, self.retry_interval);
+        self.backoff.increase(MAX_BACKOFF);
+        let interval = self.backoff.delay(self.plan.response_timeout).min(MAX_RETRY_INTERVAL);
+        self.schedule_retry(cx.now, interval);
         let is_young = cx.now < self.started + LEGACY_RETENTION;
         self.ask_each(cx, |slot| is_young || remembers_queries(slot));
     }

@@ -25,7 +25,8 @@ fn topic() -> Topic {
 fn ask_within(
     world: &mut World,
     queries: &mut Queries,
-    (from, number): (u32, u32),
+    from: u32,
+    number: u32,
     timeout: u32,
 ) -> QuestionId {
     let question =
@@ -35,7 +36,7 @@ fn ask_within(
 }
 
 fn ask(world: &mut World, queries: &mut Queries, from: u32, number: u32) -> QuestionId {
-    ask_within(world, queries, (from, number), 3_600_000)
+    ask_within(world, queries, from, number, 3_600_000)
 }
 
 /// Returns the number of questions that have reached the application since the last call.
@@ -45,26 +46,31 @@ fn received_questions(world: &mut World) -> usize {
 }
 
 #[test]
-fn silent_members_are_asked_again_while_they_remember_the_question() {
+fn silent_members_are_retried_while_they_remember_the_query() {
     let mut world = World::new(Config::lan(), 2);
     let old = Claim { versions: [0, 0], ..claim(3, 0) };
     let now = world.now;
     world.table.merge(now, id(3), &old, None, Duration::ZERO);
     let mut queries = queries();
-    let (targets, limit) = (Targets::Members([id(2), id(3)].into()), 3_600 * SECOND);
+    let targets = Targets::Members([id(2), id(3)].into());
+    let limit = 3_600 * SECOND;
     let times = (limit, Duration::from_millis(10));
     queries.ask(&mut world.cx(), topic(), b"?", &targets, times).unwrap();
-    let mut asked = [Vec::new(), Vec::new()];
+    let mut new = Vec::new();
+    let mut old = Vec::new();
     while queries.next_timeout().is_some() {
         for effect in world.effects() {
             let Effect::Send { to, .. } = effect else { panic!("{effect:?}") };
             let since = world.now.saturating_duration_since(now);
-            asked[usize::from(to == id(3))].push(since);
+            if to == id(3) {
+                old.push(since);
+            } else {
+                new.push(since);
+            }
         }
         world.now = queries.next_timeout().unwrap();
         queries.on_timeout(&mut world.cx());
     }
-    let [new, old] = asked;
     assert!(new.len() < 100, "{}", new.len());
     assert!(new.windows(2).all(|times| times[1] - times[0] <= 60 * SECOND));
     assert!(limit - new[new.len() - 1] < SECOND);
@@ -72,13 +78,14 @@ fn silent_members_are_asked_again_while_they_remember_the_question() {
 }
 
 #[test]
-fn answers_that_left_long_ago_or_to_ended_queries_make_room() {
+fn old_responses_and_responses_to_expired_queries_are_evicted() {
     for (timeout, wait) in [(3_600_000, 300_000), (10_000, 10_000)] {
-        let (mut world, mut queries) = (World::new(Config::lan(), 4), queries());
+        let mut world = World::new(Config::lan(), 4);
+        let mut queries = queries();
         let large = [7; MAX_ANSWER];
         let last = ask(&mut world, &mut queries, 1, 64);
         let mut ask =
-            |number| ask_within(&mut world, &mut queries, (1 + number % 4, number), timeout);
+            |number| ask_within(&mut world, &mut queries, 1 + number % 4, number, timeout);
         let questions: Vec<_> = (0..64).map(&mut ask).collect();
         let mut answer =
             |world: &mut World, question| queries.answer(&mut world.cx(), question, Some(&large));
@@ -93,8 +100,9 @@ fn answers_that_left_long_ago_or_to_ended_queries_make_room() {
 }
 
 #[test]
-fn question_that_its_end_overtook_asks_nobody() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+fn query_overtaken_by_its_cancellation_is_not_delivered() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
     queries.on_question(&mut world.cx(), id(1), Question::cancellation(7));
     world.wait(30_000);
     queries.on_timeout(&mut world.cx());
@@ -105,27 +113,29 @@ fn question_that_its_end_overtook_asks_nobody() {
 }
 
 #[test]
-fn full_memory_forgets_the_question_that_was_closed_first() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+fn full_cache_evicts_the_query_that_was_closed_first() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
     for number in 0..1_024 {
         let question = ask(&mut world, &mut queries, 1, number);
         queries.answer(&mut world.cx(), question, None).unwrap();
         world.wait(1);
     }
     assert_eq!(received_questions(&mut world), 1_024);
-    let short = ask_within(&mut world, &mut queries, (1, 2_000), 1_000);
+    let short = ask_within(&mut world, &mut queries, 1, 2_000, 1_000);
     queries.answer(&mut world.cx(), short, None).unwrap();
     ask(&mut world, &mut queries, 1, 2_001);
     assert_eq!(received_questions(&mut world), 2);
-    ask_within(&mut world, &mut queries, (1, 2_000), 1_000);
+    ask_within(&mut world, &mut queries, 1, 2_000, 1_000);
     assert_eq!(received_questions(&mut world), 0);
 }
 
 #[test]
-fn repeated_question_tells_how_long_its_asker_waits() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+fn retransmitted_query_extends_the_deadline() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
     for _ in 0..3 {
-        ask_within(&mut world, &mut queries, (1, 7), 1_000);
+        ask_within(&mut world, &mut queries, 1, 7, 1_000);
         world.wait(900);
     }
     let question = QuestionId { from: id(1), id: 7 };
@@ -133,8 +143,9 @@ fn repeated_question_tells_how_long_its_asker_waits() {
 }
 
 #[test]
-fn question_ends_with_its_asker() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+fn query_ends_when_its_requester_dies() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
     let [question, other] = [1, 2].map(|from| ask(&mut world, &mut queries, from, 7));
     queries.on_gone(&mut world.cx(), id(1));
     let answer = |world: &mut World, queries: &mut Queries, question| {
@@ -150,9 +161,10 @@ fn question_ends_with_its_asker() {
 }
 
 #[test]
-fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
+fn cancellation_is_not_sent_to_legacy_members() {
     for has_old in [false, true] {
-        let (mut world, mut queries) = (World::new(Config::lan(), 70), queries());
+        let mut world = World::new(Config::lan(), 70);
+        let mut queries = queries();
         if has_old {
             let old = Claim { versions: [0, 0], ..claim(71, 0) };
             let now = world.now;
@@ -178,7 +190,8 @@ fn members_that_would_answer_do_not_hear_that_a_query_is_over() {
 fn call(
     world: &mut World,
     queries: &mut Queries,
-    (from, number): (u32, u32),
+    from: u32,
+    number: u32,
     slot: u8,
     payload: &[u8],
 ) -> QuestionId {
@@ -190,17 +203,18 @@ fn call(
 }
 
 #[test]
-fn answers_to_calls_stay_until_their_slots_are_used_again() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 9), queries());
+fn call_responses_are_cached_until_their_slots_are_reused() {
+    let mut world = World::new(Config::lan(), 9);
+    let mut queries = queries();
     for number in 0..512 {
         let slot = number as u8 % 128;
-        let question = call(&mut world, &mut queries, (1 + number / 128, number), slot, b"?");
+        let question = call(&mut world, &mut queries, 1 + number / 128, number, slot, b"?");
         queries.answer(&mut world.cx(), question, Some(b"!")).unwrap();
     }
     assert_eq!(received_questions(&mut world), 512);
     for number in 512..5_120 {
         let slot = number as u8 % 128;
-        let question = call(&mut world, &mut queries, (1 + number / 128, number), slot, b"?");
+        let question = call(&mut world, &mut queries, 1 + number / 128, number, slot, b"?");
         let _ = queries.answer(&mut world.cx(), question, Some(b"!"));
         // Beyond the limit, each member still gets one call.
         assert_eq!(received_questions(&mut world), usize::from(number < 4_096 || slot == 0));
@@ -210,15 +224,16 @@ fn answers_to_calls_stay_until_their_slots_are_used_again() {
         assert!(queries.kept_answer(&question).is_some(), "no answer may be forgotten");
     }
     (33..=40).for_each(|member| queries.on_gone(&mut world.cx(), id(member)));
-    call(&mut world, &mut queries, (1, 2_001), 5, b"?");
+    call(&mut world, &mut queries, 1, 2_001, 5, b"?");
     assert_eq!(received_questions(&mut world), 1);
-    let duplicate = call(&mut world, &mut queries, (1, 5), 5, b"?");
+    let duplicate = call(&mut world, &mut queries, 1, 5, 5, b"?");
     assert_eq!((received_questions(&mut world), queries.kept_answer(&duplicate)), (0, None));
 }
 
 #[test]
 fn flood_of_calls_leaves_room_for_other_topics_and_queries() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 20), queries());
+    let mut world = World::new(Config::lan(), 20);
+    let mut queries = queries();
     let taken = [1, 2].map(|flood| {
         let topic = Topic(flood);
         queries.accept(topic);
@@ -236,9 +251,10 @@ fn flood_of_calls_leaves_room_for_other_topics_and_queries() {
 }
 
 #[test]
-fn call_of_member_that_was_marked_as_dead_ends_and_does_not_arrive_again() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
-    let question = call(&mut world, &mut queries, (1, 7), 0, b"?");
+fn call_from_a_member_marked_as_dead_is_closed_and_not_redelivered() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
+    let question = call(&mut world, &mut queries, 1, 7, 0, b"?");
     queries.on_gone(&mut world.cx(), id(1));
     assert_eq!(queries.kept_answer(&question), Some(None), "a retry is declined");
     for number in 0..1_100 {
@@ -247,26 +263,29 @@ fn call_of_member_that_was_marked_as_dead_ends_and_does_not_arrive_again() {
         queries.answer(&mut world.cx(), other, None).unwrap();
     }
     assert_eq!(received_questions(&mut world), 1_101);
-    call(&mut world, &mut queries, (1, 7), 0, b"?");
+    call(&mut world, &mut queries, 1, 7, 0, b"?");
     assert_eq!(received_questions(&mut world), 0);
 }
 
 #[test]
 fn flood_of_large_calls_leaves_room_for_small_ones() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
-    let (large, mut taken) = (alloc::vec![7; 1 << 20], 0);
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
+    let large = alloc::vec![7; 1 << 20];
+    let mut taken = 0;
     for number in 0..40 {
-        call(&mut world, &mut queries, (1, number), number as u8, &large);
+        call(&mut world, &mut queries, 1, number, number as u8, &large);
         taken += received_questions(&mut world);
     }
     assert_eq!(taken, 16);
-    call(&mut world, &mut queries, (2, 0), 0, b"?");
+    call(&mut world, &mut queries, 2, 0, 0, b"?");
     assert_eq!(received_questions(&mut world), 1);
 }
 
 #[test]
-fn flood_of_cancellations_displaces_only_older_ones() {
-    let (mut world, mut queries) = (World::new(Config::lan(), 2), queries());
+fn flood_of_cancellations_evicts_only_older_cancellations() {
+    let mut world = World::new(Config::lan(), 2);
+    let mut queries = queries();
     let open = ask(&mut world, &mut queries, 2, 0);
     for number in 0..=4_096 {
         queries.on_question(&mut world.cx(), id(1), Question::cancellation(number));
@@ -287,7 +306,7 @@ fn evicted_query_is_not_delivered_again() {
     for number in 0..5_000 {
         let query = ask(&mut world, &mut queries, 1, number);
         queries.answer(&mut world.cx(), query, Some(b"!")).unwrap();
-        let call = call(&mut world, &mut queries, (2, number), 0, b"?");
+        let call = call(&mut world, &mut queries, 2, number, 0, b"?");
         queries.answer(&mut world.cx(), call, Some(b"!")).unwrap();
         assert_eq!(received_questions(&mut world), 2);
         world.wait(1);
@@ -306,7 +325,7 @@ fn flood_of_large_calls_leaves_room_for_other_topics() {
     let mut queries = queries();
     let payload = &alloc::vec![7; 1 << 20];
     for number in 0..40 {
-        call(&mut world, &mut queries, (1, number), number as u8, payload);
+        call(&mut world, &mut queries, 1, number, number as u8, payload);
     }
     let call = Some(Call { target_tag: world.table.local_tag(), slot: 0 });
     let question = Question { id: 0, topic: Topic(1), spread: 0, timeout: 9, payload, call };
@@ -319,10 +338,10 @@ fn undelivered_answers_leave_room_for_other_members() {
     let mut queries = queries();
     let large = alloc::vec![7; 1 << 20];
     for from in 1..20 {
-        let question = call(&mut world, &mut queries, (from, 0), 0, b"?");
+        let question = call(&mut world, &mut queries, from, 0, 0, b"?");
         assert_eq!(queries.answer(&mut world.cx(), question, Some(&large)).is_ok(), from <= 16);
     }
-    let question = call(&mut world, &mut queries, (20, 0), 0, b"?");
+    let question = call(&mut world, &mut queries, 20, 0, 0, b"?");
     assert_eq!(queries.answer(&mut world.cx(), question, Some(&large[..200_000])), Ok(()));
 }
 
@@ -331,18 +350,18 @@ fn waiting_call_is_delivered_once_unless_it_has_ended() {
     let mut world = World::new(Config::lan(), 20);
     let mut queries = queries();
     for number in 0..512 {
-        call(&mut world, &mut queries, (1 + number / 32, number), number as u8 % 32, b"?");
+        call(&mut world, &mut queries, 1 + number / 32, number, number as u8 % 32, b"?");
     }
-    call(&mut world, &mut queries, (4, 600), 32, b"expires");
+    call(&mut world, &mut queries, 4, 600, 32, b"expires");
     world.wait(30_000);
     for from in [1, 1, 2, 3] {
-        call(&mut world, &mut queries, (from, 600), 32, b"?");
+        call(&mut world, &mut queries, from, 600, 32, b"?");
     }
     assert_eq!(received_questions(&mut world), 512);
     queries.on_question(&mut world.cx(), id(2), Question::cancellation(600));
     queries.on_gone(&mut world.cx(), id(3));
     world.wait(30_000);
-    let retried = call(&mut world, &mut queries, (1, 600), 32, b"?");
+    let retried = call(&mut world, &mut queries, 1, 600, 32, b"?");
     queries.on_timeout(&mut world.cx());
     assert_eq!(received_questions(&mut world), 1);
     assert!(queries.is_open(world.now, &retried));
@@ -356,7 +375,7 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     let times = (60 * SECOND, SECOND);
     let handled = caller.call(&mut world.cx(), id(2), topic(), b"?", times).unwrap();
     for number in [handled.0].into_iter().chain(0..4_100) {
-        let question = call(&mut world, &mut callee, (1, number), 0, b"?");
+        let question = call(&mut world, &mut callee, 1, number, 0, b"?");
         callee.answer(&mut world.cx(), question, None).unwrap();
         assert_eq!(received_questions(&mut world), 1);
         world.wait(1);
@@ -365,7 +384,7 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     let now = world.now;
     world.table.claim(now, |claim| claim.phase = Phase::Leaving);
     for query in [handled, new] {
-        call(&mut world, &mut callee, (1, query.0), 0, b"?");
+        call(&mut world, &mut callee, 1, query.0, 0, b"?");
         let Some(Effect::Send { draft, .. }) = world.effects().pop() else { panic!() };
         let Draft::Query(QueryDraft::Refusal { history, .. }) = draft else { panic!("{draft:?}") };
         let payload = &Answer::refusal_payload(history);

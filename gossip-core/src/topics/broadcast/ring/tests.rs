@@ -14,7 +14,7 @@ use crate::membership::testing::{World, id};
 const ALL: Range = Range { first: ShortId(0), last: ShortId(u32::MAX) };
 
 #[test]
-fn parts_cover_a_ring_across_zero() {
+fn parts_cover_a_range_that_wraps_around() {
     let world = World::new(Config::lan(), 40);
     let shorts: BTreeSet<ShortId> = (0..=40).map(|index| world.table.short(&id(index))).collect();
     let shorts: Vec<ShortId> = shorts.into_iter().collect();
@@ -48,13 +48,13 @@ fn nearest_skips_this_node_and_departed() {
 }
 
 /// Follows a range down the tree. Each member of it receives one copy.
-fn follow(world: &World, (range, turn): (Range, usize), from: NodeId, reached: &mut Vec<NodeId>) {
+fn follow(world: &World, range: Range, turn: usize, from: NodeId, reached: &mut Vec<NodeId>) {
     for part in arcs(&world.table, Span::All, range, world.table.short(&from), PARTS) {
         let Some(to) = part.nearest(&world.table, turn, &|_| true) else { continue };
         reached.push(to);
         if !part.is_single(&world.table) {
             let range = part.range(&world.table).unwrap();
-            follow(world, (range, turn), to, reached);
+            follow(world, range, turn, to, reached);
         }
     }
 }
@@ -68,15 +68,15 @@ fn tree_reaches_each_member_once() {
             Range { first: ShortId(own.0.wrapping_add(1)), last: ShortId(own.0.wrapping_sub(1)) };
         for turn in [0, 5, 8, 15] {
             let mut reached = Vec::new();
-            follow(&world, (all, turn), id(0), &mut reached);
+            follow(&world, all, turn, id(0), &mut reached);
             reached.sort_unstable();
             assert_eq!(reached, (1..=peers).map(id).collect::<Vec<_>>(), "{peers} peers");
         }
     }
 }
 
-/// Returns the tag of a member that is in a region and a zone. Region 0 stands for no tag.
-fn path((region, zone): (u8, u8)) -> String {
+/// Returns a member's zone tag. Region 0 means no tag.
+fn path(region: u8, zone: u8) -> String {
     if region == 0 { String::new() } else { format!("r{region}/{zone}") }
 }
 
@@ -94,7 +94,7 @@ proptest! {
         turn in 0..16usize,
         is_fragment: bool,
     ) {
-        let paths: Vec<String> = places.iter().copied().map(path).collect();
+        let paths: Vec<String> = places.iter().map(|&(region, zone)| path(region, zone)).collect();
         let number = |member| (0..paths.len()).find(|index| id(*index as u32) == member).unwrap();
         let view = |own| World::in_zones(own as u32, &paths);
         let origin = view(0).table.local().short;
@@ -105,7 +105,7 @@ proptest! {
             for part in parts(table, span, origin, count) {
                 let Some(to) = part.nearest(table, turn, &|to| *to != id(0)) else { continue };
                 copies.push((from, number(to)));
-                let span = part.span(table).filter(|_| !part.is_single(table));
+                let span = if part.is_single(table) { None } else { part.span(table) };
                 open.extend(span.map(|span| (number(to), span, PARTS)));
             }
         }

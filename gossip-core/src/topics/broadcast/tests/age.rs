@@ -45,7 +45,7 @@ fn sleep_counts_as_uptime() {
 }
 
 #[test]
-fn age_counts_for_a_window_only() {
+fn age_of_a_copy_is_capped_at_the_window() {
     let mut bench = Bench::new(3);
     bench.pass(bench.world.config.broadcast.window);
     let copy = MessageCopy { age: u32::MAX, ..bench.copy(1) };
@@ -112,15 +112,15 @@ mod signed {
     fn have_does_not_refetch_a_copy_of_unconfirmed_age() {
         let mut bench = disputed(Config::lan());
         bench.world.wait(200);
-        for (member, sent_checks) in [(2, vec![]), (3, vec![id(3)])] {
+        for (member, expected) in [(2, vec![]), (3, vec![id(3)])] {
             let have = Have { origin: bench.name(1), high: 3, count: 3, age: 1_000 };
             bench.take_have(member, have);
-            assert_eq!(asked(&mut bench), sent_checks);
+            assert_eq!(asked(&mut bench), expected);
         }
     }
 
     #[test]
-    fn one_member_ends_no_hole_with_a_head() {
+    fn head_from_a_single_member_does_not_close_a_hole() {
         for age in [OLD, 31_000] {
             let mut bench = disputed(Config::lan());
             bench.take_head(2, (3, 0), (2, age.into()));
@@ -131,7 +131,7 @@ mod signed {
     }
 
     #[test]
-    fn liar_turns_no_gap_into_silence() {
+    fn false_age_from_one_member_does_not_suppress_a_gap() {
         for ages in [[31_000, 600_000], [600_000, 31_000]] {
             let mut bench = signed(Config::lan());
             bench.pass(Duration::from_secs(100));

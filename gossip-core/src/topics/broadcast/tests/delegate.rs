@@ -29,11 +29,7 @@ fn publish(bench: &mut Bench, payload: &[u8]) -> Vec<Sent> {
 /// Lets a member acknowledge a message.
 fn acknowledge(bench: &mut Bench, member: NodeId, sequence: u64) {
     let copy_ack = CopyAck { origin: bench.name(0).short, sequence: sequence as u32 };
-    bench.broadcast.on_copy_acks(
-        &mut bench.world.cx(),
-        (member, Load::NONE),
-        [copy_ack].into_iter(),
-    );
+    bench.broadcast.on_copy_acks(&mut bench.world.cx(), member, Load::NONE, [copy_ack].into_iter());
 }
 
 /// Advances to the next copies, which no member expects: the silence of the last ones is over.
@@ -71,7 +67,7 @@ fn each_member_is_in_one_part() {
 }
 
 #[test]
-fn silent_member_loses_its_part_to_another() {
+fn part_of_a_silent_member_is_reassigned() {
     let mut bench = Bench::new(30);
     let sent = publish(&mut bench, b"x");
     let (silent, part) = sent[2];
@@ -95,7 +91,7 @@ fn silent_member_loses_its_part_to_another() {
 }
 
 #[test]
-fn small_message_is_passed_on_for_two_spans_and_a_fragment_for_one() {
+fn small_message_is_forwarded_for_two_spans_and_a_fragment_for_one() {
     let part = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
     let first = Fragment { distance: 0, index: 0, count: 2 };
     for (fragment, sent) in [(None, [PARTS, PARTS, 0]), (Some(first), [PARTS, 0, 0])] {
@@ -142,7 +138,7 @@ fn silent_member_is_avoided_for_a_while() {
     // The copy above shares the first timeout.
     for _ in 0..2 {
         for _ in 0..4 {
-            assert!(chosen(&mut bench), "a burst is one silence");
+            assert!(chosen(&mut bench), "a lost burst counts as one timeout");
             bench.world.wait(1);
         }
         // All others acknowledge what they get in its place.

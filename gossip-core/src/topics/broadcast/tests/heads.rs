@@ -50,12 +50,12 @@ fn expired_head_is_a_gap_unless_it_is_older_than_the_node() {
 }
 
 #[test]
-fn head_brings_a_request_for_all_that_has_not_expired() {
+fn head_triggers_a_request_for_all_unexpired_messages() {
     let mut bench = long_running(Config::lan());
     bench.take_head(2, (9_000, 1_000), (3, WINDOW));
     assert_eq!(bench.take_reports(), [Gap(1, 3)]);
     assert_eq!(bench.requests(), [(id(2), vec![(4, 9_000)])]);
-    assert_eq!(head(&bench), 0, "the node cannot answer for it yet");
+    assert_eq!(head(&bench), 0, "the head is not adopted before its message arrives");
     let origin = bench.name(1);
     let next = receive(&mut bench, HeadsMessage::Next { origin, sequence: 500 });
     bench.send(2, next);
@@ -74,7 +74,7 @@ fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
 }
 
 #[test]
-fn head_says_whether_its_old_number_is_dropped() {
+fn head_reports_whether_its_old_number_is_dropped() {
     let mut bench = long_running(Config::lan());
     bench.take(bench.copy(1));
     let mut old_after = |millis| {
@@ -92,7 +92,7 @@ fn head_says_whether_its_old_number_is_dropped() {
 }
 
 #[test]
-fn head_that_nobody_serves_is_a_gap_after_its_own_hold() {
+fn unserved_head_becomes_a_gap_after_its_own_hold_time() {
     let mut bench = Bench::new(3);
     bench.take_head(2, (2, 0), (0, 0));
     bench.pass(HOLD / 2);
@@ -104,7 +104,7 @@ fn head_that_nobody_serves_is_a_gap_after_its_own_hold() {
 }
 
 #[test]
-fn answer_skips_what_is_too_old_and_says_where_to_go_on() {
+fn response_skips_old_messages_and_names_its_continuation() {
     let mut bench = long_running(Config::lan());
     for sequence in 1..=200 {
         let age = if sequence <= 50 { 20_000 } else { 0 };
@@ -118,7 +118,7 @@ fn answer_skips_what_is_too_old_and_says_where_to_go_on() {
 }
 
 #[test]
-fn holes_take_turns_where_a_request_cannot_name_all() {
+fn requests_cycle_through_holes_that_do_not_fit_in_one() {
     let mut bench = long_running(Config::lan());
     (1..=60).for_each(|number| _ = bench.take(bench.copy(2 * number)));
     bench.pass(Duration::from_secs(2));
@@ -127,7 +127,7 @@ fn holes_take_turns_where_a_request_cannot_name_all() {
 }
 
 #[test]
-fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
+fn history_before_the_first_copy_is_skipped_only_with_legacy_members() {
     for (has_legacy_member, reports) in [(false, vec![]), (true, vec![delivered(5)])] {
         let mut bench = long_running(Config::lan());
         if has_legacy_member {
@@ -138,7 +138,7 @@ fn first_copy_counts_as_the_beginning_only_among_members_without_heads() {
 }
 
 #[test]
-fn node_that_runs_out_of_room_says_so_once() {
+fn exceeding_max_origins_reports_one_gap() {
     let mut bench = long_running(Config::lan().with(|config| config.broadcast.max_origins = 4));
     let publish = |bench: &mut Bench, origin| {
         bench.reports([MessageCopy { origin: bench.name(origin), ..bench.copy(1) }])
@@ -149,7 +149,7 @@ fn node_that_runs_out_of_room_says_so_once() {
     assert_eq!(publish(&mut bench, 6), [delivered(1)]);
     assert_eq!(publish(&mut bench, 4), [], "a retired origin stays until its room is needed");
     bench.take_head(2, (1, 60_000), (0, 0));
-    assert_eq!((bench.take_reports(), head(&bench)), (vec![], 0), "it is not taught again");
+    assert_eq!((bench.take_reports(), head(&bench)), (vec![], 0), "the head is not relearned");
 }
 
 #[test]
@@ -162,13 +162,13 @@ fn horizon_is_adopted_unless_it_is_younger_than_the_window() {
         (bench.take_reports(), head(&bench))
     };
     assert_eq!(adopt(WINDOW - 1), (vec![], 1));
-    assert_eq!(adopt(700_000), (vec![], 1), "that is before its start");
+    assert_eq!(adopt(700_000), (vec![], 1), "the horizon predates the node's start");
     assert_eq!(adopt(70_000), (vec![Gap(0, 0)], 1));
-    assert_eq!(adopt(WINDOW), (vec![], 0), "the application has just heard it");
+    assert_eq!(adopt(WINDOW), (vec![], 0), "the gap was just reported");
 }
 
 #[test]
-fn difference_that_stays_is_compared_seldom() {
+fn persistent_difference_is_compared_less_often() {
     let mut bench = long_running(Config::lan());
     let mut compares = |sum| {
         bench.world.wait(1_000);
@@ -180,7 +180,7 @@ fn difference_that_stays_is_compared_seldom() {
 }
 
 #[test]
-fn forged_generation_mutes_no_member() {
+fn forged_generation_does_not_suppress_real_messages() {
     let mut bench = long_running(Config::lan());
     let forged = Author { id: id(1), epoch: 1 << 40, nonce: 0, credentials: &[][..] };
     bench.take_head_of(2, forged, (1, 0), (0, 0));

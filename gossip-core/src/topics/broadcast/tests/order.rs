@@ -19,7 +19,7 @@ fn behind(copy: MessageCopy<'_>, surplus: u64) -> MessageCopy<'_> {
 }
 
 #[test]
-fn message_waits_for_those_before_it() {
+fn ordered_message_waits_for_its_predecessors() {
     let mut bench = Bench::new(3);
     let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
     assert_eq!(bench.reports([two, four]), []);
@@ -28,7 +28,7 @@ fn message_waits_for_those_before_it() {
 }
 
 #[test]
-fn unordered_message_waits_for_nothing() {
+fn unordered_message_is_delivered_immediately() {
     let mut bench = Bench::new(3);
     let [one, two, three] =
         [1, 2, 3].map(|number| MessageCopy { order: Order::None, ..bench.copy(number) });
@@ -36,7 +36,7 @@ fn unordered_message_waits_for_nothing() {
 }
 
 #[test]
-fn waiting_message_is_found_behind_others() {
+fn blocked_message_is_released_despite_later_messages_on_other_topics() {
     let mut bench = Bench::new(3);
     let elsewhere = [3, 4, 5, 6, 7].map(|number| MessageCopy {
         topic: OTHER,
@@ -73,7 +73,7 @@ fn hole_is_reported_once_after_its_hold() {
 }
 
 #[test]
-fn hole_on_another_topic_is_no_gap() {
+fn hole_on_another_topic_is_not_reported() {
     let mut bench = Bench::new(3);
     let one = bench.copy(1);
     let three = MessageCopy { predecessor: 2, ..bench.copy(3) };
@@ -94,7 +94,7 @@ fn fragments_are_reassembled_in_any_order() {
 }
 
 #[test]
-fn fragment_behind_a_whole_message_is_no_part_of_it() {
+fn forged_fragment_does_not_extend_a_complete_message() {
     let mut bench = Bench::new(3);
     let [one, three] = [1, 3].map(|number| bench.copy(number));
     let two = fragment(bench.copy(2), 1, 0, 1);
@@ -119,7 +119,7 @@ fn payload_that_left_the_window_is_one_gap() {
 }
 
 #[test]
-fn hole_in_a_payload_that_left_the_window_is_no_gap_of_the_message_before_it() {
+fn hole_in_an_evicted_payload_is_not_attributed_to_the_preceding_message() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 3);
     let between = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
@@ -135,7 +135,7 @@ fn hole_in_a_payload_that_left_the_window_is_no_gap_of_the_message_before_it() {
 }
 
 #[test]
-fn others_may_come_between_fragments() {
+fn other_messages_may_interleave_with_fragments() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 2);
     let between = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
@@ -144,7 +144,7 @@ fn others_may_come_between_fragments() {
 }
 
 #[test]
-fn loss_between_fragments_spares_their_payload() {
+fn payload_survives_the_loss_of_an_interleaved_message() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 3);
     let second = fragment(bench.copy(3), 2, 1, 3);
@@ -188,7 +188,7 @@ fn gap_counts_messages() {
 }
 
 #[test]
-fn copy_without_its_surplus_gets_that_of_its_neighbour() {
+fn missing_continuation_count_is_taken_from_the_preceding_message() {
     let mut bench = Bench::new(3);
     // A payload took the numbers 1 to 3. An old member has forwarded number 5.
     let payload = [0, 1, 2]
@@ -205,7 +205,7 @@ fn copy_without_its_surplus_gets_that_of_its_neighbour() {
 }
 
 #[test]
-fn message_that_ends_a_hole_finds_room() {
+fn message_that_ends_a_hole_is_accepted_at_the_hole_limit() {
     let mut bench = Bench::new(3);
     let unordered =
         |bench: &Bench, number| MessageCopy { order: Order::None, recent: 0, ..bench.copy(number) };
@@ -218,8 +218,8 @@ fn message_that_ends_a_hole_finds_room() {
     let [refused, last] = [40, 50].map(|number| unordered(&bench, number));
     assert_eq!(bench.take(MessageCopy { recent: 38, ..refused }), Outcome::Refused);
     // The origin still has number 50, and nothing before it.
-    let says = MessageCopy { recent: 2_097, ..unordered(&bench, 2_147) };
-    assert_eq!(bench.take(says), Outcome::Accepted);
+    let latest = MessageCopy { recent: 2_097, ..unordered(&bench, 2_147) };
+    assert_eq!(bench.take(latest), Outcome::Accepted);
     assert_eq!(bench.take(last), Outcome::Accepted);
 }
 
@@ -260,7 +260,7 @@ fn payload_that_began_before_subscription_is_not_reported() {
 }
 
 #[test]
-fn payload_without_a_beginning_holds_nothing_up() {
+fn payload_that_began_before_the_start_does_not_block_delivery() {
     let mut bench = Bench::new(3);
     // The first fragment is older than this node.
     let last = MessageCopy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
@@ -295,7 +295,7 @@ fn lost_numbers_are_counted_without_overflow() {
 }
 
 #[test]
-fn forged_haves_mute_no_origin() {
+fn forged_have_does_not_suppress_real_messages() {
     let mut bench = Bench::new(3);
     let forged = Have { origin: bench.name(1), high: 1 << 61, count: 0, age: 0 };
     let take_have = |bench: &mut Bench| bench.take_have(1, forged);
@@ -319,7 +319,7 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
         let sequence = bench.broadcast.publish(cx, Topic(100 + number), b"", Order::Fifo).unwrap();
         for member in 1..=3 {
             let copy_ack = CopyAck { origin: cx.table.local().short, sequence: sequence as u32 };
-            bench.broadcast.on_copy_acks(cx, (id(member), Load::NONE), [copy_ack].into_iter());
+            bench.broadcast.on_copy_acks(cx, id(member), Load::NONE, [copy_ack].into_iter());
         }
         let kept = bench.broadcast.journal.window.own().and_then(|origin| origin.get(sequence));
         (sequence, kept.unwrap().predecessor)
@@ -332,7 +332,7 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
 }
 
 #[test]
-fn pause_of_this_node_gives_nothing_up() {
+fn local_pause_does_not_turn_holes_into_gaps() {
     let mut bench = Bench::new(3);
     let [one, three] = [1, 3].map(|number| bench.copy(number));
     assert_eq!(bench.reports([one, three]), [delivered(1)]);
@@ -346,7 +346,7 @@ fn pause_of_this_node_gives_nothing_up() {
 }
 
 #[test]
-fn no_message_takes_the_number_of_a_payload_that_waits() {
+fn message_numbers_increase_while_payloads_are_buffered() {
     let mut bench = Bench::new(30);
     // As many fragments as may be in flight, which nobody acknowledges.
     let mut publish = |topic, len| {

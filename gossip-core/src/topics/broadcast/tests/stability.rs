@@ -126,7 +126,7 @@ fn late_member_is_waited_for_once() {
         bench.world.now.saturating_duration_since(begin)
     };
     assert!(wait(&mut bench) >= Duration::from_secs(4));
-    assert!(wait(&mut bench) <= Duration::from_secs(2), "it is excused");
+    assert!(wait(&mut bench) <= Duration::from_secs(2), "the late member is exempt");
     bench.pass(bench.world.config.broadcast.window);
     assert!(wait(&mut bench) >= Duration::from_secs(4), "the exemption ends with the window");
 }
@@ -145,7 +145,7 @@ fn silent_member_is_waited_for_again_once_it_responds() {
     };
     assert!(wait(&mut bench) >= Duration::from_secs(4));
     assert!((0..2).all(|_| wait(&mut bench) <= Duration::from_secs(2)), "it is still silent");
-    bench.broadcast.on_copy_acks(&mut bench.world.cx(), (id(2), Load::NONE), core::iter::empty());
+    bench.broadcast.on_copy_acks(&mut bench.world.cx(), id(2), Load::NONE, core::iter::empty());
     assert!(wait(&mut bench) >= Duration::from_secs(4));
 }
 
@@ -160,13 +160,14 @@ fn member_answers_once_it_has_everything() {
     bench.take(two);
     assert_eq!(answered(&mut bench), [id(2)]);
     ask(&mut bench, 2, alone);
-    assert_eq!(answered(&mut bench), [id(2)], "whoever asks again hears it again");
+    assert_eq!(answered(&mut bench), [id(2)], "a retransmitted check is answered again");
 }
 
 #[test]
-fn answer_for_one_part_is_none_for_another() {
+fn cached_answer_is_not_reused_for_another_range() {
     let mut bench = Bench::new(3);
-    let (one, alone) = (bench.copy(1), only(&bench, 0));
+    let one = bench.copy(1);
+    let alone = only(&bench, 0);
     bench.take(one);
     ask(&mut bench, 1, alone);
     assert_eq!(answered(&mut bench), [id(2)]);
@@ -176,7 +177,7 @@ fn answer_for_one_part_is_none_for_another() {
 }
 
 #[test]
-fn answer_for_one_generation_is_none_for_the_next() {
+fn cached_answer_is_not_reused_for_another_generation() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
     let one = bench.copy(1);
@@ -191,7 +192,7 @@ fn answer_for_one_generation_is_none_for_the_next() {
 }
 
 #[test]
-fn forged_have_of_this_node_keeps_it_from_nothing() {
+fn forged_have_of_own_messages_does_not_block_confirmation() {
     let mut bench = Bench::new(3);
     let have = Have { origin: bench.name(0), high: 60_000, count: 0, age: 0 };
     bench.take_have(2, have);

@@ -32,7 +32,7 @@ fn kept(bench: &mut Bench, origin: u32) -> Vec<u64> {
 }
 
 #[test]
-fn oldest_messages_leave_a_full_window() {
+fn full_window_evicts_the_oldest_messages() {
     let mut bench = Bench::with(small_window(), 3);
     // Three origins take turns, so none of them fills half.
     for sequence in 1..=7 {
@@ -48,7 +48,7 @@ fn oldest_messages_leave_a_full_window() {
 }
 
 #[test]
-fn busy_origin_pushes_out_only_its_own_messages() {
+fn busy_origin_evicts_only_its_own_messages() {
     let mut bench = Bench::with(small_window(), 3);
     for sequence in 1..=5 {
         let copy = copy(&bench, 2, sequence);
@@ -63,7 +63,7 @@ fn busy_origin_pushes_out_only_its_own_messages() {
 }
 
 #[test]
-fn last_message_that_made_room_and_stays_away_is_a_gap() {
+fn evicted_last_message_becomes_a_gap_if_it_is_not_refetched() {
     let mut bench = Bench::with(small_window(), 3);
     for sequence in 2..=20 {
         bench.take(MessageCopy { predecessor: 1, ..copy(&bench, 1, sequence) });
@@ -74,7 +74,7 @@ fn last_message_that_made_room_and_stays_away_is_a_gap() {
 }
 
 #[test]
-fn old_messages_leave_nothing_behind() {
+fn expiry_empties_the_window_and_stops_the_timers() {
     let mut bench = Bench::new(3);
     for sequence in 1..=3 {
         let copy = bench.copy(sequence);
@@ -127,7 +127,7 @@ fn payload_that_has_stopped_growing_expires_though_its_fragments_are_repeated() 
 }
 
 #[test]
-fn message_that_came_late_is_not_passed_on_late() {
+fn message_is_served_only_until_one_window_after_publication() {
     let mut bench = Bench::new(3);
     bench.pass(Duration::from_secs(60));
     let copy = MessageCopy { age: 20_000, ..bench.copy(1) };
@@ -139,7 +139,7 @@ fn message_that_came_late_is_not_passed_on_late() {
 }
 
 #[test]
-fn haves_do_not_push_out_origins_with_messages() {
+fn haves_do_not_evict_origins_with_messages() {
     let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
     let mut bench = Bench::with(config, 20);
     let one = bench.copy(1);
@@ -149,12 +149,12 @@ fn haves_do_not_push_out_origins_with_messages() {
         assert_eq!(bench.take_have(2, have), Outcome::Accepted);
     }
     assert_eq!(bench.broadcast.journal.window.origins().len(), 1);
-    assert_eq!(bench.reports([one]), [], "not twice");
+    assert_eq!(bench.reports([one]), [], "the duplicate is still recognised");
     assert_eq!(bench.world.stats.broadcast.repeated, 1);
 }
 
 #[test]
-fn heads_do_not_push_out_origins_with_messages() {
+fn heads_do_not_evict_origins_with_messages() {
     let config = Config::lan().with(|config| config.broadcast.max_origins = 3);
     let mut bench = Bench::with(config, 3);
     let one = bench.copy(1);
@@ -164,5 +164,5 @@ fn heads_do_not_push_out_origins_with_messages() {
         bench.take_head_of(2, author, (9, 0), (0, 0));
     }
     assert_eq!(bench.broadcast.journal.window.origins().len(), 3);
-    assert_eq!(bench.reports([one]), [], "not twice");
+    assert_eq!(bench.reports([one]), [], "the duplicate is still recognised");
 }
