@@ -1,4 +1,6 @@
-//! Reported ages that close holes. No signature covers an age, so an untrusted peer's report needs a second one.
+//! Age reports, which close the holes that are too old to fill.
+//!
+//! No signature covers an age, so a report from an untrusted peer counts only once a second peer has confirmed it.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -10,10 +12,10 @@ use super::{Host, Journal};
 /// The member from which a copy or a head came.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Sender<P> {
-    /// `None` if the datagram does not show that.
+    /// `None` if the datagram does not identify its sender.
     pub(crate) peer: Option<P>,
-    /// Whether its age reports need no confirmation. That holds if it is the origin or the only peer, and wherever
-    /// members do not sign: there a liar can forge the whole message.
+    /// Whether the sender's age reports need no confirmation. This holds for the origin, for this member's only peer,
+    /// and for everyone in unsigned mode, where an attacker could forge the whole message anyway.
     pub(crate) is_trusted: bool,
     pub(crate) is_origin: bool,
 }
@@ -22,13 +24,13 @@ pub(crate) struct Sender<P> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AgeReport {
     pub(super) upto: DatedSequence,
-    /// Whether they are older than this member. Otherwise they have expired, and become a gap.
+    /// Whether the messages predate this member's start. Otherwise they have expired, and become a gap.
     pub(super) predates_start: bool,
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Applies as much of a report as a trusted sender, or two other peers, have confirmed. Returns whether that is
-    /// all.
+    /// Applies the part of a report that a trusted sender, or two different peers, have confirmed. Returns whether the
+    /// whole report was applied.
     pub(super) fn on_age_report(
         &mut self,
         host: &mut impl Host,
@@ -41,8 +43,8 @@ impl<P: Copy + Eq> Journal<P> {
         confirmed.upto.sequence == report.upto.sequence
     }
 
-    /// Returns whether a copy claims to be older than this member, and that is unconfirmed. Then it counts only as a
-    /// `Have`, and the first such copy triggers a request to another peer immediately.
+    /// Returns whether a copy claims, without confirmation, to predate this member's start. Such a copy counts only as
+    /// a `Have`, and the first one immediately triggers a request to another peer.
     pub(super) fn needs_age_confirmation(
         &mut self,
         host: &impl Host,
@@ -62,6 +64,7 @@ impl<P: Copy + Eq> Journal<P> {
         if self.wants.get(&name).is_none_or(|want| want.unconfirmed_report.is_none())
             && let Some(want) = self.schedule_request(host, name, None, Duration::ZERO)
         {
+            // Odd turns go to the preferred peer, which is the origin if possible.
             want.turn |= 1;
         }
         let confirmed =
@@ -70,7 +73,7 @@ impl<P: Copy + Eq> Journal<P> {
             .is_none_or(|confirmed| !confirmed.predates_start || confirmed.upto.sequence < sequence)
     }
 
-    /// Notes a report. Returns the part of it that is confirmed.
+    /// Records a report, and returns the part of it that is confirmed.
     fn confirm_age(
         &mut self,
         host: &impl Host,
@@ -102,7 +105,8 @@ impl<P: Copy + Eq> Journal<P> {
         3 * self.max_request_interval(host)
     }
 
-    /// Closes the holes up to a number. Nothing is skipped silently above a deliverable message: the age must be wrong.
+    /// Closes the holes that a report covers. Nothing above a deliverable message is skipped silently, because it
+    /// cannot predate this member's start.
     fn apply_age_report(&mut self, host: &mut impl Host, name: Name, report: AgeReport) {
         let AgeReport { upto, predates_start } = report;
         let Some(origin) = self.window.get_mut(&name) else { return };

@@ -17,16 +17,16 @@ use crate::Instant;
 /// What a host does with a requested message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Service {
-    /// It travels in the answer, because the peer would not acknowledge it.
+    /// The copy is part of the response, because the peer would not acknowledge it.
     Inline,
-    /// It travels under congestion control.
+    /// The copy is sent separately, under congestion control.
     Queued,
-    /// The peer has enough to wait for. It gets no more, and is not invited to continue.
+    /// The peer's queue or rate limit is exhausted. The response ends here, without a continuation.
     Refused,
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Returns the answer to a request, and takes its bytes from a budget: for each copy the payload and an overhead.
+    /// Returns the response to a request. Each copy is charged to `budget` with its payload plus `overhead`.
     pub(crate) fn answer(
         &self,
         now: Instant,

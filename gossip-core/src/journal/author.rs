@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::NodeId;
 use crate::signed::{Certificate, Proofs, PublicKey, Refusal};
 
-/// One generation of a member. It outlasts the member, so it holds all that others need to check its signatures.
+/// One generation of a member. It can outlive the member's record, so it holds everything needed to verify signatures.
 ///
 /// `C` is a box in the journal and a borrowed slice on the wire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,10 +15,10 @@ pub(crate) struct Author<C = Box<[u8]>> {
     pub(crate) id: NodeId,
     /// The epoch of a node. Zero in a swarm.
     pub(crate) epoch: u64,
-    /// A random number of the process.
+    /// A random number that the process picks at startup.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) nonce: u32,
-    /// Where members sign: its public key, and its certificate if it has one.
+    /// The public key, followed by the certificate if there is one. Empty in unsigned mode.
     pub(crate) credentials: C,
 }
 
@@ -48,7 +48,7 @@ impl Author {
 }
 
 impl AuthorRef<'_> {
-    /// The lengths that credentials can have.
+    /// The valid lengths of credentials: none, a public key, or a public key and a certificate.
     pub(crate) const CREDENTIALS: [usize; 3] = [0, 32, 32 + 64];
 
     pub(crate) fn into_owned(self) -> Author {

@@ -1,4 +1,4 @@
-//! The messages of a journal that wait to be sent.
+//! Drafts of the journal's outgoing messages, and their encoding.
 
 use alloc::vec::Vec;
 
@@ -9,18 +9,17 @@ use super::seen::Span;
 use crate::Instant;
 use crate::wire::{Bytes, Writer};
 
-/// Bytes that answer one request or comparison.
+/// Maximum size of the response to one request or comparison.
 pub(crate) const ANSWER_BYTES: usize = 64 << 10;
 
-/// A message of a journal, not yet written. `max_age` is the age in milliseconds from which on the requester needs no
-/// message.
+/// An outgoing message that is not yet encoded. The requester needs only messages younger than `max_age` milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum JournalDraft {
     Buckets {
         salt: u8,
         max_age: u32,
     },
-    /// The answer to buckets, the last head first.
+    /// The response to `Buckets`. The origins are in reverse order, so that the encoder can pop them.
     Heads {
         origins: Vec<Name>,
         max_age: u32,
@@ -30,22 +29,25 @@ pub(crate) enum JournalDraft {
         spans: Vec<Span>,
         max_age: u32,
     },
-    /// The answer to a request: copies, the last first; perhaps the head; and where to continue, unless that is zero.
+    /// The response to `Request`.
     Answer {
         origin: Name,
+        /// The copies to send, in reverse order.
         spans: Vec<Span>,
+        /// The request's `max_age`, if the head is to be sent.
         head: Option<u32>,
+        /// The number at which the next request should start, or zero.
         next: u64,
     },
 }
 
 impl JournalDraft {
-    /// Returns whether this answers another member, and may fill many datagrams.
+    /// Returns whether this is a response, which may fill many datagrams.
     pub(crate) fn is_answer(&self) -> bool {
         matches!(self, Self::Heads { .. } | Self::Answer { .. })
     }
 
-    /// Returns about the most datagrams that this can take.
+    /// Returns a rough upper bound on the number of datagrams that this draft fills.
     pub(crate) fn datagrams(&self) -> usize {
         let items = match self {
             Self::Heads { origins, .. } => origins.len() / 4,
@@ -57,9 +59,9 @@ impl JournalDraft {
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
+    /// Encodes as much of a draft as fits. Returns whether the remainder needs another datagram.
     ///
-    /// `write_copy` returns `false` if the copy does not fit. What fits into no datagram is left out.
+    /// `write_copy` returns `false` if the copy does not fit. An item that exceeds even an empty datagram is skipped.
     pub(crate) fn write(
         &self,
         now: Instant,

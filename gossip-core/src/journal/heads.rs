@@ -23,15 +23,17 @@ use crate::Instant;
 use crate::util::hash::HashKey;
 use crate::wire::{Items, Writer};
 
-/// A sum on which all have agreed for a window travels with one in this many pings and acks.
+/// Once all peers have agreed on the sum for a window, only one in this many pings and acks carries it.
 const IDLE_SUM_INTERVAL: u64 = 8;
 
-/// A difference that has outlasted this many comparisons is compared only once in as many times. Such differences arise
-/// where members accept different messages.
+/// A difference that survives this many comparisons is compared only at that interval from then on. Permanent
+/// differences arise where members accept different messages.
 const COMPARISONS_BEFORE_BACKOFF: u8 = 16;
 
-/// Approximate bytes of a head, without the credentials and the proof; and of a proof.
+/// Approximate size of a head, excluding its credentials and proof.
 const HEAD_BYTES: usize = 48;
+
+/// Approximate size of a head's proof.
 const PROOF_BYTES: usize = 128;
 
 /// When a member announces its sum, and when it compares.
@@ -43,7 +45,7 @@ pub(super) struct Schedule {
     /// Until then each ping and ack carries the sum.
     eager_until: Instant,
     next_comparison: Instant,
-    /// The last differences of sums, the latest first, each with the number of times that it was seen.
+    /// Recent XOR differences between this member's sum and a peer's, newest first, and how often each was seen.
     differences: Vec<(u32, u8)>,
 }
 
@@ -66,7 +68,7 @@ impl<P: Copy + Eq> Journal<P> {
         hash(self.window.own, self.schedule.random_counter, 0)
     }
 
-    /// Lets all pings and acks carry the sum for a window, because a member may have other heads.
+    /// Attaches the sum to every ping and ack for one window, because a peer may have different heads.
     pub(crate) fn expect_differences(&mut self, now: Instant) {
         self.schedule.eager_until = now + self.window.time;
     }
@@ -92,10 +94,11 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Handles a message other than a head, which its host has to check first. Returns what to send to its sender.
+    /// Handles an anti-entropy message, and returns the reply. Heads go to [`on_head`](Self::on_head) instead, because
+    /// the host must authenticate them first.
     ///
-    /// A sum leads to buckets only if `may_compare` is set. Only one message of a datagram may bring more than buckets,
-    /// and `may_answer` takes that right.
+    /// A differing sum starts a comparison only if `may_compare` is set. Only one message per datagram may trigger a
+    /// larger reply, and calling `may_answer` uses up that allowance.
     pub(crate) fn on_message(
         &mut self,
         host: &mut impl Host,
@@ -117,7 +120,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Returns whether a peer with this sum has other heads.
+    /// Returns whether a peer with this sum has different heads.
     pub(crate) fn differs_from(&self, sum: [u8; 8]) -> bool {
         u64::from_le_bytes(sum) != self.window.sum
     }
@@ -148,7 +151,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.window.origins().iter().filter(|origin| origin.head_in_sum() > 0)
     }
 
-    /// Adds the hashes of all heads to those of their buckets.
+    /// XORs the hash of each head into its bucket.
     fn fill_buckets(&self, salt: u8, buckets: &mut [[u8; 2]]) {
         for origin in self.origins_in_sum() {
             let bucket = &mut buckets[bucket_of(origin.name, buckets.len())];
@@ -174,7 +177,7 @@ impl<P: Copy + Eq> Journal<P> {
             .put(self.format.heads_kind, &HeadsMessage::Buckets { salt, horizon, max_age, hashes });
     }
 
-    /// Returns the heads in the buckets that differ, as far as an answer has space: first those with messages to fetch.
+    /// Returns as many heads from the differing buckets as fit in a response. Origins with retained messages go first.
     fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<JournalDraft> {
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..hashes.0.len() / 2];
         for (bucket, theirs) in buckets.iter_mut().zip(hashes.iter()) {
@@ -182,13 +185,13 @@ impl<P: Copy + Eq> Journal<P> {
         }
         self.fill_buckets(salt, buckets);
         let differs = |origin: &&Origin| buckets[bucket_of(origin.name, buckets.len())] != [0; 2];
-        // Each answer completes a run of buckets, from another offset.
+        // A truncated response covers consecutive buckets, and the salt varies where they start.
         let position =
             |origin: &Origin| origin.name.generation_tag.wrapping_sub(u32::from(salt) << 24);
         let mut differing = self.origins_in_sum().filter(differs).peekable();
         let credentials = differing.peek()?.author.credentials.len();
         let size = HEAD_BYTES + credentials + if credentials > 0 { PROOF_BYTES } else { 0 };
-        // A heap sorts with far less code, which counts on a microcontroller.
+        // Heapsort needs far less flash than `sort`.
         let rank = |origin: &Origin| (origin.kept.is_empty(), position(origin), origin.name);
         let ranked = BinaryHeap::from(differing.map(rank).collect::<Vec<_>>()).into_sorted_vec();
         let origins = ranked.iter().take(ANSWER_BYTES / size).rev().map(|(.., name)| *name);
@@ -223,12 +226,12 @@ impl<P: Copy + Eq> Journal<P> {
         writer.put(self.format.heads_kind, &HeadsMessage::Head(head))
     }
 
-    /// Returns whether a head needs a proof before [`on_head`](Self::on_head): it would announce a new number.
+    /// Returns whether a head announces a new number. If so, the host must verify it before [`on_head`](Self::on_head).
     pub(crate) fn is_news(&self, name: Name, head: &Head<'_>) -> bool {
         self.window.get(&name).is_none_or(|origin| origin.is_news(head.last.sequence))
     }
 
-    /// Handles the head of a peer. Returns the request to send there, if the host `may_ask` that peer.
+    /// Handles a peer's head. If `may_ask` is set, it may return a request to send to that peer.
     pub(crate) fn on_head(
         &mut self,
         host: &mut impl Host,
@@ -262,7 +265,7 @@ impl<P: Copy + Eq> Journal<P> {
                 .change(&name, |origin| origin.is_in_sum &= origin.head.sequence != last.sequence);
         }
         if is_accepted && old.sequence > 0 {
-            // The numbers that are still missing are not from before this member's start.
+            // Any history has been skipped by now, so the remaining holes are real losses.
             self.give_up_dropped(host, name);
         }
         // A recent message may still be in flight.
@@ -283,10 +286,10 @@ impl<P: Copy + Eq> Journal<P> {
         self.request_missing(host, name, source, wait)
     }
 
-    /// Returns what the age of a number above the floor means for those up to it, if anything.
+    /// Returns a report if `upto` is above `floor`, and has either expired or predates this member's start.
     fn age_report(&self, now: Instant, upto: DatedSequence, floor: u64) -> Option<AgeReport> {
         let age = age_of(now, upto.published);
-        // Clocks drift apart, which must not make a message seem older than this member.
+        // Allow for 0.1% of clock drift, which must not make a message seem older than this member.
         let predates_start = published_at(now, age - age / 1_024) < self.horizon.deliver_since;
         let is_expired = Duration::from_millis(age) >= self.window.time;
         (upto.sequence > floor && (predates_start || is_expired))
@@ -294,12 +297,12 @@ impl<P: Copy + Eq> Journal<P> {
     }
 }
 
-/// Returns the hash of a head. The sum has the salt zero.
+/// Returns the hash of a head. The sum uses a salt of zero.
 pub(crate) fn hash(name: Name, sequence: u64, salt: u8) -> u64 {
     HashKey::new(name.position(), sequence).hash(&[salt])
 }
 
-/// Returns the bucket of an origin. Its place among the others is the same for each number of buckets.
+/// Returns the bucket of an origin. The mapping preserves the order of generation tags for any `count`.
 fn bucket_of(name: Name, count: usize) -> usize {
     ((u64::from(name.generation_tag) * count as u64) >> 32) as usize
 }

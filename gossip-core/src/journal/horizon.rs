@@ -28,7 +28,7 @@ pub(super) struct Horizon {
     retired_before: Option<i64>,
     /// Nothing from before this time is delivered: the start of the member, or the horizon.
     pub(super) deliver_since: i64,
-    /// When the application was last warned that anything earlier may be lost, or started.
+    /// When the application was last warned that anything earlier may be lost. Initially the member's start.
     warned: i64,
     /// By how much members may disagree about a time.
     margin: i64,
@@ -46,14 +46,15 @@ impl Horizon {
         self.retired_before.map_or(0, |at| age_of(now, at))
     }
 
-    /// Returns whether all members retire a head from this time. Those near the horizon stay if one member keeps them.
+    /// Returns whether all members have retired a head from this time. A head within the margin stays if any member
+    /// keeps it.
     pub(super) fn excludes(&self, published: i64) -> bool {
         Some(published + self.margin) < self.retired_before
     }
 }
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Notes that this member may have slept for some milliseconds that its clock has not counted.
+    /// Moves all times back, because this member may have been suspended for `millis` without its clock advancing.
     pub(crate) fn on_sleep(&mut self, millis: u64) {
         let Horizon { retired_before, deliver_since, warned, .. } = &mut self.horizon;
         for time in retired_before.iter_mut().chain([deliver_since, warned]) {
@@ -67,7 +68,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.window.insert(Origin::new(host.now(), name, author));
     }
 
-    /// Frees space for another origin, and returns whether there is some. Only a copy displaces one that is in use.
+    /// Tries to make room for another origin, and returns whether it succeeded. Only a copy can evict an active origin.
     pub(super) fn make_room_for_origin(&mut self, host: &mut impl Host, is_for_copy: bool) -> bool {
         if self.window.origins().len() < host.limits().max_origins as usize {
             return true;
@@ -83,7 +84,7 @@ impl<P: Copy + Eq> Journal<P> {
         may_evict
     }
 
-    /// Adopts a horizon of some milliseconds, unless it is known, or so young that messages behind it are still kept.
+    /// Adopts a horizon that is `age` milliseconds old, unless it is already known or lies within the window.
     pub(crate) fn adopt_horizon(&mut self, host: &mut impl Host, age: u64) {
         let now = host.now();
         let horizon = &mut self.horizon;

@@ -1,4 +1,4 @@
-//! A message that a node keeps for others.
+//! A message in the retransmit buffer, and conversions between ages and local times.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -15,24 +15,24 @@ use crate::congestion::{Packet, PacketId};
 use crate::signed::{Signature, digest};
 use crate::wire::Rest;
 
-/// Bytes that a kept message counts besides its payload.
+/// Memory that a retained message is charged for in addition to its payload.
 pub(crate) const KEPT_OVERHEAD: usize = 112;
 
 /// Whether a member has forwarded a message to the members for which it is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Duty {
-    /// No copy has brought a duty yet.
+    /// No copy has asked this member to forward the message.
     Open,
     Done,
     DoneTwice,
-    /// Nobody gets the message unless the application accepts it. Then copies go to the subtrees from this level on.
+    /// The message is withheld until the application accepts it. Copies then go to the subtrees from this level on.
     HeldCopies(u8),
-    /// The same for a message that this member requested: then haves go there.
+    /// Like `HeldCopies`, but this member requested the message, so it sends only haves.
     HeldHaves(u8),
 }
 
 impl Duty {
-    /// Ends the hold. Returns what was held back, which the member has to do now.
+    /// Releases a held message. Returns the previous state, which tells the caller what to send.
     pub(crate) fn end_hold(&mut self) -> Self {
         let next =
             if matches!(self, Self::Open | Self::HeldHaves(_)) { Self::Open } else { Self::Done };
@@ -40,15 +40,16 @@ impl Duty {
     }
 }
 
-/// A message that this node keeps for members that lack it, or a fragment of one.
+/// A message or fragment that this member retains for delivery and retransmission.
 #[derive(Clone, Debug)]
 pub(crate) struct KeptMessage {
     pub(crate) sequence: u64,
-    /// The message before on this topic, or zero.
+    /// The sequence number of the previous message on this topic, or zero.
     pub(crate) predecessor: u64,
+    /// See [`MessageCopy::recent`].
     pub(crate) recent: u64,
     pub(crate) surplus: Surplus,
-    /// When it was published: microseconds, negative before the origin of this node's clock.
+    /// The publication time in microseconds on this member's clock. It is negative before the clock's origin.
     pub(crate) published: i64,
     pub(crate) received: Instant,
     pub(crate) topic: Topic,
@@ -80,7 +81,6 @@ impl KeptMessage {
         }
     }
 
-    /// Returns the copy that is sent for it.
     pub(crate) fn copy(&self, origin: OriginName, now: Instant, part: Part) -> MessageCopy<'_> {
         MessageCopy {
             origin,
@@ -98,7 +98,7 @@ impl KeptMessage {
         }
     }
 
-    /// Returns the copy with all that follows it on the wire.
+    /// Returns the full wire encoding: the copy, its signature and its continuation count.
     pub(crate) fn signed_copy(
         &self,
         origin: OriginName,
@@ -109,13 +109,13 @@ impl KeptMessage {
         (self.copy(origin, now, part), Rest(signature), self.surplus)
     }
 
-    /// Returns its copy as congestion control sees it.
+    /// Returns the packet that represents a copy in congestion control.
     pub(crate) fn packet<T>(&self, origin: OriginName, now: Instant, route: T) -> Packet<T> {
         let id = PacketId { origin: origin.short, sequence: self.sequence as u32, level: 0 };
         Packet::new(now, id, self.payload.len(), self.fragment.map(|_| self.base()), route)
     }
 
-    /// Returns what proves that the origin has published this number, or nothing unless members sign.
+    /// Returns the proof that the origin has published this sequence number. It is empty in unsigned mode.
     pub(crate) fn proof(&self, origin: OriginName) -> Vec<u8> {
         let Some(signature) = self.signature.as_deref() else { return Vec::new() };
         let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
@@ -154,8 +154,9 @@ impl KeptMessage {
         SequenceInfo { sequence: self.sequence, surplus: self.surplus.total, continues }
     }
 
-    /// Returns the number of the message: it counts payloads, however many fragments they have. One payload leaves
-    /// at a time, so those between its first fragment and this one are its own.
+    /// Returns the message number that the application sees, which counts payloads instead of fragments.
+    ///
+    /// Payloads do not interleave, so all continuations since the first fragment belong to this payload.
     pub(crate) fn number(&self) -> u64 {
         let continued = self.fragment.map_or(0, |fragment| fragment.index.into());
         let base = self.base();
@@ -173,7 +174,7 @@ impl KeptMessage {
     }
 }
 
-/// A sequence number with the surplus up to it, and the latest time at which it can have been published.
+/// A sequence number with its continuation count, and an upper bound on its publication time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DatedSequence {
     pub(crate) sequence: u64,
@@ -196,7 +197,7 @@ impl DatedSequence {
         }
     }
 
-    /// Moves on to another number if that is higher.
+    /// Replaces `self` if `other` has a higher sequence number.
     pub(crate) fn raise(&mut self, other: Self) {
         if other.sequence > self.sequence {
             *self = other;
@@ -210,7 +211,7 @@ pub(crate) fn age_of(now: Instant, published: i64) -> u64 {
     now.as_signed_micros().saturating_sub(published).max(0) as u64 / 1_000
 }
 
-/// Returns the time of an age in milliseconds. Ages beyond 34 years are all the same.
+/// Converts an age in milliseconds to a publication time. Ages saturate at 34 years.
 pub(crate) fn published_at(now: Instant, age: u64) -> i64 {
     now.as_signed_micros() - age.min(1 << 40) as i64 * 1_000
 }

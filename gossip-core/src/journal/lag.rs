@@ -8,7 +8,7 @@ use core::time::Duration;
 
 use crate::Instant;
 
-/// Milliseconds in which the lag halves without late copies.
+/// The half-life of the lag in milliseconds.
 const HALF_LIFE: u64 = 1_200;
 
 /// One and a half times the greatest recent age of pushed copies, in milliseconds.
@@ -16,14 +16,14 @@ const HALF_LIFE: u64 = 1_200;
 pub(crate) struct Lag {
     peak: u32,
     at: Instant,
-    /// Whether a [trusted](super::Sender::is_trusted) peer has shown the peak.
+    /// Whether the peak came from a [trusted](super::Sender::is_trusted) peer.
     is_trusted: bool,
     last_age: u32,
 }
 
 impl Lag {
-    /// Notes the age of a new copy that was not requested, up to a `max`. It takes two old ones in a row, since a
-    /// single one is a retransmission.
+    /// Records the age of a new pushed copy. Only two late copies in a row raise the lag, because a single one is
+    /// probably a retransmission.
     pub(super) fn on_copy(&mut self, now: Instant, age: u32, is_trusted: bool, max: Duration) {
         let age = age.min(core::mem::replace(&mut self.last_age, age));
         let lag = age.saturating_add(age / 2);

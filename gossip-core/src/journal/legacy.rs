@@ -21,22 +21,24 @@ use crate::Instant;
 use crate::wire::Writer;
 use crate::wire::kind::HAVE;
 
-/// Number of origins in the summary of a node, and of the last messages that it begins with.
+/// Maximum number of origins in a node's summary.
 const MAX_HAVES: usize = 16;
+
+/// Number of recent arrivals whose origins are considered first for that summary.
 const MAX_RECENT: usize = 64;
 
 /// Number of held messages and fragments that a member skips to find one to announce.
 const MAX_SKIPPED_HELD: usize = 1_024;
 
-/// Bytes of a filter for each origin, which hide one of sixteen missing messages, and at most.
+/// Filter size per origin, which gives one false positive in sixteen.
 const BYTES_PER_ORIGIN: usize = 2;
 const MAX_FILTER: usize = 512;
 
-/// Number of messages that a newcomer requests at a time, of those before the first that it got.
+/// Number of messages before its first received one that a new member requests at a time.
 const MAX_BACKLOG: u64 = 32;
 
-/// The summary of a swarm member: the newest message of each recent origin, as a Bloom filter with one hash. What one
-/// summary hides by chance the next one shows, because it has another salt.
+/// A swarm member's summary: the newest message of each recent origin, as a Bloom filter with one hash. Each summary
+/// has a new salt, so false positives do not repeat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Summary<'a> {
     /// Age in milliseconds beyond which the sender wants no message.
@@ -47,7 +49,7 @@ pub(crate) struct Summary<'a> {
 }
 
 impl Summary<'_> {
-    /// Returns the byte and the bit for a message in a filter of `len` bytes, unless it has none.
+    /// Returns the byte index and bit mask of a message in a filter of `len` bytes, or `None` if `len` is zero.
     pub(crate) fn filter_bit(
         origin: Name,
         sequence: u64,
@@ -76,10 +78,11 @@ impl<P: Copy + Eq> Journal<P> {
         (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
     }
 
-    /// Writes the summary of a node: the origins of what arrived last, then others from a random index on.
+    /// Writes a node's summary: first the most recently active origins, then others from a random offset.
     pub(crate) fn write_haves(&mut self, host: &impl Host, writer: &mut Writer<'_>) {
         let Some(start) = self.random_origin_index() else { return };
         let mut haves = SmallVec::<[Have; MAX_HAVES]>::new();
+        // Returns whether the limit is reached, which stops `any`.
         let mut add_have = |origin: &Origin, most: usize| {
             if haves.iter().all(|have| have.origin != origin.name) {
                 haves.extend(self.newest(host, origin));
@@ -110,8 +113,8 @@ impl<P: Copy + Eq> Journal<P> {
         writer.put(kind, &Summary { max_age: self.max_age(host), salt, bits });
     }
 
-    /// Notes that the sender of a filter has no heads, unless it is known to have some. Returns haves for at most `max`
-    /// messages that it lacks.
+    /// Handles a swarm member's summary, and returns haves for at most `max` messages that its sender lacks. The sender
+    /// counts as a legacy member unless it is known to support heads.
     pub(crate) fn on_filter(
         &mut self,
         host: &impl Host,
@@ -120,7 +123,7 @@ impl<P: Copy + Eq> Journal<P> {
         max: usize,
     ) -> SmallVec<[Have; MAX_HAVES]> {
         if *supports_heads.get_or_insert(false) {
-            // It has yet to see a sum of this member.
+            // The peer has not seen this member's sum yet.
             self.expect_differences(host.now());
             return SmallVec::new();
         }
@@ -138,7 +141,7 @@ impl<P: Copy + Eq> Journal<P> {
             .collect()
     }
 
-    /// Skips what an origin had dropped before the first copy that arrived, if `no_head_comes` to report its age.
+    /// Skips the messages that an origin had dropped before its first received copy, if `no_head_comes` to date them.
     pub(crate) fn skip_dropped(
         &mut self,
         host: &mut impl Host,
@@ -156,8 +159,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Lets a newcomer ask an old swarm member for the end of its first hole. The first message that is older than the
-    /// newcomer closes all holes before it, and such a member would begin with the oldest.
+    /// Narrows a new member's request to the end of its first hole. A legacy peer would start with the oldest message,
+    /// although one message that predates the new member closes all holes below it.
     pub(crate) fn limit_backlog(&self, now: Instant, request: &mut JournalDraft) {
         let JournalDraft::Request { origin, spans, .. } = request else { return };
         let is_newcomer = now < self.started + self.window.time;
@@ -171,7 +174,7 @@ impl<P: Copy + Eq> Journal<P> {
     }
 }
 
-/// Returns the byte and the bit for the newest message of an origin, unless the filter has no bytes.
+/// Returns the [`Summary::filter_bit`] of an origin's newest message.
 fn filter_bit_of(origin: &Origin, salt: u8, len: usize) -> Option<(usize, u8)> {
     Summary::filter_bit(origin.name, origin.seen.highest(), salt, len)
 }

@@ -1,4 +1,4 @@
-//! The messages of broadcasts: copies, their acks, haves, requests, stability checks and heads.
+//! The wire format of broadcasts: copies, acks, haves, requests, stability checks and heads.
 
 pub(crate) mod heads;
 
@@ -15,6 +15,7 @@ use crate::signed::Signature;
 use crate::wire::kind::{ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Bytes, Items, ReadError, Reader, Writer, take};
 
+// The flags of a copy.
 const FIFO: u8 = 1;
 const FRAGMENT: u8 = 2;
 const PUSHED: u8 = 4;
@@ -26,10 +27,9 @@ const REQUESTED: u8 = 64;
 /// Number of fragments of the largest payload.
 pub(crate) const MAX_FRAGMENTS: u32 = 1 << 16;
 
-/// The last sequence number. No origin reaches it.
+/// The highest valid sequence number. No origin reaches it.
 pub(crate) const MAX_SEQUENCE: u64 = 1 << 62;
 
-/// A message of broadcasts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum BroadcastMessage<'a> {
     Copy(MessageCopy<'a>),
@@ -70,19 +70,19 @@ pub(crate) struct OriginName {
 }
 
 impl OriginName {
-    /// Returns all of its bits. In a swarm they are the position of a member among all others.
+    /// Returns the name as one integer, which in a swarm is the member's position in the overlay.
     #[inline]
     pub(crate) fn position(self) -> u64 {
         u64::from(self.short.0) << 32 | u64::from(self.generation_tag)
     }
 }
 
-/// The role of a copy in the tree of its message.
+/// What the receiver of a copy has to do with it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Part {
-    /// The receiver requested the copy, and does not forward it.
+    /// The receiver requested the copy, and neither acknowledges nor forwards it.
     Pulled,
-    /// The same, but the receiver acknowledges it.
+    /// The receiver requested the copy, and acknowledges it.
     Answer,
     /// The receiver acknowledges the copy, and does not forward it.
     Leaf,
@@ -100,11 +100,11 @@ impl Part {
 /// The members for which the receiver of a copy is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Span {
-    /// All in a range.
+    /// All members in a range.
     All(Range),
-    /// Those in a range that are in the zone of sender and receiver.
+    /// The members in a range that share the zone of sender and receiver.
     InZone(Range),
-    /// All in the zones from the first to the last one.
+    /// All members in an inclusive range of zones.
     Zones(Zone, Zone),
 }
 
@@ -119,7 +119,7 @@ impl Span {
         }
     }
 
-    /// Returns its flags, and its two ends.
+    /// Returns the flags and the two bounds.
     pub(crate) fn to_wire(self) -> (u8, [u32; 2]) {
         match self {
             Self::All(Range { first, last }) => (RANGE, [first.0, last.0]),
@@ -129,7 +129,7 @@ impl Span {
     }
 }
 
-/// A part of the ring of members by short id: from `first` to `last`, perhaps across zero.
+/// An inclusive range of short ids on the member ring. It may wrap around.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Range {
     pub(crate) first: ShortId,
@@ -137,12 +137,12 @@ pub(crate) struct Range {
 }
 
 impl Range {
-    /// Returns the range of all members but one, which comes after the others.
+    /// Returns the whole ring except one id, starting just after that id.
     pub(crate) fn all_but(one: ShortId) -> Self {
         Self { first: ShortId(one.0.wrapping_add(1)), last: ShortId(one.0.wrapping_sub(1)) }
     }
 
-    /// Returns the ranges before and after a short id. If it is outside, the first is the whole range.
+    /// Returns the ranges before and after a short id. If the id is outside, the first result is the whole range.
     pub(crate) fn split(self, place: ShortId) -> (Option<Self>, Option<Self>) {
         let Self { first, last } = self;
         let offset = |short: ShortId| short.0.wrapping_sub(first.0);
@@ -158,26 +158,26 @@ impl Range {
 /// The position of a fragment in a payload that is larger than a datagram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fragment {
-    /// The number of messages of the origin from the first fragment to this one.
+    /// This fragment's sequence number minus the first fragment's. It exceeds `index` if other messages came between.
     pub(crate) distance: u64,
     pub(crate) index: u32,
     pub(crate) count: u32,
 }
 
 impl Fragment {
-    /// Returns whether this is not the first one of its payload.
+    /// Returns whether this is a continuation: any fragment but the first of its payload.
     pub(crate) fn continues(self) -> bool {
         self.index > 0
     }
 }
 
-/// The count of an origin's continuation fragments: all but the first of each payload. A sequence number minus the
-/// surplus is the message number.
+/// The number of an origin's *continuations*: all fragments but the first of each payload. A sequence number minus this
+/// count is the message number. The wire specification calls it the *surplus*.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Surplus {
-    /// How many, up to a number.
+    /// The continuations up to and including this sequence number.
     pub(crate) total: u64,
-    /// How many of these are recent.
+    /// The continuations among the [recent](MessageCopy::recent) messages and this one.
     pub(crate) recent: u64,
 }
 
@@ -208,10 +208,9 @@ impl Serialize for Surplus {
 pub(crate) struct MessageCopy<'a> {
     pub(crate) origin: OriginName,
     pub(crate) sequence: u64,
-    /// The number of messages of the origin back to the one before on this topic, or zero if there is
-    /// none.
+    /// The distance in sequence numbers to the previous message on this topic, or zero if there is none.
     pub(crate) predecessor: u64,
-    /// The number of messages of the origin before this one that were young when it was published.
+    /// How many of the preceding sequence numbers the origin still offered when it published this one.
     pub(crate) recent: u64,
     /// Milliseconds since the message was published.
     pub(crate) age: u32,
@@ -225,15 +224,15 @@ pub(crate) struct MessageCopy<'a> {
 }
 
 impl<'a> MessageCopy<'a> {
-    /// Bytes of the longest copy, besides the payload.
+    /// Maximum encoded size, excluding the payload and the signature.
     pub(crate) const OVERHEAD: usize = 4 + 4 + 1 + 3 * 9 + 5 + 1 + 4 + (9 + 3 + 3) + 8 + 3 + 2 * 9;
 
-    /// Reads a copy; `None` if it is malformed. Bytes behind it are ignored.
+    /// Reads a copy, or returns `None` if it is malformed. Unknown trailing bytes are ignored.
     pub(crate) fn read(body: &'a [u8]) -> Option<Self> {
         Self::take(&mut Reader(body))
     }
 
-    /// Reads a copy, and leaves the bytes behind its payload: perhaps a signature, and then the surplus.
+    /// Reads a copy, and leaves `reader` just after the payload, where the signature starts.
     pub(crate) fn take(reader: &mut Reader<'a>) -> Option<Self> {
         let flags = reader.byte()?;
         let has = |flag: u8| flags & flag != 0;
@@ -289,7 +288,7 @@ impl<'a> MessageCopy<'a> {
         self.sequence - self.recent - 1
     }
 
-    /// Returns the fields that the origin signs with the payload: all that no other node changes.
+    /// Returns the fields that the origin signs along with the payload. Relays never change them.
     pub(crate) fn signed(&self) -> impl Serialize + use<> {
         let Self { sequence, predecessor, recent, topic, .. } = *self;
         let fragment = self.fragment.map(|part| (part.distance, part.index, part.count));
@@ -330,7 +329,7 @@ impl Serialize for MessageCopy<'_> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CopyAck {
     pub(crate) origin: ShortId,
-    /// The lower half of the sequence number.
+    /// The low 32 bits of the sequence number.
     pub(crate) sequence: u32,
 }
 
@@ -372,7 +371,6 @@ pub(crate) struct Have {
 impl Have {
     pub(crate) const SIZE: usize = 22;
 
-    /// Returns whether an origin can have such numbers.
     pub(crate) fn is_valid(self) -> bool {
         (self.count.into()..=MAX_SEQUENCE).contains(&self.high)
     }
@@ -410,7 +408,7 @@ impl Ask {
         Self { origin, first: span.first, count: span.len().try_into().unwrap_or(u16::MAX) }
     }
 
-    /// Returns whether this has the greatest count, which stands for all numbers from the first one on.
+    /// Returns whether the request has no upper bound, which is encoded as the maximum count.
     pub(crate) fn is_open(self) -> bool {
         self.count == u16::MAX
     }
@@ -435,7 +433,7 @@ impl Ask {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Asks<'a> {
     pub(crate) items: Items<'a, { Ask::SIZE }>,
-    /// Age in milliseconds from which on the sender needs no message. `None` if it knows no heads.
+    /// The sender needs only messages younger than this, in milliseconds. `None` if it does not support heads.
     pub(crate) max_age: Option<u32>,
 }
 
@@ -456,9 +454,9 @@ pub(crate) struct StabilityCheck<'a> {
     pub(crate) origin: OriginName,
     pub(crate) high: u64,
     pub(crate) range: Range,
-    /// Milliseconds until the sender waits no longer.
+    /// The sender's remaining timeout in milliseconds.
     pub(crate) wait: u32,
-    /// The short ids of members that were late the last time. Nobody waits for them.
+    /// The short ids of the members that were late in the previous check. This check does not wait for them.
     #[serde(borrow)]
     pub(crate) exempt: Items<'a, 4>,
 }
@@ -485,7 +483,7 @@ fn write_origin(bytes: &mut [u8], origin: OriginName) {
     bytes[4..8].copy_from_slice(&origin.generation_tag.to_le_bytes());
 }
 
-/// Appends a message of items of `N` bytes each: as many of the first ones as fit. Returns their number.
+/// Writes a message with as many of the leading `items` as fit.
 pub(crate) fn write_items<const N: usize>(writer: &mut Writer<'_>, kind: u8, items: &[[u8; N]]) {
     let room = writer.room().saturating_sub(crate::wire::HEADER + 2) / N;
     let fitting = &items[..items.len().min(room)];

@@ -3,13 +3,13 @@
 use alloc::vec::Vec;
 use core::ops::Deref;
 
-/// The payload of a kept message or fragment. The application shares it, if the target has atomics.
+/// The payload of a retained message or fragment. The application shares it, if the target has atomics.
 #[cfg(target_has_atomic = "ptr")]
 pub(crate) type Shared = alloc::sync::Arc<[u8]>;
 #[cfg(not(target_has_atomic = "ptr"))]
 pub(crate) type Shared = alloc::boxed::Box<[u8]>;
 
-/// Copies a payload, into a `spare` one if that has the same length and the application no longer shares it.
+/// Copies a payload, reusing `spare` if that has the same length and the application no longer shares it.
 pub(super) fn recycle(spare: Option<Shared>, bytes: &[u8]) -> Shared {
     let Some(mut spare) = spare.filter(|spare| spare.len() == bytes.len()) else {
         return bytes.into();
@@ -25,7 +25,7 @@ pub(super) fn recycle(spare: Option<Shared>, bytes: &[u8]) -> Shared {
 /// The payload of a whole message. It is copied only if the application asks for the other form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Payload {
-    /// That of one datagram.
+    /// An unfragmented payload, shared with the window.
     Shared(Shared),
     /// Reassembled from fragments.
     Joined(Vec<u8>),

@@ -22,13 +22,13 @@ use super::want::Want;
 use super::{Host, Journal};
 use crate::util::backoff::Backoff;
 
-/// Number of holes in a request, if a datagram has space for them.
+/// Maximum number of holes in a request, if the datagram has room for them.
 pub(super) const MAX_SPANS: usize = 48;
 
 /// Number of unanswered requests after which an update about an origin no longer brings the timer forward.
 const EAGER_TRIES: u8 = 8;
 
-/// Number of requests within `hold` at least, so that a member that is back gets what others still keep.
+/// Minimum number of requests within `hold`, so that a reconnected member fetches messages before they expire.
 const TRIES_PER_HOLD: u32 = 48;
 
 /// Maximum number of times that the request interval doubles.
@@ -38,7 +38,7 @@ const MAX_DOUBLINGS: u8 = 6;
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
 
 impl<P: Copy + Eq> Journal<P> {
-    /// Returns the age in milliseconds from which on this member needs no message. It allows for an unmeasured RTT.
+    /// Returns the maximum age in milliseconds of the messages that this member needs, with slack for an unknown RTT.
     pub(super) fn max_age(&self, host: &impl Host) -> u32 {
         let uptime = Duration::from_millis(age_of(host.now(), self.horizon.deliver_since));
         (uptime + self.max_request_interval(host)).min(self.window.time).as_millis() as u32
@@ -54,7 +54,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.lateness.get(host.now()).min(host.hold() / 8)
     }
 
-    /// Notes that the last request for an origin has stayed within this member's zone.
+    /// Records that the last request for an origin has stayed within this member's zone.
     pub(crate) fn on_request_in_zone(&mut self, host: &impl Host, name: Name) {
         if let Some(want) = self.wants.get_mut(&name) {
             want.is_in_zone = true;
@@ -63,8 +63,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Returns for how many rounds of two requests the first missing message has not arrived. For a while, other
-    /// repairs within the zone count as progress too, since all of them share a link.
+    /// Returns the number of rounds, of two requests each, since the lowest missing message last arrived. For a third
+    /// of `hold`, other repairs within the zone also count as progress, because they share a link.
     pub(crate) fn stalled_rounds(&self, host: &impl Host, want: &Want<P>) -> u64 {
         let since =
             self.zone_progress_at.clamp(want.progress_at, want.progress_at + host.hold() / 3);
@@ -74,7 +74,8 @@ impl<P: Copy + Eq> Journal<P> {
             / (round.as_micros() as u64).max(1)
     }
 
-    /// Schedules a request for what is missing of an origin, after `wait` at the latest.
+    /// Schedules a request for an origin's holes after `wait`, unless one is due earlier. Cancels it if there are no
+    /// holes.
     pub(super) fn schedule_request(
         &mut self,
         host: &impl Host,
@@ -94,7 +95,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.wants.get_mut(&name)
     }
 
-    /// Notes that a response has brought a new message. The next request waits for the rest of it.
+    /// Records that a response has brought a new message, and delays the next request until the rest can have arrived.
     pub(super) fn on_response(&mut self, host: &impl Host, name: Name) {
         let Some(want) = self.wants.get(&name).cloned() else { return };
         if want.is_in_zone {
@@ -106,7 +107,7 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Reschedules the requests after a copy was kept.
     pub(super) fn on_arrival(&mut self, host: &impl Host, name: Name, from: Option<P>) {
-        // A new hole does not wait until this member asks for older ones again.
+        // A new hole does not wait for the backoff of older holes.
         let newest = self.window.get(&name).and_then(|origin| origin.seen.holes().next_back());
         let is_old = newest.is_some_and(|(_, noticed)| noticed != host.now());
         if let Some(want) = self.wants.get_mut(&name).filter(|want| is_old && want.announced == 0) {
@@ -116,7 +117,8 @@ impl<P: Copy + Eq> Journal<P> {
         }
     }
 
-    /// Notes that a peer has what this member may lack. Returns the request for it if there is no need to `wait`.
+    /// Schedules a request to a peer that may have missing messages. If `wait` is zero, it may return the request for
+    /// immediate sending.
     pub(super) fn request_missing(
         &mut self,
         host: &impl Host,
@@ -136,9 +138,9 @@ impl<P: Copy + Eq> Journal<P> {
         if is_due { self.build_request(host, name) } else { None }
     }
 
-    /// Handles a peer's [`Have`]. Returns the request for it if there is no need to `wait`.
+    /// Handles a peer's [`Have`]. If `wait` is zero, it may return a request for immediate sending.
     ///
-    /// No signature covers it, so it leads to requests and never to a gap.
+    /// A have is unsigned, so it can cause requests but never a gap.
     pub(crate) fn on_have(
         &mut self,
         host: &mut impl Host,
@@ -169,7 +171,7 @@ impl<P: Copy + Eq> Journal<P> {
         None
     }
 
-    /// Handles the end of an answer that was cut short. Returns the request for the rest.
+    /// Handles the end of a truncated response, and returns the request for the remainder.
     pub(super) fn on_next(
         &mut self,
         host: &impl Host,
@@ -181,8 +183,7 @@ impl<P: Copy + Eq> Journal<P> {
         self.build_request(host, name)
     }
 
-    /// Gives up what has been missing for too long, and returns the next request that is due, with its origin and
-    /// state.
+    /// Gives up overdue holes, and returns the next due request with its origin and its state.
     pub(crate) fn poll_request(
         &mut self,
         host: &mut impl Host,

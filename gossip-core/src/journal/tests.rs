@@ -1,4 +1,4 @@
-//! Tests of the journal alone, with one topic and one origin that signs.
+//! Unit tests of the journal, with one topic and one signed origin.
 
 use alloc::boxed::Box;
 
@@ -84,7 +84,7 @@ impl Member {
         member
     }
 
-    /// Takes a copy that the application has to validate.
+    /// Receives a copy that the application has to validate.
     fn take_pending(&mut self, copy: MessageCopy<'_>) {
         let Arrival::New(_) = self.journal.note_copy(&mut self.host, &copy, PEER) else {
             panic!("{copy:?} is not new")
@@ -99,7 +99,7 @@ impl Member {
         self.journal.release(&mut self.host, ORIGIN, base);
     }
 
-    /// Takes a head whose `old` message has expired.
+    /// Receives a head whose `old` message has expired.
     fn take_head(&mut self, last: MessageCopy<'_>, old: MessageCopy<'_>) {
         let aged = |copy: MessageCopy<'_>| AgedSequence {
             sequence: copy.sequence,
@@ -227,7 +227,6 @@ fn refused_message_without_a_signature_does_not_advance_the_head() {
     assert_eq!((member.gaps(), member.head()), ([(2, 2)].into(), 1));
 }
 
-/// Returns a message with a surplus.
 fn with_surplus(sequence: u64, total: u64) -> MessageCopy<'static> {
     MessageCopy { surplus: Surplus { total, recent: total }, ..message(sequence) }
 }

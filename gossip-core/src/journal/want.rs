@@ -1,4 +1,4 @@
-//! The state of a member's requests for one origin, and whom it asks next.
+//! The retry state of the requests for one origin, and the choice of the peer to ask.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -8,10 +8,10 @@ use super::age_report::AgeReport;
 use super::seen::Span;
 use crate::Instant;
 
-/// The state of the requests for what is missing of an origin.
+/// The state of the requests for an origin's missing messages, named after gossipsub's IWANT.
 #[derive(Clone, Debug)]
 pub(crate) struct Want<P> {
-    /// The last peer that announced or sent a later message, unless it has turned out to lack the same.
+    /// The last peer that announced or sent a later message, unless it turned out to lack the same messages.
     pub(crate) source: Option<P>,
     /// The peer that last sent the first missing message on request, unless it lacks the next one. It is asked once
     /// more: the rest may still be queued there, and another peer would send the same again.
@@ -24,15 +24,17 @@ pub(crate) struct Want<P> {
     pub(super) lateness: u16,
     /// Whether that request stayed within a zone.
     pub(super) is_in_zone: bool,
-    /// The requests since one was answered, and all of them. Peers take turns by the latter: one may answer in part.
+    /// The number of requests since the last response.
     pub(super) tries: u8,
+    /// The total number of requests. Peers rotate by this count, because a peer may keep responding only in part.
     pub(crate) turn: u16,
-    /// In a swarm: the subtrees from this level on probably lack the same.
+    /// In a swarm, the subtrees from this level on probably lack the same messages.
     pub(crate) level: u8,
-    /// The numbers that the last request covered, and when its answer is overdue.
+    /// The numbers that the last request covered.
     pub(super) requested: Span,
     pub(super) answer_deadline: Instant,
-    /// The number at which the next request begins. Where one cannot name all holes, they take turns.
+    /// The number at which the next request starts. If the holes do not fit in one request, requests cycle through
+    /// them.
     pub(super) next: u64,
     /// The number that was announced, if the origin is unknown. It is unsigned, so it stays out of the window.
     pub(super) announced: u64,
@@ -60,7 +62,7 @@ impl<P: Copy + Eq> Want<P> {
         }
     }
 
-    /// Notes that the first missing message has arrived, perhaps from a `responder`.
+    /// Records that the first missing message has arrived, perhaps from a `responder`.
     pub(super) fn on_progress(&mut self, now: Instant, responder: Option<P>) {
         self.progress_at = now;
         self.evictions = 0;
@@ -68,7 +70,7 @@ impl<P: Copy + Eq> Want<P> {
         self.responder = responder.or(self.responder);
     }
 
-    /// Returns until when to wait for an answer from now on.
+    /// Returns the response deadline for a request that is sent now.
     pub(super) fn deadline(&self, host: &impl Host) -> Instant {
         host.now() + Duration::from_millis(self.lateness.into()).max(2 * host.timeout())
     }
@@ -80,7 +82,7 @@ impl<P: Copy + Eq> Want<P> {
         self.responder = None;
     }
 
-    /// Notes a peer's head, which it sends if it cannot serve the first missing message.
+    /// Records a peer's head, which it sends if it cannot serve the first missing message.
     pub(super) fn on_head(&mut self, from: Option<P>, has_more: bool, has_evicted: bool) {
         self.source.take_if(|source| !has_more && Some(*source) == from);
         self.responder.take_if(|responder| Some(*responder) == from);
@@ -96,8 +98,11 @@ impl<P: Copy + Eq> Want<P> {
         }
     }
 
-    /// Returns the peer to ask: the responder, or the source at first, a `preferred` every other time, and else all
-    /// `count` `peers` in turn, from an offset that follows from a `salt`. So the requests find even a single holder.
+    /// Chooses the peer to ask, in this order:
+    ///
+    /// 1. the responder;
+    /// 2. `preferred` on odd turns, or the source on the first try;
+    /// 3. the `count` `peers` round-robin, from an offset given by `salt`, so that even a single holder is found.
     pub(crate) fn choose(
         &self,
         preferred: Option<P>,

@@ -1,4 +1,4 @@
-//! The messages of the anti-entropy of heads. Nodes and swarms each carry them under one kind.
+//! The wire format of head anti-entropy. Nodes and swarms each use a single message kind for it.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,13 +7,13 @@ use crate::journal::author::AuthorRef;
 use crate::signed::Signature;
 use crate::wire::{Items, ReadError, Reader, serialize_bytes, take};
 
-/// Number of buckets in a comparison.
+/// Maximum number of buckets in a comparison.
 pub(crate) const MAX_BUCKETS: usize = 256;
 
-/// Bytes of the longest proof of a head.
+/// Maximum size of a head's proof: a copy, a digest and a signature.
 const MAX_PROOF: usize = MessageCopy::OVERHEAD + 32 + size_of::<Signature>();
 
-/// A horizon travels as its age in milliseconds, or as zero if the sender has none.
+/// An anti-entropy message. `horizon` is the age of the sender's horizon in milliseconds, or zero if it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum HeadsMessage<'a> {
     /// The hash of all heads that the sender has.
@@ -21,17 +21,17 @@ pub(crate) enum HeadsMessage<'a> {
         sum: [u8; 8],
         horizon: u64,
     },
-    /// The same for each bucket. The receiver answers with its heads in those that differ.
+    /// One hash per bucket. The receiver responds with its heads in the buckets that differ.
     Buckets {
         salt: u8,
         horizon: u64,
-        /// Age in milliseconds from which on the sender needs no message.
+        /// The sender needs only messages younger than this, in milliseconds.
         max_age: u32,
         #[serde(borrow)]
         hashes: Items<'a, 2>,
     },
     Head(#[serde(borrow)] Head<'a>),
-    /// The end of an answer that was cut short: the next request begins at this number.
+    /// Ends a truncated response. The next request should start at `sequence`.
     Next {
         origin: OriginName,
         sequence: u64,
@@ -71,13 +71,13 @@ pub(crate) struct Head<'a> {
     pub(crate) old: AgedSequence,
     /// Whether the sender has dropped `old`. If not, it only exceeds a request's maximum age, which may be stale.
     pub(crate) is_dropped: bool,
-    /// Where members sign: the copy of the last message, with the digest of its payload in place of the payload.
+    /// In signed mode, a copy of the last message whose payload is replaced by its digest.
     #[serde(serialize_with = "serialize_bytes")]
     pub(crate) proof: &'a [u8],
 }
 
 impl<'a> Head<'a> {
-    /// Returns the copy in the proof with its digest and signature, if it is that of this head.
+    /// Parses the proof into a copy, a digest and a signature. Returns `None` if the proof is not for this head.
     pub(crate) fn signed(
         &self,
         origin: OriginName,
@@ -91,7 +91,7 @@ impl<'a> Head<'a> {
     }
 }
 
-/// A sequence number with the surplus up to it, and the milliseconds that have passed at least since it was published.
+/// A sequence number with its continuation count, and a lower bound on its age in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AgedSequence {
     pub(crate) sequence: u64,

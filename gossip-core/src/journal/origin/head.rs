@@ -23,7 +23,7 @@ impl Origin {
         if self.is_in_sum { self.head.sequence } else { 0 }
     }
 
-    /// Takes a kept message as the head if it is the last one.
+    /// Advances the head to a retained message, if that is higher.
     pub(crate) fn raise_head(&mut self, dated: DatedSequence) {
         if dated.sequence > self.head.sequence {
             self.head = dated;
@@ -32,13 +32,13 @@ impl Origin {
         }
     }
 
-    /// Returns a kept message as a head, unless peers would take that for forged: a refused message has no signature.
+    /// Returns a message as a head if this member can prove it. The placeholder of a refused message has no signature.
     pub(super) fn provable(&self, kept: &KeptMessage) -> Option<DatedSequence> {
         (kept.signature.is_some() || self.author.credentials.is_empty()).then(|| kept.dated())
     }
 
-    /// Notes a peer's head. It becomes this member's own once the message has arrived or is given up: a member
-    /// announces no number that it cannot account for.
+    /// Records a peer's head. This member adopts it only once the message has arrived or been given up, so that it
+    /// never announces a number that it cannot account for.
     pub(crate) fn note_head(&mut self, now: Instant, head: DatedSequence, proof: &[u8]) {
         if self.is_news(head.sequence) {
             self.peer_head = Some(Box::new(PeerHead { head, proof: proof.into(), noticed: now }));
@@ -87,12 +87,12 @@ impl Origin {
         kept.map_or(Cow::Borrowed(&self.proof), |kept| Cow::Owned(kept.proof(self.name)))
     }
 
-    /// Returns the last kept message that has an age of `max_age` milliseconds or more.
+    /// Returns the last retained message that has an age of `max_age` milliseconds or more.
     pub(crate) fn last_of_age(&self, now: Instant, max_age: u32) -> Option<&KeptMessage> {
         self.kept.last_where(&|kept| kept.age(now) >= max_age)
     }
 
-    /// Returns the last number up to the head that this member has dropped, or that has reached an age.
+    /// Returns the highest number, at most the head, that has been evicted or has reached `max_age`.
     pub(crate) fn last_too_old(&self, now: Instant, max_age: u32) -> DatedSequence {
         let mut old = self.last_evicted;
         let kept = self.last_of_age(now, max_age);

@@ -1,4 +1,4 @@
-//! Which payloads and topics are affected when numbers of an origin are lost.
+//! Determines which payloads and topics a range of lost sequence numbers affects.
 
 use alloc::vec::Vec;
 
@@ -9,12 +9,12 @@ use crate::journal::kept::KeptMessage;
 use crate::journal::seen::Span;
 use crate::journal::topic::Topic;
 
-/// Number of kept messages that a node searches on each side of a hole for a fragment.
+/// Number of retained messages that a node searches on each side of a hole for a fragment.
 const MAX_FRAGMENT_DISTANCE: usize = 64;
 
 impl Origin {
-    /// Notes that numbers are lost, with a gap or silently, and gives up the payloads with fragments among them.
-    /// Returns the topic and the number of each that was still to be delivered.
+    /// Records a loss, and gives up the payloads that may have had fragments in it. Returns the topic and message
+    /// number of each such payload that was undelivered.
     pub(crate) fn mark_lost(&mut self, lost: Span, is_gap: bool) -> Vec<(Topic, u64)> {
         if is_gap {
             self.known_at_gap = self.highest_known();
@@ -32,8 +32,7 @@ impl Origin {
         incomplete.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
     }
 
-    /// Returns whether fragments of a payload may be among some lost numbers: they are not if the ones
-    /// around these are neighbours.
+    /// Returns whether `lost` may contain fragments of a payload. Consecutive fragments on its two sides rule that out.
     fn may_lack_fragments(&self, waiting: Waiting, lost: Span) -> bool {
         let index = |kept: &KeptMessage| kept.fragment.map(|fragment| fragment.index);
         let before =
@@ -43,15 +42,15 @@ impl Origin {
         before.zip(behind).is_none_or(|(before, behind)| before + 1 != behind)
     }
 
-    /// Returns whether messages on a topic may be among some lost numbers. They are not if a later
-    /// message says that the one before it on the topic came earlier.
+    /// Returns whether `lost` may contain messages on a topic. A later message whose predecessor is below `lost` rules
+    /// that out.
     pub(crate) fn may_include_topic(&self, lost: Span, topic: Topic) -> bool {
         let next = self.kept.tail(lost.last.saturating_add(1)).find(|kept| kept.topic == topic);
         next.is_none_or(|next| next.predecessor >= lost.first)
     }
 
-    /// Returns whether some lost numbers can all belong to a payload that began before them, as the fragments
-    /// around them say.
+    /// Returns whether `lost` may consist entirely of continuations of an earlier payload, judging by the fragments
+    /// around it.
     pub(crate) fn may_continue_payload(&self, lost: Span) -> bool {
         let before = self
             .kept
@@ -75,16 +74,16 @@ impl Origin {
             (Some((_, before)), _) => before.count - 1 - before.index,
             _ => 0,
         };
-        // The payload may have begun in the gap before. Where members sign, a false count must hide nothing, so that
-        // gap stands only for the numbers that existed when it was reported.
+        // The payload may have started in the previous gap. In signed mode a false count must hide nothing, so that gap
+        // covers only the numbers that existed when it was reported.
         let is_covered = self.author.credentials.is_empty() || lost.last <= self.known_at_gap;
-        // Small messages may have left between its fragments.
+        // Small messages may have been sent between the fragments of a lost payload.
         let is_interleaved = self.author.credentials.is_empty()
             && before.map_or(0, |part| sequence_of(&part)) < self.last_lost;
         lost.len() <= missing.into() || (self.follows_loss(lost) && is_covered) || is_interleaved
     }
 
-    /// Returns whether some lost numbers directly follow the last ones.
+    /// Returns whether `lost` directly follows the previous loss.
     fn follows_loss(&self, lost: Span) -> bool {
         self.last_lost > 0 && self.last_lost + 1 == lost.first
     }

@@ -9,17 +9,17 @@ use crate::Instant;
 use crate::journal::kept::KeptMessage;
 
 impl Origin {
-    /// Returns the queue index of a message that waits with all of its fragments.
+    /// Returns the queue index of a message, if all of its fragments have arrived.
     fn complete_queue_index(&self, base: u64) -> Option<usize> {
         self.queue_index(base).ok().filter(|&position| self.waiting[position].missing == 0)
     }
 
-    /// Returns whether a message waits with all of its fragments.
+    /// Returns whether a message is queued with all of its fragments.
     pub(crate) fn is_whole(&self, base: u64) -> bool {
         self.complete_queue_index(base).is_some()
     }
 
-    /// Notes who has sent a fragment of a message, by a keyed hash of its name.
+    /// Records the sender of a fragment, given as a keyed hash of its name.
     pub(crate) fn note_sender(&mut self, base: u64, sender: u32) {
         let sender = NonZeroU32::MIN | sender;
         if let Ok(position) = self.queue_index(base) {

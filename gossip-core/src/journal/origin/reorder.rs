@@ -10,7 +10,8 @@ use crate::journal::topic::{Order, Topic};
 use crate::util::queue::trim;
 use crate::{Instant, NodeId};
 
-/// Number of blocked messages on other topics that an arrival skips over. The next request releases those beyond.
+/// Maximum number of blocked entries on other topics that are scanned after an arrival. The request timer releases any
+/// messages beyond them.
 const MAX_SKIPPED: usize = 32;
 
 impl Origin {
@@ -22,28 +23,29 @@ impl Origin {
         (!waiting.is_delivered).then_some(waiting)
     }
 
-    /// Returns the position, across origins, of the first message that is missing or incomplete. Where there is no
-    /// space for all, they get through in this order, which is the same on all nodes.
+    /// Returns the priority of the first missing or incomplete message. If the window cannot hold the messages of all
+    /// origins, the lowest value goes first. All members compute the same order.
     pub(crate) fn queue_position(&self) -> Option<(u64, NodeId)> {
         let missing = self.seen.has_holes().then(|| self.seen.floor() + 1);
         let waiting = self.waiting.front().map(|first| first.base);
         missing.into_iter().chain(waiting).min().map(|number| (number, self.author.id))
     }
 
-    /// Returns the first message that waits.
     pub(crate) fn first_waiting(&self) -> Option<&Waiting> {
         self.waiting.front()
     }
 
-    /// Returns the last message that is still to be delivered, if it can be fetched again: with lost numbers behind its
-    /// beginning it would be taken for incomplete.
+    /// Returns the last undelivered message, if it can be fetched again. A payload that starts at or below a lost
+    /// number cannot, because it would count as incomplete.
     pub(crate) fn last_waiting(&self) -> Option<&Waiting> {
         let last = self.waiting.iter().rfind(|waiting| !waiting.is_delivered);
         last.filter(|waiting| waiting.base > self.last_lost)
     }
 
-    /// Delivers the messages from a number on that are ready, in order. With a single topic the first blocked one holds
-    /// up all others, and so does the first one on the topic of that number.
+    /// Delivers the unblocked messages in order, starting at `from`.
+    ///
+    /// The scan stops at the first blocked message on the same topic as `from`, or at any blocked message if there is
+    /// only one topic.
     pub(crate) fn release(
         &mut self,
         now: Instant,
@@ -78,18 +80,18 @@ impl Origin {
         trim(&mut self.waiting);
     }
 
-    /// Returns whether no message on a topic need wait for the one before it. If that was on another topic, the
-    /// origin does not remember the right one, and all before it have to be here.
+    /// Returns whether a message's predecessor no longer blocks it.
     fn is_predecessor_done(&self, predecessor: u64, topic: Topic) -> bool {
         if predecessor == 0 {
             return true;
         }
         let before = self.get(predecessor);
         if before.is_some_and(|kept| kept.topic != topic) {
+            // The origin has forgotten the real predecessor, so every earlier message must be done.
             let first = self.waiting.front().map_or(u64::MAX, |waiting| waiting.base);
             return self.seen.floor() >= predecessor && first > predecessor;
         }
-        // Of a number that has left the window nobody knows the payload, so all before it on the topic count.
+        // The payload of an evicted number is unknown, so then any earlier entry on the topic blocks.
         let mut earlier = self.waiting.iter().take_while(|waiting| waiting.base <= predecessor);
         self.seen.contains(predecessor)
             && self.queue_index(before.map_or(predecessor, KeptMessage::base)).is_err()
@@ -105,7 +107,7 @@ impl Origin {
         self.kept.range(base..last + 1).filter(move |kept| kept.base() == base)
     }
 
-    /// Returns the bytes of a payload of which one fragment is missing.
+    /// Returns the received length of a payload that lacks exactly one fragment.
     pub(crate) fn len_if_one_fragment_missing(&self, base: u64) -> Option<usize> {
         let waiting = self.waiting[self.queue_index(base).ok()?];
         (waiting.missing == 1)
@@ -162,7 +164,7 @@ impl Origin {
         self.waiting = queue;
     }
 
-    /// Evicts the last message that waits, as if nothing of it had arrived. Its origin still has it.
+    /// Evicts the last undelivered message and marks it as missing again. Its origin still retains it.
     pub(crate) fn evict_last_waiting(&mut self, now: Instant) {
         let Some(waiting) = self.last_waiting().copied() else { return };
         self.dequeue(waiting.base);

@@ -38,7 +38,7 @@ pub(crate) struct Offer<'a> {
     pub(crate) order: Order,
     pub(crate) payload: &'a [u8],
     pub(crate) fragment_size: usize,
-    /// Whether all members forward the [surplus](Numbering::surplus).
+    /// Whether all members forward the [continuation count](Numbering::surplus).
     pub(crate) has_surplus: bool,
     /// A lower capacity of the buffer in bytes, if a rate limit would drain it too slowly.
     pub(crate) max_buffered: Option<u32>,
@@ -50,7 +50,7 @@ impl Offer<'_> {
     }
 }
 
-/// What congestion control, flow control and rate limits let leave now.
+/// Which pieces congestion control, flow control and rate limits allow to be sent now.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Room {
     pub(crate) small: bool,
@@ -63,7 +63,7 @@ pub(crate) struct Room {
 pub(crate) struct Piece {
     topic: Topic,
     order: Order,
-    /// The last sequence number of the message before on this topic, or zero.
+    /// The last sequence number of the previous message on this topic, or zero.
     predecessor: u64,
     pub(crate) fragment: Option<Fragment>,
     pub(crate) payload: Shared,
@@ -79,7 +79,7 @@ struct Buffered {
     pieces: u32,
     number: u64,
     has_surplus: bool,
-    /// Whether it is small, and waits only for payloads on other topics.
+    /// Whether this is a small message that is blocked only by large payloads on other topics.
     is_urgent: bool,
 }
 
@@ -90,7 +90,7 @@ pub(crate) struct LargePayload {
     predecessor: u64,
     /// The sequence number of the first fragment.
     pub(crate) base: u64,
-    /// The number of fragments sent, and when the last one left.
+    /// The number of fragments sent.
     sent: u32,
     sent_at: Instant,
 }
@@ -100,8 +100,8 @@ impl LargePayload {
         self.message.payload.len()
     }
 
-    /// Returns when the next fragment has to leave whatever the load. Members drop a payload that has stopped growing
-    /// for half of a `window`, and the fragment may be in flight for long.
+    /// Returns when the next fragment must be sent regardless of load. Receivers drop a payload that makes no progress
+    /// for half a `window`, and the fragment needs time to reach them.
     pub(crate) fn deadline(&self, window: Duration) -> Instant {
         self.sent_at + window / 8
     }
@@ -121,15 +121,17 @@ impl LargePayload {
 pub(crate) struct Publisher {
     pub(crate) numbering: Numbering,
     large: Option<Box<LargePayload>>,
-    /// The messages of which nothing has left.
+    /// The messages that have not been started.
     queue: VecDeque<Buffered>,
-    /// The pieces and the payload bytes that have yet to leave.
+    /// The number of unsent pieces.
     pub(crate) pieces: usize,
+    /// The number of unsent payload bytes.
     pub(crate) bytes: usize,
     /// The number of urgent messages.
     urgent: usize,
     /// Whether the application was refused, and has yet to learn that it may retry.
     pub(crate) is_blocked: bool,
+    /// The earliest time at which the application may fill the buffer again.
     next_burst: Instant,
     /// The sequence number at which the last message that had to wait will end.
     pub(crate) burst_end: u64,
@@ -140,7 +142,7 @@ impl Publisher {
         self.pieces == 0
     }
 
-    /// Returns whether messages wait of which nothing has left.
+    /// Returns whether any buffered message has not been started.
     pub(crate) fn has_queue(&self) -> bool {
         !self.queue.is_empty()
     }
@@ -154,14 +156,14 @@ impl Publisher {
         self.large.as_deref()
     }
 
-    /// Returns the most bytes that must leave before the small messages on other topics can, if any wait.
+    /// Returns an upper bound on the bytes ahead of the urgent messages, if any are blocked.
     pub(crate) fn bytes_before_urgent(&self) -> Option<usize> {
         let next = self.queue.front().filter(|next| self.urgent > 0 && !next.is_urgent)?;
         Some(self.bytes.min(CAPACITY * next.fragment_size))
     }
 
-    /// Accepts a message and returns its number, or blocks the application. `is_idle` says that no earlier message is
-    /// in flight.
+    /// Accepts a message and returns its number, or returns `None` to apply backpressure. `is_idle` means that no
+    /// earlier message is in flight.
     pub(crate) fn push(
         &mut self,
         now: Instant,
@@ -213,7 +215,7 @@ impl Publisher {
         }
     }
 
-    /// Returns whether the buffer holds payloads, but none on a topic, which they must then not block.
+    /// Returns whether a small message may overtake the buffered large payloads, because none is on its topic.
     fn may_overtake(&self, topic: Topic) -> bool {
         let buffered = self.large().map(|large| &large.message).into_iter().chain(&self.queue);
         let mut payloads = buffered.filter(|message| message.pieces > 1);
@@ -222,7 +224,8 @@ impl Publisher {
             && payloads.all(|message| message.topic != topic)
     }
 
-    /// Returns the number of a message that follows all in the buffer. Without a surplus, each fragment takes one.
+    /// Returns the message number that follows the buffered messages. While continuations are not counted, each
+    /// fragment uses up a number.
     fn next_number(&self) -> u64 {
         match self.queue.back() {
             Some(last) if last.has_surplus => last.number + 1,
@@ -281,13 +284,13 @@ impl Publisher {
         self.is_blocked && self.is_empty()
     }
 
-    /// Notes that the application was told to retry.
+    /// Records that the application was told to retry.
     pub(crate) fn on_ready(&mut self, now: Instant) {
         self.is_blocked = false;
         self.next_burst = now + BURST_INTERVAL;
     }
 
-    /// Continues above a higher sequence number, which moves the buffered messages up as well.
+    /// Jumps to a higher sequence number, and renumbers the buffered messages accordingly.
     pub(crate) fn skip_to(&mut self, sequence: u64) {
         debug_assert!(sequence > self.numbering.last, "sequence numbers only increase");
         let skipped = sequence - core::mem::replace(&mut self.numbering.last, sequence);
@@ -296,7 +299,7 @@ impl Publisher {
         }
     }
 
-    /// Counts from 1 again, for a new generation. The buffered messages get new numbers, and are sent whole.
+    /// Restarts numbering at 1 for a new generation. Buffered messages are renumbered, and sent from their start.
     pub(crate) fn restart(&mut self) {
         let begun = self.large.take().map(|large| large.message);
         let waiting = core::mem::take(&mut self.queue);

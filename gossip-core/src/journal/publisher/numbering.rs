@@ -10,25 +10,25 @@ use crate::journal::origin::Origin;
 use crate::journal::seen::SequenceInfo;
 use crate::journal::topic::Topic;
 
-/// Number of topics of which a member remembers the last message, for the order.
+/// Maximum number of topics whose last sequence number is remembered, as the predecessor of their next message.
 const MAX_TOPICS: usize = 1_024;
 
 /// The sequence numbers that one generation of a member has used.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Numbering {
     pub(crate) last: u64,
-    /// The numbers up to it that continue a payload, and whether they are counted: from the first payload on for which
-    /// all members forward the count.
+    /// The number of continuations up to `last`.
     pub(crate) surplus: u64,
+    /// Whether continuations are counted. That starts with the first payload for which all members forward the count.
     pub(super) has_surplus: bool,
     /// The last sequence number on each topic, in ascending order.
     topics: Vec<(Topic, u64)>,
-    /// The last sequence number on all topics that are no longer among them.
+    /// The highest sequence number on any topic that was evicted from `topics`.
     forgotten: u64,
 }
 
 impl Numbering {
-    /// Returns the number that the application sees of the next message.
+    /// Returns the message number that the application sees for the next message.
     pub(super) fn next_message(&self) -> u64 {
         self.last + 1 - self.surplus
     }
@@ -75,13 +75,13 @@ impl Numbering {
         }
     }
 
-    /// Returns the last sequence number on a topic, or zero. That of a forgotten topic may be too high.
+    /// Returns the last sequence number on a topic, or zero. For an evicted topic it returns an upper bound.
     pub(super) fn last_on(&self, topic: Topic) -> u64 {
         let known = self.topics.iter().rfind(|(known, _)| *known == topic);
         known.map_or(self.forgotten, |(_, sequence)| *sequence)
     }
 
-    /// Notes the topic of the last number, and forgets the least recently used topic if there are too many.
+    /// Records the topic of the last number, and forgets the least recently used topic if there are too many.
     fn note_last_on(&mut self, topic: Topic) {
         if let Some(index) = self.topics.iter().rposition(|(known, _)| *known == topic) {
             self.topics.remove(index);

@@ -26,7 +26,7 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
     }
 }
 
-/// Numbers at most `max` pieces.
+/// Polls and numbers at most `max` pieces.
 fn send(publisher: &mut Publisher, room: Room, max: usize) -> Vec<KeptMessage> {
     let name = OriginName { short: ShortId(1), generation_tag: 1 };
     let mut ours = Origin::new(NOW, name, Author::new(NodeId::from_name("a"), 1, 1, None));
