@@ -56,8 +56,7 @@ impl Topics {
         }
     }
 
-    /// Handles a step of the wall clock, in milliseconds. The node cannot tell it from a sleep that its own clock has
-    /// missed.
+    /// Handles a step of the wall clock, in milliseconds. It may indicate a suspension that the monotonic clock missed.
     pub(crate) fn on_clock_step(&mut self, step: i64) {
         if step > MAX_CLOCK_JITTER {
             self.broadcast.journal.on_sleep(step as u64);
@@ -124,7 +123,7 @@ impl<A: Address> Protocol<A> for Topics {
             Notice::Reached { id } if self.broadcast.sender.awaits_ping_ack(id) => {
                 self.broadcast.on_ping_ack(&mut base.cx(), id);
             }
-            // A query still finishes on time, since the application waits for it.
+            // Query deadlines are not postponed, because the application waits for them.
             Notice::Paused(pause) => self.broadcast.postpone(pause),
             Notice::Leave => {
                 self.broadcast.leave(&mut base.cx());

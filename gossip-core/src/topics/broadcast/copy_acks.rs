@@ -11,16 +11,16 @@ use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::{Instant, NodeId};
 
-/// Time for which an ack waits for others. A sender whose window is full waits as long.
+/// Maximum delay of an ack. A sender whose congestion window is full stalls for this long.
 const ACK_DELAY: Duration = Duration::from_millis(1);
 
-/// Time between two fragments from which on a relay's ack does not wait.
+/// A relay acknowledges fragments immediately if they arrive further apart than this.
 const SPARSE_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Number of acks in a batch, including the repeated ones.
+/// Maximum number of acks in a batch, including the repeated ones.
 const MAX_BATCH: usize = 18;
 
-/// The delayed acks, and when they are due. A large payload would otherwise take a datagram for each of its fragments.
+/// The pending batch of acks for each member. Without batching, every fragment would cost an extra datagram.
 #[derive(Clone, Debug)]
 pub(super) struct DelayedAcks {
     members: Vec<(NodeId, CopyAcks)>,
@@ -37,7 +37,7 @@ impl DelayedAcks {
         self.due
     }
 
-    /// Takes the acks for a member if they are at most `max`, because a datagram of acks leaves for it anyway.
+    /// Takes a member's batch for piggybacking, if it has at most `max` acks.
     pub(super) fn take(&mut self, to: NodeId, max: usize) -> Option<CopyAcks> {
         let index =
             self.members.iter().position(|(member, acks)| *member == to && acks.len() <= max)?;
@@ -46,8 +46,8 @@ impl DelayedAcks {
 }
 
 impl Broadcast {
-    /// Acknowledges a fragment soon. If it `is_relayed` and fragments are sparse, the ack leaves immediately: later it
-    /// would follow the copies into the queue of a slow uplink.
+    /// Queues the ack of a fragment. If this node relays it and fragments are sparse, the ack is sent immediately,
+    /// because it would otherwise queue behind the forwarded copies on a slow uplink.
     pub(crate) fn acknowledge<A>(
         &mut self,
         cx: &mut Context<'_, A>,

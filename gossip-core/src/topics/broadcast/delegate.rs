@@ -39,8 +39,7 @@ use crate::membership::context::Context;
 use crate::transport::draft::BroadcastDraft;
 use crate::{Address, DetectorEvent, Event, Instant, NodeId};
 
-/// Number of copies for a part until this node gives it up: to one member after the other, or all to the
-/// only member.
+/// Maximum number of transmissions for one part of the ring, across all of its members.
 const MAX_TRIES: u8 = 7;
 
 /// Number of members of a part among which a node looks for the least loaded one.
@@ -78,7 +77,7 @@ pub(super) fn estimate<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Estimate
 }
 
 impl Broadcast {
-    /// Sends a message to one member of each of some parts of a span.
+    /// Splits a span into parts, and sends the message to one member of each.
     pub(super) fn forward<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -99,8 +98,8 @@ impl Broadcast {
         self.transmit(cx);
     }
 
-    /// Returns the member of a part that gets a packet: the one whose turn it is, unless another one is less loaded,
-    /// and if possible not the `last` one. Each try begins elsewhere.
+    /// Chooses the relay for a part: the next member in the rotation, unless another candidate is less loaded. Each
+    /// retry starts at a different position, and avoids the `last` relay if possible.
     fn choose_relay<A: Address>(
         &self,
         cx: &Context<'_, A>,
@@ -155,7 +154,7 @@ impl Broadcast {
         packet: Packet<Route>,
     ) -> bool {
         let is_queued = self.sender.push(cx.now, to, packet, || estimate(cx, &to));
-        // An ack proves no address: anybody can guess one.
+        // The ack of a copy can be guessed, so only a ping verifies the address.
         if self.sender.needs_ping(cx.now, to) {
             cx.ping_once(to, None);
         }
@@ -181,7 +180,7 @@ impl Broadcast {
         }
     }
 
-    /// Retransmits what is lost, and hands the parts of silent members to others.
+    /// Retransmits lost copies, and reassigns the parts of silent members.
     pub(super) fn retransmit<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((from, packet, loss)) = self.sender.poll_lost(cx.now) {
             if loss == Loss::Timeout && packet.tries == 1 {
@@ -205,7 +204,7 @@ impl Broadcast {
         self.transmit(cx);
     }
 
-    /// Returns the member that gets a packet after another one has not acknowledged it.
+    /// Returns the target for retransmitting a packet that `last` has not acknowledged.
     fn next_relay<A: Address>(
         &self,
         cx: &Context<'_, A>,

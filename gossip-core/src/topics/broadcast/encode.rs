@@ -1,4 +1,4 @@
-//! The messages of broadcasts that wait to be sent.
+//! Encoding of broadcast drafts.
 
 use smallvec::SmallVec;
 
@@ -12,14 +12,15 @@ use crate::wire::kind::{COPY, RECEIVED};
 use crate::wire::{Bytes, ENVELOPE, HEADER, Rest, SEAL, Writer};
 use crate::{Address, Instant, NodeId};
 
-/// Bytes of the ping that goes before the answer to an unverified node.
+/// Size of the ping that precedes a response to an unverified node.
 const PING_BYTES: usize = ENVELOPE + 19 + SEAL;
 
-/// Bytes of the shortest comparison of buckets. An unverified node gets three times as many: a ping and a signed head.
+/// Size to which a bucket comparison is padded, so that the amplification limit allows a ping and a signed head in
+/// reply.
 const MIN_COMPARISON_BYTES: usize = 160;
 
 impl Broadcast {
-    /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another datagram.
+    /// Encodes as much of a draft as fits. Returns whether the remainder needs another datagram.
     ///
     /// Delayed acks are piggybacked on other acks for the same member.
     pub(crate) fn write<A: Address>(
@@ -31,7 +32,7 @@ impl Broadcast {
     ) -> bool {
         match draft {
             BroadcastDraft::Copies { origin, first, count, part } => {
-                // One that fits into no datagram is left out.
+                // A copy that exceeds even an empty datagram is skipped.
                 while *count > 0
                     && (self.write_copy(cx.now, *origin, *first, *part, writer)
                         || writer.is_empty())
@@ -60,7 +61,7 @@ impl Broadcast {
                     self.journal.write(cx.now, draft, writer, |writer, origin, sequence| {
                         self.write_copy(cx.now, origin, sequence, Part::Pulled, writer)
                     });
-                // A node that has not verified this one answers with at most three times as much.
+                // Padding raises the amplification limit of a peer that has not verified this node's address.
                 match draft {
                     JournalDraft::Request { .. } => {
                         writer.pad((cx.config.datagram_budget + PING_BYTES) / 3 + 2);

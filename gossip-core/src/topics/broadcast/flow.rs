@@ -16,29 +16,29 @@ use crate::signed::Signature;
 use crate::wire::max_body;
 use crate::{Address, Config, Instant};
 
-/// Time between two checks of whether fragments may leave.
+/// Interval at which flow control is re-evaluated.
 const TICK: Duration = Duration::from_millis(5);
 
-/// Anti-entropy rate limit, in bytes per second, below which it also limits payloads: the link has little bandwidth.
+/// A `repair.bytes_per_second` below this indicates a low-bandwidth link, and then also limits large payloads.
 const SLOW_LINK_RATE: u32 = 1 << 20;
 
-/// Payload size above which the first fragment is sent ahead of the others: members learn from it that this node sends
-/// much, and those that do the same leave it its share.
+/// Payload size above which the first fragment is sent ahead of the rest. It tells other bulk publishers to reduce
+/// their share of the window.
 const EARLY_FRAGMENT_THRESHOLD: usize = 64 << 10;
 
-/// Time since its last fragment for which an origin counts as one that sends payloads.
+/// How long after its last fragment an origin still counts as a bulk publisher.
 const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Time for which this node yields to another origin that has stopped sending.
 const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The limits on the fragments that leave.
+/// The flow control state for outgoing fragments.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flow {
     /// In bytes per second.
     pub(super) rate_limit: Option<u32>,
     pacer: Pacer,
-    /// Bytes that may be in flight, and when to compute that again.
+    /// Maximum number of unconfirmed bytes. It is recomputed at `next_tick`.
     pub(super) in_flight_limit: usize,
     pub(super) next_tick: Instant,
     /// When the last fragment left.
@@ -51,15 +51,13 @@ pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
     max_body(cx.config.datagram_budget) - MessageCopy::OVERHEAD - signature
 }
 
-/// Returns the rate limit of fragments in bytes per second, if anything but acks bounds their rate: a slow link, or old
-/// members.
+/// Returns the rate limit for fragments in bytes per second. Only slow links and legacy members need one.
 pub(super) fn rate_limit<A>(cx: &Context<'_, A>, has_legacy_member: bool) -> Option<u32> {
     let rate = cx.config.repair.bytes_per_second;
     (rate < SLOW_LINK_RATE || has_legacy_member).then_some(rate)
 }
 
-/// Returns the largest payload: members take a bounded number of fragments, and wait for the last one for a
-/// bounded time.
+/// Returns the maximum payload size. Receivers limit both the number of fragments and the time that they may take.
 pub(super) fn max_payload<A>(cx: &Context<'_, A>, rate_limit: Option<u32>) -> usize {
     let Config { broadcast, .. } = cx.config;
     let in_time = rate_limit.map_or(u64::MAX, |rate| u64::from(rate) * broadcast.window.as_secs());
@@ -68,11 +66,11 @@ pub(super) fn max_payload<A>(cx: &Context<'_, A>, rate_limit: Option<u32>) -> us
 }
 
 impl Broadcast {
-    /// Returns what may leave now. At its deadline, a fragment passes both flow control and congestion control.
+    /// Returns which pieces may be sent now. An overdue fragment bypasses flow control and congestion control.
     pub(super) fn room<A: Address>(&self, cx: &Context<'_, A>) -> Room {
         let window = cx.config.broadcast.window;
-        // Small messages overtake fragments only in the sender's queues. Payloads that are in their way move there
-        // early, unless they would age for too long.
+        // Small messages can overtake fragments only in the congestion controller's queues. Payloads that block them
+        // move there early, unless they would then age for too long.
         let ahead = self.publisher.bytes_before_urgent();
         let has_room = self.sender.has_room_for_bulk()
             || ahead.is_some_and(|bytes| self.sender.can_send_within(bytes, window / 4));
@@ -90,8 +88,9 @@ impl Broadcast {
         }
     }
 
-    /// Returns whether the send buffer holds more than flow control lets leave before the next stability check ends. It
-    /// then takes no further payload, or one slow member could block the publisher for several checks in a row.
+    /// Returns whether the send buffer holds more than flow control allows before the next stability check ends. The
+    /// buffer then refuses large payloads, because one slow member could block the publisher for several checks in a
+    /// row.
     pub(super) fn exceeds_credit<A: Address>(&self, cx: &Context<'_, A>) -> bool {
         let limit = match self.publisher.large() {
             Some(_) => self.in_flight_limit(cx),
@@ -110,7 +109,8 @@ impl Broadcast {
         }
     }
 
-    /// Counts a fragment that leaves. If it is the first of many after a pause, the others leave a moment later.
+    /// Accounts for an outgoing fragment. If it starts a large payload after an idle period, the rest waits one
+    /// timeout.
     pub(super) fn on_fragment<A: Address>(&mut self, cx: &Context<'_, A>, fragment: Fragment) {
         let flow = &mut self.flow;
         if fragment.index == 0
@@ -122,14 +122,14 @@ impl Broadcast {
             flow.in_flight_limit = 0;
         }
         if let Some(rate) = flow.rate_limit {
-            // What became due between two ticks is not forfeited.
+            // Backdating preserves the credit that accrued since the last tick.
             flow.pacer.spend(cx.now.saturating_sub(TICK), fragment_size(cx) as u64, rate.into());
         }
         flow.sent_at = Some(cx.now);
     }
 
-    /// Returns the bytes that may be in flight from this node: its share of half of the window of others. A payload may
-    /// exceed that when it has its turn, so each gets through.
+    /// Returns the limit on unconfirmed bytes: this node's share of half of a receiver's window. The payload whose turn
+    /// it is may exceed that share, so that every payload eventually completes.
     fn in_flight_limit<A: Address>(&self, cx: &Context<'_, A>) -> usize {
         let Some(large) = self.publisher.large() else { return 0 };
         let own = cx.table.local().member.id;
@@ -145,7 +145,7 @@ impl Broadcast {
         let idle_time = cx.now.saturating_duration_since(self.flow.sent_at.unwrap_or(cx.now));
         let has_turn = idle_time >= STALL_TIMEOUT * origins_ahead;
         if has_turn && self.last_unconfirmed().is_none() {
-            // All that is in flight waits for this payload: it has to leave regardless of other traffic.
+            // Nothing can be confirmed until this payload is complete, so a limit would deadlock.
             return usize::MAX;
         }
         let share = cx.config.broadcast.window_bytes / 2 / streams;

@@ -1,4 +1,4 @@
-//! Messages of broadcasts that arrive.
+//! Dispatch of incoming broadcast messages, and checks of their source address.
 
 use super::recheck::Recheck;
 use super::{Outcome, name_of};
@@ -61,8 +61,8 @@ impl Topics {
         }
     }
 
-    /// Takes a copy. Its range counts only if it comes from where a live member is: a forged source must not make this
-    /// node forward what others sent.
+    /// Handles a copy. It is forwarded only if it comes from a live member's address, so that a spoofed datagram cannot
+    /// make this node relay traffic.
     fn on_copy<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -134,8 +134,8 @@ impl Topics {
     }
 }
 
-/// Returns the sender, if it is a live member at the address that it claims, or behind a NAT at the address from
-/// which it has answered a ping to that one.
+/// Returns the sender of a datagram if it is a live member, and the source is its advertised address or a NAT mapping
+/// that a ping has validated.
 fn live_sender<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Option<NodeId> {
     let table = &base.state.table;
     if source.via != Via::Datagram {
@@ -148,7 +148,8 @@ fn live_sender<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Opti
     (slot.status().is_live() && is_at_source).then_some(slot.member.id)
 }
 
-/// Pings a live member in whose name a copy has come from elsewhere. If it is behind a NAT, its answer shows that.
+/// Pings a live member whose copy came from an unknown address. If the member is behind a NAT, its ack validates the
+/// mapping.
 fn locate_sender<A: Address>(base: &mut Membership<A>, source: &Source<'_, A>, reply: &mut Reply) {
     if source.via == Via::Datagram
         && !reply.has_pinged
@@ -160,7 +161,8 @@ fn locate_sender<A: Address>(base: &mut Membership<A>, source: &Source<'_, A>, r
     }
 }
 
-/// Returns the sender. A signed one has to be at its address, or to have answered this node from behind a NAT.
+/// Returns the member to which a message is attributed. In signed mode, the source must be that member's advertised
+/// address, or a NAT mapping from which it has answered this node.
 fn attributed_sender<A: Address>(base: &Membership<A>, source: &Source<'_, A>) -> Option<NodeId> {
     let Some(proofs) = &base.state.table.proofs else { return source.member };
     let address = || base.state.table.address_hash(source.address);
@@ -196,8 +198,8 @@ fn send_request<A: Address>(
     }
 }
 
-/// Sends messages or heads back. An unverified source gets little, and is pinged, so that it gets more the next
-/// time.
+/// Responds with messages or heads. Replies to an unverified address are amplification-limited, so this also pings the
+/// address to verify it.
 fn send_answer<A: Address>(
     base: &mut Membership<A>,
     answer: JournalDraft,

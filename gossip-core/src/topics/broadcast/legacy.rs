@@ -6,13 +6,13 @@
 use crate::Address;
 use crate::member::Table;
 
-/// Returns whether a live member knows no heads.
+/// Returns whether any live member lacks support for heads.
 pub(crate) fn has_old_member<A: Address>(table: &Table<A>) -> bool {
     table.live().any(|slot| !slot.member.claim.supports_heads())
 }
 
-/// Returns whether a live member has the minor version 0. It gives up what comes faster than it keeps it, and does not
-/// forward the surplus.
+/// Returns whether any live member has minor version 0. Such a member loses messages that overrun its window, and does
+/// not forward continuation counts.
 pub(crate) fn has_member_without_checks<A: Address>(table: &Table<A>) -> bool {
     table.live().any(|slot| !slot.member.claim.answers_stability_checks())
 }

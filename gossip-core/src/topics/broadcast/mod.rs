@@ -13,6 +13,10 @@
 //! Membership datagrams overtake them, because a flood of messages must not make members look dead.
 //!
 //! The [journal](crate::journal) handles ordering, gaps, and the anti-entropy that finds what delegation missed.
+//!
+//! An outgoing message passes through [`publish`], [`flow`], [`delegate`] and [`encode`], and stays in [`retention`]
+//! until it is confirmed or expires. Incoming messages enter at [`handle`]. [`repair`] and [`source`] fetch missing
+//! ones.
 
 mod copy_acks;
 mod delegate;
@@ -66,16 +70,16 @@ use crate::{
 pub(crate) enum Outcome {
     /// This node has the message. A copy that was pushed is acknowledged.
     Accepted,
-    /// There is no space for it, or its age is unconfirmed. It is fetched again.
+    /// There is no room for the message, or its age is unconfirmed. It will be fetched again.
     Refused,
     /// This node does not know the origin, or not this generation of it.
     UnknownOrigin,
-    /// The origin is this node, which never published the message. It would be ignored unless this node begins a new
-    /// generation.
+    /// A forged message in this node's name has used up its sequence numbers. Members would ignore its messages until
+    /// it starts a new generation.
     NeedsNewGeneration,
 }
 
-/// The messages to all members, as one node knows them.
+/// The broadcast state of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Broadcast {
     pub(crate) journal: Journal<NodeId>,
@@ -121,7 +125,7 @@ impl Broadcast {
         self.journal.window.origins().is_empty()
     }
 
-    /// Handles a copy. `from` is the member that sent it, if it came from where that member is.
+    /// Handles a copy. `from` is its sender, if the copy can be attributed to a member.
     pub(crate) fn on_copy<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -150,7 +154,7 @@ impl Broadcast {
         let table = cx.table;
         self.journal.skip_dropped(cx, name, || has_old_member(table));
         if !self.journal.window.has(&name, copy.sequence) {
-            // There was no space.
+            // The window was full, and evicted the message immediately.
             return Outcome::Refused;
         }
         if let Part::Span(span) = copy.part {
@@ -160,9 +164,11 @@ impl Broadcast {
         Outcome::Accepted
     }
 
-    /// Forwards a message that this node had already, if the copy brings the first span for it. A small one also gets a
-    /// second: after a lost ack two members cut the same part, and each may leave members to the other. Under
-    /// congestion, when most acks are lost, that would multiply the traffic at every hop.
+    /// Forwards a duplicate if it is the first copy that carries a span.
+    ///
+    /// A small message is also forwarded for a second span: after a lost ack two relays split the same part, and each
+    /// may rely on the other. This is disabled under congestion, when most acks are lost and it would multiply the
+    /// traffic at every hop.
     fn on_repeated<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -187,7 +193,7 @@ impl Broadcast {
         self.forward(cx, packet, span, ring::PARTS);
     }
 
-    /// Handles acks of copies, the latest last.
+    /// Handles a batch of acks, ordered from oldest to newest.
     pub(crate) fn on_copy_acks<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -214,7 +220,7 @@ impl Broadcast {
         self.fill_windows(cx);
     }
 
-    /// Notes that a member has answered a ping to the address that it claims.
+    /// Records that a member has answered a ping to the address that it claims.
     pub(crate) fn on_ping_ack<A: Address>(&mut self, cx: &mut Context<'_, A>, from: NodeId) {
         self.sender.on_ping_ack(from);
         self.fill_windows(cx);
@@ -227,13 +233,13 @@ impl Broadcast {
         self.report_ready(cx);
     }
 
-    /// Returns the member behind the name of an origin, which the journal or the table may know.
+    /// Resolves an origin's name to a member id, using the journal or the member list.
     fn publisher_of<A: Address>(&self, table: &Table<A>, name: OriginName) -> Option<NodeId> {
         let known = self.journal.window.get(&name).map(|origin| origin.author.id);
         known.or_else(|| find_origin(table, name).map(|member| member.id))
     }
 
-    /// Does the same, and inserts the origin into the journal.
+    /// Like [`Self::publisher_of`], but also inserts an unknown origin into the journal.
     fn origin_or_insert<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -322,12 +328,12 @@ impl<A: Address> Host for Context<'_, A> {
     }
 }
 
-/// Returns the member whose current generation has a name.
+/// Returns the member whose current generation has this name.
 fn find_origin<A: Address>(table: &Table<A>, name: OriginName) -> Option<&Member<A>> {
     table.of_generation(name.short, name.generation_tag)
 }
 
-/// Returns that generation.
+/// Returns the author for a name, if that is a member's current generation.
 fn author<A: Address>(table: &Table<A>, name: OriginName) -> Option<Author> {
     let member = find_origin(table, name)?;
     let (epoch, nonce) = generation(member);
@@ -338,7 +344,7 @@ fn generation<A>(member: &Member<A>) -> Generation {
     (member.epoch().get(), member.incarnation().nonce)
 }
 
-/// Returns the name of the origin of a head, unless no node can have its epoch.
+/// Returns an author's origin name, or `None` if its epoch is invalid.
 pub(crate) fn name_of<A: Address>(table: &Table<A>, author: AuthorRef<'_>) -> Option<OriginName> {
     let incarnation =
         Incarnation { epoch: Epoch::new(author.epoch)?, nonce: author.nonce, number: 0 };

@@ -17,7 +17,7 @@ use crate::signed::Statement;
 use crate::{Address, CommandError, Event, Instant};
 
 impl Broadcast {
-    /// Publishes a message to all members. Returns its number, which counts messages.
+    /// Publishes a message to all members, and returns its message number.
     pub(crate) fn publish<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -65,7 +65,7 @@ impl Broadcast {
         Ok(number)
     }
 
-    /// Sends what may leave the send buffer.
+    /// Drains the send buffer as far as flow control and congestion control allow.
     pub(super) fn send_buffered<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let mut has_finished_message = false;
         while !self.publisher.is_empty() {
@@ -99,13 +99,13 @@ impl Broadcast {
         let mut packet = delegate::packet(cx.now, id, name, &kept, Part::Leaf);
         packet.is_own = true;
         self.journal.keep(cx, name, kept, None);
-        // A fragment crosses the uplink once, to a relay that rotates. So does any message if the uplink is full.
+        // Fragments, and all messages while the uplink is congested, are uploaded only once, to a rotating relay.
         let uses_one_relay = packet.is_bulk || self.sender.congested_rate().is_some();
         let parts = if uses_one_relay { 1 } else { ring::PARTS };
         self.forward(cx, packet, ring::full_span(cx.table), parts);
     }
 
-    /// Counts from 1 again if this node has begun a new generation.
+    /// Restarts numbering if this node has begun a new generation since the last call.
     fn begin_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
         let former = self.journal.window.own;
         let generation_tag = cx.table.local_tag();
@@ -117,14 +117,14 @@ impl Broadcast {
         }
     }
 
-    /// Returns whether a name is that of this node in its current generation.
+    /// Returns whether a name refers to this node's current generation.
     pub(super) fn is_own<A: Address>(&mut self, cx: &Context<'_, A>, name: OriginName) -> bool {
         self.begin_generation(cx);
         name == self.journal.window.own
     }
 
-    /// Handles a copy, a have or a head of this node's own message. If another node forged it, this node continues
-    /// above it: members ignore smaller numbers.
+    /// Handles a copy, have or head that names this node as its origin. If the sequence number was forged, numbering
+    /// continues above it, because members would ignore lower numbers.
     pub(super) fn on_own<A: Address>(&mut self, cx: &mut Context<'_, A>, sequence: u64) -> Outcome {
         if sequence <= self.publisher.numbering.last {
             return Outcome::Accepted;
@@ -146,7 +146,7 @@ impl Broadcast {
         Outcome::Accepted
     }
 
-    /// Tells the application once that it may publish again. A node that leaves asks for no more.
+    /// Emits `Ready` once a blocked application may publish again, unless this node is leaving.
     pub(super) fn report_ready<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         if self.publisher.awaits_room()
             && !self.retention.is_leaving

@@ -29,7 +29,7 @@ impl Recheck {
         }
     }
 
-    /// Sends a ping, and returns the remaining ones.
+    /// Sends a ping, and returns the next state if more pings remain.
     pub(super) fn ping<A: Address>(self, cx: &mut Context<'_, A>) -> Option<Self> {
         cx.ping_once(self.with, None);
         let pings_left = self.pings_left - 1;

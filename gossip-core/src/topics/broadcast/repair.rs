@@ -18,11 +18,11 @@ use crate::transport::draft::BroadcastDraft;
 use crate::wire::Writer;
 use crate::{Address, NodeId};
 
-/// Bytes of a usual copy besides its payload and signature.
+/// Typical size of a copy, excluding its payload and signature.
 const COPY_BYTES: usize = 24;
 
 impl Broadcast {
-    /// Adds to a ping or ack what shows its receiver whether it lacks messages.
+    /// Piggybacks the sum of heads on a ping or ack, or haves if the receiver is a legacy member.
     pub(crate) fn write_summary<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -37,7 +37,7 @@ impl Broadcast {
         }
     }
 
-    /// Handles a member's announcement of a message that it holds. Also returns the request to send there.
+    /// Handles a member's announcement of a message. Also returns any request to send to that member.
     pub(crate) fn on_have<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -77,7 +77,7 @@ impl Broadcast {
         if self.is_own(cx, name) && head.last.sequence > self.publisher.numbering.last {
             return (self.on_own(cx, head.last.sequence), None);
         }
-        // A name covers only 32 bits of a generation, so the member's own claim counts first.
+        // A name covers only 32 bits of a generation and can collide, so the member's own claim takes precedence.
         let is_new = self.journal.window.get(&name).is_none();
         let claimed = if is_new { super::author(cx.table, name) } else { None };
         let head = &Head { author: claimed.as_ref().map_or(head.author, Author::to_ref), ..*head };
@@ -95,7 +95,7 @@ impl Broadcast {
             if is_neighbour(cx.table, &to) {
                 self.journal.on_request_in_zone(cx, name);
             }
-            // A signed member behind a NAT is known by its answer to a ping.
+            // In signed mode, responses from behind a NAT are attributed only after the member has answered a ping.
             if cx.table.proofs.is_some() && !cx.table.is_verified(&to) {
                 cx.ping_once(to, None);
             }
@@ -103,10 +103,11 @@ impl Broadcast {
         }
     }
 
-    /// Returns the answer to a request, and takes its bytes from a budget.
+    /// Returns the response to a request, and charges it to `budget`.
     ///
-    /// A member `from` which this node has verified gets its copies under congestion control, and not in the answer.
-    /// One whose acks do not arrive gets both: older versions send none to a node behind a NAT.
+    /// If the requester is verified (`from`), its copies are sent under congestion control instead of inline. If its
+    /// acks do not arrive, the copies are inline and the first is also queued, because older versions send no acks to a
+    /// node behind a NAT.
     pub(crate) fn on_ask<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -142,7 +143,7 @@ impl Broadcast {
     }
 }
 
-/// Returns the sender of a copy or a head of some origin.
+/// Determines how far the journal may trust the sender of a copy or head.
 pub(super) fn sender<A: Address>(
     table: &Table<A>,
     peer: Option<NodeId>,

@@ -14,32 +14,33 @@ use crate::journal::kept::{KEPT_OVERHEAD, KeptMessage};
 use crate::membership::context::Context;
 use crate::{Address, Instant, NodeId, time};
 
-/// Number of own messages that not all members have. A `Have` on the wire counts at most 65,535.
+/// Maximum number of unconfirmed own messages. A `Have` can count at most 65,535.
 const MAX_UNCONFIRMED: usize = 60_000;
 
 /// Which own messages the members may lack, and for which members this node waits.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Retention {
-    /// The number up to which all members have everything, as far as this node waits for them.
+    /// The number up to which all non-exempt members have every message.
     confirmed: u64,
-    /// The number and the bytes of the messages above it.
+    /// The number of messages above `confirmed`.
     pub(super) unconfirmed: usize,
     pub(super) unconfirmed_bytes: usize,
-    /// The members that lacked some at the end of the last stability check, and until when checks do not wait for them.
+    /// The members that still lacked messages when the last stability check ended.
     pub(super) late: ShortIds,
+    /// Until then, checks wait for neither `late` nor `silent` members.
     pub(super) exempt_until: Instant,
     /// The members that ignored a stability check of this node, and have not responded since.
     pub(super) silent: Vec<NodeId>,
-    /// The number up to which no member without heads needs a stability check to notice a loss.
+    /// The number up to which messages have been considered for the stability check that legacy members need.
     legacy_checked: u64,
     /// Whether this node is about to leave.
     pub(super) is_leaving: bool,
-    /// The end of the last burst before that. Each ack up to this number restarts `leave_timeout`.
+    /// The end of the last burst before the leave began. Each ack up to this number restarts `leave_timeout`.
     pub(super) drains_through: u64,
 }
 
 impl Retention {
-    /// Notes that a member responds, so stability checks wait for it.
+    /// Records that a member responds, so stability checks wait for it.
     pub(super) fn on_response(&mut self, member: NodeId) {
         self.silent.retain(|silent| *silent != member);
     }
@@ -51,8 +52,8 @@ impl Retention {
 }
 
 impl Broadcast {
-    /// Returns whether there is space for the send buffer and a message of some `pieces`. A quarter of the space is for
-    /// messages of one datagram.
+    /// Returns whether the retransmit buffer has room for the send buffer plus a message of `pieces` datagrams. A
+    /// quarter of it is reserved for unfragmented messages.
     pub(super) fn can_retain<A>(&self, cx: &Context<'_, A>, pieces: usize) -> bool {
         let window = cx.config.broadcast.window_bytes;
         let most = if pieces > 1 { window / 4 * 3 } else { window };
@@ -68,7 +69,7 @@ impl Broadcast {
         self.publisher.bytes + self.publisher.pieces * KEPT_OVERHEAD
     }
 
-    /// Returns the own messages that some members may lack.
+    /// Returns this node's unconfirmed messages.
     fn pending(&self) -> impl DoubleEndedIterator<Item = &KeptMessage> {
         self.own_above(self.retention.confirmed)
     }
@@ -77,7 +78,7 @@ impl Broadcast {
         self.journal.window.own().into_iter().flat_map(move |own| own.kept.tail(number + 1))
     }
 
-    /// Notes that all members have everything up to a number, or are not waited for.
+    /// Handles the end of a stability check for the messages up to `high`.
     pub(super) fn confirm<A: Address>(&mut self, cx: &mut Context<'_, A>, high: u64) {
         self.advance_confirmed(high);
         self.drop_own(cx);
@@ -86,7 +87,7 @@ impl Broadcast {
         self.report_ready(cx);
     }
 
-    /// Waits no longer for members that lack messages up to a number.
+    /// Marks the messages up to `high` as confirmed.
     fn advance_confirmed(&mut self, high: u64) {
         let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
         let (count, bytes) =
@@ -96,8 +97,8 @@ impl Broadcast {
         self.retention.confirmed = high;
     }
 
-    /// Drops the own messages that all members have, as far as there is no space or time for them. Those that
-    /// have had a whole window need no stability check.
+    /// Drops confirmed own messages that have expired or exceed the byte limit. Expired messages count as confirmed
+    /// without a stability check.
     pub(super) fn drop_own<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let own = self.journal.window.own;
         let window = cx.config.broadcast.window;
@@ -118,16 +119,15 @@ impl Broadcast {
         }
     }
 
-    /// Returns the number up to which others can have everything, if they may lack something: fragments of a
-    /// payload that is leaving do not count.
+    /// Returns the highest unconfirmed number that a stability check can cover, which excludes a partly sent payload.
     pub(super) fn last_unconfirmed(&self) -> Option<u64> {
         let last = self.pending().next_back()?.sequence;
         let high = self.publisher.large().map_or(last, |large| last.min(large.base - 1));
         (high > self.retention.confirmed).then_some(high)
     }
 
-    /// Returns whether a stability check is due: this node needs the space, it leaves, or they are old and a member
-    /// knows no heads.
+    /// Returns whether a stability check is due: this node is leaving, needs the space, or has old messages whose loss
+    /// a legacy member would not notice.
     pub(super) fn needs_stability_check<A: Address>(&mut self, cx: &Context<'_, A>) -> bool {
         let Retention { unconfirmed_bytes, is_leaving, .. } = self.retention;
         let in_flight = self.publisher.large().map_or(usize::MAX, |_| self.flow.in_flight_limit);
@@ -142,19 +142,19 @@ impl Broadcast {
             || (is_old && has_old_member(cx.table))
     }
 
-    /// Returns when own messages are old: after half of the time for which members keep them.
+    /// Returns when the oldest unchecked message will be half a window old.
     fn stability_check_at(&self) -> Option<Instant> {
         let first =
             self.own_above(self.retention.legacy_checked.max(self.retention.confirmed)).next()?;
         Some(first.received + self.journal.window.time / 2)
     }
 
-    /// Returns whether a stability check of this node is open.
+    /// Returns whether this node's own stability check is in progress.
     pub(super) fn has_open_check(&self) -> bool {
         self.checks.get(&self.journal.window.own).is_some_and(Check::is_open)
     }
 
-    /// Returns when to look at the own messages again: when some are to be dropped, or checked.
+    /// Returns when own messages next expire or need a stability check.
     pub(super) fn own_timeout(&self) -> Option<Instant> {
         let first = self.journal.window.own()?.kept.front()?;
         let mut high = self.retention.confirmed;
@@ -176,7 +176,7 @@ impl Broadcast {
         self.start_check(cx);
     }
 
-    /// Returns whether all members have the messages of this node, as far as it waits for them.
+    /// Returns whether all non-exempt members have all of this node's messages.
     pub(crate) fn is_all_confirmed(&self) -> bool {
         self.publisher.is_empty() && self.pending().next().is_none()
     }

@@ -1,5 +1,7 @@
-//! The ring of all members by short id, and its parts. Where there are zones, each has a ring of its own, and the first
-//! parts are whole regions and zones.
+//! Splits the ring of members, ordered by short id, into the parts that a node delegates.
+//!
+//! A [`Span`] names members on the wire, and a [`Ring`] resolves it against this node's member list. With zones, each
+//! zone has its own ring, and the first split is into whole regions and zones.
 
 use core::ops;
 
@@ -10,13 +12,13 @@ use crate::member::{Group, Table};
 use crate::replica::Trie;
 use crate::{Address, Member, NodeId};
 
-/// Number of parts into which a node cuts a range. It sends one copy for each.
+/// The fan-out: a node splits its range into this many parts, and sends one copy to each.
 pub(crate) const PARTS: usize = 5;
 
-/// Sixteenths of a part from the member of one try to that of the next.
+/// The distance between successive relay candidates, in sixteenths of a part.
 pub(crate) const STEP: usize = 3;
 
-/// A span as this node sees it: positions in an order of the table. Those of members may cross the last one.
+/// A range of indices into an ordered list of members or zones. A range of members may wrap around.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ring {
     order: Order,
@@ -24,6 +26,7 @@ pub(crate) struct Ring {
     len: usize,
 }
 
+/// The list that a [`Ring`] indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
     /// All members with topics, by short id.
@@ -34,7 +37,7 @@ enum Order {
     Zones,
 }
 
-/// Returns the span of a message of this node.
+/// Returns the span that covers all receivers of this node's own messages.
 pub(crate) fn full_span<A: Address>(table: &Table<A>) -> Span {
     if table.zones.is_multi_zone() {
         Span::Zones(Zone::NONE, Zone(u32::MAX))
@@ -43,10 +46,10 @@ pub(crate) fn full_span<A: Address>(table: &Table<A>) -> Span {
     }
 }
 
-/// Cuts a span into about equal parts, without this node and the origin of the message.
+/// Splits a span into roughly equal parts, excluding this node and the message's origin.
 ///
-/// Of several zones this node keeps its own, which it cuts like a range. The other zones of its region, and the other
-/// regions, form parts that divide no region. So a message enters each region once, and each zone.
+/// Given several zones, this node keeps its own zone and splits it like a range. The other zones form parts that divide
+/// no region but its own. A message therefore enters each region and each zone once.
 pub(crate) fn parts<A: Address>(
     table: &Table<A>,
     span: Span,
@@ -71,7 +74,7 @@ pub(crate) fn parts<A: Address>(
     far.chain(near)
 }
 
-/// Takes the next part from the `rest` of the numbers of `all` zones of a span.
+/// Takes the next part from the front of `rest`, the unassigned remainder of the zone indices `all`.
 fn next_zones<A: Address>(
     table: &Table<A>,
     all: &ops::Range<usize>,
@@ -86,7 +89,7 @@ fn next_zones<A: Address>(
     }
     let first = rest.clone().next()?;
     let region = zones.in_region(own.region());
-    // No part reaches across the next of these.
+    // No part crosses this node's zone or the borders of its region.
     let borders = [region.start, zones.before(own), region.end, rest.end];
     let border = borders.into_iter().filter(|border| *border > first).fold(rest.end, usize::min);
     let end = if count == 1 {
@@ -101,8 +104,7 @@ fn next_zones<A: Address>(
     Some(Ring { order: Order::Zones, first, len: end - first })
 }
 
-/// Cuts a range of one `kind` into about equal parts, without the empty ones. The member `without` is in none of them,
-/// and no part spans its place.
+/// Splits a range into at most `count` non-empty parts of roughly equal size. No part contains the id `without`.
 pub(crate) fn arcs<A: Address>(
     table: &Table<A>,
     kind: fn(Range) -> Span,
@@ -128,7 +130,7 @@ pub(crate) fn arcs<A: Address>(
 const EMPTY: Ring = Ring { order: Order::All, first: 0, len: 0 };
 
 impl Ring {
-    /// Returns the members in a span. For a node that has heard of no zones yet, all members are in its own.
+    /// Resolves a span. A node that knows no zones yet treats all members as being in its own zone.
     pub(crate) fn of<A: Address>(table: &Table<A>, span: Span) -> Self {
         let (order, Range { first, last }) = match span {
             Span::All(range) => (Order::All, range),
@@ -157,7 +159,7 @@ impl Ring {
         Self { order, first: 0, len: order.members(table).len() }
     }
 
-    /// Returns a member of the ring by its place in it.
+    /// Returns the member at an offset from the start.
     fn member<A: Address>(self, table: &Table<A>, place: usize) -> Option<(ShortId, &Member<A>)> {
         let members = self.order.members(table);
         let place = self.first + place;
@@ -166,7 +168,7 @@ impl Ring {
         table.records.get(slot).map(|slot| (slot.short, &slot.member))
     }
 
-    /// Cuts the ring into equal parts.
+    /// Splits the segment into `count` equal parts.
     fn parts(self, count: usize) -> impl Iterator<Item = Self> {
         let place = move |part| part * self.len / count;
         (0..count).map(move |part| Self {
@@ -176,7 +178,7 @@ impl Ring {
         })
     }
 
-    /// Returns the range from the first to the last member. The ring is not one of zones.
+    /// Returns the range from the first to the last member.
     pub(crate) fn range<A: Address>(self, table: &Table<A>) -> Option<Range> {
         debug_assert_ne!(self.order, Order::Zones, "zones have no range of short ids");
         let short = |place| self.member(table, place).map(|(short, _)| short);
@@ -196,11 +198,11 @@ impl Ring {
         }
     }
 
-    /// Returns the live member nearest to a place, in `sixteenths` of the way, that `fits`. This node
-    /// itself is never one.
+    /// Returns the eligible live member nearest to a position, given in `sixteenths` of the segment. It never returns
+    /// this node.
     ///
-    /// Among zones it is one of this node's own, or else of another zone with each [`STEP`]. Each node enters a zone at
-    /// a place of its own, so that no member carries all that crosses.
+    /// In a segment of zones it prefers this node's own zone, and otherwise moves to the next zone with each [`STEP`].
+    /// Each node enters a zone at a different position, so that no member carries all cross-zone traffic.
     pub(crate) fn nearest<A: Address>(
         self,
         table: &Table<A>,
@@ -224,7 +226,7 @@ impl Ring {
         outwards.filter_map(|place| self.live_at(table, place)).find(fits)
     }
 
-    /// Returns the member at a place, if it is live, has topics, and is not this node.
+    /// Returns the member at an offset, if it is live, supports topics, and is not this node.
     fn live_at<A: Address>(self, table: &Table<A>, place: usize) -> Option<NodeId> {
         let (_, member) = self.member(table, place)?;
         (member.is_live_in(Group::Topics) && member.id != table.local().member.id)

@@ -11,7 +11,8 @@ use crate::transport::source::Source;
 use crate::wire::Reader;
 
 impl Topics {
-    /// Returns whether a signed node accepts a message. It checks no signature after a wrong one.
+    /// Returns whether a message is authentic. After one forgery, it rejects further copies and heads from the same
+    /// input without verifying them.
     pub(super) fn is_proven<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -30,7 +31,7 @@ impl Topics {
         }
     }
 
-    /// Returns whether a message is known, or signed by its origin.
+    /// Verifies a copy's signature. Duplicates and copies of unknown origins pass, because they are not stored.
     fn is_proven_copy<A: Address>(
         &mut self,
         base: &mut Membership<A>,

@@ -1,11 +1,11 @@
-//! Whom a node asks for missing messages.
+//! Chooses the member from which a node requests missing messages.
 //!
 //! A repair enters a zone once. Only the zone's [gateway] asks members of other zones, and all other nodes ask within
 //! their zone. Their requests also tell the gateway what to import.
 //!
-//! Messages soon expire, so nodes judge a gateway by their own progress. The second candidate bypasses it after two
-//! [rounds](crate::journal::Journal::stalled_rounds) of requests without any, and the third after four. The other nodes
-//! then take turns. A node also looks outside its zone if its neighbours have evicted a message.
+//! Messages expire soon, so a node detects a failing gateway by its own lack of progress. The second gateway candidate
+//! bypasses the gateway after two stalled [rounds](crate::journal::Journal::stalled_rounds), and the third after four.
+//! The other nodes then take turns. A node also asks outside its zone if its neighbours have evicted a message.
 
 use super::{Broadcast, find_origin};
 use crate::journal::message::{Asks, Have, OriginName};
@@ -16,13 +16,13 @@ use crate::membership::context::Context;
 use crate::membership::gateway;
 use crate::{Address, NodeId};
 
-/// A stalled node that is no candidate bypasses the gateway in one of this many rounds, so each has a turn before its
-/// messages expire.
+/// A stalled node that is not a candidate bypasses the gateway in one of this many rounds, so that every node has a
+/// turn before its messages expire.
 const BYPASS_ROUNDS: u64 = 8;
 
 impl Broadcast {
-    /// Returns the member that gets the next request. Every other one goes to the origin, which surely has its
-    /// messages, or to a candidate that imports them.
+    /// Chooses the target of the next request. Every second request goes to the origin, which is sure to have its
+    /// messages, or to a gateway candidate that imports them.
     pub(super) fn choose_source<A: Address>(
         &self,
         cx: &Context<'_, A>,
@@ -62,7 +62,7 @@ impl Broadcast {
 
     fn may_leave_zone<A: Address>(&self, cx: &Context<'_, A>, want: &Want<NodeId>) -> bool {
         let table = cx.table;
-        // After an outage, the other zones may still be marked as dead.
+        // This must not depend on `is_multi_zone`: after an outage, the other zones may still be marked as dead.
         if table.own_zone() == Zone::NONE {
             return true;
         }
@@ -77,8 +77,8 @@ impl Broadcast {
             || want.is_age_unconfirmed()
     }
 
-    /// Takes a neighbour's request as an announcement, if this node imports for it. Requests only move up the ranks, so
-    /// a false number cannot circulate.
+    /// Treats a neighbour's request as a have, if this node imports messages for that neighbour. Requests only move
+    /// towards the gateway, so a false number cannot loop.
     pub(super) fn import<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -97,7 +97,7 @@ impl Broadcast {
             let source = self.journal.wants.get(&last.origin).and_then(|want| want.source);
             self.on_have(cx, Have { origin: last.origin, high, count: 1, age: 0 }, from);
             if let Some(want) = self.journal.wants.get_mut(&last.origin) {
-                // The neighbour lacks what it has announced.
+                // The neighbour lacks these messages, so it must not become their source.
                 want.source = source;
             }
         }

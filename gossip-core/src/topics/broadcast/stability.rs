@@ -30,17 +30,16 @@ use crate::wire::kind::{HAVE, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId};
 
-/// Number of checks sent to a member until this node asks another one for its part.
+/// Number of unanswered checks after which a part is reassigned to another member.
 const MAX_TRIES: u8 = 3;
 
 /// The limit of the retry backoff while a member reports that it is still waiting.
 const MAX_BACKOFF: Backoff = Backoff::new(6);
 
-/// Number of probe intervals for which an origin waits for a member that is late. A dead one is noticed
-/// before.
+/// Number of probe intervals for which an origin waits for a late member. A dead member is detected sooner.
 const MAX_WAIT_INTERVALS: u32 = 5;
 
-/// Number of late members that an answer names, if they fit. The others are waited for again.
+/// Maximum number of late members in an answer. The next check waits for any others again.
 const MAX_LATE: usize = 64;
 
 /// A part of the ring that has to answer.
@@ -57,7 +56,7 @@ struct Branch {
 }
 
 impl Branch {
-    /// Returns whether the member neither answers nor says that it still waits.
+    /// Returns whether the member has neither answered nor recently reported that it is still waiting.
     fn is_silent(&self) -> bool {
         !self.has_answered && (self.backoff == Backoff::NONE || self.tries >= MAX_TRIES)
     }
@@ -72,12 +71,12 @@ pub(super) struct Check {
     range: Range,
     /// The member that waits for the answer, or `None` at the origin.
     parent: Option<NodeId>,
-    /// When the node answers in any case.
+    /// When the check times out or, once it is over, when its result is discarded.
     end: Instant,
     branches: SmallVec<[Branch; PARTS]>,
-    /// The members for which nobody waits.
+    /// The members that this check does not wait for.
     exempt: ShortIds,
-    /// Those that lacked something when they were waited for no longer.
+    /// The members that still lacked messages when their timeout expired.
     late: ShortIds,
     /// Whether this node has everything itself.
     has_all: bool,
@@ -85,7 +84,7 @@ pub(super) struct Check {
 }
 
 impl Check {
-    /// Asks all in a range, except for this node.
+    /// Creates a check of all other members in a range.
     fn new<A: Address>(
         cx: &Context<'_, A>,
         high: u64,
@@ -125,7 +124,6 @@ impl Check {
         !self.is_over
     }
 
-    /// Returns when to look at it again.
     fn next_timeout(&self) -> Instant {
         let open = self.branches.iter().filter(|branch| !branch.has_answered);
         open.map(|branch| branch.ask_at).fold(self.end, Instant::min)
@@ -145,7 +143,7 @@ impl Check {
         }
     }
 
-    /// Notes the late members. The answer stays for a while, for those that ask again.
+    /// Ends the check and records the late members. The result is cached for retransmitted checks.
     fn finish<A: Address>(&mut self, cx: &Context<'_, A>) {
         debug_assert!(self.is_open(), "a check finishes once");
         if !self.has_all {
@@ -153,7 +151,8 @@ impl Check {
         }
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
-            // The origin lists silent members apart: one that returns is behind, and would stay exempt for that.
+            // The origin tracks silent members separately. A returning member is always behind, so as a late member it
+            // would stay exempt.
             let is_listed_apart = self.parent.is_none() && branch.is_silent();
             if !branch.has_answered && !is_listed_apart {
                 self.note_late(cx.table.short(&branch.to));
@@ -176,7 +175,7 @@ impl Check {
             if branch.has_answered || branch.ask_at > cx.now {
                 continue;
             }
-            // A late member is asked once, so that it can say that it has caught up.
+            // An exempt member is asked once, so that it can report that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_exempt = branch.tries > 0 && self.exempt.contains(&asked);
             let is_skipped = is_exempt || (branch.tries > 0 && silent.contains(&branch.to));
@@ -202,7 +201,7 @@ impl Check {
         }
     }
 
-    /// Returns the member that is asked next for a part, if there is any: another one if the last is silent.
+    /// Returns the member to ask next for a part, replacing a delegate that is silent or no longer live.
     fn next_delegate<A: Address>(&self, cx: &Context<'_, A>, branch: &Branch) -> Option<NodeId> {
         if cx.table.is_live_in(&branch.to, Group::Topics) && branch.tries < MAX_TRIES {
             return Some(branch.to);
@@ -212,7 +211,7 @@ impl Check {
     }
 }
 
-/// The stability checks of all origins, the last one of each.
+/// The latest stability check of each origin.
 pub(super) type Checks = Deadlines<OriginName, Check>;
 
 impl Broadcast {
@@ -235,7 +234,6 @@ impl Broadcast {
         }
     }
 
-    /// Handles a stability check from a member.
     pub(crate) fn on_stability_check<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -263,7 +261,7 @@ impl Broadcast {
         self.advance_check(cx, origin);
     }
 
-    /// Handles the answer of a member, which may be that it still waits.
+    /// Handles a member's final answer, or its report that it is still waiting.
     pub(crate) fn on_stability_answer<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -281,7 +279,7 @@ impl Broadcast {
         let asked = check.branches.iter_mut().find(|branch| branch.to == from);
         let Some(branch) = asked else { return };
         if branch.has_answered && !answer.is_waiting && answer.late.iter().next().is_none() {
-            // It has caught up after all.
+            // A member that was skipped has caught up after all.
             let caught_up = cx.table.short(&from);
             check.late.retain(|late| *late != caught_up);
         }
@@ -302,7 +300,6 @@ impl Broadcast {
         self.advance_check(cx, origin);
     }
 
-    /// Advances the stability checks that are due.
     pub(super) fn advance_due_checks<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((origin, check)) = self.checks.pop(cx.now) {
             if !check.is_over {
@@ -313,7 +310,7 @@ impl Broadcast {
         self.start_check(cx);
     }
 
-    /// Advances a stability check if this node now has all that it asks for, after a message of the origin arrived.
+    /// Advances an origin's stability check if this node now has all the messages that it covers.
     pub(super) fn advance_check_if_caught_up<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -376,7 +373,7 @@ impl Broadcast {
         let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
         let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
         write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
-        // The answers of the part have to come back in time.
+        // Shorten the timeout at each hop, so that the answer returns before this node's deadline.
         let end = check.end.saturating_sub(timeout::for_any_member(cx));
         let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
         let exempt = id_bytes(&check.exempt, writer);
@@ -398,7 +395,7 @@ impl Broadcast {
     }
 }
 
-/// Returns short ids for the wire: as many as fit behind the rest of a stability check or its answer.
+/// Encodes as many short ids as fit after the other fields of a stability check or answer.
 fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<[u8; 16]> {
     const OVERHEAD: usize = 48;
     let fitting = ids.iter().take(writer.room().saturating_sub(OVERHEAD) / 4);
@@ -410,7 +407,7 @@ fn max_wait<A>(cx: &Context<'_, A>) -> Duration {
     cx.config.detector.probe_interval * MAX_WAIT_INTERVALS
 }
 
-/// Returns the member that answers for a part of the ring: one that `fits` if there is any.
+/// Chooses the member that answers for a part of the ring, preferring an eligible one.
 fn delegate<A: Address>(
     cx: &Context<'_, A>,
     part: Ring,

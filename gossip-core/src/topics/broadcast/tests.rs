@@ -1,4 +1,4 @@
-//! Tests of broadcasts alone. They compare whole lists of messages.
+//! Unit tests of broadcast, and their fixture.
 
 mod age;
 mod delegate;
@@ -22,7 +22,7 @@ use crate::transport::draft::{BroadcastDraft, Draft};
 const NEWS: Topic = Topic(7);
 const OTHER: Topic = Topic(9);
 
-/// Time for which messages wait for those before them.
+/// How long a message waits for its predecessors.
 const HOLD: Duration = Duration::from_secs(2);
 
 /// The node under test, which is node 0 and knows nodes 1 to `peers`.
@@ -64,7 +64,7 @@ impl Bench {
         OriginName { short, generation_tag: self.world.table.target_tag(&id(origin), incarnation) }
     }
 
-    /// Returns a copy from member 1 of its message with a number, which is its payload too.
+    /// Returns a copy of a message from member 1, whose payload is its sequence number.
     fn copy(&self, sequence: u64) -> MessageCopy<'static> {
         const PAYLOADS: [&[u8]; 8] = [b"0", b"1", b"2", b"3", b"4", b"5", b"6", b"7"];
         MessageCopy {
@@ -95,7 +95,6 @@ impl Bench {
         self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
     }
 
-    /// Takes a have from a member.
     fn take_have(&mut self, member: u32, have: Have) -> Outcome {
         let (outcome, request) = self.broadcast.on_have(&mut self.world.cx(), have, id(member));
         self.send(member, request);
@@ -108,7 +107,7 @@ impl Bench {
         }
     }
 
-    /// Takes a head of member 1 from a member: its last number and an old one, each with its age in milliseconds.
+    /// Receives member 1's head from `member`. `last` and `old` are sequence numbers with ages in milliseconds.
     fn take_head(&mut self, member: u32, last: (u64, u64), old: (u64, u64)) {
         let author = author(&self.world.table, self.name(1)).unwrap();
         self.take_head_of(member, author.to_ref(), last, old);
@@ -130,7 +129,7 @@ impl Bench {
         self.send(member, request);
     }
 
-    /// Takes the requests that the node sends: the member asked, and the holes.
+    /// Drains the sent requests, and returns the target and the holes of each.
     fn requests(&mut self) -> Vec<(NodeId, Vec<(u64, u64)>)> {
         let request = |(to, draft)| match draft {
             BroadcastDraft::Journal(JournalDraft::Request { spans, .. }) => {
@@ -146,14 +145,14 @@ impl Bench {
         self.broadcast.publisher.numbering.last
     }
 
-    /// Lets a member claim the minor version 1.
+    /// Downgrades a member to minor version 1.
     fn downgrade(&mut self, member: u32) {
         let claim = crate::member::Claim { versions: [0, 1], ..claim(member, 1) };
         let now = self.world.now;
         self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
     }
 
-    /// Takes the messages that the node sends.
+    /// Drains the sent messages.
     fn sent(&mut self) -> Vec<(NodeId, BroadcastDraft)> {
         let sent = |effect| match effect {
             Effect::Send { to, draft: Draft::Broadcast(draft) } => Some((to, draft)),
@@ -162,7 +161,7 @@ impl Bench {
         self.world.effects().into_iter().filter_map(sent).collect()
     }
 
-    /// Takes a copy. Returns the messages that the node sends.
+    /// Receives a copy, and returns the messages that the node sends in response.
     fn after(&mut self, copy: MessageCopy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
         assert_eq!(self.take(copy), Outcome::Accepted);
         self.sent()
@@ -176,7 +175,7 @@ impl Bench {
         self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
     }
 
-    /// Takes copies. Returns what the node reports of member 1 on the topic.
+    /// Receives copies, and returns the resulting deliveries and gaps on the subscribed topic.
     fn reports<'a>(&mut self, copies: impl IntoIterator<Item = MessageCopy<'a>>) -> Vec<Report> {
         copies.into_iter().for_each(|copy| assert_eq!(self.take(copy), Outcome::Accepted));
         self.take_reports()
@@ -195,7 +194,7 @@ impl Bench {
         self.world.reported().into_iter().filter_map(report).collect()
     }
 
-    /// Lets time pass. All timeouts are on time.
+    /// Advances the clock, and fires each timer at its deadline.
     fn pass(&mut self, time: Duration) {
         let end = self.world.now + time;
         while let Some(at) = self.broadcast.next_timeout().filter(|at| *at <= end) {

@@ -15,14 +15,14 @@ use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
 use crate::{Address, CommandError, Event, Instant, NodeId};
 
-/// Longest time for which a node delays an answer, whatever the requester says.
+/// Maximum delay of a response, regardless of the spread that the requester asks for.
 const MAX_SPREAD: Duration = Duration::from_secs(5);
 
 /// Time for the driver to drain a full event queue.
 const EVENT_RETRY_INTERVAL: Duration = Duration::from_millis(1);
 
 impl Queries {
-    /// Handles a question of a member, or of this node itself. Returns whether the requester need not send it again.
+    /// Handles a query from any member, including this node. Returns whether the requester can stop retransmitting it.
     pub(crate) fn on_question<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -68,7 +68,7 @@ impl Queries {
             refuse(cx, &incoming);
             return false;
         }
-        // The waiting questions go first, and an earlier copy of this one may be among them.
+        // Queued queries go first, and may include an earlier copy of this one.
         self.serve_waiting(cx);
         if self.asked.contains(cx.now, &key) {
             return true;
@@ -83,7 +83,7 @@ impl Queries {
         has_room
     }
 
-    /// Delivers the waiting questions for which there is room.
+    /// Delivers the waiting queries for which there is room.
     pub(super) fn serve_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.asked.expire(cx.now);
         while cx.has_event_headroom() {
@@ -113,12 +113,12 @@ impl Queries {
             let payload = payload.unwrap_or_default();
             cx.emit(Event::Query(QueryEvent::Asked { question, topic, from, payload }));
         } else {
-            // Nobody here answers on this topic.
+            // The application does not accept queries on this topic.
             let _ = self.answer(cx, question, None);
         }
     }
 
-    /// Sends an answer, or declines.
+    /// Sends a response, or declines if `answer` is `None`.
     pub(crate) fn answer<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -143,7 +143,7 @@ impl Queries {
         Ok(())
     }
 
-    /// Sends an answer to the requester: over a stream if it is too large for a datagram.
+    /// Sends a stored response, over a stream if it is too large for a datagram.
     pub(super) fn send_answer<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -165,12 +165,12 @@ impl Queries {
         }
     }
 
-    /// Returns whether the requester of a question waits for the answer of this node.
+    /// Returns whether the requester still waits for this node's response.
     pub(crate) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
         self.asked.is_open(now, question)
     }
 
-    /// Returns the answer to a question, `None` in it if this node declined.
+    /// Returns the stored response to a query, or `Some(None)` if this node declined.
     pub(crate) fn kept_answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
         self.asked.answer(question)
     }

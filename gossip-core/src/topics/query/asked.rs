@@ -1,4 +1,7 @@
 //! The queries that this node has received, and the responses that it keeps for retries.
+//!
+//! A query is [`Waiting`] until [`Load`] admits it. It then has an [`Entry`], which is open until the application
+//! responds. Once the query is acknowledged, cancelled or evicted, only its id remains in [`Finished`].
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -17,42 +20,40 @@ use crate::{CommandError, Instant, NodeId, Topic};
 /// Number of calls that a member can have open.
 const SLOTS: usize = 128;
 
-/// Bytes of all answers to queries, and of all answers to calls, that a node keeps in case they get lost. Those that
-/// fit into a datagram always have space, and the last one may exceed it.
+/// The byte limits of the response caches for queries and for calls. Responses that fit into a datagram are always
+/// cached, and the last response may exceed the limit.
 const MAX_QUERY_BYTES: usize = 4 << 20;
 const MAX_CALL_BYTES: usize = 16 << 20;
 
-/// Further bytes for the members whose answers take at most 1/64 of the limit, which stalled requesters must not block.
+/// Extra bytes for members whose responses use at most 1/64 of the limit, so that stalled requesters cannot block them.
 const RESERVED_BYTES: usize = 4 << 20;
 
-/// Time after which an answer counts as delivered, and may be evicted to free space.
+/// Time after which a response counts as delivered, and may be evicted to free space.
 const ANSWER_RETENTION: Duration = Duration::from_secs(300);
 
-/// Time for which a question is remembered after its end. A delayed or retransmitted copy must not count as a new
-/// question.
+/// How long a query is remembered after its deadline, so that a delayed or retransmitted copy does not count as new.
 const QUESTION_RETENTION: Duration = Duration::from_secs(60);
 
-/// The state of a question.
 #[derive(Clone, Debug)]
 enum State {
-    /// The application has it, with a payload of this length.
+    /// The application has yet to respond. The value is the length of the query's payload.
     Open(usize),
-    /// The answer, in case it gets lost.
+    /// The response, cached for retransmission.
     Answered(Box<[u8]>),
-    /// This node has no answer, or none any more: it declined, the query is over, or others needed the space.
+    /// There is no response: this node declined, the query was abandoned, or the response was evicted.
     Closed,
 }
 
-/// A question.
+/// An admitted query.
 #[derive(Clone, Debug)]
 struct Entry {
     state: State,
-    /// When this node may send its answer, or has sent it or closed the question.
+    /// When the response may be sent. Afterwards, when it was sent or the query was closed.
     due: Instant,
-    /// When the requester no longer waits.
+    /// The requester's deadline.
     end: Instant,
     topic: Topic,
-    /// The slot, if the question is a call.
+    /// The slot, if the query is a call.
     slot: Option<u8>,
 }
 
@@ -61,7 +62,7 @@ impl Entry {
         matches!(self.state, State::Open(_)) && now < self.end
     }
 
-    /// Returns whether the entry must stay: the question is open, or a caller may still lack the answer.
+    /// Returns whether the entry must stay: the query is open, or a caller may still lack the response.
     fn is_needed(&self, now: Instant) -> bool {
         now < self.end && (self.slot.is_some() || self.is_open(now))
     }
@@ -76,7 +77,7 @@ impl Entry {
         }
     }
 
-    /// Returns the bytes of the answer.
+    /// Returns the length of the cached response.
     fn len(&self) -> usize {
         match &self.state {
             State::Answered(answer) => answer.len(),
@@ -85,11 +86,11 @@ impl Entry {
     }
 }
 
-/// All questions of requesters that wait, or did until a moment ago.
+/// The incoming queries that are in progress or have recently ended.
 #[derive(Clone, Debug)]
 pub(super) struct Questions {
     all: Deadlines<QuestionId, Entry>,
-    /// Number of entries that are not [needed](Entry::is_needed), and are kept in case their requesters retry.
+    /// Maximum number of entries that are not [needed](Entry::is_needed), but cached in case their requesters retry.
     max_cached: usize,
     load: Load,
     pub(super) waiting: Waiting,
@@ -98,11 +99,11 @@ pub(super) struct Questions {
     finished_queries: Finished,
 }
 
-/// The outcome of a question that arrived.
+/// The outcome of a query that arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
     New,
-    /// This node knows it. Its answer has perhaps left, and was lost.
+    /// The query is a retransmission. If it was `answered`, the response was probably lost.
     Known {
         answered: bool,
     },
@@ -127,8 +128,7 @@ impl Questions {
         crate::time::earliest([self.all.next(), self.waiting.next_timeout(), room_at])
     }
 
-    /// Looks up a question that has arrived. A zero timeout says that the query is over, perhaps before the question
-    /// itself arrives.
+    /// Classifies an incoming query. A zero timeout is a cancellation, which may overtake the query itself.
     pub(super) fn on_question(
         &mut self,
         now: Instant,
@@ -148,7 +148,7 @@ impl Questions {
         };
         let answered = !matches!(entry.state, State::Open(_)) && entry.due <= now;
         if answered && entry.len() <= MAX_SMALL {
-            // The answer was lost, so it should be the last to be evicted.
+            // The response was lost, so it should be the last to be evicted.
             entry.due = now;
         }
         entry.end = now + Duration::from_millis(question.timeout.into());
@@ -156,7 +156,7 @@ impl Questions {
         Outcome::Known { answered }
     }
 
-    /// Keeps an entry until its answer is due, or else until it may be forgotten.
+    /// Stores an entry, with a timer for its delayed response or else for its expiry.
     fn keep(&mut self, now: Instant, question: QuestionId, entry: Entry) {
         self.load.set(question, entry.topic, entry.usage(), entry.end);
         let is_delayed = !matches!(entry.state, State::Open(_)) && now < entry.due;
@@ -164,12 +164,12 @@ impl Questions {
         self.all.set(question, timer, entry);
     }
 
-    /// Remembers of a question only that it is over: the requester has the answer, or waits no longer.
+    /// Marks a query as finished, because the requester has the response or has stopped waiting.
     pub(super) fn finish(&mut self, now: Instant, question: QuestionId) {
         self.retire(now, question, now + QUESTION_RETENTION);
     }
 
-    /// Keeps only the id of a question, until `expiry`.
+    /// Keeps only the id of a query, until `expiry`.
     fn retire(&mut self, now: Instant, question: QuestionId, expiry: Instant) {
         self.load.remove(question);
         let is_query = match self.all.remove(&question) {
@@ -180,15 +180,15 @@ impl Questions {
         finished.insert(now, question, expiry);
     }
 
-    /// Drops an entry whose requester may still retry: it lacks the answer, or was marked as dead in error.
+    /// Drops an entry whose requester may still retry: it lacks the response, or was marked as dead in error.
     fn evict(&mut self, now: Instant, question: QuestionId) {
         if let Some((deadline, entry)) = self.all.entry(&question) {
             self.retire(now, question, deadline.max(entry.end + QUESTION_RETENTION));
         }
     }
 
-    /// Handles the end of a requester. If it was declared dead in error, its next question says that it waits. An
-    /// open call is declined then, because the application may have dropped it meanwhile.
+    /// Ends the queries of a requester that has died or left. If that was a false positive, a retry reopens the query.
+    /// A retried call is declined instead, because the application may have dropped it meanwhile.
     pub(super) fn on_gone(&mut self, now: Instant, asker: NodeId) {
         self.waiting.retain(|flow| flow.from == asker, |_| false);
         for (question, entry) in self.all.iter_mut() {
@@ -202,7 +202,8 @@ impl Questions {
         }
     }
 
-    /// Finishes the previous call in a slot. An open call stays: the new one may be an earlier one that was delayed.
+    /// Finishes the previous call in a slot. An open call stays, because the incoming call may be an older, delayed
+    /// one.
     fn acknowledge(&mut self, now: Instant, from: NodeId, slot: u8) {
         let acked = self.earliest_by(|id, entry| {
             (entry.slot == Some(slot) && id.from == from && !entry.is_open(now))
@@ -213,8 +214,8 @@ impl Questions {
         }
     }
 
-    /// Closes a question of a member that cannot have another one open: it has given one up, and the cancellation got
-    /// lost.
+    /// Closes one query of a member that is at its limit. To send another, the member must have abandoned one, whose
+    /// cancellation was lost.
     fn close_abandoned(&mut self, now: Instant, flow: Flow) {
         let member = self.load.of_member(flow.from);
         let is_full = if flow.is_call {
@@ -231,7 +232,7 @@ impl Questions {
         }
     }
 
-    /// Returns whether a new question can be admitted.
+    /// Returns whether a new query can be admitted.
     pub(super) fn make_room(&mut self, now: Instant, flow: Flow) -> bool {
         self.close_abandoned(now, flow);
         self.load.has_room(flow)
@@ -242,7 +243,7 @@ impl Questions {
         self.load.expire(now);
     }
 
-    /// Takes the next waiting question that can be admitted.
+    /// Takes the next waiting query that can be admitted.
     pub(super) fn pop_waiting(&mut self, now: Instant) -> Option<Incoming> {
         if !self.load.may_have_room {
             return None;
@@ -252,7 +253,7 @@ impl Questions {
         next.inspect(|question| self.close_abandoned(now, question.flow))
     }
 
-    /// Opens a question for which there is room.
+    /// Opens a query for which there is room.
     pub(super) fn admit(&mut self, now: Instant, question: &Incoming) {
         let &Incoming { id, flow, slot, due, end, .. } = question;
         debug_assert!(self.all.get(&id).is_none(), "an admitted query has no earlier entry");
@@ -267,7 +268,7 @@ impl Questions {
         self.keep(now, id, Entry { state, due: due.max(now), end, topic: flow.topic, slot });
     }
 
-    /// Returns the question for which `time` is the earliest, of those that have one.
+    /// Returns the query with the earliest `time`, skipping entries for which it returns `None`.
     fn earliest_by(
         &self,
         time: impl Fn(&QuestionId, &Entry) -> Option<Instant>,
@@ -277,7 +278,7 @@ impl Questions {
         times.min().map(|(_, id)| id)
     }
 
-    /// Keeps no answer to a question, and takes none any more.
+    /// Discards a query's response, and accepts no further one.
     fn close(&mut self, now: Instant, question: &QuestionId) {
         if let Some(entry) = self.all.get_mut(question) {
             entry.state = State::Closed;
@@ -286,7 +287,7 @@ impl Questions {
         }
     }
 
-    /// Keeps an answer, or that this node declines. Returns whether it may leave now.
+    /// Stores a response, or a decline if `answer` is `None`. Returns whether it may be sent now.
     pub(super) fn store_answer(
         &mut self,
         now: Instant,
@@ -309,6 +310,7 @@ impl Questions {
         Ok(may_send)
     }
 
+    /// Evicts stale responses until one of `len` bytes fits into the cache.
     fn make_room_for_answer(
         &mut self,
         now: Instant,
@@ -350,7 +352,7 @@ impl Questions {
         }
     }
 
-    /// Returns whether the requester of a question waits for the answer of this node.
+    /// Returns whether the requester still waits for this node's response.
     pub(super) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
         self.all.get(question).is_some_and(|entry| entry.is_open(now))
     }
@@ -365,7 +367,7 @@ impl Questions {
         self.finished_calls.contains(now, question) || self.finished_queries.contains(now, question)
     }
 
-    /// Returns whether a question has been admitted or cancelled.
+    /// Returns whether a query has been admitted or cancelled.
     pub(super) fn contains(&self, now: Instant, question: &QuestionId) -> bool {
         self.all.get(question).is_some() || self.is_finished(now, question)
     }
@@ -379,12 +381,12 @@ impl Questions {
         self.all.get(question).is_some_and(|entry| entry.slot.is_some())
     }
 
-    /// Returns whether a caller may still lack its answer.
+    /// Returns whether a caller may still lack its response.
     pub(super) fn has_open_calls(&self, now: Instant) -> bool {
         self.all.values().any(|entry| entry.slot.is_some() && entry.is_needed(now))
     }
 
-    /// Returns the answer to a question, `None` in it if this node declined.
+    /// Returns the stored response to a query, or `Some(None)` if this node declined.
     pub(super) fn answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
         match &self.all.get(question)?.state {
             State::Open(_) => None,
@@ -393,7 +395,7 @@ impl Questions {
         }
     }
 
-    /// Returns the next question whose answer is due, and forgets those that have been over for long enough.
+    /// Returns the next query whose delayed response is due, and drops expired entries.
     pub(super) fn pop_due(&mut self, now: Instant) -> Option<QuestionId> {
         loop {
             let (question, entry) = self.all.pop(now)?;

@@ -23,13 +23,13 @@ use crate::transport::draft::QueryDraft;
 use crate::transport::requests::{MAX_BYTES_PER_MEMBER, Requests};
 use crate::{Address, Bottleneck, CommandError, Config, Instant, NodeId};
 
-/// Number of open calls on one topic of one member. A slow topic leaves slots to the others.
+/// Maximum number of open calls per member and topic, so that a slow topic leaves slots for other topics.
 const MAX_CALLS_PER_TOPIC: usize = 32;
 
-/// Bytes of open calls on one topic of a member from which on a further large one waits.
+/// Bytes of open calls per member and topic at which further large calls must wait.
 const MAX_BYTES_PER_TOPIC: usize = 4 << 20;
 
-/// An answer that has arrived, while its callee does not know that.
+/// A received response that this node has yet to acknowledge.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingAck {
     pub(super) due: Instant,
@@ -38,13 +38,13 @@ pub(super) struct PendingAck {
     pub(super) id: u32,
 }
 
-/// Returns the largest payload of a call, and of its answer if that travels over a stream.
+/// Returns the largest payload of a call, and of its response if that travels over a stream.
 pub(crate) fn max_call(config: &Config) -> usize {
     if config.requests.enabled { config.requests.max_frame } else { max_question(config) }
 }
 
 impl Queries {
-    /// Calls a member. `times` are the timeouts of the call and of a single answer.
+    /// Calls a member. `times` are the timeouts of the call and of a single response.
     pub(crate) fn call<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -66,7 +66,7 @@ impl Queries {
             .free_slot((cx.config, &cx.transport.requests), (to, topic), payload.len())
             .or(Err(CommandError::Busy))?;
         self.acks.retain(|ack| (ack.to, ack.slot) != (to, slot));
-        // This node hands a question to itself once, and needs no copy for retries.
+        // A call to this node itself is never retried, so its payload need not be stored.
         let is_local = to == cx.table.local().member.id;
         let plan = Plan {
             topic,
@@ -85,7 +85,7 @@ impl Queries {
         Ok(self.open(cx, vec![to], plan, payload))
     }
 
-    /// Returns the lowest slot that no open call to a member has, or what a call of `len` bytes has to wait for.
+    /// Returns the lowest free slot for a call of `len` bytes, or the limit that blocks the call.
     pub(crate) fn free_slot(
         &self,
         (config, requests): (&Config, &Requests),
@@ -132,10 +132,11 @@ impl Queries {
         Ok(slots.trailing_ones() as u8)
     }
 
-    /// Acknowledges the answers whose slots have stayed idle.
+    /// Acknowledges the responses whose slots have stayed idle.
     pub(super) fn send_acks<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.acks.retain(|&PendingAck { due, to, id, .. }| {
             if due <= cx.now {
+                // The call has finished, so this draft is encoded as a cancellation.
                 cx.send(to, QueryDraft::Question { id });
             }
             due > cx.now

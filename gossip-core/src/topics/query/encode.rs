@@ -1,4 +1,4 @@
-//! The messages of queries that wait to be sent.
+//! Encoding of query drafts.
 
 use super::Queries;
 use super::message::Answer;
@@ -8,7 +8,7 @@ use crate::wire::Writer;
 use crate::wire::kind::{ANSWER, QUESTION};
 
 impl Queries {
-    /// Writes a draft, except an answer to a question that this node has forgotten.
+    /// Encodes a draft. A response that is no longer stored is skipped.
     pub(crate) fn write(&self, now: Instant, draft: &QueryDraft, writer: &mut Writer<'_>) {
         match draft {
             QueryDraft::Question { id } => {

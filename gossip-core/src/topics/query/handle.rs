@@ -11,7 +11,7 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, NodeId, Order, Topic};
 
 impl Topics {
-    /// Publishes the questions for all members, and handles those that are waiting or that others have published.
+    /// Delivers queued queries, publishes this node's broadcast queries, and handles those of other members.
     pub(crate) fn exchange_questions<A: Address>(&mut self, base: &mut Membership<A>) {
         self.queries.serve_waiting(&mut base.cx());
         while !self.queries.unpublished.is_empty() {
@@ -23,15 +23,15 @@ impl Topics {
         }
     }
 
-    /// Publishes a question, or that a query is over.
+    /// Broadcasts a query, or its cancellation if it has ended.
     fn publish_question<A: Address>(&mut self, base: &mut Membership<A>, id: u32) {
         let question = self.queries.question(base.state.now, id);
         let is_over = question.timeout == 0;
         let Ok(question) = postcard::to_extend(&question, Vec::new()) else { return };
         let cx = &mut base.cx();
         let published = self.broadcast.publish(cx, Topic::QUERIES, &question, Order::None);
-        // If a question cannot leave now, the members are asked one by one later, as if it got lost. A cancellation is
-        // sent only once.
+        // If the send buffer refuses a query, retries reach the members by unicast. A cancellation has no retries, so
+        // it falls back to unicast immediately.
         if published.is_err() && is_over {
             for slot in cx.table.peers(Group::Topics) {
                 cx.send(slot.member.id, QueryDraft::Question { id });
@@ -39,8 +39,8 @@ impl Topics {
         }
     }
 
-    /// Handles a question that came as a message to all members, perhaps long after it was asked. This node
-    /// asks itself in another way.
+    /// Handles a broadcast query that is `age` milliseconds old. This node's own queries are ignored, because they were
+    /// delivered locally.
     fn on_broadcast_question<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -57,8 +57,8 @@ impl Topics {
         }
     }
 
-    /// Handles a question or an answer, whatever address it comes from: a host may send from another one than it
-    /// claims. An answer counts by the number of its question, and this node answers to the claimed address.
+    /// Handles a query or a response from any source address, because a host may not send from its advertised address.
+    /// This is safe because a response must match a query id, and goes only to the advertised address.
     pub(crate) fn on_query_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,

@@ -1,4 +1,4 @@
-//! Admission control: what the incoming queries and calls occupy, and whether another one fits.
+//! Admission control: tracks the resources of incoming queries and calls per node, topic and member.
 
 use crate::events::query::QuestionId;
 use crate::util::deadline::Deadlines;
@@ -37,7 +37,7 @@ enum Scope {
     Member(NodeId),
 }
 
-/// What one query occupies, or all of a scope.
+/// The resources that one query uses, or the total of a scope.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Usage {
     pub(super) open_queries: usize,
@@ -76,7 +76,7 @@ impl Load {
         self.questions.next()
     }
 
-    /// Sets what a query occupies until `end`.
+    /// Sets a query's usage, which expires at its deadline.
     pub(super) fn set(&mut self, id: QuestionId, topic: Topic, usage: Usage, end: Instant) {
         if self.questions.get(&id) != Some(&(topic, usage)) {
             self.remove(id);

@@ -1,4 +1,4 @@
-//! The messages of queries.
+//! The wire format of queries ([`Question`]) and responses ([`Answer`]).
 
 use core::time::Duration;
 
@@ -8,7 +8,6 @@ use crate::journal::topic::Topic;
 use crate::wire::kind::{ANSWER, QUESTION};
 use crate::wire::{ReadError, take};
 
-/// A message of queries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum QueryMessage<'a> {
     Question(Question<'a>),
@@ -25,36 +24,36 @@ impl<'a> QueryMessage<'a> {
     }
 }
 
-/// A question. Each receiver answers or declines.
+/// A query. Each receiver responds or declines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Question<'a> {
-    /// A random number that the answer repeats.
+    /// A random number that the response echoes.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) id: u32,
     pub(crate) topic: Topic,
-    /// Milliseconds over which the receivers spread their answers.
+    /// Milliseconds over which the receivers spread their responses.
     pub(crate) spread: u32,
-    /// Milliseconds until the requester no longer waits. Zero cancels an earlier question.
+    /// The remaining timeout in milliseconds. Zero cancels an earlier query.
     pub(crate) timeout: u32,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) payload: &'a [u8],
-    /// Left out unless the question is a call. Nodes that do not know the field take a call for a query.
+    /// Omitted unless this is a call. Older nodes ignore the field, and treat a call as a plain query.
     #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub(crate) call: Option<Call>,
 }
 
-/// What a call says beyond its question.
+/// The fields that a call adds to a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Call {
-    /// The receiver, as in a ping. Its next generation must not take a retransmission for a new call.
+    /// The receiver's generation, as in a ping. After a restart, it must not mistake a retransmission for a new call.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) target_tag: u32,
-    /// The caller has the answers to all its earlier calls in this slot, or waits for them no longer.
+    /// Reusing a slot acknowledges or abandons all of the caller's earlier calls in it.
     pub(crate) slot: u8,
 }
 
 impl<'a> Question<'a> {
-    /// Bytes of the longest question, besides its payload and [`Call`].
+    /// Maximum encoded size, excluding the payload and [`Call`].
     pub(crate) const OVERHEAD: usize = 4 + 4 + 5 + 5 + 3;
 
     pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
@@ -68,26 +67,26 @@ impl<'a> Question<'a> {
         Ok(Self { call, ..question })
     }
 
-    /// Returns the question that cancels another one. On its topic no application answers, also where it is taken for a
-    /// new question.
+    /// Returns the cancellation of a query. It uses a reserved topic, so it reaches no application even on an older
+    /// node that treats it as a new query.
     pub(crate) const fn cancellation(id: u32) -> Self {
         Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[], call: None }
     }
 }
 
-/// The answer to a question.
+/// The response to a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Answer<'a> {
     #[serde(with = "postcard::fixint::le")]
     pub(crate) id: u32,
-    /// Whether the sender has no answer.
+    /// Whether the sender has no response.
     pub(crate) declined: bool,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) payload: &'a [u8],
 }
 
 impl Answer<'_> {
-    /// Bytes of the longest answer, besides its payload.
+    /// Maximum encoded size, excluding the payload.
     pub(crate) const OVERHEAD: usize = 4 + 1 + 3;
 
     /// Returns the payload that marks a declined answer as a refusal. Older nodes ignore it.

@@ -7,6 +7,9 @@
 //!
 //! The sender retries silent members at growing intervals. A query finishes as soon as every target has responded,
 //! declined, left or died. If the sender leaves or dies, its targets close its queries until a retry arrives.
+//!
+//! The requesting side is in this file, [`open`] and [`call`]. The responding side is in [`answer`], which keeps its
+//! state in [`asked`].
 
 mod answer;
 mod asked;
@@ -41,22 +44,22 @@ use crate::util::rng::Rng;
 use crate::wire::max_body;
 use crate::{Address, CommandError, Config, Event, Instant, NodeId, time};
 
-/// Number of members up to which each gets a question of its own.
+/// Number of targets up to which a query is always sent by unicast, and responses are not spread.
 const MAX_UNICAST_TARGETS: usize = 64;
 
-/// Spread for each member that is asked, at which a socket buffer of the usual size takes the answers.
+/// Spread per target, at which the responses do not overflow a typical socket buffer.
 const SPREAD_PER_MEMBER: Duration = Duration::from_micros(20);
 
-/// Longest time until the end of a query: 49 days, the milliseconds that a question has space for.
+/// The longest timeout that the wire format can express: 49 days.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
-/// Number of the application's open queries, without the calls.
+/// Maximum number of the application's open queries, excluding calls.
 const MAX_QUERIES: usize = 64;
 
 /// Number of open lease queries. It suffices to renew all leases of a node with the smallest datagrams.
 const MAX_LEASE_QUERIES: usize = 1_024;
 
-/// Largest answer to a query that is no call.
+/// Maximum size of a response, except to a call.
 const MAX_ANSWER: usize = 64 << 10;
 
 /// The members to which a query is sent.
@@ -71,20 +74,20 @@ pub enum Targets {
     Members(Vec<NodeId>),
 }
 
-/// The queries and questions of one node.
+/// The outgoing and incoming queries of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Queries {
     rng: Rng,
     open: Vec<OpenQuery>,
     acks: Vec<PendingAck>,
     asked: Questions,
-    /// The topics on which the application answers.
+    /// The topics on which the application accepts queries, sorted.
     topics: Vec<Topic>,
-    /// The queries whose question or end has to be published to all members.
+    /// The ids of the queries and cancellations that are waiting to be broadcast.
     pub(crate) unpublished: Vec<u32>,
 }
 
-/// Returns the largest payload of a question.
+/// Returns the largest payload of a query.
 ///
 /// Applications rely on this limit, so it does not follow the overhead of a broadcast. A query to all members that
 /// exceeds one copy travels in fragments.
@@ -93,7 +96,7 @@ pub(crate) fn max_question(config: &Config) -> usize {
     max_body(config.datagram_budget) - RESERVED - Question::OVERHEAD
 }
 
-/// Returns the largest answer that fits into a datagram.
+/// Returns the largest response that fits into a datagram.
 pub(crate) fn max_datagram_answer(config: &Config) -> usize {
     max_body(config.datagram_budget) - Answer::OVERHEAD
 }
@@ -122,7 +125,7 @@ impl Queries {
         }
     }
 
-    /// Asks members. `times` are the timeouts of the whole query and of a single answer.
+    /// Starts a query. `times` are the timeouts of the whole query and of a single response.
     pub(crate) fn ask<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -165,7 +168,7 @@ impl Queries {
         Ok(self.open(cx, members, plan, payload))
     }
 
-    /// Begins a query of distinct live members. `payload` is what this node asks itself.
+    /// Starts a query to distinct live members. `payload` is delivered locally if this node is among them.
     fn open<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -214,6 +217,7 @@ impl Queries {
                     .map(|slot| slot.member.id)
                     .collect();
                 let count = members.len().min(*count);
+                // A partial Fisher-Yates shuffle.
                 for index in 0..count {
                     let other = index + self.rng.below(members.len() - index);
                     members.swap(index, other);
@@ -222,7 +226,7 @@ impl Queries {
                 members
             }
             Targets::Members(members) => {
-                // A heap sorts with far less code, which counts on a microcontroller.
+                // Heapsort needs far less flash than `sort`.
                 let live: BinaryHeap<_> = members.iter().copied().filter(is_live).collect();
                 let mut members = live.into_sorted_vec();
                 members.dedup();
@@ -231,24 +235,23 @@ impl Queries {
         }
     }
 
-    /// Ends a query before its time, and tells the members that have not answered.
+    /// Cancels a query, and notifies the members that have not responded.
     pub(crate) fn cancel<A: Address>(&mut self, cx: &mut Context<'_, A>, id: QueryId) {
         let Some(index) = self.open.iter().position(|open| open.id == id.0) else { return };
         self.unpublished.extend(self.open.remove(index).send_cancellation(cx));
         self.on_question(cx, cx.table.local().member.id, Question::cancellation(id.0));
     }
 
-    /// Returns the question of a query, or the one that cancels it if it has ended.
+    /// Returns the wire message of a query, or its cancellation if it has ended.
     pub(crate) fn question(&self, now: Instant, id: u32) -> Question<'_> {
         self.get(id).map_or(Question::cancellation(id), |open| open.question(now))
     }
 
-    /// Ends all queries: this node stops. Returns the reports of their ends.
+    /// Ends all queries because this node stops, and returns their `Finished` events.
     pub(crate) fn stop(&mut self) -> impl Iterator<Item = QueryEvent> + use<> {
         core::mem::take(&mut self.open).into_iter().map(OpenQuery::finish)
     }
 
-    /// Handles an answer of a member.
     pub(crate) fn on_answer<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -277,21 +280,21 @@ impl Queries {
         self.finish(cx);
     }
 
-    /// Handles a member that has died or left: it will not answer, and waits for no answers.
+    /// Handles a member that has died or left: it will not answer, and waits for no responses.
     pub(crate) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
         self.asked.on_gone(cx.now, member);
         self.open.iter_mut().for_each(|open| open.on_gone(member));
         self.finish(cx);
     }
 
-    /// Handles a new generation of a member: it ignores the calls to its former self.
+    /// Ends the calls to a restarted member, which ignores calls to its previous generation.
     pub(crate) fn on_restart<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
         let calls = self.open.iter_mut().filter(|open| open.call().is_some());
         calls.for_each(|open| open.on_gone(member));
         self.finish(cx);
     }
 
-    /// Handles the reply to a request that has carried a question or an answer.
+    /// Handles the completion of a stream request that carried a query or a response.
     pub(crate) fn on_replied(&mut self, now: Instant, request: &RequestKind, is_acked: bool) {
         match *request {
             RequestKind::Question(id) if is_acked => {
@@ -302,7 +305,7 @@ impl Queries {
         }
     }
 
-    /// Returns whether this node waits for the answer to a call, or owes one.
+    /// Returns whether this node waits for the response to a call, or owes one.
     pub(crate) fn has_open_calls(&self, now: Instant) -> bool {
         self.open.iter().any(|open| open.call().is_some()) || self.asked.has_open_calls(now)
     }
@@ -347,7 +350,7 @@ impl Timer for Queries {
     }
 }
 
-/// Returns the largest answer to a query: 64 KiB, or without streams as much as fits into a datagram.
+/// Returns the largest response to a query: 64 KiB, or without streams as much as fits into a datagram.
 pub(crate) fn max_answer(config: &Config) -> usize {
     if config.requests.enabled {
         let room = max_body(config.requests.max_frame) - 1 - Answer::OVERHEAD;

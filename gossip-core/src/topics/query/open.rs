@@ -1,4 +1,4 @@
-//! An unfinished query of this node.
+//! An outgoing query in progress: its targets, retries and deadline.
 
 use alloc::boxed::Box;
 use alloc::collections::BinaryHeap;
@@ -22,26 +22,26 @@ const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// High enough that only [`MAX_RETRY_INTERVAL`] limits the retry interval.
 const MAX_BACKOFF: Backoff = Backoff::new(31);
 
-/// Time for which a member of minor version 0 surely remembers a question.
+/// How long a member of minor version 0 is sure to remember a query. A later retry could be delivered twice.
 const LEGACY_RETENTION: Duration = Duration::from_secs(240);
 
-/// The question of a query, and the way in which it travels.
+/// The content and the parameters of a query.
 #[derive(Clone, Debug)]
 pub(super) struct Plan {
     pub(super) topic: Topic,
     pub(super) payload: Box<[u8]>,
-    /// Whether the question travels as one message to all members.
+    /// Whether the first transmission is a broadcast.
     pub(super) is_broadcast: bool,
-    /// The time until the end.
+    /// The timeout of the whole query.
     pub(super) timeout: Duration,
-    /// The time over which members spread their answers.
+    /// The time over which members spread their responses.
     pub(super) spread: Duration,
     /// The time within which a member should answer.
     pub(super) response_timeout: Duration,
     pub(super) call: Option<OpenCall>,
 }
 
-/// What a query needs besides if it is a call.
+/// The additional state of a call.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OpenCall {
     pub(super) to: NodeId,
@@ -56,19 +56,19 @@ pub(super) struct OpenCall {
 pub(super) struct OpenQuery {
     pub(super) id: u32,
     plan: Plan,
-    /// The members that were asked, in the order of their ids.
+    /// The targets, sorted by id.
     members: Vec<(NodeId, Progress)>,
-    /// Number of those that are pending.
+    /// The number of pending targets.
     pending: usize,
     answered: usize,
     declined: usize,
     started: Instant,
-    /// When the silent members are asked again, and the current backoff.
+    /// When the query is next retransmitted to the pending targets.
     retry_at: Instant,
     backoff: Backoff,
 }
 
-/// What has become of a member that was asked.
+/// The state of one target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Progress {
     Pending,
@@ -78,7 +78,7 @@ enum Progress {
 }
 
 impl OpenQuery {
-    /// Begins a query of distinct `members`. Some others have `declined` already, because they have no topics.
+    /// Creates a query to distinct `members`. `declined` counts further targets that do not support topics.
     pub(super) fn new(
         now: Instant,
         id: u32,
@@ -123,8 +123,8 @@ impl OpenQuery {
         self.plan.response_timeout
     }
 
-    /// Notes that the callee has a large question. Retries then only poll for the answer: they have no payload, and the
-    /// topic on which no application answers.
+    /// Records that the callee has received a large call. Retries then only poll for the response, with an empty
+    /// payload and a reserved topic that reaches no application.
     pub(super) fn on_received(&mut self) {
         self.plan.topic = Topic::QUERIES;
         self.plan.payload = Box::default();
@@ -139,9 +139,9 @@ impl OpenQuery {
         self.started + self.plan.timeout
     }
 
-    /// Returns the question as it is asked now.
+    /// Returns the wire message, with the remaining timeout.
     pub(super) fn question(&self, now: Instant) -> Question<'_> {
-        // No time is longer than `MAX_TIMEOUT`, for which there is space.
+        // No duration exceeds `MAX_TIMEOUT`, so the cast is lossless.
         let millis = |time: Duration| time::micros(time).div_ceil(1_000) as u32;
         let Plan { topic, payload, spread, .. } = &self.plan;
         let timeout = millis(self.deadline().saturating_duration_since(now));
@@ -149,7 +149,7 @@ impl OpenQuery {
         Question { id: self.id, topic: *topic, spread: millis(*spread), timeout, payload, call }
     }
 
-    /// Sends the question. Returns the id of the query if the question has to be published instead.
+    /// Sends the query by unicast, or returns its id if the caller must broadcast it.
     pub(super) fn ask<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
         if !self.plan.is_broadcast {
             self.ask_each(cx, |_| true);
@@ -157,8 +157,9 @@ impl OpenQuery {
         self.plan.is_broadcast.then_some(self.id)
     }
 
-    /// Tells the members that have not answered that the query is over. Those of minor version 0 would take
-    /// that for a question, and all answer simultaneously. Returns what [`ask`](Self::ask) does.
+    /// Sends a cancellation to the pending targets, or returns the query's id if the caller must broadcast it.
+    ///
+    /// Members of minor version 0 are skipped, because they would treat it as a query and all respond at once.
     pub(super) fn send_cancellation<A: Address>(mut self, cx: &mut Context<'_, A>) -> Option<u32> {
         self.plan.payload = Box::default();
         let is_broadcast = self.plan.is_broadcast
@@ -170,7 +171,7 @@ impl OpenQuery {
         is_broadcast.then_some(self.id)
     }
 
-    /// Asks the silent members for which `is_target` holds.
+    /// Sends the query to each pending remote member for which `is_target` holds.
     fn ask_each<A: Address>(&self, cx: &mut Context<'_, A>, is_target: impl Fn(&Slot<A>) -> bool) {
         let table = cx.table;
         let own = cx.table.local().member.id;
@@ -190,7 +191,7 @@ impl OpenQuery {
         self.retry_at.min(self.deadline())
     }
 
-    /// Asks the silent members again if it is time. They do not spread their answers any more.
+    /// Retransmits the query to the pending targets if a retry is due. Responses to a retry are not spread.
     pub(super) fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         if self.retry_at > cx.now || self.has_ended(cx.now) {
             return;
@@ -203,13 +204,13 @@ impl OpenQuery {
         self.ask_each(cx, |slot| is_young || remembers_queries(slot));
     }
 
-    /// Sets the time of the next retry: before the end, so that the last answers arrive, too.
+    /// Schedules the next retry, early enough for its responses to arrive before the deadline.
     fn schedule_retry(&mut self, now: Instant, retry_interval: Duration) {
         let left = self.deadline().saturating_duration_since(now);
         self.retry_at = now + retry_interval.min(left * 3 / 4).max(self.plan.response_timeout);
     }
 
-    /// Notes an answer. Returns whether it was due.
+    /// Records a response, and returns whether its sender was pending.
     pub(super) fn on_answer(&mut self, from: &NodeId, declined: bool) -> bool {
         let was_due = self.stop_waiting_for(from, Progress::Responded);
         self.answered += usize::from(was_due && !declined);
@@ -217,7 +218,7 @@ impl OpenQuery {
         was_due
     }
 
-    /// Notes that a member will not answer any more.
+    /// Records that a member will not answer any more.
     pub(super) fn on_gone(&mut self, id: NodeId) {
         self.stop_waiting_for(&id, Progress::Gone);
     }
@@ -228,7 +229,7 @@ impl OpenQuery {
         index.filter(|&index| self.members[index].1 == Progress::Pending)
     }
 
-    /// Waits no longer for a member. Returns whether it was pending.
+    /// Returns whether the member was pending.
     fn stop_waiting_for(&mut self, member: &NodeId, progress: Progress) -> bool {
         let Some(index) = self.pending(member) else { return false };
         self.members[index].1 = progress;
@@ -244,7 +245,6 @@ impl OpenQuery {
         self.pending == 0 || self.deadline() <= now
     }
 
-    /// Returns the report of the end.
     pub(super) fn finish(self) -> QueryEvent {
         let Self { id, answered, declined, members, .. } = self;
         let silent = members.iter().filter(|(_, progress)| *progress != Progress::Responded);

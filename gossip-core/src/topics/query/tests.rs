@@ -21,7 +21,7 @@ fn topic() -> Topic {
     Topic::new("job")
 }
 
-/// Lets a member ask this node, with a time limit in milliseconds. Returns the question, for the answer.
+/// Receives a query with a timeout in milliseconds, and returns its id.
 fn ask_within(
     world: &mut World,
     queries: &mut Queries,
@@ -39,7 +39,7 @@ fn ask(world: &mut World, queries: &mut Queries, from: u32, number: u32) -> Ques
     ask_within(world, queries, from, number, 3_600_000)
 }
 
-/// Returns the number of questions that have reached the application since the last call.
+/// Returns the number of queries that have reached the application since the last call.
 fn received_questions(world: &mut World) -> usize {
     let is_question = |event: &&Event<u32>| matches!(event, Event::Query(QueryEvent::Asked { .. }));
     world.reported().iter().filter(is_question).count()
@@ -186,7 +186,7 @@ fn cancellation_is_not_sent_to_legacy_members() {
     }
 }
 
-/// Lets a member call this node in a slot.
+/// Receives a call in a slot, and returns its id.
 fn call(
     world: &mut World,
     queries: &mut Queries,

@@ -14,7 +14,7 @@ use super::load::Flow;
 use crate::events::query::QuestionId;
 use crate::{Instant, NodeId, Topic};
 
-/// Bytes of large payloads.
+/// Maximum total size of the queued large payloads.
 const MAX_BYTES: usize = 16 << 20;
 
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ pub(super) struct Incoming {
     pub(super) history: Duration,
     /// When this node may send its response.
     pub(super) due: Instant,
-    /// When the requester no longer waits.
+    /// The requester's deadline.
     pub(super) end: Instant,
 }
 
@@ -93,7 +93,7 @@ impl Waiting {
         self.sweep_at = self.sweep_at.map(|at| at.min(deadline));
     }
 
-    /// Queues a query, or restores its payload. Those of `local` are never evicted, because it does not retry.
+    /// Queues a query, or restores its payload. Queries from `local` are never evicted, because they are not retried.
     pub(super) fn push(&mut self, question: Incoming, local: NodeId) {
         let flow = question.flow;
         self.sweep_at.get_or_insert(question.arrived + SWEEP_INTERVAL);

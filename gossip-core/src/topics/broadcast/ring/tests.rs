@@ -1,4 +1,4 @@
-//! Tests of the parts of the ring.
+//! Tests of ring partitioning.
 
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -83,7 +83,7 @@ fn path(region: u8, zone: u8) -> String {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
-    /// Each member follows its span by a table of its own.
+    /// Each member splits its span using its own member list.
     #[test]
     fn tree_enters_each_region_and_zone_once(
         places in prop_oneof![

@@ -1,4 +1,4 @@
-//! The path of copies around the ring, and what a node does about silence.
+//! Delegation around the ring, and failover from silent members.
 
 use alloc::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::member::Level;
 /// A copy that the node sends: its receiver, and its part of the ring.
 type Sent = (NodeId, Part);
 
-/// Returns the copies among messages. They are of one message.
+/// Extracts the copies from a list of sent messages.
 fn copies(sent: Vec<(NodeId, BroadcastDraft)>) -> Vec<Sent> {
     let copy = |(to, draft)| match draft {
         BroadcastDraft::Copies { part, .. } => Some((to, part)),
@@ -32,7 +32,7 @@ fn acknowledge(bench: &mut Bench, member: NodeId, sequence: u64) {
     bench.broadcast.on_copy_acks(&mut bench.world.cx(), member, Load::NONE, [copy_ack].into_iter());
 }
 
-/// Advances to the next copies, which no member expects: the silence of the last ones is over.
+/// Advances the clock to the next retransmissions, and returns them.
 fn next(bench: &mut Bench) -> Vec<Sent> {
     loop {
         let Some(at) = bench.broadcast.next_timeout() else { return Vec::new() };
@@ -75,7 +75,7 @@ fn part_of_a_silent_member_is_reassigned() {
         acknowledge(&mut bench, member, 1);
     }
     let mut tried = BTreeSet::from([silent]);
-    // Seven members in all, one after the other.
+    // There are seven tries in total.
     for _ in 1..7 {
         let again = next(&mut bench);
         assert_eq!(again.len(), 1);
@@ -141,7 +141,7 @@ fn silent_member_is_avoided_for_a_while() {
             assert!(chosen(&mut bench), "a lost burst counts as one timeout");
             bench.world.wait(1);
         }
-        // All others acknowledge what they get in its place.
+        // The replacement relays acknowledge their copies.
         for _ in 0..50 {
             bench.pass(Duration::from_millis(1));
             for (to, draft) in bench.sent() {
@@ -168,7 +168,7 @@ fn only_member_of_a_part_gets_seven_copies() {
     }
     assert_eq!(next(&mut bench), []);
     assert_eq!(bench.world.stats.broadcast.abandoned, 1);
-    // One that has died gets no more.
+    // A dead member gets no retransmissions.
     assert_eq!(publish(&mut bench, b"x"), [(id(1), Part::Leaf)]);
     bench.world.accuse(1, Level::Dead, 9);
     assert_eq!(next(&mut bench), []);

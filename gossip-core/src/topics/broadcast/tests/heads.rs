@@ -1,4 +1,4 @@
-//! Heads, the requests that they bring, and the origins that a node forgets.
+//! Heads, the requests that they trigger, and the eviction of origins.
 
 use alloc::vec;
 
@@ -28,7 +28,7 @@ fn head(bench: &Bench) -> u64 {
     bench.broadcast.journal.window.get(&bench.name(1)).map_or(0, |origin| origin.head_in_sum())
 }
 
-/// Returns the answer to the request of a member that needs nothing from an age on.
+/// Sends a request, and returns the response's spans, whether it includes the head, and its continuation.
 fn answer(bench: &mut Bench, holes: &[(u64, u16)], max_age: u32) -> (Vec<(u64, u64)>, bool, u64) {
     let origin = bench.name(1);
     let items = holes.iter().flat_map(|&(first, count)| Ask { origin, first, count }.to_bytes());

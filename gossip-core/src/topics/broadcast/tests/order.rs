@@ -1,4 +1,4 @@
-//! The order of reports, fragments, and gaps.
+//! Delivery order, reassembly and gaps.
 
 use alloc::vec;
 
@@ -12,7 +12,7 @@ fn fragment<'a>(copy: MessageCopy<'a>, distance: u64, index: u32, count: u32) ->
     MessageCopy { fragment, predecessor: 0, ..copy }
 }
 
-/// Returns a copy before which, or with which, payloads took some numbers more than one each.
+/// Sets the continuation count of a copy.
 fn behind(copy: MessageCopy<'_>, surplus: u64) -> MessageCopy<'_> {
     let recent = surplus;
     MessageCopy { surplus: Surplus { total: surplus, recent }, ..copy }
@@ -237,7 +237,7 @@ fn complete_payload_between_two_holes_is_reported() {
     let mut bench = Bench::new(3);
     let first = MessageCopy { predecessor: 1, ..fragment(bench.copy(2), 0, 0, 2) };
     let last = MessageCopy { predecessor: 2, ..fragment(bench.copy(3), 1, 1, 2) };
-    // Nobody has anything up to number 4 any more.
+    // The origin has dropped everything up to number 4.
     let five = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(5) };
     assert_eq!(bench.reports([first, last]), []);
     assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");

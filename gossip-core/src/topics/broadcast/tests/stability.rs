@@ -1,4 +1,4 @@
-//! Stability checks, their answers, and members for which nobody waits.
+//! Stability checks, their answers, and exempt members.
 
 use super::*;
 use crate::id::ShortId;

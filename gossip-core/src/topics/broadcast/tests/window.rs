@@ -1,4 +1,4 @@
-//! The bounds of kept messages.
+//! Eviction and expiry of retained messages.
 
 use super::*;
 use crate::journal::message::{Ask, Asks};
@@ -13,13 +13,13 @@ fn small_window() -> Config {
 
 const PAYLOAD: &[u8] = &[7; 288];
 
-/// Returns a copy of a message that waits for nothing.
+/// Returns a copy of a message without a predecessor.
 fn copy(bench: &Bench, origin: u32, sequence: u64) -> MessageCopy<'static> {
     let origin = bench.name(origin);
     MessageCopy { origin, predecessor: 0, payload: PAYLOAD, ..bench.copy(sequence) }
 }
 
-/// Returns the numbers of an origin's messages that the node still has for others.
+/// Returns the sequence numbers that the node still serves for an origin.
 fn kept(bench: &mut Bench, origin: u32) -> Vec<u64> {
     let items = Ask { origin: bench.name(origin), first: 1, count: 1_000 }.to_bytes();
     let asks = Asks { items: crate::wire::Items(&items), max_age: None };
