@@ -13,7 +13,7 @@ use crate::journal::message::MessageCopy;
 use crate::signed::{Proofs, Signature, Statement};
 use crate::wire::{Bytes, Reader};
 
-/// Returns the name of an author: a hash that nobody can steer, so no other author takes over its sequence numbers.
+/// Returns an author's name. It is a cryptographic hash, so that no other author can take over its sequence numbers.
 pub(super) fn name(author: AuthorRef<'_>) -> Name {
     let hash = Sha256::new_with_prefix(b"gossip name").chain_update(author.id.0);
     let hash = hash.chain_update(author.nonce.to_le_bytes()).chain_update(author.credentials);

@@ -151,7 +151,7 @@ impl Config {
         self
     }
 
-    /// Returns the bytes per second that a member publishes at most.
+    /// Returns the effective rate limit for publishing, in bytes per second.
     pub(super) fn publish_rate(&self) -> u32 {
         let repairable = self.broadcast.window_bytes as u64 / 4;
         let accepted = self.origin_rate().min(self.peer_rate());

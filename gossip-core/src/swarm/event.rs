@@ -87,7 +87,7 @@ pub struct Ticket {
     pub(super) origin: Name,
     pub(super) base: u64,
     pub(super) from: Name,
-    /// Where it came from, unless that peer was gone by then.
+    /// The sender's address, unless the sender was no longer a peer.
     pub(super) source: Option<AddressHash>,
     /// A keyed hash of the payload. An evicted message may arrive again with a different payload.
     pub(super) digest: u64,

@@ -112,7 +112,7 @@ impl<A: Address> Swarm<A> {
                 place: token::hash(self.secret, token::SESSION_DOMAIN, to),
                 announced: None,
                 is_manual: false,
-                // Members announce no keys, so each is taken to have the primary one.
+                // Swarm members do not announce their keyrings, so assume that every receiver has the primary key.
                 answered: seal
                     .secrets()
                     .first()

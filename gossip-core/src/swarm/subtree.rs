@@ -8,8 +8,8 @@ pub(crate) use crate::journal::message::OriginName as Name;
 /// Number of digits of a name.
 pub(super) const LEVELS: u8 = 32;
 
-/// The members whose names share a prefix with one member's and then have the same other digit, like a Kademlia bucket.
-/// Each level has three, and they are numbered from the largest on.
+/// The members whose names share a prefix with this member's and have the same differing digit after it, like a
+/// Kademlia bucket. Each level has three subtrees, and numbering starts at the largest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Subtree(pub(super) u8);
 
@@ -32,7 +32,8 @@ impl Subtree {
         self.depth().saturating_sub(1)
     }
 
-    /// Returns its bit in a set of subtrees. Those beyond the 64th have none: they are almost surely empty.
+    /// Returns the subtree's bit in a bit set. Subtrees beyond the 64th have no bit, because they are almost surely
+    /// empty.
     #[inline]
     pub(super) fn bit(self) -> u64 {
         1_u64.checked_shl(self.0.into()).unwrap_or(0)

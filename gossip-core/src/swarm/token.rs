@@ -25,7 +25,8 @@ impl AddressHash {
     }
 }
 
-/// The lower half of the time at which it was made, and a keyed hash of that time and its destination.
+/// A keyed hash of the creation time and the destination in the high 32 bits, and the truncated time in the low 32
+/// bits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Token(#[serde(with = "postcard::fixint::le")] pub(crate) u64);
 

@@ -13,13 +13,13 @@ use crate::swarm::subtree::{LEVELS, Name, Subtree};
 use crate::swarm::wire::{AckFeedback, CopyAck, CopyMessage};
 
 impl<A: Address> Swarm<A> {
-    /// Acknowledges a copy.
+    /// Acknowledges a copy. The ack of a fragment also repeats earlier acks, in case those were lost.
     pub(super) fn acknowledge(&mut self, to: Name, message: &CopyMessage<'_>) {
         let CopyMessage { token: echo, level, copy, .. } = *message;
         let origin = copy.origin;
         let sequence = copy.sequence;
         let now = self.state.now;
-        // The time that applications take to validate is no load.
+        // With validation, the lag includes the applications' processing time, so it does not indicate load.
         let lag =
             if self.state.config.judge { Duration::ZERO } else { self.journal.lag.reported(now) };
         let cannot_forward = (1..LEVELS).contains(&level) && self.table.below(level).is_empty();
@@ -43,7 +43,6 @@ impl<A: Address> Swarm<A> {
         self.send(to, Draft::CopyAck(CopyAck { echo, level, origin, sequence, feedback }));
     }
 
-    /// Handles an ack.
     pub(crate) fn on_copy_ack(&mut self, from: Name, copy_ack: CopyAck, rtt: Duration) {
         let CopyAck { level, origin, sequence, feedback, .. } = copy_ack;
         self.record_rtt(from, rtt);

@@ -61,7 +61,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Announces a message that came by repair to the subtrees from a level on. So repair also spreads along a tree.
+    /// Announces a fetched message to the subtrees from `level` on, so that repairs also spread along a tree.
     pub(super) fn announce_below(&mut self, origin: Name, sequence: u64, level: u8) {
         for subtree in self.table.subtrees(level) {
             self.schedule_announcement(
@@ -72,7 +72,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Sends the haves that are due. Nobody acknowledges them, so a subtree that has had no copy gets two.
+    /// Sends the haves that are due. Haves are not acknowledged, so a subtree that was sent no copy gets two.
     pub(crate) fn send_announcements(&mut self) {
         let now = self.state.now;
         let later = now + self.reorder_delay();
@@ -112,7 +112,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Notes that the subtrees from a level on probably lack what this member lacks of an origin.
+    /// Records that the subtrees from `level` on probably lack the same messages of an origin as this member.
     pub(super) fn mark_missing_below(&mut self, origin: Name, level: u8) {
         if let Some(want) = self.journal.wants.get_mut(&origin) {
             want.level = want.level.min(level);

@@ -18,7 +18,7 @@ use crate::swarm::{Swarm, author};
 use crate::wire::Writer;
 use crate::{Address, Instant};
 
-/// Number of copies for a subtree beyond one for each peer there.
+/// Number of transmissions for a subtree in addition to one per peer in it.
 const EXTRA_TRIES: u8 = 6;
 
 /// Time for which the small messages of an origin go to the same peers.
@@ -27,7 +27,7 @@ const ROTATION_MICROS: u64 = 47_000;
 /// Number of neighbours that are asked for help.
 const HELPERS: usize = 3;
 
-/// Number of payloads and subtrees of which a member remembers the peer.
+/// Maximum number of [`PinnedPeers`].
 const MAX_PINNED_PEERS: usize = 64;
 
 /// A message for a subtree.
@@ -38,16 +38,16 @@ pub(crate) struct Delegation {
     pub(super) subtree: Subtree,
 }
 
-/// What a copy is for. Without a duty its subtree is meaningless.
+/// The routing state of a copy. The subtree is meaningful only if the copy carries a duty.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
     pub(super) delegation: Delegation,
-    /// Whether this member helps another one, or has asked for help itself. It asks for no more.
+    /// Whether the copy results from a help request or has already caused one. Either prevents further help requests.
     has_used_help: bool,
 }
 
-/// The peers that get the latest payloads, each identified by its first fragment: validation needs all fragments in one
-/// place.
+/// The delegate for each recent payload and subtree, by the payload's first fragment. A peer can validate a payload
+/// only if it receives all fragments.
 pub(crate) type PinnedPeers = VecDeque<(Delegation, Name)>;
 
 /// Returns a copy for one peer alone, without a duty.
@@ -67,12 +67,12 @@ pub(super) fn estimate<A: Clone>(peer: &Contact<A>) -> Estimate {
 }
 
 impl<A: Address> Swarm<A> {
-    /// Returns a kept message, unless it is held back for validation.
+    /// Returns a retained message, unless it is held back for validation.
     pub(crate) fn kept(&self, origin: Name, sequence: u64) -> Option<&KeptMessage> {
         self.journal.window.message(&origin, sequence).filter(|kept| !kept.is_held())
     }
 
-    /// Hands a message to each of some subtrees.
+    /// Sends a message to one delegate in each of the `subtrees`.
     pub(super) fn delegate(
         &mut self,
         origin: Name,
@@ -95,7 +95,7 @@ impl<A: Address> Swarm<A> {
         packet.has_duty = true;
         packet.is_own = origin == self.name;
         if self.state.config.judge && subtree != Subtree::ALL {
-            // One subtree gets a whole payload before the next, and can pass it on meanwhile.
+            // Stagger the subtrees, so that each can validate and forward a whole payload while the next receives it.
             packet.since = Instant::from_micros(packet.since.as_micros() + u64::from(subtree.0));
         }
         if let Some(to) = self.assign_duty(&packet, None)
@@ -111,12 +111,12 @@ impl<A: Address> Swarm<A> {
         peer.is_some_and(|it| self.sender.push(self.state.now, to, packet, || estimate(it)))
     }
 
-    /// Returns the peer that gets the duty of a packet, if possible not the `last` one.
+    /// Chooses the delegate for a packet, avoiding the `last` one if possible.
     fn assign_duty(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
         let delegation @ Delegation { origin, sequence, .. } = packet.route.delegation;
         let choose = |turn| self.choose_delegate(delegation, turn, packet.is_bulk, last);
         if !packet.is_bulk {
-            // A burst takes one path, and shares its datagrams.
+            // A burst takes a single path, so that its messages share datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         }
         if !self.state.config.judge {
@@ -135,8 +135,8 @@ impl<A: Address> Swarm<A> {
         Some(to)
     }
 
-    /// Returns the peer that gets a duty: one that answers, has little load and a low RTT, and if possible not the
-    /// `last` one. Equal peers take turns, so that one that drops messages does not cut its subtree off indefinitely.
+    /// Chooses a responsive peer with low load and RTT, avoiding the `last` one if possible. Equal peers take turns, so
+    /// that a peer that drops messages cannot cut off its subtree indefinitely.
     pub(super) fn choose_delegate(
         &self,
         delegation: Delegation,
@@ -175,7 +175,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Retransmits what is lost, and gives the duties of silent peers to others.
+    /// Retransmits lost copies, and reassigns the duties of silent peers.
     pub(crate) fn retransmit(&mut self) {
         while let Some((from, mut packet, loss)) = self.sender.poll_lost(self.state.now) {
             if let Some(peer) = self.table.get_mut(from) {
@@ -201,7 +201,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns the peer that gets a packet after another one has not acknowledged it.
+    /// Returns the target for retransmitting a packet that `last` has not acknowledged.
     fn retransmit_target(
         &mut self,
         last: Name,
@@ -223,8 +223,8 @@ impl<A: Address> Swarm<A> {
         (packet.tries < tries).then_some(to)
     }
 
-    /// Asks neighbours for help if no peer in a subtree answers, and there are so many that it may have other members.
-    /// Returns whether it did.
+    /// Asks neighbours for help if all peers in a subtree are silent, and their number suggests that the subtree has
+    /// further members. Returns whether it asked.
     fn ask_for_help(&mut self, Delegation { origin, sequence, subtree }: Delegation) -> bool {
         let peers = self.table.in_subtree(subtree);
         if subtree == Subtree::ALL

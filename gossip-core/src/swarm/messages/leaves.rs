@@ -8,11 +8,11 @@ use crate::swarm::output::Draft;
 use crate::swarm::peers::contact::{Contact, Role};
 use crate::swarm::subtree::{LEVELS, Name, Subtree};
 
-/// The level of a copy for a leaf. It is the deepest one that is no answer to a request.
+/// The level of a copy for a leaf: the deepest level except `LEVELS`, which marks a response to a request.
 pub(super) const LEAF_LEVEL: u8 = LEVELS - 1;
 
 impl<A: Address> Swarm<A> {
-    /// Passes on a new message that came `from` a peer, or from this member.
+    /// Forwards a new message to the leaves. `from` is the peer that sent it, or this member.
     pub(super) fn push_to_leaves(&mut self, origin: Name, sequence: u64, from: Name) {
         let now = self.state.now;
         if self.table.leaves().is_empty() {

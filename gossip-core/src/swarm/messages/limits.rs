@@ -1,8 +1,8 @@
 //! Limits on what a member accepts: the payload size, and the rate of each origin and each peer.
 //!
-//! A member drops a copy beyond `max_peer_rate` or `max_origin_rate` without an ack. It acknowledges a copy of a
-//! payload above `broadcast.max_payload`, reports a gap, and forwards nothing. An attacker gets a fresh rate limit with
-//! each new name.
+//! A member drops a copy beyond `max_peer_rate` without an ack, and a copy beyond `max_origin_rate` with one. It
+//! acknowledges a copy of a payload above `broadcast.max_payload`, reports a gap, and forwards nothing. An attacker
+//! gets a fresh rate limit with each new name.
 
 use core::time::Duration;
 
@@ -15,13 +15,13 @@ use crate::swarm::Swarm;
 use crate::swarm::subtree::Name;
 use crate::util::index_map::IndexMap;
 
-/// The burst of a peer's rate limit. That of an origin is a window, since a member may fetch as much in one go.
+/// The burst of a peer's rate limit. An origin's burst is a whole window, because a member may fetch that much at once.
 const PEER_BURST: Duration = Duration::from_secs(1);
 
 /// The rate limits of the peers that have sent copies lately.
 pub(crate) type PeerRates = IndexMap<Name, Pacer>;
 
-/// Returns the bytes for which a copy counts, as in the rate limit of its publisher.
+/// Returns the bytes that a copy is charged, which match its publisher's own rate limit.
 fn cost(copy: &MessageCopy<'_>) -> u64 {
     (copy.payload.len() + DATAGRAM_COST) as u64
 }
@@ -50,8 +50,8 @@ impl<A: Address> Swarm<A> {
 
     /// Returns whether a new message, or the payload of a new fragment, exceeds `max_payload`.
     ///
-    /// All fragments but the last have one size, so any of them shows that. The sum catches close cases and false
-    /// sizes.
+    /// All fragments but the last have the same size, so any of them gives a lower bound. The exact sum at the final
+    /// arrival catches borderline cases and false sizes.
     pub(super) fn is_too_large(&self, origin: Name, kept: &KeptMessage) -> bool {
         let len = kept.payload.len();
         let least = match kept.fragment {

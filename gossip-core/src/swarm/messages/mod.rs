@@ -1,5 +1,7 @@
 //! Message dissemination in a swarm. The [journal](crate::journal) handles ordering, gaps and anti-entropy.
 //!
+//! A pushed copy carries a *duty*: its receiver, the *delegate*, must forward it to all subtrees from a given level on.
+//!
 //! Four mechanisms stand between a fault and a gap, each slower and more general than the one before:
 //!
 //! 1. *Failover*: an unacknowledged copy goes to the next peer in the subtree, after a timeout based on the first

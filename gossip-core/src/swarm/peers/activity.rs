@@ -31,12 +31,12 @@ const MIN_PINGS_PER_WINDOW: u32 = 15;
 /// The recent events that decide a member's ping rate.
 #[derive(Clone, Debug)]
 pub(crate) struct Activity {
-    /// The number of rounds for which the member is active in any case.
+    /// The remaining rounds for which the member is active even without retained messages.
     active_rounds: u8,
-    /// The number of rounds in which it pings if it is active.
+    /// The remaining rounds in which an active member skips no ping.
     alert_rounds: u8,
     rounds_since_ping: u8,
-    /// The sum of the heads in the last round. A change is passed on even if no message is kept.
+    /// The sum of heads in the last round. A change must propagate even if no message is retained.
     heads_sum: u64,
     /// Bit n is set if the sum changed n rounds ago.
     changes: u8,
@@ -62,24 +62,24 @@ impl Activity {
         self.rounds_since_ping = self.rounds_since_ping.saturating_add(1);
     }
 
-    /// Notes a fault that calls for pings even if the member is idle.
+    /// Records a fault that calls for pings even if the member is idle.
     pub(super) fn stay_active(&mut self) {
         self.active_rounds = ACTIVE_ROUNDS;
         self.on_loss();
     }
 
-    /// Notes that a datagram or a message was probably lost.
+    /// Records that a datagram or a message was probably lost.
     pub(crate) fn on_loss(&mut self) {
         self.alert_rounds = ACTIVE_ROUNDS;
     }
 
-    /// Notes that a peer may have other heads.
+    /// Records that a peer may have other heads.
     pub(crate) fn on_difference(&mut self) {
         // The current round has had its ping.
         self.alert_rounds = self.alert_rounds.max(RECHECK_ROUNDS + 1);
     }
 
-    /// Notes an outgoing anti-entropy message.
+    /// Records an outgoing anti-entropy message.
     pub(crate) fn on_repair(&mut self, draft: &JournalDraft) {
         match draft {
             JournalDraft::Buckets { .. } | JournalDraft::Heads { .. } => self.on_difference(),

@@ -19,7 +19,7 @@ const MAX_TRIES: u8 = 3;
 /// Number of attempts that are pending or in backoff. It bounds what false referrals make a member send.
 const MAX_ATTEMPTS: usize = 64;
 
-/// Number of pings in a round that others can ask for.
+/// Maximum number of hole punching pings per round.
 const MAX_PUNCHES: u8 = 32;
 
 /// Backoff of a failed attempt. It doubles with every few failures, up to about four minutes, and falls to a quarter
@@ -58,9 +58,9 @@ impl<A> Attempt<A> {
 #[derive(Clone, Debug)]
 pub(crate) struct Attempts<A> {
     list: Vec<Attempt<A>>,
-    /// The pings of this round that others asked for.
+    /// The number of hole punching pings in this round.
     punches: u8,
-    /// The failures that no success has made up for.
+    /// A failure score, which determines the backoff. Successes reduce it.
     failures: u8,
 }
 
@@ -92,13 +92,13 @@ impl<A: Address> Attempts<A> {
         self.failures = (self.failures + 1).min(MAX_DOUBLINGS * FAILURES_PER_DOUBLING);
     }
 
-    /// Forgets all failures, which say nothing about another network.
+    /// Forgets all failures, because this member may be on another network now.
     pub(super) fn reset(&mut self) {
         self.list.retain(Attempt::is_pending);
         self.failures = 0;
     }
 
-    /// Begins a round.
+    /// Drops the attempts whose backoff has ended, and resets the hole punching limit.
     pub(super) fn start_round(&mut self, now: Instant, is_eager: bool) {
         self.list.retain(|attempt| attempt.is_pending() || attempt.due > now);
         // Frees the capacity that joining needed. A little stays, since some members never have all peers they want.
@@ -123,7 +123,7 @@ impl<A: Address> Swarm<A> {
             }
             Some(index) if !attempts.list[index].is_pending() => {}
             Some(index) if self.table.is_leaf => attempts.on_failure(now, index),
-            // A refusal in the tree ends as soon as either of the two loses a peer.
+            // Retry soon, because a refusal in the tree lasts only until either side loses a peer.
             Some(index) => attempts.list[index].back_off_until(now + MIN_BACKOFF),
             None => {}
         }
@@ -135,7 +135,7 @@ impl<A: Address> Swarm<A> {
             && self.name.common_prefix_len(peer.name) > self.name.common_prefix_len(referrer.name);
         let is_stale = match self.table.get(peer.name) {
             Some(known) if known.is_stale => true,
-            // An idle member hears from its peers in their turn.
+            // An idle member sends no extra pings to its peers.
             Some(_) if is_step && self.is_active() => {
                 return self.send(peer.name, Draft::Ping(PingKind::Walk));
             }
@@ -147,7 +147,7 @@ impl<A: Address> Swarm<A> {
             return;
         }
         if !(is_step || is_stale || self.wants_peer(&peer)) {
-            // Its ping would show that this member is public.
+            // A ping from the referred member would prove that this member is public.
             if !self.table.is_leaf && self.nat.take_dial_back(self.state.now, &peer.address) {
                 self.send_to(referrer, Draft::PunchRequest(peer.name));
             }
@@ -193,8 +193,8 @@ impl<A: Address> Swarm<A> {
         has_room && self.table.interest(peer, false) >= Interest::Wants
     }
 
-    /// Pings again the members that have not answered. They may be behind a NAT, so their referrers
-    /// ask them to ping as well.
+    /// Retries the members that have not answered. They may be behind a NAT, so this also requests hole punching
+    /// through their referrers.
     pub(crate) fn retry_attempts(&mut self) {
         let now = self.state.now;
         let mut has_failed = false;

@@ -14,10 +14,13 @@ use crate::swarm::subtree::Name;
 use crate::swarm::token::AddressHash;
 use crate::{Address, Instant};
 
-/// Number of bad messages after which an address is banned, the maximum length of each list, and the TTL of a strike or
-/// a ban.
+/// Number of invalid messages after which an address is banned.
 const MAX_STRIKES: usize = 3;
+
+/// Maximum length of each list.
 const MAX_ENTRIES: usize = 64;
+
+/// The TTL of a strike or a ban.
 const BAN_DURATION: Duration = Duration::from_secs(600);
 
 /// Addresses with the times at which their entries expire, the latest first.

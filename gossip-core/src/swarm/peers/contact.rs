@@ -1,4 +1,4 @@
-//! What a member knows of one peer.
+//! The state of one peer.
 
 use core::time::Duration;
 
@@ -14,12 +14,12 @@ const MAX_ACK_TIMEOUT: Duration = Duration::from_secs(3);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Regular,
-    /// It exceeds the limit of its subtree, and is kept only because it needs this member. Anybody can claim that, so
-    /// it displaces no other peer.
+    /// The peer exceeds its subtree's limit, and is kept only because it needs this member. Anybody can claim that, so
+    /// it evicts no other peer.
     Overflow,
     /// A leaf that gets all messages from this member.
     Leaf,
-    /// A leaf that gets them from another hub, and only announcements from this one.
+    /// A leaf that gets its messages from another hub, and only announcements from this member.
     Standby,
 }
 
@@ -43,11 +43,11 @@ pub struct Contact<A> {
     pub(super) unanswered_pings: u8,
     pub(crate) missed_copies: u8,
     pub(crate) role: Role,
-    /// What it last said about NAT, unless it is of an older release.
+    /// The peer's latest NAT info. Older releases send none.
     pub(super) nat: Option<NatState>,
-    /// Whether it has yet to answer after this member's address may have changed.
+    /// Whether the peer has yet to answer since this member's address may have changed.
     pub(super) is_stale: bool,
-    /// Whether it compares heads, once its first summary has shown that.
+    /// `None` until the peer's first sum or summary arrives.
     pub(crate) supports_heads: Option<bool>,
 }
 
@@ -87,7 +87,7 @@ impl<A: Clone> Contact<A> {
         matches!(self.role, Role::Leaf | Role::Standby)
     }
 
-    /// Returns whether it says that it is public, and has space for leaves.
+    /// Returns whether the peer claims to be public and to have room for leaves.
     pub(super) fn is_hub(&self) -> bool {
         self.nat.is_some_and(|nat| nat.is_hub)
     }
@@ -96,28 +96,27 @@ impl<A: Clone> Contact<A> {
         PeerInfo { name: self.name, address: self.address.clone() }
     }
 
-    /// Returns how long to wait for its ack.
     pub(crate) fn ack_timeout(&self) -> Duration {
         let timeout = self.rtt.get().timeout().unwrap_or_default();
         timeout.max(self.round_trip() * 3 / 2).clamp(MIN_ACK_TIMEOUT, MAX_ACK_TIMEOUT)
     }
 
-    /// Returns the number of acks that it has missed. The last ping may still be in flight.
+    /// Returns the number of missed acks. The last ping does not count, because it may still be in flight.
     pub(crate) fn missed_acks(&self) -> u8 {
         self.missed_copies.saturating_add(self.unanswered_pings.saturating_sub(1))
     }
 
-    /// Returns whether it is probably gone.
+    /// Returns whether the peer is probably gone.
     pub(crate) fn is_silent(&self) -> bool {
         self.unanswered_pings > 3
     }
 
-    /// Returns whether a ping or an ack has the cookie that it gave this member.
+    /// Returns whether a ping or ack carries this peer's migration cookie.
     pub(super) fn matches_cookie(&self, nat: Option<NatInfo>) -> bool {
         self.nat.zip(nat).is_some_and(|(known, shown)| known.cookie == shown.cookie)
     }
 
-    /// Records an RTT sample. One far below the mean shows that the mean has measured a pause.
+    /// Records an RTT sample. A sample far below the mean resets the estimate, which a pause must have inflated.
     pub(super) fn on_rtt_sample(&mut self, rtt: Duration) {
         if self.round_trip() > 16 * rtt.max(MIN_ACK_TIMEOUT) {
             self.rtt = PackedRtt::default();
@@ -130,12 +129,12 @@ impl<A: Clone> Contact<A> {
         self.missed_copies = 0;
     }
 
-    /// Notes a request or a reply. Only outgoing datagrams refresh a NAT mapping, so other traffic does not count.
+    /// Records a request or a reply. Only outgoing datagrams refresh a NAT mapping, so other traffic does not count.
     pub(crate) fn on_exchange(&mut self) {
         self.idle_rounds = 0;
     }
 
-    /// Moves it to a new address, and returns the old one.
+    /// Changes the peer's address, and returns the old one.
     pub(super) fn move_to(&mut self, address: A) -> A {
         self.on_heard();
         self.rtt = PackedRtt::default();

@@ -24,8 +24,8 @@ const CONCURRENT_SEEDS: usize = 3;
 /// Number of rounds after a change in which a member asks its neighbours for referrals.
 pub(super) const EAGER_ROUNDS: u8 = 6;
 
-/// Bounds of the rounds between two walks of an idle member. Within them it waits two rounds per peer: the larger the
-/// swarm, the more members walk.
+/// Bounds on the rounds between an idle member's walks. The interval is two rounds per peer, because a larger swarm has
+/// more members that walk.
 const MIN_WALK_INTERVAL: u32 = 8;
 const MAX_WALK_INTERVAL: u32 = 128;
 
@@ -43,7 +43,7 @@ pub(crate) struct Discovery<A> {
     walks: u32,
     /// The remaining rounds in which the member asks its neighbours for referrals.
     pub(super) eager_rounds: u8,
-    /// Whether the next ping to a peer begins a walk. An idle member sends no extra one for that.
+    /// Whether the next routine ping starts a walk, which saves an idle member an extra ping.
     is_walk_pending: bool,
     /// Whether a full hub has refused this member since it last had a peer.
     pub(super) is_refused: bool,
@@ -90,14 +90,15 @@ impl<A: Address> Swarm<A> {
         }
         if self.discovery.eager_rounds > 0 {
             self.discovery.eager_rounds -= 1;
-            // Neighbours see the same subtrees. The deepest ones are short of members, so each level has its turn.
+            // Neighbours see the same subtrees. The deepest subtrees never fill up, so a random threshold varies the
+            // level.
             let least = 1 + self.rng.below(WANTED);
             let sparse = Subtree(self.table.filled_subtrees(least).trailing_ones() as u8);
             self.request_referrals(sparse);
         }
     }
 
-    /// Begins a walk at a random peer, or each fourth time at a seed: the swarm may have grown in two places.
+    /// Starts a walk at a random peer, or one time in four at a seed, in case the swarm has formed two separate groups.
     pub(super) fn start_walk(&mut self) {
         let peers = self.table.all().len() as u32;
         let max_rounds = if self.table.is_leaf && (peers > 0 || self.discovery.is_refused) {

@@ -95,7 +95,7 @@ impl<A: Address> Swarm<A> {
             Some(echo) if is_peer => {
                 self.send_to(peer.clone(), Draft::Ack(AckDraft::confirming(echo, interest)));
             }
-            // The sender takes this member for a peer.
+            // The sender wrongly considers this member a peer.
             None if !is_peer && ack.interest != Interest::Refuses => {
                 self.send_to(peer.clone(), Draft::Bye { has_left: false });
             }
@@ -127,9 +127,10 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Returns this member's interest in another one if the two are to be peers, and else `Refuses`.
+    /// Returns this member's interest in `peer` if both sides agree to be peers, and `Refuses` otherwise.
     fn negotiate(&self, peer: &PeerInfo<A>, theirs: Interest, nat: Option<NatInfo>) -> Interest {
-        // Anybody can claim a name. If a member has moved without its cookie, its old address falls silent first.
+        // Anybody can claim a name, so a member that has moved without its cookie must wait until its old address times
+        // out.
         let is_name_taken = self
             .table
             .get(peer.name)
@@ -190,7 +191,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Writes a ping to an address, and to the member with a name if that is known.
+    /// Writes a ping. `name` is `None` if only the receiver's address is known.
     pub(crate) fn write_ping(
         &mut self,
         writer: &mut Writer<'_>,
@@ -207,7 +208,7 @@ impl<A: Address> Swarm<A> {
         let filled = match (kind, self.table.is_leaf) {
             (PingKind::Probe, false) => self.table.filled_subtrees(1),
             (_, false) => self.table.filled_subtrees(WANTED),
-            // A single hub cannot show that a leaf has to be one.
+            // NAT detection needs more than one hub, so ask for referrals.
             (PingKind::Discover, true) if self.table.tree().len() < 2 => 0,
             (_, true) => u64::MAX,
         };
@@ -238,7 +239,8 @@ impl<A: Address> Swarm<A> {
         }
         let nat = self.nat_info(&to.address, self.is_peer(to));
         let fits = writer.put(ACK, &(Ack { from: self.name, echo, interest, is_walk, token }, nat));
-        // A member with few peers is heard too often to be pinged, and may have a message that nobody else has.
+        // A member with few peers pings them so often that they never ping it, yet it may hold the only copy of a
+        // message.
         if reply_budget.is_none() && interest != Interest::Refuses {
             self.write_summary(to.name, false, writer);
         }

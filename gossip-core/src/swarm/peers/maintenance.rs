@@ -58,7 +58,7 @@ pub(crate) struct Maintenance<A> {
     /// When an idle member next checks a peer that needs no keep-alive.
     next_idle_ping: Instant,
     pub(crate) activity: Activity,
-    /// The last addresses that fell silent, the latest first, each with the time at which it did.
+    /// The addresses of recently lost peers and when they were lost, newest first.
     lost: Vec<(A, Instant)>,
 }
 
@@ -80,7 +80,7 @@ impl<A: Address> Maintenance<A> {
         self.lost.insert(0, (address, now));
     }
 
-    /// Notes a new peer in the tree. If peers were lost, a partition may be healing. Referrals arrive with acks, so
+    /// Records a new peer in the tree. If peers were lost, a partition may be healing. Referrals arrive with acks, so
     /// pings at the active rate find the other side sooner.
     pub(super) fn on_new_peer(&mut self) {
         self.activity.on_difference();
@@ -160,7 +160,7 @@ impl<A: Address> Swarm<A> {
         if silent > 0 {
             self.maintenance.activity.stay_active();
         }
-        // Where several fall silent together, many more are gone.
+        // Several simultaneous failures suggest that many more peers are gone.
         let is_mass_failure = silent >= 3;
         for index in 0..self.table.all().len() {
             let peer = &mut self.table.all_mut()[index];
@@ -198,7 +198,7 @@ impl<A: Address> Swarm<A> {
             let kind = self.next_ping_kind();
             self.ping(index, kind);
         }
-        // A member that receives nothing may have a new address, which gets through no NAT.
+        // A member that receives nothing may have a new address, from which it can reach only public peers.
         if should_compare
             && hears_nothing
             && !is_hub
@@ -236,7 +236,7 @@ impl<A: Address> Swarm<A> {
         ping_interval * peer.idle_rounds.into() + lead >= keep_alive
     }
 
-    /// Pings a peer between two rounds. Only rounds bring it closer to being dropped.
+    /// Pings a peer outside a maintenance round. Repeated calls do not bring the peer closer to being dropped.
     pub(super) fn ping_now(&mut self, index: usize, kind: PingKind) {
         let peer = &mut self.table.all_mut()[index];
         peer.unanswered_pings = peer.unanswered_pings.saturating_sub(1);

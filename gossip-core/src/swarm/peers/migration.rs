@@ -55,7 +55,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Notes what a ping or a valid ack of a peer says about NAT.
+    /// Records the NAT info from a peer's ping or valid ack.
     pub(super) fn on_nat_info(&mut self, name: Name, nat: Option<NatInfo>, is_ack: bool) {
         let Some(peer) = self.table.get_mut(name) else { return };
         let known = peer.nat;
@@ -71,7 +71,7 @@ impl<A: Address> Swarm<A> {
             if has_moved {
                 self.sender.on_new_route(name);
             }
-            // A peer whose ping arrives has dropped this member for reasons of its own.
+            // If the peer's ping arrives, this member is reachable, and was dropped for another reason.
             let is_dropped = is_ack && could_drop && !nat.is_peer;
             if (has_moved || is_dropped) && !is_leaf {
                 self.on_dropped_or_moved(name, was_stale, has_moved);
@@ -90,7 +90,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Moves a peer to the address from which it has sent a valid ack, if that has its cookie.
+    /// Moves a peer to the source address of a valid ack, if the ack carries the peer's cookie.
     pub(super) fn migrate(&mut self, peer: &PeerInfo<A>, nat: Option<NatInfo>) {
         let Some(known) = self.table.get_mut(peer.name).filter(|it| it.matches_cookie(nat)) else {
             return;

@@ -51,7 +51,7 @@ pub(crate) struct Nat {
     /// A Bloom filter of the addresses that it has pinged, for which a NAT may be open.
     pinged: [u64; 8],
     dial_backs_left: u8,
-    /// The rounds for which a former leaf stays in the tree in any case. Each change pings all peers, whose acks must
+    /// The remaining rounds for which a former leaf must stay in the tree. Each change pings all peers, whose acks must
     /// not trigger the next change.
     leaf_hold_down_rounds: u8,
     /// The hub that a leaf has last asked to push.
@@ -91,14 +91,15 @@ impl Nat {
         self.public_hold_down_until <= now && self.pinged[word] & bit == 0
     }
 
-    /// Notes the ping of a non-peer. A sender that takes this member for a peer has known an earlier process.
+    /// Handles a ping from a non-peer. It proves nothing if the sender considers this member a peer, because an earlier
+    /// process may have opened the NAT mapping.
     pub(super) fn on_unsolicited_ping(&mut self, now: Instant, from: &impl Address, nat: NatInfo) {
         if self.public_address.is_none() && !nat.is_peer && self.would_prove_public(now, from) {
             self.public_address = Some(nat.observed);
         }
     }
 
-    /// Returns whether to have a member at an address ping this one.
+    /// Returns whether to request a dial-back from an address, and counts it if so.
     pub(super) fn take_dial_back(&mut self, now: Instant, from: &impl Address) -> bool {
         let is_due = self.public_address.is_none()
             && self.dial_backs_left > 0
@@ -111,7 +112,7 @@ impl Nat {
         peer.nat.is_some_and(|nat| self.public_address == Some(nat.observed))
     }
 
-    /// Notes that this member was unreachable, although it considered itself public.
+    /// Records that this member was unreachable, although it considered itself public.
     pub(super) fn revoke_public_address(&mut self, now: Instant) {
         if self.public_address.is_some() {
             self.public_hold_down_until = now + PUBLIC_HOLD_DOWN;
@@ -145,7 +146,7 @@ impl<A: Address> Swarm<A> {
         self.table.is_leaf
     }
 
-    /// Returns what a ping or an ack tells the member at an address.
+    /// Returns the NAT info for a ping or ack to an address.
     pub(super) fn nat_info(&self, to: &A, is_peer: bool) -> NatInfo {
         let is_leaf = self.table.is_leaf;
         let is_hub =

@@ -20,7 +20,7 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::REFERRAL;
 use crate::wire::Writer;
 
-/// Numbers of referrals in an ack, and in that of a walk.
+/// Maximum numbers of referrals in an ordinary ack, and in the ack of a walk.
 pub(super) const MAX_REFERRALS: usize = 8;
 const MAX_WALK_REFERRALS: usize = 24;
 
@@ -89,6 +89,7 @@ impl<A: Address> Swarm<A> {
             .filter(|peer| to.subtree_of(peer.name).bit() & filled == 0 && Some(*peer) != closest);
         let mut ranked: SmallVec<[_; 128]> =
             missing.map(|peer| (0, Reverse(to.subtree_of(peer.name)), peer)).collect();
+        // Shuffle each subtree's peers, and rank them by their new order.
         for group in ranked.chunk_by_mut(|one, other| one.1 == other.1) {
             for index in 0..group.len() {
                 group.swap(index, index + self.rng.below(group.len() - index));

@@ -23,8 +23,8 @@ pub(super) const HUBS: usize = 3;
 /// Number of peers in a subtree that may share a subnet, where there are others.
 const MAX_PER_SUBNET: usize = 2;
 
-/// Number of overflow peers in a subtree. The only member of a subtree is needed by all in the next one, which has this
-/// many less than once in a million.
+/// Maximum number of overflow peers in a subtree. A subtree's only member is needed by every member of the sibling
+/// subtree, which is this large less than once in a million.
 const MAX_OVERFLOW: usize = 24;
 
 /// Number of peers in the tree at which a member stops taking overflow peers.
@@ -41,7 +41,7 @@ pub(crate) struct RoutingTable<A> {
     /// The rounds for which a leaf still trades its hubs for closer ones.
     pub(super) hub_selection_rounds: u8,
     max_leaves: usize,
-    /// Those in the tree by position, and then the leaves by position.
+    /// The first `in_tree` peers are in the tree, and the rest are leaves. Each group is sorted by position.
     peers: Vec<Contact<A>>,
     in_tree: usize,
 }
@@ -152,7 +152,7 @@ impl<A: Address> RoutingTable<A> {
         })
     }
 
-    /// Returns the set of subtrees with at least `least` peers that are neither silent nor stale.
+    /// Returns the bit set of the subtrees with `least` or more peers that are neither silent nor stale.
     pub(super) fn filled_subtrees(&self, least: usize) -> u64 {
         let mut filled = 0;
         let mut last = Subtree::ALL;
@@ -195,7 +195,7 @@ impl<A: Address> RoutingTable<A> {
         }
     }
 
-    /// Half of the space is for leaves that have no other hub to push to them.
+    /// Half of the capacity is reserved for leaves that need this member as their primary hub.
     fn interest_in_leaf(&self, name: Name) -> Interest {
         let others =
             self.leaves().len() - usize::from(self.get(name).is_some_and(Contact::is_leaf));
@@ -262,7 +262,7 @@ impl<A: Address> RoutingTable<A> {
         Some(peer)
     }
 
-    /// Gives a peer a role. Returns whether it has entered or left the tree by that.
+    /// Sets a peer's role, and returns whether the peer has thereby entered or left the tree.
     pub(super) fn set_role(&mut self, name: Name, role: Role) -> bool {
         let Some(index) = self.index_of(name) else { return false };
         self.peers[index].role = role;
@@ -284,8 +284,8 @@ impl<A: Address> RoutingTable<A> {
 
 /// Returns how many peers compete with a member at an address for `wanted` slots.
 ///
-/// Of each subnet only a few count against a member from elsewhere. A member from a full subnet gets a slot only while
-/// the others are too few.
+/// At most [`MAX_PER_SUBNET`] peers per subnet count against a member from another subnet. A member from a full subnet
+/// gets a slot only while there are too few independent peers.
 fn count_competing<'a, A: Address + 'a>(
     peers: impl Iterator<Item = &'a Contact<A>>,
     address: &A,

@@ -1,4 +1,4 @@
-//! An encrypted swarm beside an on-path attacker without the key.
+//! Replay attacks on an encrypted swarm by an on-path attacker without the key.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -9,7 +9,7 @@ use crate::swarm::output::Draft;
 use crate::swarm::{Config, Event, Local};
 use crate::{Instant, NodeId, Order, Suite};
 
-/// The addresses of two members, and their places in a [`Pair`].
+/// The addresses of two members, which are also their indices in a [`Pair`].
 const SEED: u32 = 0;
 const JOINER: u32 = 1;
 
@@ -73,8 +73,8 @@ impl Pair {
         events.filter(|event| matches!(event, Event::Message(_))).count()
     }
 
-    /// Replays the joiner's first ping to the seed from many addresses, and hands the joiner the acks. Each is of
-    /// another session.
+    /// Replays the joiner's first ping to the seed from many addresses, and passes the acks to the joiner. Each ack
+    /// opens a new session.
     fn flood(&mut self) {
         let ping = self.recorded[JOINER as usize][0].clone();
         for source in (1_000..).take(6 * MAX_SESSIONS) {

@@ -1,4 +1,4 @@
-//! The vectors of a swarm, which pin every byte of its wire.
+//! Test vectors that pin every byte of the swarm wire format.
 
 use alloc::vec::Vec;
 use core::net::SocketAddr;
