@@ -60,7 +60,7 @@ impl<P: Copy + Eq> Journal<P> {
         if is_deliverable || origin.seen.contains(sequence) {
             return false;
         }
-        origin.seen.note_announced(now, sequence);
+        origin.seen.record_announced(now, sequence);
         if self.wants.get(&name).is_none_or(|want| want.unconfirmed_report.is_none())
             && let Some(want) = self.schedule_request(host, name, None, Duration::ZERO)
         {

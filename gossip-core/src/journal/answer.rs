@@ -10,13 +10,13 @@ use super::Journal;
 use super::draft::JournalDraft;
 use super::kept::KeptMessage;
 use super::message::Asks;
-use super::requests::MAX_SPANS;
+use super::requests::MAX_HOLES_PER_REQUEST;
 use super::seen::Span;
 use crate::Instant;
 
 /// What a host does with a requested message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Service {
+pub(crate) enum Disposition {
     /// The copy is part of the response, because the peer would not acknowledge it.
     Inline,
     /// The copy is sent separately, under congestion control.
@@ -33,7 +33,7 @@ impl<P: Copy + Eq> Journal<P> {
         asks: Asks<'_>,
         budget: &mut usize,
         overhead: usize,
-        mut serve: impl FnMut(&KeptMessage) -> Service,
+        mut serve: impl FnMut(&KeptMessage) -> Disposition,
     ) -> Option<JournalDraft> {
         if *budget == 0 {
             return None;
@@ -43,7 +43,8 @@ impl<P: Copy + Eq> Journal<P> {
         let origin = self.window.get(&name)?;
         let supports_heads = asks.max_age.is_some();
         // The requester would retain an expired message for another whole window.
-        let max_age = asks.max_age.unwrap_or(u32::MAX).min(self.window.time.as_millis() as u32);
+        let max_age =
+            asks.max_age.unwrap_or(u32::MAX).min(self.window.retention.as_millis() as u32);
         let mut spans = Vec::<Span>::new();
         let mut next = 0;
         let mut is_first_served = false;
@@ -66,19 +67,19 @@ impl<P: Copy + Eq> Journal<P> {
                 }
                 is_first_served |= sequence == first_ask.first;
                 match serve(kept) {
-                    Service::Inline => match spans.last_mut() {
+                    Disposition::Inline => match spans.last_mut() {
                         Some(span) if span.last + 1 == sequence => span.last = sequence,
                         _ => spans.push(Span { first: sequence, last: sequence }),
                     },
-                    Service::Queued => {}
-                    Service::Refused => {
+                    Disposition::Queued => {}
+                    Disposition::Refused => {
                         next = 0;
                         break 'asks;
                     }
                 }
             }
             // The request may have had no space for further holes.
-            next = if index + 1 == MAX_SPANS { end } else { 0 };
+            next = if index + 1 == MAX_HOLES_PER_REQUEST { end } else { 0 };
         }
         *budget = budget.saturating_sub(overhead);
         spans.reverse();

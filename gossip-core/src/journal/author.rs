@@ -49,7 +49,7 @@ impl Author {
 
 impl AuthorRef<'_> {
     /// The valid lengths of credentials: none, a public key, or a public key and a certificate.
-    pub(crate) const CREDENTIALS: [usize; 3] = [0, 32, 32 + 64];
+    pub(crate) const CREDENTIAL_LENGTHS: [usize; 3] = [0, 32, 32 + 64];
 
     pub(crate) fn into_owned(self) -> Author {
         let Self { id, epoch, nonce, credentials } = self;

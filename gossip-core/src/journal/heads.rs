@@ -70,7 +70,7 @@ impl<P: Copy + Eq> Journal<P> {
 
     /// Attaches the sum to every ping and ack for one window, because a peer may have different heads.
     pub(crate) fn expect_differences(&mut self, now: Instant) {
-        self.schedule.eager_until = now + self.window.time;
+        self.schedule.eager_until = now + self.window.retention;
     }
 
     /// Returns whether a peer that has just sent its sum may lack this member's sum or horizon.
@@ -227,8 +227,8 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Returns whether a head announces a new number. If so, the host must verify it before [`on_head`](Self::on_head).
-    pub(crate) fn is_news(&self, name: Name, head: &Head<'_>) -> bool {
-        self.window.get(&name).is_none_or(|origin| origin.is_news(head.last.sequence))
+    pub(crate) fn is_new_head(&self, name: Name, head: &Head<'_>) -> bool {
+        self.window.get(&name).is_none_or(|origin| origin.is_new_head(head.last.sequence))
     }
 
     /// Handles a peer's head. If `may_ask` is set, it may return a request to send to that peer.
@@ -243,16 +243,16 @@ impl<P: Copy + Eq> Journal<P> {
         let now = host.now();
         let last = DatedSequence::read(now, head.last);
         let old = DatedSequence::read(now, head.old);
-        let is_remembered = !self.horizon.excludes(last.published);
+        let is_within_horizon = !self.horizon.excludes(last.published);
         if self.window.get(&name).is_none()
-            && is_remembered
+            && is_within_horizon
             && self.make_room_for_origin(host, false)
         {
             self.window.insert(Origin::new(now, name, head.author.into_owned()));
         }
-        let (floor, highest) = self.window.change(&name, |origin| {
-            origin.is_in_sum |= is_remembered && origin.head.sequence == last.sequence;
-            origin.note_head(now, last, head.proof);
+        let (floor, highest) = self.window.update(&name, |origin| {
+            origin.is_in_sum |= is_within_horizon && origin.head.sequence == last.sequence;
+            origin.record_head(now, last, head.proof);
             if from.is_origin && head.is_dropped {
                 origin.dropped_by_origin = origin.dropped_by_origin.max(old.sequence);
             }
@@ -260,9 +260,9 @@ impl<P: Copy + Eq> Journal<P> {
         })?;
         let report = [last, old].into_iter().find_map(|dated| self.age_report(now, dated, floor));
         let is_accepted = report.is_none_or(|report| self.on_age_report(host, name, report, from));
-        if !is_remembered {
+        if !is_within_horizon {
             self.window
-                .change(&name, |origin| origin.is_in_sum &= origin.head.sequence != last.sequence);
+                .update(&name, |origin| origin.is_in_sum &= origin.head.sequence != last.sequence);
         }
         if is_accepted && old.sequence > 0 {
             // Any history has been skipped by now, so the remaining holes are real losses.
@@ -291,7 +291,7 @@ impl<P: Copy + Eq> Journal<P> {
         let age = age_of(now, upto.published);
         // Allow for 0.1% of clock drift, which must not make a message seem older than this member.
         let predates_start = published_at(now, age - age / 1_024) < self.horizon.deliver_since;
-        let is_expired = Duration::from_millis(age) >= self.window.time;
+        let is_expired = Duration::from_millis(age) >= self.window.retention;
         (upto.sequence > floor && (predates_start || is_expired))
             .then_some(AgeReport { upto, predates_start })
     }

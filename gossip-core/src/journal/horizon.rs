@@ -74,7 +74,7 @@ impl<P: Copy + Eq> Journal<P> {
             return true;
         }
         if !self.window.least_active().is_some_and(Origin::is_evictable) {
-            self.adopt_horizon(host, self.window.time.as_millis() as u64);
+            self.adopt_horizon(host, self.window.retention.as_millis() as u64);
         }
         let Some(victim) = self.window.least_active() else { return false };
         let may_evict = is_for_copy || victim.is_evictable();

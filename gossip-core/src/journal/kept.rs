@@ -20,22 +20,25 @@ pub(crate) const KEPT_OVERHEAD: usize = 112;
 
 /// Whether a member has forwarded a message to the members for which it is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Duty {
+pub(crate) enum ForwardState {
     /// No copy has asked this member to forward the message.
-    Open,
-    Done,
-    DoneTwice,
+    NotForwarded,
+    Forwarded,
+    ForwardedTwice,
     /// The message is withheld until the application accepts it. Copies then go to the subtrees from this level on.
     HeldCopies(u8),
     /// Like `HeldCopies`, but this member requested the message, so it sends only haves.
     HeldHaves(u8),
 }
 
-impl Duty {
+impl ForwardState {
     /// Releases a held message. Returns the previous state, which tells the caller what to send.
     pub(crate) fn end_hold(&mut self) -> Self {
-        let next =
-            if matches!(self, Self::Open | Self::HeldHaves(_)) { Self::Open } else { Self::Done };
+        let next = if matches!(self, Self::NotForwarded | Self::HeldHaves(_)) {
+            Self::NotForwarded
+        } else {
+            Self::Forwarded
+        };
         core::mem::replace(self, next)
     }
 }
@@ -56,7 +59,7 @@ pub(crate) struct KeptMessage {
     pub(crate) order: Order,
     pub(crate) fragment: Option<Fragment>,
     pub(crate) hops: u8,
-    pub(crate) duty: Duty,
+    pub(crate) forward_state: ForwardState,
     pub(crate) payload: Shared,
     /// The signature of the origin, in a signed cluster.
     pub(crate) signature: Option<Box<Signature>>,
@@ -75,7 +78,11 @@ impl KeptMessage {
             order: copy.order,
             fragment: copy.fragment,
             hops: copy.hops,
-            duty: if matches!(copy.part, Part::Span(_)) { Duty::Done } else { Duty::Open },
+            forward_state: if matches!(copy.part, Part::Span(_)) {
+                ForwardState::Forwarded
+            } else {
+                ForwardState::NotForwarded
+            },
             payload: recycle(spare, copy.payload),
             signature: None,
         }
@@ -142,7 +149,7 @@ impl KeptMessage {
     }
 
     pub(crate) fn is_held(&self) -> bool {
-        matches!(self.duty, Duty::HeldCopies(_) | Duty::HeldHaves(_))
+        matches!(self.forward_state, ForwardState::HeldCopies(_) | ForwardState::HeldHaves(_))
     }
 
     pub(crate) fn memory_size(&self) -> usize {

@@ -9,7 +9,7 @@ use core::time::Duration;
 use crate::Instant;
 
 /// The half-life of the lag in milliseconds.
-const HALF_LIFE: u64 = 1_200;
+const HALF_LIFE_MILLIS: u64 = 1_200;
 
 /// One and a half times the greatest recent age of pushed copies, in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
@@ -44,7 +44,8 @@ impl Lag {
     }
 
     fn millis(&self, now: Instant) -> u32 {
-        let halvings = now.as_micros().saturating_sub(self.at.as_micros()) / (HALF_LIFE * 1_000);
+        let halvings =
+            now.as_micros().saturating_sub(self.at.as_micros()) / (HALF_LIFE_MILLIS * 1_000);
         self.peak >> halvings.min(31)
     }
 }

@@ -32,7 +32,7 @@ const MAX_SKIPPED_HELD: usize = 1_024;
 
 /// Filter size per origin, which gives one false positive in sixteen.
 const BYTES_PER_ORIGIN: usize = 2;
-const MAX_FILTER: usize = 512;
+const MAX_FILTER_BYTES: usize = 512;
 
 /// Number of messages before its first received one that a new member requests at a time.
 const MAX_BACKLOG: u64 = 32;
@@ -75,7 +75,7 @@ impl<P: Copy + Eq> Journal<P> {
         let candidates = origin.kept.range(0..old.sequence + 1).rev();
         let kept = candidates.take(MAX_SKIPPED_HELD).find(|kept| !kept.is_held())?;
         let have = kept.have(origin.name, host.now());
-        (Duration::from_millis(have.age.into()) < self.window.time).then_some(have)
+        (Duration::from_millis(have.age.into()) < self.window.retention).then_some(have)
     }
 
     /// Writes a node's summary: first the most recently active origins, then others from a random offset.
@@ -83,17 +83,17 @@ impl<P: Copy + Eq> Journal<P> {
         let Some(start) = self.random_origin_index() else { return };
         let mut haves = SmallVec::<[Have; MAX_HAVES]>::new();
         // Returns whether the limit is reached, which stops `any`.
-        let mut add_have = |origin: &Origin, most: usize| {
+        let mut add_have = |origin: &Origin, limit: usize| {
             if haves.iter().all(|have| have.origin != origin.name) {
                 haves.extend(self.newest(host, origin));
             }
-            haves.len() >= most
+            haves.len() >= limit
         };
         let arrived = self.window.arrived_before(host.now().saturating_sub(host.reorder_delay()));
         let mut recent = self.window.own().into_iter().chain(arrived).take(MAX_RECENT);
         recent.any(|origin| add_have(origin, MAX_HAVES / 2));
-        let (before, behind) = self.window.origins().split_at(start);
-        behind.iter().chain(before).any(|origin| add_have(origin, MAX_HAVES));
+        let (before, after) = self.window.origins().split_at(start);
+        after.iter().chain(before).any(|origin| add_have(origin, MAX_HAVES));
         let items: SmallVec<[_; MAX_HAVES]> = haves.into_iter().map(Have::to_bytes).collect();
         write_items(writer, HAVE, &items);
     }
@@ -103,9 +103,11 @@ impl<P: Copy + Eq> Journal<P> {
         let salt = self.next_random() as u8;
         let window = &self.window;
         let origins = if window.is_empty() { &[] } else { window.origins() };
-        let recent = origins.iter().filter(|origin| origin.last_active + window.time > host.now());
-        let room = MAX_FILTER.min(writer.room() / 2);
-        let bits = &mut [0; MAX_FILTER][..room.min(BYTES_PER_ORIGIN * recent.clone().count())];
+        let recent =
+            origins.iter().filter(|origin| origin.last_active + window.retention > host.now());
+        let room = MAX_FILTER_BYTES.min(writer.room() / 2);
+        let bits =
+            &mut [0; MAX_FILTER_BYTES][..room.min(BYTES_PER_ORIGIN * recent.clone().count())];
         let len = bits.len();
         for (byte, bit) in recent.filter_map(|origin| filter_bit_of(origin, salt, len)) {
             bits[byte] |= bit;
@@ -128,8 +130,8 @@ impl<P: Copy + Eq> Journal<P> {
             return SmallVec::new();
         }
         let Some(start) = self.random_origin_index() else { return SmallVec::new() };
-        let (before, behind) = self.window.origins().split_at(start);
-        let lacked = behind.iter().chain(before).filter(move |origin| {
+        let (before, after) = self.window.origins().split_at(start);
+        let lacked = after.iter().chain(before).filter(move |origin| {
             !origin.kept.is_empty()
                 && filter_bit_of(origin, salt, bits.len())
                     .is_none_or(|(byte, bit)| bits[byte] & bit == 0)
@@ -141,17 +143,18 @@ impl<P: Copy + Eq> Journal<P> {
             .collect()
     }
 
-    /// Skips the messages that an origin had dropped before its first received copy, if `no_head_comes` to date them.
+    /// Skips the messages that an origin had dropped before its first received copy, if `is_legacy_cluster`. Legacy
+    /// members send no head that would show the age of these messages.
     pub(crate) fn skip_dropped(
         &mut self,
         host: &mut impl Host,
         name: Name,
-        no_head_comes: impl FnOnce() -> bool,
+        is_legacy_cluster: impl FnOnce() -> bool,
     ) {
         let origin = self.window.get(&name).filter(|origin| origin.seen.floor() == 0);
         let Some(first) = origin.and_then(|origin| origin.kept.front()) else { return };
         let dropped = first.sequence - first.recent - 1;
-        if dropped > 0 && no_head_comes() {
+        if dropped > 0 && is_legacy_cluster() {
             let surplus = first.surplus.total.saturating_sub(first.surplus.recent);
             self.skip_history(host, name, dropped, surplus);
             self.on_response(host, name);
@@ -163,7 +166,7 @@ impl<P: Copy + Eq> Journal<P> {
     /// although one message that predates the new member closes all holes below it.
     pub(crate) fn limit_backlog(&self, now: Instant, request: &mut JournalDraft) {
         let JournalDraft::Request { origin, spans, .. } = request else { return };
-        let is_newcomer = now < self.started + self.window.time;
+        let is_newcomer = now < self.started + self.window.retention;
         if is_newcomer
             && let Some(origin) = self.window.get(origin)
             && let Some(span) = spans.first_mut()

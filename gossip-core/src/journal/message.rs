@@ -150,8 +150,8 @@ impl Range {
             return (Some(self), None);
         }
         let before = Self { first, last: ShortId(place.0.wrapping_sub(1)) };
-        let behind = Self { first: ShortId(place.0.wrapping_add(1)), last };
-        ((place != first).then_some(before), (place != last).then_some(behind))
+        let after = Self { first: ShortId(place.0.wrapping_add(1)), last };
+        ((place != first).then_some(before), (place != last).then_some(after))
     }
 }
 

@@ -23,7 +23,7 @@ use super::{Host, Journal};
 use crate::util::backoff::Backoff;
 
 /// Maximum number of holes in a request, if the datagram has room for them.
-pub(super) const MAX_SPANS: usize = 48;
+pub(super) const MAX_HOLES_PER_REQUEST: usize = 48;
 
 /// Number of unanswered requests after which an update about an origin no longer brings the timer forward.
 const EAGER_TRIES: u8 = 8;
@@ -41,7 +41,7 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns the maximum age in milliseconds of the messages that this member needs, with slack for an unknown RTT.
     pub(super) fn max_age(&self, host: &impl Host) -> u32 {
         let uptime = Duration::from_millis(age_of(host.now(), self.horizon.deliver_since));
-        (uptime + self.max_request_interval(host)).min(self.window.time).as_millis() as u32
+        (uptime + self.max_request_interval(host)).min(self.window.retention).as_millis() as u32
     }
 
     /// Returns the longest time between two requests.
@@ -59,7 +59,7 @@ impl<P: Copy + Eq> Journal<P> {
         if let Some(want) = self.wants.get_mut(&name) {
             want.is_in_zone = true;
             want.lateness = 0;
-            want.answer_deadline = want.deadline(host);
+            want.response_deadline = want.deadline(host);
         }
     }
 
@@ -89,7 +89,7 @@ impl<P: Copy + Eq> Journal<P> {
         };
         let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
         let (at, want) = known.unwrap_or((noticed + host.hold(), Want::new(host.now())));
-        let due = want.answer_deadline.max(host.now() + wait);
+        let due = want.response_deadline.max(host.now() + wait);
         let at = if want.tries < EAGER_TRIES { at.min(due) } else { at };
         self.wants.set(name, at, Want { source: source.or(want.source), ..want });
         self.wants.get_mut(&name)
@@ -101,8 +101,8 @@ impl<P: Copy + Eq> Journal<P> {
         if want.is_in_zone {
             self.zone_progress_at = host.now();
         }
-        let answer_deadline = want.deadline(host);
-        self.wants.set(name, answer_deadline, Want { tries: 0, answer_deadline, ..want });
+        let response_deadline = want.deadline(host);
+        self.wants.set(name, response_deadline, Want { tries: 0, response_deadline, ..want });
     }
 
     /// Reschedules the requests after a copy was kept.
@@ -132,7 +132,7 @@ impl<P: Copy + Eq> Journal<P> {
             want.unconfirmed_report.as_deref().is_some_and(|&(reporter, _)| Some(reporter) == from);
         let is_due = wait.is_zero()
             && from.is_some()
-            && want.answer_deadline <= host.now()
+            && want.response_deadline <= host.now()
             && want.responder.is_none()
             && !is_unconfirmed;
         if is_due { self.build_request(host, name) } else { None }
@@ -151,7 +151,7 @@ impl<P: Copy + Eq> Journal<P> {
         let now = host.now();
         let name = have.origin;
         if let Some(origin) = self.window.get_mut(&name) {
-            origin.seen.note_announced(now, have.high);
+            origin.seen.record_announced(now, have.high);
             if have.high <= origin.seen.floor() {
                 return None;
             }
@@ -193,8 +193,8 @@ impl<P: Copy + Eq> Journal<P> {
             self.give_up_overdue(host, name);
             let backoff = Backoff::new(want.tries.saturating_sub(1).min(MAX_DOUBLINGS));
             let interval = backoff.delay(2 * host.timeout()).min(self.max_request_interval(host));
-            let is_early = now < want.answer_deadline;
-            let mut due = if is_early { want.answer_deadline } else { now + interval };
+            let is_early = now < want.response_deadline;
+            let mut due = if is_early { want.response_deadline } else { now + interval };
             if let Some(origin) = self.window.get(&name) {
                 let Some(noticed) = origin.first_noticed() else { continue };
                 due = due.min(noticed + host.hold());
@@ -226,7 +226,7 @@ impl<P: Copy + Eq> Journal<P> {
             None => spans.push(Span { first: want.announced, last: want.announced }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
                 let mut missing = origin.missing(from, host.now(), lag, host.timeout());
-                for span in missing.by_ref().take(self.format.max_spans) {
+                for span in missing.by_ref().take(self.format.max_holes) {
                     spans.push(span);
                     if Ask::of(name, span).is_open() {
                         break;
@@ -234,7 +234,7 @@ impl<P: Copy + Eq> Journal<P> {
                 }
                 want.next = missing.next().map_or(0, |span| span.first);
                 if origin.deliver_from <= origin.seen.floor() {
-                    max_age = self.window.time.as_millis() as u32;
+                    max_age = self.window.retention.as_millis() as u32;
                 }
             }
             Some(_) => {}
@@ -242,7 +242,7 @@ impl<P: Copy + Eq> Journal<P> {
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };
         // A longer wait would leave too few tries to find a message before it expires.
         want.lateness = lateness.min(round).as_millis() as u16;
-        want.answer_deadline = want.deadline(host);
+        want.response_deadline = want.deadline(host);
         want.is_in_zone = false;
         Some(JournalDraft::Request { origin: name, spans, max_age })
     }

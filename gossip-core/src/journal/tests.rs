@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::kept::Duty;
+use super::kept::ForwardState;
 use super::message::heads::{AgedSequence, Head};
 use super::message::{Part, Surplus};
 use super::topic::Order;
@@ -79,28 +79,31 @@ impl Member {
     /// Returns a member that has delivered message 1.
     fn subscribed() -> Self {
         let mut member = Self::new(Duration::from_secs(100));
-        member.take_pending(message(1));
+        member.receive_pending(message(1));
         member.validate(1, true);
         member
     }
 
     /// Receives a copy that the application has to validate.
-    fn take_pending(&mut self, copy: MessageCopy<'_>) {
-        let Arrival::New(_) = self.journal.note_copy(&mut self.host, &copy, PEER) else {
+    fn receive_pending(&mut self, copy: MessageCopy<'_>) {
+        let Arrival::New(_) = self.journal.record_copy(&mut self.host, &copy, PEER) else {
             panic!("{copy:?} is not new")
         };
-        let kept = KeptMessage { duty: Duty::HeldCopies(0), ..signed(copy, self.host.now) };
+        let kept = KeptMessage {
+            forward_state: ForwardState::HeldCopies(0),
+            ..signed(copy, self.host.now)
+        };
         self.journal.keep(&mut self.host, ORIGIN, kept, PEER.peer);
     }
 
     fn validate(&mut self, base: u64, is_accepted: bool) {
         let window = &mut self.journal.window;
-        window.change(&ORIGIN, |origin| origin.apply_verdict(base, is_accepted).unwrap());
+        window.update(&ORIGIN, |origin| origin.apply_validation(base, is_accepted).unwrap());
         self.journal.release(&mut self.host, ORIGIN, base);
     }
 
     /// Receives a head whose `old` message has expired.
-    fn take_head(&mut self, last: MessageCopy<'_>, old: MessageCopy<'_>) {
+    fn receive_head(&mut self, last: MessageCopy<'_>, old: MessageCopy<'_>) {
         let aged = |copy: MessageCopy<'_>| AgedSequence {
             sequence: copy.sequence,
             surplus: copy.surplus.total,
@@ -178,10 +181,10 @@ fn head_covers_a_lost_payload_that_was_never_validated() {
     // The fragments arrive before the numbers below them are given up, or afterwards.
     for (early, late) in [(6..=7, 0..0), (6..=6, 7..8)] {
         let mut member = Member::subscribed();
-        early.for_each(|sequence| member.take_pending(fragment(sequence)));
+        early.for_each(|sequence| member.receive_pending(fragment(sequence)));
         assert_eq!(member.head(), 1);
-        member.take_head(fragment(6), fragment(5));
-        late.for_each(|sequence| member.take_pending(fragment(sequence)));
+        member.receive_head(fragment(6), fragment(5));
+        late.for_each(|sequence| member.receive_pending(fragment(sequence)));
         assert_eq!((member.gaps(), member.head()), ([(2, 3)].into(), 7));
         member.pass_window();
         assert_eq!((member.gaps(), member.head()), ([].into(), 7));
@@ -191,9 +194,9 @@ fn head_covers_a_lost_payload_that_was_never_validated() {
 #[test]
 fn head_covers_a_payload_that_expires_incomplete() {
     let mut member = Member::subscribed();
-    member.take_pending(message(2));
+    member.receive_pending(message(2));
     member.validate(2, true);
-    member.take_pending(fragment(3));
+    member.receive_pending(fragment(3));
     member.pass_window();
     assert_eq!((member.gaps(), member.head()), ([(3, 3)].into(), 3));
 }
@@ -201,19 +204,19 @@ fn head_covers_a_payload_that_expires_incomplete() {
 #[test]
 fn head_covers_a_pending_message_from_before_the_start() {
     let mut member = Member::new(Duration::from_secs(1));
-    member.take_pending(MessageCopy { age: BEFORE_START as u32, ..message(2) });
+    member.receive_pending(MessageCopy { age: BEFORE_START as u32, ..message(2) });
     assert_eq!((member.gaps(), member.head()), ([].into(), 2));
 }
 
 #[test]
 fn head_covers_a_loss_before_a_rejected_message() {
     let mut member = Member::subscribed();
-    member.take_pending(MessageCopy { recent: 0, ..message(3) });
+    member.receive_pending(MessageCopy { recent: 0, ..message(3) });
     member.validate(3, false);
     assert_eq!((member.gaps(), member.head()), ([(2, 2)].into(), 1));
-    member.take_head(message(2), message(2));
+    member.receive_head(message(2), message(2));
     assert_eq!((member.gaps(), member.head()), ([].into(), 2));
-    member.take_head(message(3), message(2));
+    member.receive_head(message(3), message(2));
     member.pass_window();
     assert_eq!((member.gaps(), member.head()), ([].into(), 2), "message 3 was rejected");
 }
@@ -222,24 +225,24 @@ fn head_covers_a_loss_before_a_rejected_message() {
 fn refused_message_without_a_signature_does_not_advance_the_head() {
     let mut member = Member::subscribed();
     let Member { host, journal } = &mut member;
-    let Arrival::New(kept) = journal.note_copy(host, &message(2), PEER) else { panic!() };
+    let Arrival::New(kept) = journal.record_copy(host, &message(2), PEER) else { panic!() };
     journal.refuse(host, ORIGIN, kept);
     assert_eq!((member.gaps(), member.head()), ([(2, 2)].into(), 1));
 }
 
-fn with_surplus(sequence: u64, total: u64) -> MessageCopy<'static> {
+fn with_continuations(sequence: u64, total: u64) -> MessageCopy<'static> {
     MessageCopy { surplus: Surplus { total, recent: total }, ..message(sequence) }
 }
 
 #[test]
 fn payload_that_expires_in_parts_is_one_gap() {
     // The head is a later message, the last fragment, or an earlier one because the origin is still sending.
-    for first_head in [with_surplus(8, 4), fragment(7), fragment(4), fragment(3)] {
+    for first_head in [with_continuations(8, 4), fragment(7), fragment(4), fragment(3)] {
         let mut member = Member::subscribed();
-        member.take_head(first_head, fragment(3));
+        member.receive_head(first_head, fragment(3));
         assert_eq!(member.gaps(), [(2, 3)]);
-        member.take_head(fragment(7), fragment(5));
-        member.take_head(fragment(7), fragment(7));
+        member.receive_head(fragment(7), fragment(5));
+        member.receive_head(fragment(7), fragment(7));
         assert_eq!(member.gaps(), [], "after {first_head:?}");
     }
 }
@@ -247,22 +250,22 @@ fn payload_that_expires_in_parts_is_one_gap() {
 #[test]
 fn payload_that_expires_in_parts_below_an_arrival_is_one_gap() {
     let mut member = Member::subscribed();
-    member.take_pending(with_surplus(8, 4));
-    member.take_head(with_surplus(8, 4), fragment(4));
-    member.take_head(with_surplus(8, 4), fragment(7));
+    member.receive_pending(with_continuations(8, 4));
+    member.receive_head(with_continuations(8, 4), fragment(4));
+    member.receive_head(with_continuations(8, 4), fragment(7));
     assert_eq!(member.gaps(), [(2, 3)]);
 }
 
 #[test]
 fn false_continuation_count_hides_no_loss_after_a_gap() {
     let mut member = Member::subscribed();
-    member.take_head(message(2), message(2));
+    member.receive_head(message(2), message(2));
     assert_eq!(member.gaps(), [(2, 2)]);
     // An announcement has no signature.
     let have = message::Have { origin: ORIGIN, high: 1_000, count: 1, age: 0 };
     member.journal.on_have(&mut member.host, have, 2, Duration::ZERO);
     for last in [4, 6] {
-        member.take_head(with_surplus(last, last - 2), with_surplus(last, last - 2));
+        member.receive_head(with_continuations(last, last - 2), with_continuations(last, last - 2));
         assert_eq!(member.gaps(), [(2, 2)]);
     }
 }
@@ -270,20 +273,20 @@ fn false_continuation_count_hides_no_loss_after_a_gap() {
 #[test]
 fn false_continuation_count_hides_no_loss_after_a_delivery() {
     let mut member = Member::subscribed();
-    member.take_head(message(9), message(2));
-    member.take_pending(message(3));
+    member.receive_head(message(9), message(2));
+    member.receive_pending(message(3));
     member.validate(3, true);
     assert_eq!(member.gaps(), [(2, 2)]);
-    member.take_head(message(9), with_surplus(5, 2));
+    member.receive_head(message(9), with_continuations(5, 2));
     assert_eq!(member.gaps(), [(3, 3)]);
 }
 
 #[test]
 fn false_continuation_count_hides_no_loss_after_skipped_history() {
     let mut member = Member::new(Duration::from_secs(100));
-    member.take_pending(message(9));
+    member.receive_pending(message(9));
     member.journal.skip_history(&mut member.host, ORIGIN, 2, 0);
-    member.take_head(message(9), with_surplus(5, 3));
+    member.receive_head(message(9), with_continuations(5, 3));
     assert_eq!(member.gaps(), [(2, 2)]);
 }
 
@@ -294,7 +297,7 @@ fn message_between_the_fragments_of_a_lost_payload_is_not_reported_as_lost() {
     // Message 2 has the sequence numbers 2, 4 and 5.
     let after = MessageCopy { surplus: Surplus { total: 2, recent: 2 }, ..message(6) };
     for copy in [message(3), after] {
-        member.take_pending(copy);
+        member.receive_pending(copy);
         member.validate(copy.sequence, true);
     }
     member.pass_window();

@@ -32,7 +32,7 @@ pub(crate) struct Want<P> {
     pub(crate) level: u8,
     /// The numbers that the last request covered.
     pub(super) requested: Span,
-    pub(super) answer_deadline: Instant,
+    pub(super) response_deadline: Instant,
     /// The number at which the next request starts. If the holes do not fit in one request, requests cycle through
     /// them.
     pub(super) next: u64,
@@ -55,7 +55,7 @@ impl<P: Copy + Eq> Want<P> {
             turn: 0,
             level: u8::MAX,
             requested: Span { first: 0, last: 0 },
-            answer_deadline: Instant::ORIGIN,
+            response_deadline: Instant::ORIGIN,
             next: 0,
             announced: 0,
             unconfirmed_report: None,

@@ -34,7 +34,8 @@ pub(super) fn overhead(author: &Author) -> usize {
 pub(super) fn read<'a>(reader: &mut Reader<'a>) -> Option<AuthorRef<'a>> {
     let id = NodeId(reader.array()?);
     let nonce = reader.fixed32()?;
-    let len = reader.byte().map(usize::from).filter(|len| AuthorRef::CREDENTIALS.contains(len))?;
+    let len =
+        reader.byte().map(usize::from).filter(|len| AuthorRef::CREDENTIAL_LENGTHS.contains(len))?;
     Some(Author { id, epoch: 0, nonce, credentials: reader.slice(len)? })
 }
 

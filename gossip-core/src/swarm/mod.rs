@@ -85,7 +85,7 @@ use messages::delegate::{PinnedPeers, Route};
 use messages::limits::PeerRates;
 use messages::publish::Flow;
 pub use messages::publish::PublishError;
-pub use messages::verdict::Verdict;
+pub use messages::validation::Verdict;
 use output::{Draft, Outgoing};
 use peers::attempts::Attempts;
 use peers::bans::Bans;

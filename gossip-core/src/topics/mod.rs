@@ -149,7 +149,7 @@ impl<A: Address> Protocol<A> for Topics {
 
     fn flush(&mut self, base: &mut Membership<A>) {
         if self.broadcast.is_dirty() || self.queries.is_dirty() {
-            self.exchange_questions(base);
+            self.flush_queries(base);
             self.broadcast.cache_timeout();
             self.queries.cache_timeout();
         }

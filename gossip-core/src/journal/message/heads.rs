@@ -11,7 +11,7 @@ use crate::wire::{Items, ReadError, Reader, serialize_bytes, take};
 pub(crate) const MAX_BUCKETS: usize = 256;
 
 /// Maximum size of a head's proof: a copy, a digest and a signature.
-const MAX_PROOF: usize = MessageCopy::OVERHEAD + 32 + size_of::<Signature>();
+const MAX_PROOF_BYTES: usize = MessageCopy::OVERHEAD + 32 + size_of::<Signature>();
 
 /// An anti-entropy message. `horizon` is the age of the sender's horizon in milliseconds, or zero if it has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,8 +53,8 @@ impl<'a> HeadsMessage<'a> {
             Self::Buckets { hashes, .. } => (1..=MAX_BUCKETS).contains(&(hashes.0.len() / 2)),
             Self::Head(Head { author, last, old, proof, .. }) => {
                 (old.sequence.max(1)..=MAX_SEQUENCE).contains(&last.sequence)
-                    && AuthorRef::CREDENTIALS.contains(&author.credentials.len())
-                    && proof.len() <= MAX_PROOF
+                    && AuthorRef::CREDENTIAL_LENGTHS.contains(&author.credentials.len())
+                    && proof.len() <= MAX_PROOF_BYTES
             }
             Self::Sum { .. } | Self::Next { .. } => true,
         }

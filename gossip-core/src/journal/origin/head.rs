@@ -39,10 +39,10 @@ impl Origin {
 
     /// Records a peer's head. This member adopts it only once the message has arrived or been given up, so that it
     /// never announces a number that it cannot account for.
-    pub(crate) fn note_head(&mut self, now: Instant, head: DatedSequence, proof: &[u8]) {
-        if self.is_news(head.sequence) {
+    pub(crate) fn record_head(&mut self, now: Instant, head: DatedSequence, proof: &[u8]) {
+        if self.is_new_head(head.sequence) {
             self.peer_head = Some(Box::new(PeerHead { head, proof: proof.into(), noticed: now }));
-            self.seen.note_announced(now, head.sequence);
+            self.seen.record_announced(now, head.sequence);
             self.adopt_head();
         } else if let Some(peer_head) = &mut self.peer_head
             && peer_head.head.sequence <= head.sequence
@@ -52,7 +52,7 @@ impl Origin {
     }
 
     /// Returns whether a head is above all known heads, and its message is missing or was given up.
-    pub(crate) fn is_news(&self, sequence: u64) -> bool {
+    pub(crate) fn is_new_head(&self, sequence: u64) -> bool {
         let peer_head = self.peer_head.as_ref().map_or(0, |peer_head| peer_head.head.sequence);
         sequence > peer_head.max(self.head.sequence)
             && (sequence <= self.last_lost || !self.seen.contains(sequence))

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use smallvec::SmallVec;
 
-use super::{Origin, Waiting, sequence_of};
+use super::{Origin, QueueEntry, sequence_of};
 use crate::journal::kept::KeptMessage;
 use crate::journal::seen::Span;
 use crate::journal::topic::Topic;
@@ -24,22 +24,21 @@ impl Origin {
         self.last_lost = self.last_lost.max(lost.last);
         self.adopt_head();
         self.shrink();
-        let begun = self.waiting.iter().take_while(|waiting| waiting.base <= lost.last);
+        let begun = self.queue.iter().take_while(|entry| entry.base <= lost.last);
         let incomplete: SmallVec<[u64; 2]> = begun
-            .filter(|waiting| waiting.missing > 0 && self.may_lack_fragments(**waiting, lost))
-            .map(|waiting| waiting.base)
+            .filter(|entry| entry.missing > 0 && self.may_lack_fragments(**entry, lost))
+            .map(|entry| entry.base)
             .collect();
         incomplete.into_iter().filter_map(|base| self.give_up_payload(base)).collect()
     }
 
     /// Returns whether `lost` may contain fragments of a payload. Consecutive fragments on its two sides rule that out.
-    fn may_lack_fragments(&self, waiting: Waiting, lost: Span) -> bool {
+    fn may_lack_fragments(&self, entry: QueueEntry, lost: Span) -> bool {
         let index = |kept: &KeptMessage| kept.fragment.map(|fragment| fragment.index);
         let before =
-            self.fragments_of(waiting).rfind(|kept| kept.sequence < lost.first).and_then(index);
-        let behind =
-            self.fragments_of(waiting).find(|kept| kept.sequence > lost.last).and_then(index);
-        before.zip(behind).is_none_or(|(before, behind)| before + 1 != behind)
+            self.fragments_of(entry).rfind(|kept| kept.sequence < lost.first).and_then(index);
+        let after = self.fragments_of(entry).find(|kept| kept.sequence > lost.last).and_then(index);
+        before.zip(after).is_none_or(|(before, after)| before + 1 != after)
     }
 
     /// Returns whether `lost` may contain messages on a topic. A later message whose predecessor is below `lost` rules
@@ -58,7 +57,7 @@ impl Origin {
             .rev()
             .take(MAX_FRAGMENT_DISTANCE)
             .find_map(KeptMessage::base_and_fragment);
-        let behind = self
+        let after = self
             .kept
             .tail(lost.first)
             .take(MAX_FRAGMENT_DISTANCE)
@@ -66,11 +65,11 @@ impl Origin {
         let dropped =
             self.dropped_fragments.iter().copied().rfind(|part| sequence_of(part) < lost.first);
         let before = before.into_iter().chain(dropped).max_by_key(sequence_of);
-        let missing = match (before, behind) {
-            (Some((base, before)), Some((same, behind))) if base == same => {
-                behind.index.saturating_sub(before.index + 1)
+        let missing = match (before, after) {
+            (Some((base, before)), Some((same, after))) if base == same => {
+                after.index.saturating_sub(before.index + 1)
             }
-            (_, Some((base, behind))) if base < lost.first => behind.index.saturating_sub(1),
+            (_, Some((base, after))) if base < lost.first => after.index.saturating_sub(1),
             (Some((_, before)), _) => before.count - 1 - before.index,
             _ => 0,
         };

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{CompleteMessage, Origin, Waiting};
+use super::{CompleteMessage, Origin, QueueEntry};
 use crate::journal::author::Author;
 use crate::journal::kept::KeptMessage;
 use crate::journal::payload::Payload;
@@ -17,29 +17,29 @@ const MAX_SKIPPED: usize = 32;
 impl Origin {
     /// Returns the queue entry that a sequence number belongs to, if its message is undelivered. A number that has left
     /// the window counts as unfragmented.
-    pub(crate) fn undelivered(&self, sequence: u64) -> Option<&Waiting> {
+    pub(crate) fn undelivered(&self, sequence: u64) -> Option<&QueueEntry> {
         let base = self.get(sequence).map_or(sequence, KeptMessage::base);
-        let waiting = &self.waiting[self.queue_index(base).ok()?];
-        (!waiting.is_delivered).then_some(waiting)
+        let entry = &self.queue[self.queue_index(base).ok()?];
+        (!entry.is_delivered).then_some(entry)
     }
 
     /// Returns the priority of the first missing or incomplete message. If the window cannot hold the messages of all
     /// origins, the lowest value goes first. All members compute the same order.
     pub(crate) fn queue_position(&self) -> Option<(u64, NodeId)> {
         let missing = self.seen.has_holes().then(|| self.seen.floor() + 1);
-        let waiting = self.waiting.front().map(|first| first.base);
-        missing.into_iter().chain(waiting).min().map(|number| (number, self.author.id))
+        let queued = self.queue.front().map(|first| first.base);
+        missing.into_iter().chain(queued).min().map(|number| (number, self.author.id))
     }
 
-    pub(crate) fn first_waiting(&self) -> Option<&Waiting> {
-        self.waiting.front()
+    pub(crate) fn first_waiting(&self) -> Option<&QueueEntry> {
+        self.queue.front()
     }
 
     /// Returns the last undelivered message, if it can be fetched again. A payload that starts at or below a lost
     /// number cannot, because it would count as incomplete.
-    pub(crate) fn last_waiting(&self) -> Option<&Waiting> {
-        let last = self.waiting.iter().rfind(|waiting| !waiting.is_delivered);
-        last.filter(|waiting| waiting.base > self.last_lost)
+    pub(crate) fn last_waiting(&self) -> Option<&QueueEntry> {
+        let last = self.queue.iter().rfind(|entry| !entry.is_delivered);
+        last.filter(|entry| entry.base > self.last_lost)
     }
 
     /// Delivers the unblocked messages in order, starting at `from`.
@@ -55,29 +55,29 @@ impl Origin {
     ) {
         let (Ok(mut position) | Err(mut position)) = self.queue_index(from);
         let limit = position + MAX_SKIPPED;
-        while let Some(&waiting) = self.waiting.get(position) {
+        while let Some(&entry) = self.queue.get(position) {
             let is_next = if is_single_topic {
-                position == 0 && waiting.predecessor <= self.seen.floor()
+                position == 0 && entry.predecessor <= self.seen.floor()
             } else {
-                self.is_predecessor_done(waiting.predecessor, waiting.topic)
+                self.is_predecessor_done(entry.predecessor, entry.topic)
             };
-            let is_ready = waiting.missing == 0 && !waiting.is_held;
-            if !waiting.is_delivered && is_ready && (is_next || waiting.order == Order::None) {
-                deliver(&self.author, self.reassemble(now, waiting));
-                self.waiting_bytes -= waiting.bytes;
-                self.waiting[position].is_delivered = true;
+            let is_ready = entry.missing == 0 && !entry.is_held;
+            if !entry.is_delivered && is_ready && (is_next || entry.order == Order::None) {
+                deliver(&self.author, self.reassemble(now, entry));
+                self.waiting_bytes -= entry.bytes;
+                self.queue[position].is_delivered = true;
             }
-            if self.waiting[position].is_delivered && is_next {
-                self.waiting.remove(position);
+            if self.queue[position].is_delivered && is_next {
+                self.queue.remove(position);
                 continue;
             }
-            let ends_scan = |start: &KeptMessage| start.topic == waiting.topic || position == limit;
+            let ends_scan = |start: &KeptMessage| start.topic == entry.topic || position == limit;
             if is_single_topic || self.get(from).is_some_and(ends_scan) {
                 break;
             }
             position += 1;
         }
-        trim(&mut self.waiting);
+        trim(&mut self.queue);
     }
 
     /// Returns whether a message's predecessor no longer blocks it.
@@ -88,87 +88,86 @@ impl Origin {
         let before = self.get(predecessor);
         if before.is_some_and(|kept| kept.topic != topic) {
             // The origin has forgotten the real predecessor, so every earlier message must be done.
-            let first = self.waiting.front().map_or(u64::MAX, |waiting| waiting.base);
+            let first = self.queue.front().map_or(u64::MAX, |entry| entry.base);
             return self.seen.floor() >= predecessor && first > predecessor;
         }
         // The payload of an evicted number is unknown, so then any earlier entry on the topic blocks.
-        let mut earlier = self.waiting.iter().take_while(|waiting| waiting.base <= predecessor);
+        let mut earlier = self.queue.iter().take_while(|entry| entry.base <= predecessor);
         self.seen.contains(predecessor)
             && self.queue_index(before.map_or(predecessor, KeptMessage::base)).is_err()
-            && (before.is_some() || earlier.all(|waiting| waiting.topic != topic))
+            && (before.is_some() || earlier.all(|entry| entry.topic != topic))
     }
 
     /// Returns the kept fragments of a message.
     pub(super) fn fragments_of(
         &self,
-        waiting: Waiting,
+        entry: QueueEntry,
     ) -> impl DoubleEndedIterator<Item = &KeptMessage> {
-        let Waiting { base, last, .. } = waiting;
+        let QueueEntry { base, last, .. } = entry;
         self.kept.range(base..last + 1).filter(move |kept| kept.base() == base)
     }
 
     /// Returns the received length of a payload that lacks exactly one fragment.
     pub(crate) fn len_if_one_fragment_missing(&self, base: u64) -> Option<usize> {
-        let waiting = self.waiting[self.queue_index(base).ok()?];
-        (waiting.missing == 1)
-            .then(|| self.fragments_of(waiting).map(|kept| kept.payload.len()).sum())
+        let entry = self.queue[self.queue_index(base).ok()?];
+        (entry.missing == 1).then(|| self.fragments_of(entry).map(|kept| kept.payload.len()).sum())
     }
 
-    pub(super) fn reassemble(&self, now: Instant, waiting: Waiting) -> CompleteMessage {
-        debug_assert_eq!(waiting.missing, 0, "only complete messages are reassembled");
-        let last = self.get(waiting.last);
+    pub(super) fn reassemble(&self, now: Instant, entry: QueueEntry) -> CompleteMessage {
+        debug_assert_eq!(entry.missing, 0, "only complete messages are reassembled");
+        let last = self.get(entry.last);
         let hops = last.map_or(0, |kept| kept.hops);
         let age = last.map_or(0, |kept| kept.age(now));
         let (number, payload) = match last {
-            Some(kept) if kept.sequence == waiting.base => {
+            Some(kept) if kept.sequence == entry.base => {
                 (kept.number(), Payload::Shared(kept.payload.clone()))
             }
             _ => {
-                let len = self.fragments_of(waiting).map(|kept| kept.payload.len()).sum();
+                let len = self.fragments_of(entry).map(|kept| kept.payload.len()).sum();
                 let mut joined = Vec::with_capacity(len);
-                self.fragments_of(waiting).for_each(|kept| joined.extend_from_slice(&kept.payload));
-                (self.number(waiting), Payload::Joined(joined))
+                self.fragments_of(entry).for_each(|kept| joined.extend_from_slice(&kept.payload));
+                (self.number(entry), Payload::Joined(joined))
             }
         };
-        CompleteMessage { topic: waiting.topic, number, age, hops, payload }
+        CompleteMessage { topic: entry.topic, number, age, hops, payload }
     }
 
     /// Returns the message number, which counts whole messages.
-    fn number(&self, waiting: Waiting) -> u64 {
-        self.fragments_of(waiting).next().map_or(waiting.base, KeptMessage::number)
+    fn number(&self, entry: QueueEntry) -> u64 {
+        self.fragments_of(entry).next().map_or(entry.base, KeptMessage::number)
     }
 
     /// Gives up a payload. Returns its topic and its number if it was still to be delivered.
     ///
     /// The head then covers its fragments even if they were never validated, so that peers learn of the loss.
     pub(crate) fn give_up_payload(&mut self, base: u64) -> Option<(Topic, u64)> {
-        let waiting = self.dequeue(base)?;
-        let last = self.fragments_of(waiting).rev().find_map(|kept| self.provable(kept));
+        let entry = self.dequeue(base)?;
+        let last = self.fragments_of(entry).rev().find_map(|kept| self.provable(kept));
         self.raise_head(last.unwrap_or_default());
-        Some((waiting.topic, self.number(waiting)))
+        Some((entry.topic, self.number(entry)))
     }
 
     /// Removes a message from the reorder queue. Returns its entry if it was still to be delivered.
-    fn dequeue(&mut self, base: u64) -> Option<Waiting> {
+    fn dequeue(&mut self, base: u64) -> Option<QueueEntry> {
         let position = self.queue_index(base).ok()?;
-        let waiting = self.waiting.remove(position).filter(|waiting| !waiting.is_delivered)?;
-        self.waiting_bytes -= waiting.bytes;
-        Some(waiting)
+        let entry = self.queue.remove(position).filter(|entry| !entry.is_delivered)?;
+        self.waiting_bytes -= entry.bytes;
+        Some(entry)
     }
 
     /// Removes the queue entries of delivered messages that have left the window. Without holes no order depends on
     /// them.
     pub(crate) fn compact_queue(&mut self) {
-        let mut queue = core::mem::take(&mut self.waiting);
-        queue.retain(|waiting| !waiting.is_delivered || self.get(waiting.last).is_some());
-        self.waiting = queue;
+        let mut queue = core::mem::take(&mut self.queue);
+        queue.retain(|entry| !entry.is_delivered || self.get(entry.last).is_some());
+        self.queue = queue;
     }
 
     /// Evicts the last undelivered message and marks it as missing again. Its origin still retains it.
     pub(crate) fn evict_last_waiting(&mut self, now: Instant) {
-        let Some(waiting) = self.last_waiting().copied() else { return };
-        self.dequeue(waiting.base);
-        let fragments: Vec<_> = self.fragments_of(waiting).map(KeptMessage::info).collect();
+        let Some(entry) = self.last_waiting().copied() else { return };
+        self.dequeue(entry.base);
+        let fragments: Vec<_> = self.fragments_of(entry).map(KeptMessage::info).collect();
         for info in fragments {
             self.remove(info.sequence);
             self.seen.forget(now, info);

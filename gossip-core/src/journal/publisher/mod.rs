@@ -39,7 +39,7 @@ pub(crate) struct Offer<'a> {
     pub(crate) payload: &'a [u8],
     pub(crate) fragment_size: usize,
     /// Whether all members forward the [continuation count](Numbering::surplus).
-    pub(crate) has_surplus: bool,
+    pub(crate) counts_continuations: bool,
     /// A lower capacity of the buffer in bytes, if a rate limit would drain it too slowly.
     pub(crate) max_buffered: Option<u32>,
 }
@@ -78,7 +78,7 @@ struct Buffered {
     fragment_size: usize,
     pieces: u32,
     number: u64,
-    has_surplus: bool,
+    counts_continuations: bool,
     /// Whether this is a small message that is blocked only by large payloads on other topics.
     is_urgent: bool,
 }
@@ -188,7 +188,10 @@ impl Publisher {
             return None;
         }
         let number = if starts_now { self.numbering.next_message() } else { self.next_number() };
-        let had_surplus = self.queue.back().map_or(self.numbering.has_surplus, |it| it.has_surplus);
+        let was_counting = self
+            .queue
+            .back()
+            .map_or(self.numbering.counts_continuations, |it| it.counts_continuations);
         self.pieces += pieces;
         self.bytes += payload.len();
         if !starts_now {
@@ -202,7 +205,7 @@ impl Publisher {
             fragment_size,
             pieces: pieces as u32,
             number,
-            has_surplus: had_surplus || (pieces > 1 && offer.has_surplus),
+            counts_continuations: was_counting || (pieces > 1 && offer.counts_continuations),
             is_urgent,
         });
         Some(number)
@@ -228,9 +231,9 @@ impl Publisher {
     /// fragment uses up a number.
     fn next_number(&self) -> u64 {
         match self.queue.back() {
-            Some(last) if last.has_surplus => last.number + 1,
+            Some(last) if last.counts_continuations => last.number + 1,
             Some(last) => last.number + u64::from(last.pieces),
-            None if self.numbering.has_surplus => self.numbering.next_message(),
+            None if self.numbering.counts_continuations => self.numbering.next_message(),
             None => self.numbering.next_message() + self.pieces as u64,
         }
     }
@@ -266,7 +269,7 @@ impl Publisher {
             return Some(Piece { topic, order, predecessor, fragment: None, payload });
         }
         debug_assert!(self.large.is_none(), "one payload is fragmented at a time");
-        self.numbering.has_surplus |= message.has_surplus;
+        self.numbering.counts_continuations |= message.counts_continuations;
         let base = self.numbering.last + 1;
         self.large =
             Some(Box::new(LargePayload { message, predecessor, base, sent: 0, sent_at: now }));

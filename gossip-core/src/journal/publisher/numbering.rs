@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::Piece;
 use crate::Instant;
-use crate::journal::kept::{Duty, KeptMessage, published_at};
+use crate::journal::kept::{ForwardState, KeptMessage, published_at};
 use crate::journal::message::{Fragment, Surplus};
 use crate::journal::origin::Origin;
 use crate::journal::seen::SequenceInfo;
@@ -20,7 +20,7 @@ pub(crate) struct Numbering {
     /// The number of continuations up to `last`.
     pub(crate) surplus: u64,
     /// Whether continuations are counted. That starts with the first payload for which all members forward the count.
-    pub(super) has_surplus: bool,
+    pub(super) counts_continuations: bool,
     /// The last sequence number on each topic, in ascending order.
     topics: Vec<(Topic, u64)>,
     /// The highest sequence number on any topic that was evicted from `topics`.
@@ -39,37 +39,37 @@ impl Numbering {
         &mut self,
         now: Instant,
         recent_since: Instant,
-        ours: &mut Origin,
+        origin: &mut Origin,
         piece: Piece,
     ) -> KeptMessage {
         let Piece { topic, order, predecessor, fragment, payload } = piece;
-        ours.last_active = now;
+        origin.last_active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
-        self.surplus += u64::from(self.has_surplus && continues);
-        self.note_last_on(topic);
+        self.surplus += u64::from(self.counts_continuations && continues);
+        self.record_last_on(topic);
         let sequence = self.last;
         let total = self.surplus;
         debug_assert!(total < sequence, "message numbers start at 1");
         let info = SequenceInfo { sequence, surplus: total, continues };
-        ours.seen.insert(now, info);
-        let old = ours
+        origin.seen.insert(now, info);
+        let old = origin
             .kept
             .last_where(&|kept| kept.received < recent_since)
             .map_or(0, |kept| kept.sequence);
-        let first = ours.kept.tail(old + 1).next().map_or(info, KeptMessage::info);
+        let first = origin.kept.tail(old + 1).next().map_or(info, KeptMessage::info);
         KeptMessage {
             sequence,
             predecessor,
             recent: sequence - first.sequence,
-            surplus: Surplus { total, recent: total - first.surplus_before() },
+            surplus: Surplus { total, recent: total - first.continuations_before() },
             published: published_at(now, 0),
             received: now,
             topic,
             order,
             fragment,
             hops: 0,
-            duty: Duty::Open,
+            forward_state: ForwardState::NotForwarded,
             payload,
             signature: None,
         }
@@ -82,7 +82,7 @@ impl Numbering {
     }
 
     /// Records the topic of the last number, and forgets the least recently used topic if there are too many.
-    fn note_last_on(&mut self, topic: Topic) {
+    fn record_last_on(&mut self, topic: Topic) {
         if let Some(index) = self.topics.iter().rposition(|(known, _)| *known == topic) {
             self.topics.remove(index);
         } else if self.topics.len() == MAX_TOPICS {

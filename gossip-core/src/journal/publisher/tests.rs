@@ -12,7 +12,7 @@ use crate::util::hash::HashKey;
 
 const NOW: Instant = Instant::ORIGIN;
 const OPEN: Room = Room { small: true, first_fragment: true, next_fragment: true };
-const SHUT: Room = Room { small: false, first_fragment: false, next_fragment: false };
+const CLOSED: Room = Room { small: false, first_fragment: false, next_fragment: false };
 
 fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
     let topic = Topic::new(topic);
@@ -21,7 +21,7 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
         order: Order::Fifo,
         payload,
         fragment_size: 10,
-        has_surplus: true,
+        counts_continuations: true,
         max_buffered: None,
     }
 }
@@ -29,16 +29,16 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
 /// Polls and numbers at most `max` pieces.
 fn send(publisher: &mut Publisher, room: Room, max: usize) -> Vec<KeptMessage> {
     let name = OriginName { short: ShortId(1), generation_tag: 1 };
-    let mut ours = Origin::new(NOW, name, Author::new(NodeId::from_name("a"), 1, 1, None));
+    let mut origin = Origin::new(NOW, name, Author::new(NodeId::from_name("a"), 1, 1, None));
     let next = || {
         let piece = publisher.poll(NOW, room)?;
-        Some(publisher.numbering.number(NOW, NOW, &mut ours, piece))
+        Some(publisher.numbering.number(NOW, NOW, &mut origin, piece))
     };
     core::iter::from_fn(next).take(max).collect()
 }
 
 fn fill(publisher: &mut Publisher, now: Instant, offer: Offer<'_>) -> usize {
-    core::iter::from_fn(|| publisher.push(now, offer, SHUT, false)).count()
+    core::iter::from_fn(|| publisher.push(now, offer, CLOSED, false)).count()
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn messages_are_sent_intact_with_the_numbers_that_push_returned() {
             let room = Room { small: a > 60, first_fragment: b > 60, next_fragment: c > 60 };
             let payload = vec![step as u8; [0, 1, 10, 11, 45][usize::from(len % 5)]];
             let offer = offer(["a", "b"][usize::from(topic % 2)], &payload);
-            let offer = Offer { has_surplus: step > seed % 60 && max > 99, ..offer };
+            let offer = Offer { counts_continuations: step > seed % 60 && max > 99, ..offer };
             accepted.push((publisher.push(NOW, offer, room, true).unwrap(), payload));
             sent.extend(send(&mut publisher, room, 1 + usize::from(max % 6)));
         }

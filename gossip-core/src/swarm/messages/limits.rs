@@ -40,7 +40,7 @@ impl<A: Address> Swarm<A> {
     pub(super) fn admit_from_origin(&mut self, copy: &MessageCopy<'_>) -> bool {
         let now = self.state.now;
         let rate = self.state.config.origin_rate();
-        let burst = self.journal.window.time;
+        let burst = self.journal.window.retention;
         let is_admitted = self.journal.window.get_mut(&copy.origin).is_none_or(|origin| {
             origin.seen.contains(copy.sequence) || origin.rate.admit(now, cost(copy), rate, burst)
         });

@@ -24,4 +24,4 @@ pub(super) mod limits;
 pub(super) mod publish;
 mod receive;
 mod repair;
-pub(super) mod verdict;
+pub(super) mod validation;

@@ -105,7 +105,7 @@ impl<A: Address> Swarm<A> {
         let due = core::mem::replace(&mut self.maintenance.next_round, now + interval);
         self.maintenance.activity.start_round(self.journal.window.sum);
         self.bans.expire(now);
-        self.sender.sweep(now, self.journal.window.time);
+        self.sender.sweep(now, self.journal.window.retention);
         self.expire_messages();
         if self.journal.window.is_empty() {
             self.free_memory();

@@ -29,7 +29,7 @@
 //! After two timeouts, a member gets no range for three seconds if there is an alternative, and only one
 //! fragment or half a datagram of small copies at a time.
 
-use super::ring::{Ring, STEP};
+use super::ring::{STEP, Segment};
 use super::{Broadcast, ring, timeout};
 use crate::congestion::{Cost, Estimate, Loss, Packet};
 use crate::journal::kept::KeptMessage;
@@ -86,7 +86,7 @@ impl Broadcast {
         parts: usize,
     ) {
         let table = cx.table;
-        for part in ring::parts(table, span, packet.route.name.short, parts) {
+        for part in ring::split_span(table, span, packet.route.name.short, parts) {
             let Some(to) = self.choose_relay(cx, &packet, part, None) else { continue };
             let span = if part.is_single(table) { None } else { part.span(table) };
             packet.route.part = span.map_or(Part::Leaf, Part::Span);
@@ -104,7 +104,7 @@ impl Broadcast {
         &self,
         cx: &Context<'_, A>,
         packet: &Packet<Route>,
-        part: Ring,
+        part: Segment,
         last: Option<NodeId>,
     ) -> Option<NodeId> {
         // A span of zones may contain the origin, which would not forward its own message again.
@@ -123,10 +123,10 @@ impl Broadcast {
         let is_eligible =
             |id: &NodeId| is_not_origin(id) && Some(*id) != last && !cost(id).is_silent;
         let is_verified = |id: &NodeId| cx.table.is_verified(id) && is_eligible(id);
-        let candidate_at = |place| {
+        let candidate_at = |position| {
             let verified =
-                if packet.is_bulk { part.nearest(cx.table, place, &is_verified) } else { None };
-            let id = verified.or_else(|| part.nearest(cx.table, place, &is_eligible))?;
+                if packet.is_bulk { part.nearest(cx.table, position, &is_verified) } else { None };
+            let id = verified.or_else(|| part.nearest(cx.table, position, &is_eligible))?;
             Some((id, cost(&id).of(packet.is_bulk)))
         };
         let Some((mut best, mut best_cost)) = candidate_at(first) else {
@@ -217,7 +217,7 @@ impl Broadcast {
             Part::Span(span)
                 if !is_live || self.sender.should_hand_over(cx.now, last, packet, loss) =>
             {
-                self.choose_relay(cx, packet, Ring::of(cx.table, span), Some(last))
+                self.choose_relay(cx, packet, Segment::of(cx.table, span), Some(last))
             }
             _ => is_live.then_some(last),
         }

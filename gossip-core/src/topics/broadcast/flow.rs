@@ -138,7 +138,8 @@ impl Broadcast {
         for other in self.journal.window.origins().iter().filter(|origin| origin.author.id != own) {
             let Some(last_fragment_at) = other.last_fragment_at else { continue };
             streams += usize::from(last_fragment_at + STREAM_IDLE_TIMEOUT > cx.now);
-            let is_ahead = other.queue_position().is_some_and(|place| place < (large.base, own));
+            let is_ahead =
+                other.queue_position().is_some_and(|position| position < (large.base, own));
             origins_ahead += u32::from(is_ahead && last_fragment_at + STALL_TIMEOUT > cx.now);
         }
         // If all origins stall, they resume one at a time.

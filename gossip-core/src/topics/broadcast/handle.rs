@@ -21,7 +21,7 @@ impl Topics {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        if base.is_signed() && !self.is_proven(base, &message, body, source) {
+        if base.is_signed() && !self.is_authentic(base, &message, body, source) {
             return;
         }
         match message {

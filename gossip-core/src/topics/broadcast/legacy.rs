@@ -7,7 +7,7 @@ use crate::Address;
 use crate::member::Table;
 
 /// Returns whether any live member lacks support for heads.
-pub(crate) fn has_old_member<A: Address>(table: &Table<A>) -> bool {
+pub(crate) fn has_member_without_heads<A: Address>(table: &Table<A>) -> bool {
     table.live().any(|slot| !slot.member.claim.supports_heads())
 }
 

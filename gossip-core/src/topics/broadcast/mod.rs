@@ -39,7 +39,7 @@ use core::time::Duration;
 
 use delegate::Route;
 use flow::Flow;
-use legacy::has_old_member;
+use legacy::has_member_without_heads;
 use recheck::Recheck;
 use retention::Retention;
 use stability::Checks;
@@ -48,7 +48,7 @@ use crate::congestion::{Load, Packet, Sender};
 use crate::events::Report;
 use crate::events::topic::TopicEvent;
 use crate::journal::author::{Author, AuthorRef, Generation};
-use crate::journal::kept::Duty;
+use crate::journal::kept::ForwardState;
 use crate::journal::message::{CopyAck, MessageCopy, OriginName, Part};
 use crate::journal::origin::CompleteMessage;
 use crate::journal::publisher::Publisher;
@@ -140,11 +140,12 @@ impl Broadcast {
             cx.stats.broadcast.unknown_origin += 1;
             return Outcome::UnknownOrigin;
         };
-        let mut kept = match self.journal.note_copy(cx, copy, repair::sender(cx.table, from, id)) {
+        let mut kept = match self.journal.record_copy(cx, copy, repair::sender(cx.table, from, id))
+        {
             Arrival::New(kept) => kept,
             Arrival::Refused => return Outcome::Refused,
-            Arrival::Repeated => {
-                self.on_repeated(cx, id, copy);
+            Arrival::Duplicate => {
+                self.on_duplicate(cx, id, copy);
                 return Outcome::Accepted;
             }
         };
@@ -152,13 +153,13 @@ impl Broadcast {
         let packet = delegate::packet(cx.now, id, name, &kept, copy.part);
         self.journal.keep(cx, name, kept, from);
         let table = cx.table;
-        self.journal.skip_dropped(cx, name, || has_old_member(table));
+        self.journal.skip_dropped(cx, name, || has_member_without_heads(table));
         if !self.journal.window.has(&name, copy.sequence) {
             // The window was full, and evicted the message immediately.
             return Outcome::Refused;
         }
         if let Part::Span(span) = copy.part {
-            self.forward(cx, packet, span, ring::PARTS);
+            self.forward(cx, packet, span, ring::FANOUT);
         }
         self.advance_check_if_caught_up(cx, name);
         Outcome::Accepted
@@ -169,7 +170,7 @@ impl Broadcast {
     /// A small message is also forwarded for a second span: after a lost ack two relays split the same part, and each
     /// may rely on the other. This is disabled under congestion, when most acks are lost and it would multiply the
     /// traffic at every hop.
-    fn on_repeated<A: Address>(
+    fn on_duplicate<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         id: NodeId,
@@ -184,13 +185,15 @@ impl Broadcast {
         if is_inner {
             return;
         }
-        kept.duty = match kept.duty {
-            Duty::Open => Duty::Done,
-            Duty::Done if kept.fragment.is_none() && !cx.timing.is_congested() => Duty::DoneTwice,
+        kept.forward_state = match kept.forward_state {
+            ForwardState::NotForwarded => ForwardState::Forwarded,
+            ForwardState::Forwarded if kept.fragment.is_none() && !cx.timing.is_congested() => {
+                ForwardState::ForwardedTwice
+            }
             _ => return,
         };
         let packet = delegate::packet(cx.now, id, copy.origin, kept, copy.part);
-        self.forward(cx, packet, span, ring::PARTS);
+        self.forward(cx, packet, span, ring::FANOUT);
     }
 
     /// Handles a batch of acks, ordered from oldest to newest.
@@ -318,8 +321,8 @@ impl<A: Address> Host for Context<'_, A> {
             .is_some_and(|slot| generation(&slot.member) == author.generation())
     }
 
-    fn deliver(&mut self, author: &Author, whole: CompleteMessage) {
-        self.report(Report::Message(author.id, whole));
+    fn deliver(&mut self, author: &Author, message: CompleteMessage) {
+        self.report(Report::Message(author.id, message));
     }
 
     fn report_gap(&mut self, author: Option<&Author>, topic: Topic, first: u64, last: u64) {

@@ -32,13 +32,13 @@ impl Broadcast {
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
-        self.begin_generation(cx);
+        self.sync_generation(cx);
         let offer = Offer {
             topic,
             order,
             payload,
             fragment_size: fragment_size(cx),
-            has_surplus: !has_legacy_member,
+            counts_continuations: !has_legacy_member,
             max_buffered: if is_large && self.exceeds_credit(cx) { Some(0) } else { rate_limit },
         };
         if !self.can_retain(cx, offer.pieces()) {
@@ -69,7 +69,7 @@ impl Broadcast {
     pub(super) fn send_buffered<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let mut has_finished_message = false;
         while !self.publisher.is_empty() {
-            self.begin_generation(cx);
+            self.sync_generation(cx);
             self.update_flow_control(cx);
             let Some(piece) = self.publisher.poll(cx.now, self.room(cx)) else { break };
             has_finished_message |= piece.fragment.is_none() || self.publisher.large().is_none();
@@ -88,8 +88,8 @@ impl Broadcast {
         let id = cx.table.local().member.id;
         let name = self.journal.window.own;
         self.origin_or_insert(cx, name);
-        let Some(ours) = self.journal.window.get_mut(&name) else { return };
-        let mut kept = self.publisher.numbering.number(cx.now, Instant::ORIGIN, ours, piece);
+        let Some(origin) = self.journal.window.get_mut(&name) else { return };
+        let mut kept = self.publisher.numbering.number(cx.now, Instant::ORIGIN, origin, piece);
         kept.signature = cx.table.proofs.as_ref().map(|proofs| {
             let copy = kept.copy(name, cx.now, Part::Leaf);
             Box::new(proofs.sign(Statement::Copy, &copy.signed(), copy.payload))
@@ -101,25 +101,25 @@ impl Broadcast {
         self.journal.keep(cx, name, kept, None);
         // Fragments, and all messages while the uplink is congested, are uploaded only once, to a rotating relay.
         let uses_one_relay = packet.is_bulk || self.sender.congested_rate().is_some();
-        let parts = if uses_one_relay { 1 } else { ring::PARTS };
+        let parts = if uses_one_relay { 1 } else { ring::FANOUT };
         self.forward(cx, packet, ring::full_span(cx.table), parts);
     }
 
     /// Restarts numbering if this node has begun a new generation since the last call.
-    fn begin_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
+    fn sync_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
         let former = self.journal.window.own;
         let generation_tag = cx.table.local_tag();
         if former.generation_tag != generation_tag {
             self.publisher.restart();
             self.retention.restart();
             self.checks.remove(&former);
-            self.journal.window.rename(OriginName { generation_tag, ..former });
+            self.journal.window.set_own(OriginName { generation_tag, ..former });
         }
     }
 
     /// Returns whether a name refers to this node's current generation.
     pub(super) fn is_own<A: Address>(&mut self, cx: &Context<'_, A>, name: OriginName) -> bool {
-        self.begin_generation(cx);
+        self.sync_generation(cx);
         name == self.journal.window.own
     }
 

@@ -5,7 +5,7 @@ use core::time::Duration;
 use super::delegate::{estimate, packet};
 use super::source::is_neighbour;
 use super::{Broadcast, Outcome, timeout};
-use crate::journal::answer::Service;
+use crate::journal::answer::Disposition;
 use crate::journal::author::Author;
 use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::Head;
@@ -129,14 +129,14 @@ impl Broadcast {
         let is_silent = from.is_none_or(|from| sender.is_silent(from));
         let mut queue_for = from;
         let answer = self.journal.answer(cx.now, asks, budget, overhead, |kept| {
-            let Some(to) = queue_for else { return Service::Inline };
+            let Some(to) = queue_for else { return Disposition::Inline };
             let packet = packet(cx.now, id, name, kept, Part::Answer);
             let is_queued = sender.answer(cx.now, to, (packet, rate), || estimate(cx, &to));
             if is_silent {
                 queue_for = None;
-                return Service::Inline;
+                return Disposition::Inline;
             }
-            if is_queued { Service::Queued } else { Service::Refused }
+            if is_queued { Disposition::Queued } else { Disposition::Refused }
         });
         self.transmit(cx);
         answer

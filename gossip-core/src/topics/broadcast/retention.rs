@@ -7,7 +7,7 @@
 use alloc::vec::Vec;
 
 use super::Broadcast;
-use super::legacy::has_old_member;
+use super::legacy::has_member_without_heads;
 use super::stability::Check;
 use crate::id::ShortIds;
 use crate::journal::kept::{KEPT_OVERHEAD, KeptMessage};
@@ -56,12 +56,12 @@ impl Broadcast {
     /// quarter of it is reserved for unfragmented messages.
     pub(super) fn can_retain<A>(&self, cx: &Context<'_, A>, pieces: usize) -> bool {
         let window = cx.config.broadcast.window_bytes;
-        let most = if pieces > 1 { window / 4 * 3 } else { window };
+        let limit = if pieces > 1 { window / 4 * 3 } else { window };
         // A payload in progress must not keep small messages out.
         let buffered =
             if self.publisher.has_queue() || pieces > 1 { self.buffered_size() } else { 0 };
         self.retention.unconfirmed + self.publisher.pieces + pieces <= MAX_UNCONFIRMED
-            && self.retention.unconfirmed_bytes + buffered < most
+            && self.retention.unconfirmed_bytes + buffered < limit
     }
 
     /// Returns the bytes that the send buffer's messages will take in the retransmit buffer.
@@ -139,14 +139,14 @@ impl Broadcast {
         is_leaving
             || unconfirmed_bytes > room / 8
             || self.retention.unconfirmed > MAX_UNCONFIRMED / 8
-            || (is_old && has_old_member(cx.table))
+            || (is_old && has_member_without_heads(cx.table))
     }
 
     /// Returns when the oldest unchecked message will be half a window old.
     fn stability_check_at(&self) -> Option<Instant> {
         let first =
             self.own_above(self.retention.legacy_checked.max(self.retention.confirmed)).next()?;
-        Some(first.received + self.journal.window.time / 2)
+        Some(first.received + self.journal.window.retention / 2)
     }
 
     /// Returns whether this node's own stability check is in progress.
@@ -164,7 +164,7 @@ impl Broadcast {
             check_at = self.stability_check_at();
         }
         let expires_at =
-            (first.sequence <= high).then_some(first.received + self.journal.window.time);
+            (first.sequence <= high).then_some(first.received + self.journal.window.retention);
         time::earliest([expires_at, check_at])
     }
 

@@ -1,7 +1,7 @@
 //! Splits the ring of members, ordered by short id, into the parts that a node delegates.
 //!
-//! A [`Span`] names members on the wire, and a [`Ring`] resolves it against this node's member list. With zones, each
-//! zone has its own ring, and the first split is into whole regions and zones.
+//! A [`Span`] names members on the wire, and a [`Segment`] resolves it against this node's member list. With zones,
+//! each zone has its own ring, and the first split is into whole regions and zones.
 
 use core::ops;
 
@@ -13,22 +13,22 @@ use crate::replica::Trie;
 use crate::{Address, Member, NodeId};
 
 /// The fan-out: a node splits its range into this many parts, and sends one copy to each.
-pub(crate) const PARTS: usize = 5;
+pub(crate) const FANOUT: usize = 5;
 
 /// The distance between successive relay candidates, in sixteenths of a part.
 pub(crate) const STEP: usize = 3;
 
 /// A range of indices into an ordered list of members or zones. A range of members may wrap around.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ring {
-    order: Order,
+pub(crate) struct Segment {
+    list: List,
     first: usize,
     len: usize,
 }
 
-/// The list that a [`Ring`] indexes.
+/// The list that a [`Segment`] indexes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
+enum List {
     /// All members with topics, by short id.
     All,
     /// The members of the zone with this number, by short id.
@@ -50,12 +50,12 @@ pub(crate) fn full_span<A: Address>(table: &Table<A>) -> Span {
 ///
 /// Given several zones, this node keeps its own zone and splits it like a range. The other zones form parts that divide
 /// no region but its own. A message therefore enters each region and each zone once.
-pub(crate) fn parts<A: Address>(
+pub(crate) fn split_span<A: Address>(
     table: &Table<A>,
     span: Span,
     origin: ShortId,
     count: usize,
-) -> impl Iterator<Item = Ring> {
+) -> impl Iterator<Item = Segment> {
     debug_assert!(count > 0, "a span has at least one part");
     let own = table.own_zone();
     let (kind, range, zones): (fn(Range) -> Span, _, _) = match span {
@@ -68,7 +68,8 @@ pub(crate) fn parts<A: Address>(
         }
     };
     let short = table.local().short;
-    let near = range.into_iter().flat_map(move |range| arcs(table, kind, range, short, count));
+    let near =
+        range.into_iter().flat_map(move |range| split_range(table, kind, range, short, count));
     let mut rest = zones.clone();
     let far = core::iter::from_fn(move || next_zones(table, &zones, &mut rest, count));
     far.chain(near)
@@ -80,7 +81,7 @@ fn next_zones<A: Address>(
     all: &ops::Range<usize>,
     rest: &mut ops::Range<usize>,
     count: usize,
-) -> Option<Ring> {
+) -> Option<Segment> {
     let zones = &table.zones;
     let own = table.own_zone();
     let zone = |number: usize| zones.all()[number].0;
@@ -101,20 +102,20 @@ fn next_zones<A: Address>(
         border.min(zones.in_region(zone(last).region()).end)
     };
     rest.start = end;
-    Some(Ring { order: Order::Zones, first, len: end - first })
+    Some(Segment { list: List::Zones, first, len: end - first })
 }
 
 /// Splits a range into at most `count` non-empty parts of roughly equal size. No part contains the id `without`.
-pub(crate) fn arcs<A: Address>(
+pub(crate) fn split_range<A: Address>(
     table: &Table<A>,
     kind: fn(Range) -> Span,
     range: Range,
     without: ShortId,
     count: usize,
-) -> impl Iterator<Item = Ring> + use<A> {
+) -> impl Iterator<Item = Segment> + use<A> {
     let (left, right) = range.split(without);
     let [left, right] =
-        [left, right].map(|range| range.map_or(EMPTY, |range| Ring::of(table, kind(range))));
+        [left, right].map(|range| range.map_or(EMPTY, |range| Segment::of(table, kind(range))));
     let before = left.len;
     let after = right.len;
     let all = before + after;
@@ -123,75 +124,75 @@ pub(crate) fn arcs<A: Address>(
     let least = usize::from(before > 0);
     let most = count - usize::from(after > 0 && count > 1);
     let share = share.clamp(least.min(most), most);
-    let parts = left.parts(share).chain(right.parts(count - share));
+    let parts = left.split(share).chain(right.split(count - share));
     parts.filter(|part| part.len > 0)
 }
 
-const EMPTY: Ring = Ring { order: Order::All, first: 0, len: 0 };
+const EMPTY: Segment = Segment { list: List::All, first: 0, len: 0 };
 
-impl Ring {
+impl Segment {
     /// Resolves a span. A node that knows no zones yet treats all members as being in its own zone.
     pub(crate) fn of<A: Address>(table: &Table<A>, span: Span) -> Self {
-        let (order, Range { first, last }) = match span {
-            Span::All(range) => (Order::All, range),
+        let (list, Range { first, last }) = match span {
+            Span::All(range) => (List::All, range),
             Span::InZone(range) => {
-                (table.zones.number(table.own_zone()).map_or(Order::All, Order::Zone), range)
+                (table.zones.number(table.own_zone()).map_or(List::All, List::Zone), range)
             }
             Span::Zones(first, last) => {
                 let numbers = table.zones.between(first, last);
-                return Self { order: Order::Zones, first: numbers.start, len: numbers.len() };
+                return Self { list: List::Zones, first: numbers.start, len: numbers.len() };
             }
         };
-        let members = order.members(table);
+        let members = list.members(table);
         if first <= last {
-            let places = members.between(first, last);
-            Self { order, first: places.start, len: places.len() }
+            let indices = members.between(first, last);
+            Self { list, first: indices.start, len: indices.len() }
         } else {
             let head = members.between(first, ShortId(u32::MAX));
             let tail = members.between(ShortId(0), last);
-            Self { order, first: head.start, len: head.len() + tail.len() }
+            Self { list, first: head.start, len: head.len() + tail.len() }
         }
     }
 
     /// Returns all members of a zone.
-    fn whole<A: Address>(table: &Table<A>, zone: usize) -> Self {
-        let order = Order::Zone(zone);
-        Self { order, first: 0, len: order.members(table).len() }
+    fn whole_zone<A: Address>(table: &Table<A>, zone: usize) -> Self {
+        let list = List::Zone(zone);
+        Self { list, first: 0, len: list.members(table).len() }
     }
 
     /// Returns the member at an offset from the start.
-    fn member<A: Address>(self, table: &Table<A>, place: usize) -> Option<(ShortId, &Member<A>)> {
-        let members = self.order.members(table);
-        let place = self.first + place;
+    fn member<A: Address>(self, table: &Table<A>, offset: usize) -> Option<(ShortId, &Member<A>)> {
+        let members = self.list.members(table);
+        let offset = self.first + offset;
         let len = members.len();
-        let slot = members.numbers(if place < len { place } else { place - len }).next()?;
+        let slot = members.numbers(if offset < len { offset } else { offset - len }).next()?;
         table.records.get(slot).map(|slot| (slot.short, &slot.member))
     }
 
     /// Splits the segment into `count` equal parts.
-    fn parts(self, count: usize) -> impl Iterator<Item = Self> {
-        let place = move |part| part * self.len / count;
+    fn split(self, count: usize) -> impl Iterator<Item = Self> {
+        let offset = move |part| part * self.len / count;
         (0..count).map(move |part| Self {
-            first: self.first + place(part),
-            len: place(part + 1) - place(part),
+            first: self.first + offset(part),
+            len: offset(part + 1) - offset(part),
             ..self
         })
     }
 
     /// Returns the range from the first to the last member.
     pub(crate) fn range<A: Address>(self, table: &Table<A>) -> Option<Range> {
-        debug_assert_ne!(self.order, Order::Zones, "zones have no range of short ids");
-        let short = |place| self.member(table, place).map(|(short, _)| short);
+        debug_assert_ne!(self.list, List::Zones, "zones have no range of short ids");
+        let short = |offset| self.member(table, offset).map(|(short, _)| short);
         let last = self.len.checked_sub(1)?;
         Some(Range { first: short(0)?, last: short(last)? })
     }
 
     /// Returns the span from the first to the last member.
     pub(crate) fn span<A: Address>(self, table: &Table<A>) -> Option<Span> {
-        match self.order {
-            Order::All => self.range(table).map(Span::All),
-            Order::Zone(_) => self.range(table).map(Span::InZone),
-            Order::Zones => {
+        match self.list {
+            List::All => self.range(table).map(Span::All),
+            List::Zone(_) => self.range(table).map(Span::InZone),
+            List::Zones => {
                 let zones = &table.zones.all()[self.first..self.first + self.len];
                 Some(Span::Zones(zones.first()?.0, zones.last()?.0))
             }
@@ -207,39 +208,41 @@ impl Ring {
         self,
         table: &Table<A>,
         sixteenths: usize,
-        fits: &dyn Fn(&NodeId) -> bool,
+        is_eligible: &dyn Fn(&NodeId) -> bool,
     ) -> Option<NodeId> {
         let len = self.len;
-        if self.order == Order::Zones {
+        if self.list == List::Zones {
             let own = table.zones.number(table.own_zone());
             let own = own.filter(|own| (self.first..self.first + len).contains(own));
-            let place = sixteenths + table.local().short.0 as usize % (16 * STEP);
-            let others = (0..len).map(|step| self.first + (place / STEP + step) % len);
+            let offset = sixteenths + table.local().short.0 as usize % (16 * STEP);
+            let others = (0..len).map(|step| self.first + (offset / STEP + step) % len);
             let mut zones = own.into_iter().chain(others);
-            return zones.find_map(|zone| Self::whole(table, zone).nearest(table, place, fits));
+            return zones.find_map(|zone| {
+                Self::whole_zone(table, zone).nearest(table, offset, is_eligible)
+            });
         }
-        let place = len * (sixteenths % 16) / 16;
+        let offset = len * (sixteenths % 16) / 16;
         let outwards = (0..len).map(|step| {
             let half = step.div_ceil(2);
-            if step % 2 == 0 { (place + half) % len } else { (place + len - half) % len }
+            if step % 2 == 0 { (offset + half) % len } else { (offset + len - half) % len }
         });
-        outwards.filter_map(|place| self.live_at(table, place)).find(fits)
+        outwards.filter_map(|offset| self.live_at(table, offset)).find(is_eligible)
     }
 
     /// Returns the member at an offset, if it is live, supports topics, and is not this node.
-    fn live_at<A: Address>(self, table: &Table<A>, place: usize) -> Option<NodeId> {
-        let (_, member) = self.member(table, place)?;
+    fn live_at<A: Address>(self, table: &Table<A>, offset: usize) -> Option<NodeId> {
+        let (_, member) = self.member(table, offset)?;
         (member.is_live_in(Group::Topics) && member.id != table.local().member.id)
             .then_some(member.id)
     }
 
     /// Returns whether there is exactly one member.
     pub(crate) fn is_single<A: Address>(self, table: &Table<A>) -> bool {
-        self.len == 1 && (self.order != Order::Zones || Self::whole(table, self.first).len == 1)
+        self.len == 1 && (self.list != List::Zones || Self::whole_zone(table, self.first).len == 1)
     }
 }
 
-impl Order {
+impl List {
     fn members<A: Address>(self, table: &Table<A>) -> &Trie {
         match self {
             Self::Zone(number) => &table.zones.all()[number].1,

@@ -13,7 +13,7 @@ use crate::wire::Reader;
 impl Topics {
     /// Returns whether a message is authentic. After one forgery, it rejects further copies and heads from the same
     /// input without verifying them.
-    pub(super) fn is_proven<A: Address>(
+    pub(super) fn is_authentic<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         message: &BroadcastMessage<'_>,
@@ -22,17 +22,17 @@ impl Topics {
     ) -> bool {
         match message {
             BroadcastMessage::Copy(copy) => {
-                !source.has_forged && self.is_proven_copy(base, copy, body)
+                !source.has_forged && self.is_authentic_copy(base, copy, body)
             }
             BroadcastMessage::Heads(HeadsMessage::Head(head)) => {
-                !source.has_forged && self.is_proven_head(base, head)
+                !source.has_forged && self.is_authentic_head(base, head)
             }
             _ => true,
         }
     }
 
     /// Verifies a copy's signature. Duplicates and copies of unknown origins pass, because they are not stored.
-    fn is_proven_copy<A: Address>(
+    fn is_authentic_copy<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         copy: &MessageCopy<'_>,
@@ -52,10 +52,10 @@ impl Topics {
     }
 
     /// Returns whether a head is known, or its origin is admitted and has signed a message with that number.
-    fn is_proven_head<A: Address>(&mut self, base: &mut Membership<A>, head: &Head<'_>) -> bool {
+    fn is_authentic_head<A: Address>(&mut self, base: &mut Membership<A>, head: &Head<'_>) -> bool {
         let table = &base.state.table;
         let Some(name) = name_of(table, head.author) else { return false };
-        if !self.broadcast.journal.is_news(name, head) {
+        if !self.broadcast.journal.is_new_head(name, head) {
             return true;
         }
         let key = if let Some(origin) = self.broadcast.journal.window.get(&name) {

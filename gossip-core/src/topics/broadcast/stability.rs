@@ -14,7 +14,7 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::ring::{PARTS, Ring};
+use super::ring::{FANOUT, Segment};
 use super::{Broadcast, ring, timeout};
 use crate::id::{ShortId, ShortIds};
 use crate::journal::message::{
@@ -51,7 +51,7 @@ struct Branch {
     tries: u8,
     /// Grows each time the member reports that it is still waiting.
     backoff: Backoff,
-    ask_at: Instant,
+    retry_at: Instant,
     has_answered: bool,
 }
 
@@ -72,8 +72,8 @@ pub(super) struct Check {
     /// The member that waits for the answer, or `None` at the origin.
     parent: Option<NodeId>,
     /// When the check times out or, once it is over, when its result is discarded.
-    end: Instant,
-    branches: SmallVec<[Branch; PARTS]>,
+    deadline: Instant,
+    branches: SmallVec<[Branch; FANOUT]>,
     /// The members that this check does not wait for.
     exempt: ShortIds,
     /// The members that still lacked messages when their timeout expired.
@@ -93,25 +93,25 @@ impl Check {
         exempt: ShortIds,
     ) -> Self {
         let table = cx.table;
-        let fits = |id: &NodeId| !exempt.contains(&table.short(id));
-        let branch = |part: Ring| {
-            let to = delegate(cx, part, 0, fits)?;
+        let is_eligible = |id: &NodeId| !exempt.contains(&table.short(id));
+        let branch = |part: Segment| {
+            let to = delegate(cx, part, 0, is_eligible)?;
             let range = part.range(table)?;
             Some(Branch {
                 range,
                 to,
                 tries: 0,
                 backoff: Backoff::NONE,
-                ask_at: cx.now,
+                retry_at: cx.now,
                 has_answered: false,
             })
         };
-        let parts = ring::arcs(table, Span::All, range, table.local().short, PARTS);
+        let parts = ring::split_range(table, Span::All, range, table.local().short, FANOUT);
         Self {
             high,
             range,
             parent: None,
-            end: cx.now + wait,
+            deadline: cx.now + wait,
             branches: parts.filter_map(branch).collect(),
             exempt,
             late: ShortIds::new(),
@@ -126,10 +126,10 @@ impl Check {
 
     fn next_timeout(&self) -> Instant {
         let open = self.branches.iter().filter(|branch| !branch.has_answered);
-        open.map(|branch| branch.ask_at).fold(self.end, Instant::min)
+        open.map(|branch| branch.retry_at).fold(self.deadline, Instant::min)
     }
 
-    fn note_late(&mut self, member: ShortId) {
+    fn record_late(&mut self, member: ShortId) {
         if self.late.len() < MAX_LATE && !self.late.contains(&member) {
             self.late.push(member);
         }
@@ -137,9 +137,9 @@ impl Check {
 
     /// Extends all timeouts by a pause of this node.
     pub(super) fn postpone(&mut self, pause: Duration) {
-        self.end = self.end + pause;
+        self.deadline = self.deadline + pause;
         for branch in &mut self.branches {
-            branch.ask_at = branch.ask_at + pause;
+            branch.retry_at = branch.retry_at + pause;
         }
     }
 
@@ -147,7 +147,7 @@ impl Check {
     fn finish<A: Address>(&mut self, cx: &Context<'_, A>) {
         debug_assert!(self.is_open(), "a check finishes once");
         if !self.has_all {
-            self.note_late(cx.table.local().short);
+            self.record_late(cx.table.local().short);
         }
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
@@ -155,37 +155,37 @@ impl Check {
             // would stay exempt.
             let is_listed_apart = self.parent.is_none() && branch.is_silent();
             if !branch.has_answered && !is_listed_apart {
-                self.note_late(cx.table.short(&branch.to));
+                self.record_late(cx.table.short(&branch.to));
             }
         }
         self.is_over = true;
-        self.end = self.end.max(cx.now + cx.config.detector.probe_interval);
+        self.deadline = self.deadline.max(cx.now + cx.config.detector.probe_interval);
     }
 
     /// Returns whether nothing is left to wait for.
     fn has_ended(&self, now: Instant, own: ShortId) -> bool {
         let is_ready = self.has_all || self.exempt.contains(&own);
-        self.end <= now || (is_ready && self.branches.iter().all(|branch| branch.has_answered))
+        self.deadline <= now || (is_ready && self.branches.iter().all(|branch| branch.has_answered))
     }
 
     /// Asks the parts of the ring that have not answered in time. `silent` members are asked once.
     fn ask<A: Address>(&mut self, cx: &mut Context<'_, A>, origin: OriginName, silent: &[NodeId]) {
         for index in 0..self.branches.len() {
             let branch = &self.branches[index];
-            if branch.has_answered || branch.ask_at > cx.now {
+            if branch.has_answered || branch.retry_at > cx.now {
                 continue;
             }
             // An exempt member is asked once, so that it can report that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_exempt = branch.tries > 0 && self.exempt.contains(&asked);
             let is_skipped = is_exempt || (branch.tries > 0 && silent.contains(&branch.to));
-            let is_alone = Ring::of(cx.table, Span::All(branch.range)).is_single(cx.table);
+            let is_alone = Segment::of(cx.table, Span::All(branch.range)).is_single(cx.table);
             let next = if is_skipped && is_alone { None } else { self.next_delegate(cx, branch) };
             let branch = &mut self.branches[index];
             let Some(to) = next else {
                 branch.has_answered = true;
                 if is_exempt {
-                    self.note_late(asked);
+                    self.record_late(asked);
                 }
                 continue;
             };
@@ -196,7 +196,7 @@ impl Check {
             }
             branch.tries = branch.tries.saturating_add(1);
             // The answer of a part takes a few RTTs.
-            branch.ask_at = cx.now + timeout::for_any_member(cx) * 3 * u32::from(branch.tries);
+            branch.retry_at = cx.now + timeout::for_any_member(cx) * 3 * u32::from(branch.tries);
             cx.send(to, BroadcastDraft::StabilityCheck { origin, range: branch.range });
         }
     }
@@ -206,8 +206,14 @@ impl Check {
         if cx.table.is_live_in(&branch.to, Group::Topics) && branch.tries < MAX_TRIES {
             return Some(branch.to);
         }
-        let fits = |id: &NodeId| *id != branch.to && !self.exempt.contains(&cx.table.short(id));
-        delegate(cx, Ring::of(cx.table, Span::All(branch.range)), usize::from(branch.tries), fits)
+        let is_eligible =
+            |id: &NodeId| *id != branch.to && !self.exempt.contains(&cx.table.short(id));
+        delegate(
+            cx,
+            Segment::of(cx.table, Span::All(branch.range)),
+            usize::from(branch.tries),
+            is_eligible,
+        )
     }
 }
 
@@ -229,7 +235,7 @@ impl Broadcast {
             let exempt = self.retention.late.clone();
             let range = Range::all_but(cx.table.local().short);
             let check = Check::new(cx, high, range, max_wait(cx), exempt);
-            self.checks.set(own, check.end, Check { has_all: true, ..check });
+            self.checks.set(own, check.deadline, Check { has_all: true, ..check });
             self.advance_check(cx, own);
         }
     }
@@ -257,7 +263,7 @@ impl Broadcast {
         let exempt = exempt.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
         let wait = Duration::from_millis(wait.into()).min(max_wait(cx));
         let check = Check::new(cx, high, range, wait, exempt);
-        self.checks.set(origin, check.end, Check { parent: Some(from), ..check });
+        self.checks.set(origin, check.deadline, Check { parent: Some(from), ..check });
         self.advance_check(cx, origin);
     }
 
@@ -289,13 +295,13 @@ impl Broadcast {
         if answer.is_waiting {
             // The member sends its final answer unprompted, so retries only guard against the loss of that answer.
             branch.backoff.increase(MAX_BACKOFF);
-            let remaining = check.end.saturating_duration_since(cx.now);
+            let remaining = check.deadline.saturating_duration_since(cx.now);
             let max_delay = (remaining / 4).max(2 * ack_timeout);
-            branch.ask_at = cx.now + branch.backoff.delay(ack_timeout).min(max_delay);
+            branch.retry_at = cx.now + branch.backoff.delay(ack_timeout).min(max_delay);
             branch.tries = 1;
         } else {
             branch.has_answered = true;
-            answer.late.iter().for_each(|id| check.note_late(ShortId::from_bytes(id)));
+            answer.late.iter().for_each(|id| check.record_late(ShortId::from_bytes(id)));
         }
         self.advance_check(cx, origin);
     }
@@ -303,7 +309,7 @@ impl Broadcast {
     pub(super) fn advance_due_checks<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((origin, check)) = self.checks.pop(cx.now) {
             if !check.is_over {
-                self.checks.set(origin, check.end, check);
+                self.checks.set(origin, check.deadline, check);
                 self.advance_check(cx, origin);
             }
         }
@@ -345,7 +351,7 @@ impl Broadcast {
             let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
             self.retention.silent.extend(check.branches.iter().filter(is_silent).map(|it| it.to));
         }
-        let next = if check.is_open() { check.next_timeout() } else { check.end };
+        let next = if check.is_open() { check.next_timeout() } else { check.deadline };
         self.checks.set(origin, next, check);
         if !has_ended {
             return;
@@ -374,7 +380,7 @@ impl Broadcast {
         let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
         write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
         // Shorten the timeout at each hop, so that the answer returns before this node's deadline.
-        let end = check.end.saturating_sub(timeout::for_any_member(cx));
+        let end = check.deadline.saturating_sub(timeout::for_any_member(cx));
         let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
         let exempt = id_bytes(&check.exempt, writer);
         writer.put(
@@ -410,9 +416,9 @@ fn max_wait<A>(cx: &Context<'_, A>) -> Duration {
 /// Chooses the member that answers for a part of the ring, preferring an eligible one.
 fn delegate<A: Address>(
     cx: &Context<'_, A>,
-    part: Ring,
-    place: usize,
-    fits: impl Fn(&NodeId) -> bool,
+    part: Segment,
+    position: usize,
+    is_eligible: impl Fn(&NodeId) -> bool,
 ) -> Option<NodeId> {
     let table = cx.table;
     let can_answer = |id: &NodeId| {
@@ -420,6 +426,6 @@ fn delegate<A: Address>(
             slot.member.claim.answers_stability_checks() && !is_overdue(cx, slot)
         })
     };
-    part.nearest(table, place, &|id| can_answer(id) && fits(id))
-        .or_else(|| part.nearest(table, place, &can_answer))
+    part.nearest(table, position, &|id| can_answer(id) && is_eligible(id))
+        .or_else(|| part.nearest(table, position, &can_answer))
 }

@@ -19,7 +19,7 @@ use crate::membership::testing::{World, claim, id};
 use crate::transport::draft::{BroadcastDraft, Draft};
 
 /// A topic to which the node subscribes, and one to which it does not.
-const NEWS: Topic = Topic(7);
+const TOPIC: Topic = Topic(7);
 const OTHER: Topic = Topic(9);
 
 /// How long a message waits for its predecessors.
@@ -53,7 +53,7 @@ impl Bench {
             generation_tag: world.table.local_tag(),
         };
         let mut broadcast = Broadcast::new(world.now, own, &world.config, HashKey::new(1, 2));
-        broadcast.journal.subscribe(NEWS);
+        broadcast.journal.subscribe(TOPIC);
         Self { world, broadcast }
     }
 
@@ -75,7 +75,7 @@ impl Bench {
             age: 0,
             hops: 1,
             order: Order::Fifo,
-            topic: NEWS,
+            topic: TOPIC,
             fragment: None,
             part: Part::Leaf,
             payload: PAYLOADS.get(sequence as usize).copied().unwrap_or_default(),
@@ -83,19 +83,19 @@ impl Bench {
         }
     }
 
-    fn take(&mut self, copy: MessageCopy<'_>) -> Outcome {
-        self.take_from(1, copy)
+    fn receive(&mut self, copy: MessageCopy<'_>) -> Outcome {
+        self.receive_from(1, copy)
     }
 
-    fn take_from(&mut self, member: u32, copy: MessageCopy<'_>) -> Outcome {
-        self.take_of(Some(id(member)), copy)
+    fn receive_from(&mut self, member: u32, copy: MessageCopy<'_>) -> Outcome {
+        self.receive_from_sender(Some(id(member)), copy)
     }
 
-    fn take_of(&mut self, sender: Option<NodeId>, copy: MessageCopy<'_>) -> Outcome {
+    fn receive_from_sender(&mut self, sender: Option<NodeId>, copy: MessageCopy<'_>) -> Outcome {
         self.broadcast.on_copy(&mut self.world.cx(), &copy, sender)
     }
 
-    fn take_have(&mut self, member: u32, have: Have) -> Outcome {
+    fn receive_have(&mut self, member: u32, have: Have) -> Outcome {
         let (outcome, request) = self.broadcast.on_have(&mut self.world.cx(), have, id(member));
         self.send(member, request);
         outcome
@@ -108,12 +108,12 @@ impl Bench {
     }
 
     /// Receives member 1's head from `member`. `last` and `old` are sequence numbers with ages in milliseconds.
-    fn take_head(&mut self, member: u32, last: (u64, u64), old: (u64, u64)) {
+    fn receive_head(&mut self, member: u32, last: (u64, u64), old: (u64, u64)) {
         let author = author(&self.world.table, self.name(1)).unwrap();
-        self.take_head_of(member, author.to_ref(), last, old);
+        self.receive_head_of(member, author.to_ref(), last, old);
     }
 
-    fn take_head_of(
+    fn receive_head_of(
         &mut self,
         member: u32,
         author: AuthorRef<'_>,
@@ -162,13 +162,13 @@ impl Bench {
     }
 
     /// Receives a copy, and returns the messages that the node sends in response.
-    fn after(&mut self, copy: MessageCopy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
-        assert_eq!(self.take(copy), Outcome::Accepted);
+    fn sent_after(&mut self, copy: MessageCopy<'_>) -> Vec<(NodeId, BroadcastDraft)> {
+        assert_eq!(self.receive(copy), Outcome::Accepted);
         self.sent()
     }
 
     /// Begins a new generation of a member.
-    fn renew(&mut self, member: u32, nonce: u32) {
+    fn restart_member(&mut self, member: u32, nonce: u32) {
         let now = self.world.now;
         let mut claim = claim(member, 0);
         claim.incarnation.nonce = nonce;
@@ -177,16 +177,16 @@ impl Bench {
 
     /// Receives copies, and returns the resulting deliveries and gaps on the subscribed topic.
     fn reports<'a>(&mut self, copies: impl IntoIterator<Item = MessageCopy<'a>>) -> Vec<Report> {
-        copies.into_iter().for_each(|copy| assert_eq!(self.take(copy), Outcome::Accepted));
+        copies.into_iter().for_each(|copy| assert_eq!(self.receive(copy), Outcome::Accepted));
         self.take_reports()
     }
 
     fn take_reports(&mut self) -> Vec<Report> {
         let report = |event| match event {
-            Event::Topic(TopicEvent::Published { topic: NEWS, sequence, payload, .. }) => {
+            Event::Topic(TopicEvent::Published { topic: TOPIC, sequence, payload, .. }) => {
                 Some(Delivered(sequence, payload))
             }
-            Event::Topic(TopicEvent::Gap { topic: NEWS, first, last, .. }) => {
+            Event::Topic(TopicEvent::Gap { topic: TOPIC, first, last, .. }) => {
                 Some(Gap(first, last))
             }
             _ => None,
@@ -195,7 +195,7 @@ impl Bench {
     }
 
     /// Advances the clock, and fires each timer at its deadline.
-    fn pass(&mut self, time: Duration) {
+    fn advance(&mut self, time: Duration) {
         let end = self.world.now + time;
         while let Some(at) = self.broadcast.next_timeout().filter(|at| *at <= end) {
             self.world.now = at;

@@ -19,7 +19,7 @@ impl Queries {
                 writer.put(ANSWER, &Answer { id, declined: true, payload });
             }
             QueryDraft::Answer(question) => {
-                if let Some(answer) = self.kept_answer(question) {
+                if let Some(answer) = self.stored_response(question) {
                     let payload = answer.unwrap_or_default();
                     let declined = answer.is_none();
                     writer.put(ANSWER, &Answer { id: question.id, declined, payload });

@@ -12,19 +12,19 @@ use crate::{Address, NodeId, Order, Topic};
 
 impl Topics {
     /// Delivers queued queries, publishes this node's broadcast queries, and handles those of other members.
-    pub(crate) fn exchange_questions<A: Address>(&mut self, base: &mut Membership<A>) {
+    pub(crate) fn flush_queries<A: Address>(&mut self, base: &mut Membership<A>) {
         self.queries.serve_waiting(&mut base.cx());
         while !self.queries.unpublished.is_empty() {
             let id = self.queries.unpublished.remove(0);
-            self.publish_question(base, id);
+            self.publish_query(base, id);
         }
-        for (from, whole) in core::mem::take(&mut self.broadcast.journal.questions) {
-            self.on_broadcast_question(base, from, whole.age, &whole.payload.into_vec());
+        for (from, message) in core::mem::take(&mut self.broadcast.journal.queries) {
+            self.on_broadcast_query(base, from, message.age, &message.payload.into_vec());
         }
     }
 
     /// Broadcasts a query, or its cancellation if it has ended.
-    fn publish_question<A: Address>(&mut self, base: &mut Membership<A>, id: u32) {
+    fn publish_query<A: Address>(&mut self, base: &mut Membership<A>, id: u32) {
         let question = self.queries.question(base.state.now, id);
         let is_over = question.timeout == 0;
         let Ok(question) = postcard::to_extend(&question, Vec::new()) else { return };
@@ -41,7 +41,7 @@ impl Topics {
 
     /// Handles a broadcast query that is `age` milliseconds old. This node's own queries are ignored, because they were
     /// delivered locally.
-    fn on_broadcast_question<A: Address>(
+    fn on_broadcast_query<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         from: NodeId,
@@ -58,7 +58,7 @@ impl Topics {
     }
 
     /// Handles a query or a response from any source address, because a host may not send from its advertised address.
-    /// This is safe because a response must match a query id, and goes only to the advertised address.
+    /// An incoming response must match a query id, and an outgoing response goes only to the advertised address.
     pub(crate) fn on_query_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -72,8 +72,8 @@ impl Topics {
                 if !source.is_verified {
                     base.cx().reset_backoff(&from);
                 }
-                let is_taken = self.queries.on_question(&mut base.cx(), from, question);
-                if is_taken && source.via == Via::Request {
+                let is_accepted = self.queries.on_question(&mut base.cx(), from, question);
+                if is_accepted && source.via == Via::Request {
                     reply.push(Draft::Direct(DirectDraft::Ack { nonce: question.id }));
                 }
             }

@@ -50,7 +50,7 @@ pub(super) struct Usage {
 /// The usage of the queries whose requesters still wait.
 #[derive(Clone, Debug)]
 pub(super) struct Load {
-    questions: Deadlines<QuestionId, (Topic, Usage)>,
+    queries: Deadlines<QuestionId, (Topic, Usage)>,
     totals: IndexMap<Scope, Usage>,
     /// Number of open queries and calls. Lease queries count only towards their own topic, which has the same limit.
     max_open: usize,
@@ -61,7 +61,7 @@ pub(super) struct Load {
 impl Load {
     pub(super) fn new(max_open: usize, secret: HashKey) -> Self {
         Self {
-            questions: Deadlines::new(secret),
+            queries: Deadlines::new(secret),
             totals: IndexMap::new(secret),
             max_open,
             may_have_room: false,
@@ -69,35 +69,35 @@ impl Load {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.questions.len()
+        self.queries.len()
     }
 
     pub(super) fn next_expiry(&self) -> Option<Instant> {
-        self.questions.next()
+        self.queries.next()
     }
 
     /// Sets a query's usage, which expires at its deadline.
-    pub(super) fn set(&mut self, id: QuestionId, topic: Topic, usage: Usage, end: Instant) {
-        if self.questions.get(&id) != Some(&(topic, usage)) {
+    pub(super) fn set(&mut self, id: QuestionId, topic: Topic, usage: Usage, deadline: Instant) {
+        if self.queries.get(&id) != Some(&(topic, usage)) {
             self.remove(id);
             if usage == Usage::default() {
                 return;
             }
             self.update_totals(id.from, topic, usage, usize::saturating_add);
         }
-        self.questions.set(id, end, (topic, usage));
+        self.queries.set(id, deadline, (topic, usage));
     }
 
     pub(super) fn remove(&mut self, id: QuestionId) {
-        if let Some((topic, usage)) = self.questions.remove(&id) {
+        if let Some((topic, usage)) = self.queries.remove(&id) {
             self.update_totals(id.from, topic, usage, usize::saturating_sub);
             self.may_have_room = true;
         }
     }
 
     pub(super) fn expire(&mut self, now: Instant) {
-        while self.next_expiry().is_some_and(|end| end <= now)
-            && let Some(id) = self.questions.first()
+        while self.next_expiry().is_some_and(|deadline| deadline <= now)
+            && let Some(id) = self.queries.first()
         {
             self.remove(id);
         }

@@ -8,18 +8,18 @@
 //! The sender retries silent members at growing intervals. A query finishes as soon as every target has responded,
 //! declined, left or died. If the sender leaves or dies, its targets close its queries until a retry arrives.
 //!
-//! The requesting side is in this file, [`open`] and [`call`]. The responding side is in [`answer`], which keeps its
-//! state in [`asked`].
+//! The requesting side is in this file, [`open`] and [`call`]. The responding side is in [`respond`], which keeps its
+//! state in [`incoming`].
 
-mod answer;
-mod asked;
 pub(crate) mod call;
 pub(crate) mod encode;
 mod finished;
 pub(crate) mod handle;
+mod incoming;
 mod load;
 pub(crate) mod message;
 mod open;
+mod respond;
 #[cfg(test)]
 mod tests;
 mod waiting;
@@ -28,8 +28,8 @@ use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use asked::Questions;
 use call::PendingAck;
+use incoming::IncomingQueries;
 use message::{Answer, Question};
 use open::{OpenQuery, Plan};
 
@@ -80,7 +80,7 @@ pub(crate) struct Queries {
     rng: Rng,
     open: Vec<OpenQuery>,
     acks: Vec<PendingAck>,
-    asked: Questions,
+    incoming: IncomingQueries,
     /// The topics on which the application accepts queries, sorted.
     topics: Vec<Topic>,
     /// The ids of the queries and cancellations that are waiting to be broadcast.
@@ -107,7 +107,7 @@ impl Queries {
             rng: Rng::new(entropy, "query"),
             open: Vec::new(),
             acks: Vec::new(),
-            asked: Questions::new(max_pending, secret),
+            incoming: IncomingQueries::new(max_pending, secret),
             topics: Vec::new(),
             unpublished: Vec::new(),
         }
@@ -282,7 +282,7 @@ impl Queries {
 
     /// Handles a member that has died or left: it will not answer, and waits for no responses.
     pub(crate) fn on_gone<A: Address>(&mut self, cx: &mut Context<'_, A>, member: NodeId) {
-        self.asked.on_gone(cx.now, member);
+        self.incoming.on_gone(cx.now, member);
         self.open.iter_mut().for_each(|open| open.on_gone(member));
         self.finish(cx);
     }
@@ -300,14 +300,14 @@ impl Queries {
             RequestKind::Question(id) if is_acked => {
                 self.open.iter_mut().filter(|open| open.id == id).for_each(OpenQuery::on_received);
             }
-            RequestKind::Answer(question) => self.asked.finish(now, question),
+            RequestKind::Answer(question) => self.incoming.finish(now, question),
             _ => {}
         }
     }
 
     /// Returns whether this node waits for the response to a call, or owes one.
     pub(crate) fn has_open_calls(&self, now: Instant) -> bool {
-        self.open.iter().any(|open| open.call().is_some()) || self.asked.has_open_calls(now)
+        self.open.iter().any(|open| open.call().is_some()) || self.incoming.has_open_calls(now)
     }
 
     fn get(&self, id: u32) -> Option<&OpenQuery> {
@@ -332,10 +332,10 @@ impl Queries {
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        while let Some(question) = self.asked.pop_due(cx.now) {
-            self.send_answer(cx, question);
+        while let Some(question) = self.incoming.pop_due(cx.now) {
+            self.send_response(cx, question);
         }
-        self.asked.waiting.on_timeout(cx.now);
+        self.incoming.waiting.on_timeout(cx.now);
         self.serve_waiting(cx);
         self.send_acks(cx);
         self.open.iter_mut().for_each(|open| open.retry(cx));
@@ -346,7 +346,7 @@ impl Queries {
 impl Timer for Queries {
     fn next_timeout(&self) -> Option<Instant> {
         let open = self.open.iter().map(OpenQuery::next_timeout).min();
-        time::earliest([open, self.acks.first().map(|ack| ack.due), self.asked.next_timeout()])
+        time::earliest([open, self.acks.first().map(|ack| ack.due), self.incoming.next_timeout()])
     }
 }
 

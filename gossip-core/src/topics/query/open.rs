@@ -152,7 +152,7 @@ impl OpenQuery {
     /// Sends the query by unicast, or returns its id if the caller must broadcast it.
     pub(super) fn ask<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
         if !self.plan.is_broadcast {
-            self.ask_each(cx, |_| true);
+            self.unicast(cx, |_| true);
         }
         self.plan.is_broadcast.then_some(self.id)
     }
@@ -166,13 +166,13 @@ impl OpenQuery {
             && self.pending > MAX_UNICAST_TARGETS
             && cx.table.live().all(remembers_queries);
         if !is_broadcast {
-            self.ask_each(cx, remembers_queries);
+            self.unicast(cx, remembers_queries);
         }
         is_broadcast.then_some(self.id)
     }
 
     /// Sends the query to each pending remote member for which `is_target` holds.
-    fn ask_each<A: Address>(&self, cx: &mut Context<'_, A>, is_target: impl Fn(&Slot<A>) -> bool) {
+    fn unicast<A: Address>(&self, cx: &mut Context<'_, A>, is_target: impl Fn(&Slot<A>) -> bool) {
         let table = cx.table;
         let own = cx.table.local().member.id;
         for &(to, progress) in &self.members {
@@ -201,7 +201,7 @@ impl OpenQuery {
         let interval = self.backoff.delay(self.plan.response_timeout).min(MAX_RETRY_INTERVAL);
         self.schedule_retry(cx.now, interval);
         let is_young = cx.now < self.started + LEGACY_RETENTION;
-        self.ask_each(cx, |slot| is_young || remembers_queries(slot));
+        self.unicast(cx, |slot| is_young || remembers_queries(slot));
     }
 
     /// Schedules the next retry, early enough for its responses to arrive before the deadline.

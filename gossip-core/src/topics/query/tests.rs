@@ -40,7 +40,7 @@ fn ask(world: &mut World, queries: &mut Queries, from: u32, number: u32) -> Ques
 }
 
 /// Returns the number of queries that have reached the application since the last call.
-fn received_questions(world: &mut World) -> usize {
+fn delivered_queries(world: &mut World) -> usize {
     let is_question = |event: &&Event<u32>| matches!(event, Event::Query(QueryEvent::Asked { .. }));
     world.reported().iter().filter(is_question).count()
 }
@@ -107,7 +107,7 @@ fn query_overtaken_by_its_cancellation_is_not_delivered() {
     world.wait(30_000);
     queries.on_timeout(&mut world.cx());
     let question = ask(&mut world, &mut queries, 1, 7);
-    assert_eq!(received_questions(&mut world), 0);
+    assert_eq!(delivered_queries(&mut world), 0);
     let answered = queries.answer(&mut world.cx(), question, Some(b"!"));
     assert_eq!(answered, Err(CommandError::QuestionOver));
 }
@@ -121,13 +121,13 @@ fn full_cache_evicts_the_query_that_was_closed_first() {
         queries.answer(&mut world.cx(), question, None).unwrap();
         world.wait(1);
     }
-    assert_eq!(received_questions(&mut world), 1_024);
+    assert_eq!(delivered_queries(&mut world), 1_024);
     let short = ask_within(&mut world, &mut queries, 1, 2_000, 1_000);
     queries.answer(&mut world.cx(), short, None).unwrap();
     ask(&mut world, &mut queries, 1, 2_001);
-    assert_eq!(received_questions(&mut world), 2);
+    assert_eq!(delivered_queries(&mut world), 2);
     ask_within(&mut world, &mut queries, 1, 2_000, 1_000);
-    assert_eq!(received_questions(&mut world), 0);
+    assert_eq!(delivered_queries(&mut world), 0);
 }
 
 #[test]
@@ -153,10 +153,10 @@ fn query_ends_when_its_requester_dies() {
     };
     assert_eq!(answer(&mut world, &mut queries, question), Err(CommandError::QuestionOver));
     assert_eq!(answer(&mut world, &mut queries, other), Ok(()));
-    assert_eq!(received_questions(&mut world), 2);
+    assert_eq!(delivered_queries(&mut world), 2);
     // The requester was declared dead in error, and still waits.
     ask(&mut world, &mut queries, 1, 7);
-    assert_eq!(received_questions(&mut world), 0);
+    assert_eq!(delivered_queries(&mut world), 0);
     assert_eq!(answer(&mut world, &mut queries, question), Ok(()));
 }
 
@@ -211,23 +211,23 @@ fn call_responses_are_cached_until_their_slots_are_reused() {
         let question = call(&mut world, &mut queries, 1 + number / 128, number, slot, b"?");
         queries.answer(&mut world.cx(), question, Some(b"!")).unwrap();
     }
-    assert_eq!(received_questions(&mut world), 512);
+    assert_eq!(delivered_queries(&mut world), 512);
     for number in 512..5_120 {
         let slot = number as u8 % 128;
         let question = call(&mut world, &mut queries, 1 + number / 128, number, slot, b"?");
         let _ = queries.answer(&mut world.cx(), question, Some(b"!"));
         // Beyond the limit, each member still gets one call.
-        assert_eq!(received_questions(&mut world), usize::from(number < 4_096 || slot == 0));
+        assert_eq!(delivered_queries(&mut world), usize::from(number < 4_096 || slot == 0));
     }
     for number in 0..4_096 {
         let question = QuestionId { from: id(1 + number / 128), id: number };
-        assert!(queries.kept_answer(&question).is_some(), "no answer may be forgotten");
+        assert!(queries.stored_response(&question).is_some(), "no answer may be forgotten");
     }
     (33..=40).for_each(|member| queries.on_gone(&mut world.cx(), id(member)));
     call(&mut world, &mut queries, 1, 2_001, 5, b"?");
-    assert_eq!(received_questions(&mut world), 1);
+    assert_eq!(delivered_queries(&mut world), 1);
     let duplicate = call(&mut world, &mut queries, 1, 5, 5, b"?");
-    assert_eq!((received_questions(&mut world), queries.kept_answer(&duplicate)), (0, None));
+    assert_eq!((delivered_queries(&mut world), queries.stored_response(&duplicate)), (0, None));
 }
 
 #[test]
@@ -243,11 +243,11 @@ fn flood_of_calls_leaves_room_for_other_topics_and_queries() {
                 Question { id: number, topic, spread: 0, timeout: 9, payload: b"", call };
             queries.on_question(&mut world.cx(), id(number / 128 - 7), question);
         }
-        received_questions(&mut world)
+        delivered_queries(&mut world)
     });
     assert_eq!(taken, [512 + 4, 252 + 6], "beyond the limits, each member gets one call");
     ask(&mut world, &mut queries, 1, 0);
-    assert_eq!(received_questions(&mut world), 1);
+    assert_eq!(delivered_queries(&mut world), 1);
 }
 
 #[test]
@@ -256,15 +256,15 @@ fn call_from_a_member_marked_as_dead_is_closed_and_not_redelivered() {
     let mut queries = queries();
     let question = call(&mut world, &mut queries, 1, 7, 0, b"?");
     queries.on_gone(&mut world.cx(), id(1));
-    assert_eq!(queries.kept_answer(&question), Some(None), "a retry is declined");
+    assert_eq!(queries.stored_response(&question), Some(None), "a retry is declined");
     for number in 0..1_100 {
         world.wait(1);
         let other = ask(&mut world, &mut queries, 2, number);
         queries.answer(&mut world.cx(), other, None).unwrap();
     }
-    assert_eq!(received_questions(&mut world), 1_101);
+    assert_eq!(delivered_queries(&mut world), 1_101);
     call(&mut world, &mut queries, 1, 7, 0, b"?");
-    assert_eq!(received_questions(&mut world), 0);
+    assert_eq!(delivered_queries(&mut world), 0);
 }
 
 #[test]
@@ -275,11 +275,11 @@ fn flood_of_large_calls_leaves_room_for_small_ones() {
     let mut taken = 0;
     for number in 0..40 {
         call(&mut world, &mut queries, 1, number, number as u8, &large);
-        taken += received_questions(&mut world);
+        taken += delivered_queries(&mut world);
     }
     assert_eq!(taken, 16);
     call(&mut world, &mut queries, 2, 0, 0, b"?");
-    assert_eq!(received_questions(&mut world), 1);
+    assert_eq!(delivered_queries(&mut world), 1);
 }
 
 #[test]
@@ -308,12 +308,12 @@ fn evicted_query_is_not_delivered_again() {
         queries.answer(&mut world.cx(), query, Some(b"!")).unwrap();
         let call = call(&mut world, &mut queries, 2, number, 0, b"?");
         queries.answer(&mut world.cx(), call, Some(b"!")).unwrap();
-        assert_eq!(received_questions(&mut world), 2);
+        assert_eq!(delivered_queries(&mut world), 2);
         world.wait(1);
     }
     for _ in 0..3 {
         ask(&mut world, &mut queries, 1, 0);
-        assert_eq!(received_questions(&mut world), 0);
+        assert_eq!(delivered_queries(&mut world), 0);
         world.wait(600_000);
         queries.on_timeout(&mut world.cx());
     }
@@ -357,13 +357,13 @@ fn waiting_call_is_delivered_once_unless_it_has_ended() {
     for from in [1, 1, 2, 3] {
         call(&mut world, &mut queries, from, 600, 32, b"?");
     }
-    assert_eq!(received_questions(&mut world), 512);
+    assert_eq!(delivered_queries(&mut world), 512);
     queries.on_question(&mut world.cx(), id(2), Question::cancellation(600));
     queries.on_gone(&mut world.cx(), id(3));
     world.wait(30_000);
     let retried = call(&mut world, &mut queries, 1, 600, 32, b"?");
     queries.on_timeout(&mut world.cx());
-    assert_eq!(received_questions(&mut world), 1);
+    assert_eq!(delivered_queries(&mut world), 1);
     assert!(queries.is_open(world.now, &retried));
 }
 
@@ -377,7 +377,7 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     for number in [handled.0].into_iter().chain(0..4_100) {
         let question = call(&mut world, &mut callee, 1, number, 0, b"?");
         callee.answer(&mut world.cx(), question, None).unwrap();
-        assert_eq!(received_questions(&mut world), 1);
+        assert_eq!(delivered_queries(&mut world), 1);
         world.wait(1);
     }
     let new = caller.call(&mut world.cx(), id(2), topic(), b"?", times).unwrap();

@@ -21,7 +21,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A query that has not reached the application.
 #[derive(Clone, Debug)]
-pub(super) struct Incoming {
+pub(super) struct QueuedQuery {
     pub(super) id: QuestionId,
     pub(super) flow: Flow,
     pub(super) slot: Option<u8>,
@@ -32,10 +32,10 @@ pub(super) struct Incoming {
     /// When this node may send its response.
     pub(super) due: Instant,
     /// The requester's deadline.
-    pub(super) end: Instant,
+    pub(super) deadline: Instant,
 }
 
-impl Incoming {
+impl QueuedQuery {
     pub(super) fn len(&self) -> usize {
         self.payload.as_ref().map_or(0, Vec::len)
     }
@@ -45,7 +45,7 @@ impl Incoming {
 #[derive(Clone, Debug)]
 struct Queue {
     flow: Flow,
-    questions: Vec<Incoming>,
+    queries: Vec<QueuedQuery>,
     /// How long the application took for its latest response on this topic.
     latency: Duration,
 }
@@ -53,21 +53,21 @@ struct Queue {
 impl Queue {
     /// Iterates over the indices of the queries that have their payloads.
     fn ready(&self) -> impl DoubleEndedIterator<Item = usize> {
-        (0..self.questions.len()).filter(|&index| self.questions[index].payload.is_some())
+        (0..self.queries.len()).filter(|&index| self.queries[index].payload.is_some())
     }
 
     /// Returns the index of the next query. Those that would expire before their response go last: under sustained
     /// overload, strict FIFO would admit no others.
     fn next(&self, now: Instant) -> Option<usize> {
         let answered_by = now + self.latency * 3 / 2;
-        let timely = self.ready().find(|&index| answered_by < self.questions[index].end);
+        let timely = self.ready().find(|&index| answered_by < self.queries[index].deadline);
         timely.or_else(|| self.ready().next_back())
     }
 }
 
 /// The flows with waiting queries, in the order of their turns.
 #[derive(Clone, Debug)]
-pub(super) struct Waiting {
+pub(super) struct FairQueue {
     queues: VecDeque<Queue>,
     /// Number of queries that may wait.
     capacity: usize,
@@ -75,7 +75,7 @@ pub(super) struct Waiting {
     sweep_at: Option<Instant>,
 }
 
-impl Waiting {
+impl FairQueue {
     pub(super) fn new(capacity: usize) -> Self {
         Self { queues: VecDeque::new(), capacity, sweep_at: None }
     }
@@ -94,47 +94,47 @@ impl Waiting {
     }
 
     /// Queues a query, or restores its payload. Queries from `local` are never evicted, because they are not retried.
-    pub(super) fn push(&mut self, question: Incoming, local: NodeId) {
-        let flow = question.flow;
-        self.sweep_at.get_or_insert(question.arrived + SWEEP_INTERVAL);
+    pub(super) fn push(&mut self, query: QueuedQuery, local: NodeId) {
+        let flow = query.flow;
+        self.sweep_at.get_or_insert(query.arrived + SWEEP_INTERVAL);
         let turn = self.queues.iter().position(|queue| queue.flow == flow).unwrap_or_else(|| {
-            self.queues.push_back(Queue { flow, questions: Vec::new(), latency: Duration::ZERO });
+            self.queues.push_back(Queue { flow, queries: Vec::new(), latency: Duration::ZERO });
             self.queues.len() - 1
         });
-        let questions = &mut self.queues[turn].questions;
-        if let Some(known) = questions.iter_mut().find(|known| known.id == question.id) {
-            known.payload = question.payload;
-            known.end = question.end;
+        let queries = &mut self.queues[turn].queries;
+        if let Some(known) = queries.iter_mut().find(|known| known.id == query.id) {
+            known.payload = query.payload;
+            known.deadline = query.deadline;
         } else {
-            questions.push(question);
-            self.limit_questions(local);
+            queries.push(query);
+            self.limit_count(local);
         }
         if flow.is_large {
             self.limit_bytes(local);
         }
     }
 
-    fn limit_questions(&mut self, local: NodeId) {
-        if self.queues.iter().map(|queue| queue.questions.len()).sum::<usize>() > self.capacity {
+    fn limit_count(&mut self, local: NodeId) {
+        if self.queues.iter().map(|queue| queue.queries.len()).sum::<usize>() > self.capacity {
             let remote = self.queues.iter_mut().filter(|queue| queue.flow.from != local);
-            if let Some(longest) = remote.max_by_key(|queue| queue.questions.len()) {
-                longest.questions.pop();
+            if let Some(longest) = remote.max_by_key(|queue| queue.queries.len()) {
+                longest.queries.pop();
             }
-            self.queues.retain(|queue| !queue.questions.is_empty());
+            self.queues.retain(|queue| !queue.queries.is_empty());
         }
     }
 
     fn limit_bytes(&mut self, local: NodeId) {
         let is_limited = |queue: &Queue| queue.flow.is_large && queue.flow.from != local;
         let limited = self.queues.iter().filter(|queue| is_limited(queue));
-        let mut bytes: usize = limited.flat_map(|queue| &queue.questions).map(Incoming::len).sum();
+        let mut bytes: usize = limited.flat_map(|queue| &queue.queries).map(QueuedQuery::len).sum();
         while bytes > MAX_BYTES {
             let limited = self.queues.iter_mut().filter(|queue| is_limited(queue));
             // Among equals, this is the flow whose turn comes last.
             let Some(longest) = limited.max_by_key(|queue| queue.ready().count()) else { return };
             let Some(newest) = longest.ready().next_back() else { return };
-            bytes -= longest.questions[newest].len();
-            longest.questions[newest].payload = None;
+            bytes -= longest.queries[newest].len();
+            longest.queries[newest].payload = None;
         }
     }
 
@@ -143,19 +143,19 @@ impl Waiting {
         &mut self,
         now: Instant,
         has_room: impl Fn(Flow) -> bool,
-    ) -> Option<Incoming> {
+    ) -> Option<QueuedQuery> {
         loop {
             let mut admissible =
                 self.queues.iter().enumerate().filter(|(_, queue)| has_room(queue.flow));
             let (turn, index) =
                 admissible.find_map(|(turn, queue)| Some((turn, queue.next(now)?)))?;
             let mut queue = self.queues.remove(turn)?;
-            let question = queue.questions.remove(index);
-            if !queue.questions.is_empty() {
+            let query = queue.queries.remove(index);
+            if !queue.queries.is_empty() {
                 self.queues.push_back(queue);
             }
-            if now < question.end {
-                return Some(question);
+            if now < query.deadline {
+                return Some(query);
             }
         }
     }
@@ -167,26 +167,26 @@ impl Waiting {
     }
 
     pub(super) fn remove(&mut self, id: QuestionId) {
-        self.retain(|flow| flow.from == id.from, |question| question.id != id);
+        self.retain(|flow| flow.from == id.from, |query| query.id != id);
     }
 
     /// Drops the queries for which `keep` returns `false`, from the selected flows.
     pub(super) fn retain(
         &mut self,
         is_selected: impl Fn(Flow) -> bool,
-        mut keep: impl FnMut(&Incoming) -> bool,
+        mut keep: impl FnMut(&QueuedQuery) -> bool,
     ) {
         self.queues.retain_mut(|queue| {
             if is_selected(queue.flow) {
-                queue.questions.retain(&mut keep);
+                queue.queries.retain(&mut keep);
             }
-            !queue.questions.is_empty()
+            !queue.queries.is_empty()
         });
     }
 
     pub(super) fn on_timeout(&mut self, now: Instant) {
         if self.sweep_at.is_some_and(|at| at <= now) {
-            self.retain(|_| true, |question| now < question.end);
+            self.retain(|_| true, |query| now < query.deadline);
             self.sweep_at = (!self.is_empty()).then_some(now + SWEEP_INTERVAL);
         }
     }

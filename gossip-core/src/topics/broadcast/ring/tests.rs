@@ -19,14 +19,15 @@ fn parts_cover_a_range_that_wraps_around() {
     let shorts: BTreeSet<ShortId> = (0..=40).map(|index| world.table.short(&id(index))).collect();
     let shorts: Vec<ShortId> = shorts.into_iter().collect();
     let range = Range { first: shorts[30], last: shorts[9] };
-    let ring = Ring::of(&world.table, Span::All(range));
+    let ring = Segment::of(&world.table, Span::All(range));
     assert_eq!(ring.len, 21);
-    let parts: Vec<Ring> = arcs(&world.table, Span::All, range, shorts[30], PARTS).collect();
+    let parts: Vec<Segment> =
+        split_range(&world.table, Span::All, range, shorts[30], FANOUT).collect();
     assert_eq!(parts.iter().map(|part| part.len).collect::<Vec<_>>(), [4; 5]);
     let ends: Vec<Range> = parts.iter().filter_map(|part| part.range(&world.table)).collect();
     assert_eq!((ends[0].first, ends[4].last), (shorts[31], shorts[9]));
     let few = Range { first: shorts[3], last: shorts[5] };
-    let few = arcs(&world.table, Span::All, few, shorts[4], PARTS);
+    let few = split_range(&world.table, Span::All, few, shorts[4], FANOUT);
     assert_eq!(few.map(|part| part.len).collect::<Vec<_>>(), [1, 1]);
 }
 
@@ -35,7 +36,7 @@ fn nearest_skips_this_node_and_departed() {
     let mut world = World::new(Config::lan(), 3);
     let ring = |world: &World| {
         let nearest = |sixteenths| {
-            Ring::of(&world.table, Span::All(ALL)).nearest(&world.table, sixteenths, &|_| true)
+            Segment::of(&world.table, Span::All(ALL)).nearest(&world.table, sixteenths, &|_| true)
         };
         (0..16).map(nearest).collect::<BTreeSet<_>>()
     };
@@ -49,7 +50,7 @@ fn nearest_skips_this_node_and_departed() {
 
 /// Follows a range down the tree. Each member of it receives one copy.
 fn follow(world: &World, range: Range, turn: usize, from: NodeId, reached: &mut Vec<NodeId>) {
-    for part in arcs(&world.table, Span::All, range, world.table.short(&from), PARTS) {
+    for part in split_range(&world.table, Span::All, range, world.table.short(&from), FANOUT) {
         let Some(to) = part.nearest(&world.table, turn, &|_| true) else { continue };
         reached.push(to);
         if !part.is_single(&world.table) {
@@ -98,15 +99,15 @@ proptest! {
         let number = |member| (0..paths.len()).find(|index| id(*index as u32) == member).unwrap();
         let view = |own| World::in_zones(own as u32, &paths);
         let origin = view(0).table.local().short;
-        let mut open = alloc::vec![(0, full_span(&view(0).table), if is_fragment { 1 } else { PARTS })];
+        let mut open = alloc::vec![(0, full_span(&view(0).table), if is_fragment { 1 } else { FANOUT })];
         let mut copies = Vec::new();
         while let Some((from, span, count)) = open.pop() {
             let table = &view(from).table;
-            for part in parts(table, span, origin, count) {
+            for part in split_span(table, span, origin, count) {
                 let Some(to) = part.nearest(table, turn, &|to| *to != id(0)) else { continue };
                 copies.push((from, number(to)));
                 let span = if part.is_single(table) { None } else { part.span(table) };
-                open.extend(span.map(|span| (number(to), span, PARTS)));
+                open.extend(span.map(|span| (number(to), span, FANOUT)));
             }
         }
         copies.sort_by_key(|(_, to)| *to);

@@ -17,9 +17,9 @@ fn messages_from_before_the_start_are_not_reported() {
         let new = bench.copy(3);
         assert_eq!(bench.reports([new]), []);
         let old = MessageCopy { age: OLD, ..bench.copy(2) };
-        assert_eq!(bench.take_of(sender, old), Outcome::Accepted);
+        assert_eq!(bench.receive_from_sender(sender, old), Outcome::Accepted);
         assert_eq!(bench.take_reports(), [delivered(3)]);
-        bench.pass(Duration::from_secs(60));
+        bench.advance(Duration::from_secs(60));
         assert_eq!(bench.take_reports(), []);
     }
 }
@@ -29,7 +29,7 @@ fn nothing_is_skipped_above_a_deliverable_message() {
     let mut bench = Bench::new(3);
     let copies = [bench.copy(2), MessageCopy { age: 5_000, ..bench.copy(3) }, bench.copy(5)];
     assert_eq!(bench.reports(copies), []);
-    bench.take_head(2, (5, 0), (4, 5_000));
+    bench.receive_head(2, (5, 0), (4, 5_000));
     assert_eq!(bench.take_reports(), [delivered(2), delivered(3)]);
     assert_eq!(
         bench.reports([MessageCopy { age: 5_000, ..bench.copy(4) }]),
@@ -47,17 +47,17 @@ fn sleep_counts_as_uptime() {
 #[test]
 fn age_of_a_copy_is_capped_at_the_window() {
     let mut bench = Bench::new(3);
-    bench.pass(bench.world.config.broadcast.window);
+    bench.advance(bench.world.config.broadcast.window);
     let copy = MessageCopy { age: u32::MAX, ..bench.copy(1) };
-    assert_eq!(bench.take_from(2, copy), Outcome::Accepted);
+    assert_eq!(bench.receive_from(2, copy), Outcome::Accepted);
     assert_eq!(bench.take_reports(), [delivered(1)]);
 }
 
 #[test]
 fn have_with_a_false_age_hides_no_message() {
     let mut bench = Bench::new(3);
-    bench.take_have(2, Have { origin: bench.name(1), high: 1, count: 1, age: OLD });
-    bench.pass(Duration::from_millis(1));
+    bench.receive_have(2, Have { origin: bench.name(1), high: 1, count: 1, age: OLD });
+    bench.advance(Duration::from_millis(1));
     assert_eq!(asked(&mut bench), [id(2)]);
     assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
 }
@@ -85,9 +85,9 @@ mod signed {
         assert_eq!(bench.reports([new]), []);
         for sender in [Some(id(2)), Some(id(2)), None] {
             let old = MessageCopy { age: OLD, ..bench.copy(2) };
-            assert_eq!(bench.take_of(sender, old), Outcome::Refused);
+            assert_eq!(bench.receive_from_sender(sender, old), Outcome::Refused);
         }
-        bench.pass(Duration::ZERO);
+        bench.advance(Duration::ZERO);
         assert_eq!(asked(&mut bench), [id(1)], "one request");
         bench
     }
@@ -95,7 +95,7 @@ mod signed {
     #[test]
     fn origin_has_time_to_confirm_an_age() {
         let mut bench = disputed(Config::wan());
-        bench.pass(Duration::from_secs(5));
+        bench.advance(Duration::from_secs(5));
         let old = MessageCopy { age: OLD, ..bench.copy(2) };
         assert_eq!(bench.reports([old]), [delivered(3)]);
     }
@@ -104,7 +104,7 @@ mod signed {
     fn two_members_confirm_an_age() {
         let mut bench = disputed(Config::lan());
         let old = MessageCopy { age: OLD, ..bench.copy(2) };
-        assert_eq!(bench.take_from(3, old), Outcome::Accepted);
+        assert_eq!(bench.receive_from(3, old), Outcome::Accepted);
         assert_eq!(bench.take_reports(), [delivered(3)]);
     }
 
@@ -114,7 +114,7 @@ mod signed {
         bench.world.wait(200);
         for (member, expected) in [(2, vec![]), (3, vec![id(3)])] {
             let have = Have { origin: bench.name(1), high: 3, count: 3, age: 1_000 };
-            bench.take_have(member, have);
+            bench.receive_have(member, have);
             assert_eq!(asked(&mut bench), expected);
         }
     }
@@ -123,9 +123,9 @@ mod signed {
     fn head_from_a_single_member_does_not_close_a_hole() {
         for age in [OLD, 31_000] {
             let mut bench = disputed(Config::lan());
-            bench.take_head(2, (3, 0), (2, age.into()));
+            bench.receive_head(2, (3, 0), (2, age.into()));
             assert_eq!(bench.take_reports(), []);
-            bench.take_head(3, (3, 0), (2, age.into()));
+            bench.receive_head(3, (3, 0), (2, age.into()));
             assert_eq!(bench.take_reports(), [delivered(3)]);
         }
     }
@@ -134,9 +134,9 @@ mod signed {
     fn false_age_from_one_member_does_not_suppress_a_gap() {
         for ages in [[31_000, 600_000], [600_000, 31_000]] {
             let mut bench = signed(Config::lan());
-            bench.pass(Duration::from_secs(100));
-            bench.take_head(2, (5, ages[0]), (0, 0));
-            bench.take_head(3, (5, ages[1]), (0, 0));
+            bench.advance(Duration::from_secs(100));
+            bench.receive_head(2, (5, ages[0]), (0, 0));
+            bench.receive_head(3, (5, ages[1]), (0, 0));
             assert_eq!(bench.take_reports(), [Gap(1, 5)]);
         }
     }
@@ -151,7 +151,7 @@ mod signed {
     #[test]
     fn unconfirmed_age_leaves_a_gap() {
         let mut bench = disputed(Config::lan());
-        bench.pass(bench.world.config.broadcast.hold);
+        bench.advance(bench.world.config.broadcast.hold);
         assert_eq!(bench.take_reports(), [Gap(1, 2), delivered(3)]);
     }
 }

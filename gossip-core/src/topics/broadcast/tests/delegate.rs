@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
-use super::ring::{PARTS, Ring};
+use super::ring::{FANOUT, Segment};
 use super::*;
 use crate::id::ShortId;
 use crate::journal::message::Range;
@@ -22,7 +22,7 @@ fn copies(sent: Vec<(NodeId, BroadcastDraft)>) -> Vec<Sent> {
 
 fn publish(bench: &mut Bench, payload: &[u8]) -> Vec<Sent> {
     let cx = &mut bench.world.cx();
-    bench.broadcast.publish(cx, NEWS, payload, Order::Fifo).unwrap();
+    bench.broadcast.publish(cx, TOPIC, payload, Order::Fifo).unwrap();
     copies(bench.sent())
 }
 
@@ -49,7 +49,7 @@ fn members(bench: &Bench, part: Part) -> BTreeSet<NodeId> {
     let Part::Span(range) = part else { return BTreeSet::new() };
     let all = (1..=30).map(id);
     all.filter(|id| {
-        let ring = Ring::of(&bench.world.table, range);
+        let ring = Segment::of(&bench.world.table, range);
         ring.nearest(&bench.world.table, 0, &|other| other == id).is_some()
     })
     .collect()
@@ -59,7 +59,7 @@ fn members(bench: &Bench, part: Part) -> BTreeSet<NodeId> {
 fn each_member_is_in_one_part() {
     let mut bench = Bench::new(30);
     let sent = publish(&mut bench, b"x");
-    assert_eq!(sent.len(), PARTS);
+    assert_eq!(sent.len(), FANOUT);
     let parts: Vec<_> = sent.iter().map(|(_, part)| members(&bench, *part)).collect();
     assert_eq!(parts.iter().map(BTreeSet::len).sum::<usize>(), 30);
     assert_eq!(parts.iter().flatten().collect::<BTreeSet<_>>().len(), 30);
@@ -94,10 +94,10 @@ fn part_of_a_silent_member_is_reassigned() {
 fn small_message_is_forwarded_for_two_spans_and_a_fragment_for_one() {
     let part = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
     let first = Fragment { distance: 0, index: 0, count: 2 };
-    for (fragment, sent) in [(None, [PARTS, PARTS, 0]), (Some(first), [PARTS, 0, 0])] {
+    for (fragment, sent) in [(None, [FANOUT, FANOUT, 0]), (Some(first), [FANOUT, 0, 0])] {
         let mut bench = Bench::new(30);
         let copy = MessageCopy { part, fragment, ..bench.copy(1) };
-        assert_eq!([(); 3].map(|()| copies(bench.after(copy)).len()), sent);
+        assert_eq!([(); 3].map(|()| copies(bench.sent_after(copy)).len()), sent);
     }
 }
 
@@ -143,7 +143,7 @@ fn silent_member_is_avoided_for_a_while() {
         }
         // The replacement relays acknowledge their copies.
         for _ in 0..50 {
-            bench.pass(Duration::from_millis(1));
+            bench.advance(Duration::from_millis(1));
             for (to, draft) in bench.sent() {
                 let BroadcastDraft::Copies { first: sequence, .. } = draft else { continue };
                 assert_ne!(to, silent);
@@ -152,7 +152,7 @@ fn silent_member_is_avoided_for_a_while() {
         }
     }
     assert!(!chosen(&mut bench), "two timeouts");
-    bench.pass(Duration::from_secs(3));
+    bench.advance(Duration::from_secs(3));
     assert!(chosen(&mut bench));
     let sequence = bench.own_last();
     acknowledge(&mut bench, silent, sequence);
@@ -180,7 +180,8 @@ fn unacknowledged_bytes_bound_what_a_node_publishes() {
     let mut bench = Bench::new(5);
     let payload = [7; 1_000];
     let publish = |bench: &mut Bench| {
-        let published = bench.broadcast.publish(&mut bench.world.cx(), NEWS, &payload, Order::Fifo);
+        let published =
+            bench.broadcast.publish(&mut bench.world.cx(), TOPIC, &payload, Order::Fifo);
         published.is_ok()
     };
     // Five members share the initial window, and each has a queue. The send buffer takes the rest.
@@ -188,7 +189,7 @@ fn unacknowledged_bytes_bound_what_a_node_publishes() {
     assert!((32..=48).contains(&(count - 768)), "{count}");
     let ready = Event::Topic(TopicEvent::Ready);
     assert!(!bench.world.reported().contains(&ready));
-    bench.pass(Duration::from_secs(20));
+    bench.advance(Duration::from_secs(20));
     assert_eq!(bench.world.reported()[768..], [ready], "after the buffered messages");
     assert_eq!(bench.broadcast.sender.len(), 0);
     assert!(publish(&mut bench));
@@ -201,11 +202,11 @@ fn unacknowledged_copies_are_bounded() {
     let all = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
     for sequence in 1..=10_000 {
         let copy = MessageCopy { part: all, payload: b"", ..bench.copy(sequence) };
-        bench.after(copy);
+        bench.sent_after(copy);
     }
     assert_eq!(bench.broadcast.sender.len(), MAX_COPIES);
     let not_passed_on = bench.world.stats.broadcast.not_passed_on as usize;
-    assert_eq!(MAX_COPIES + not_passed_on, 10_000 * PARTS);
+    assert_eq!(MAX_COPIES + not_passed_on, 10_000 * FANOUT);
 }
 
 #[test]

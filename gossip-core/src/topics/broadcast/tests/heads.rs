@@ -15,7 +15,7 @@ const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 /// Returns a node that has run for ten minutes.
 fn long_running(config: Config) -> Bench {
     let mut bench = Bench::with(config, 9);
-    bench.pass(Duration::from_secs(600));
+    bench.advance(Duration::from_secs(600));
     bench
 }
 
@@ -43,7 +43,7 @@ fn answer(bench: &mut Bench, holes: &[(u64, u16)], max_age: u32) -> (Vec<(u64, u
 fn expired_head_is_a_gap_unless_it_is_older_than_the_node() {
     for (age, reports) in [(WINDOW, vec![Gap(1, 5)]), (700_000, vec![])] {
         let mut bench = long_running(Config::lan());
-        bench.take_head(2, (5, age), (0, 0));
+        bench.receive_head(2, (5, age), (0, 0));
         assert_eq!((bench.take_reports(), bench.requests(), head(&bench)), (reports, vec![], 5));
         assert_eq!(bench.reports([bench.copy(6)]), [delivered(6)]);
     }
@@ -52,7 +52,7 @@ fn expired_head_is_a_gap_unless_it_is_older_than_the_node() {
 #[test]
 fn head_triggers_a_request_for_all_unexpired_messages() {
     let mut bench = long_running(Config::lan());
-    bench.take_head(2, (9_000, 1_000), (3, WINDOW));
+    bench.receive_head(2, (9_000, 1_000), (3, WINDOW));
     assert_eq!(bench.take_reports(), [Gap(1, 3)]);
     assert_eq!(bench.requests(), [(id(2), vec![(4, 9_000)])]);
     assert_eq!(head(&bench), 0, "the head is not adopted before its message arrives");
@@ -67,7 +67,7 @@ fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
     for (sender, reports) in [(1, vec![Gap(2, 3)]), (2, vec![])] {
         let mut bench = long_running(Config::lan());
         assert_eq!(bench.reports([bench.copy(1), bench.copy(4)]), [delivered(1)]);
-        bench.take_head(sender, (4, 0), (3, 0));
+        bench.receive_head(sender, (4, 0), (3, 0));
         let gaps = bench.take_reports().into_iter().filter(|report| matches!(report, Gap(..)));
         assert_eq!(gaps.collect::<Vec<_>>(), reports);
     }
@@ -76,9 +76,9 @@ fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
 #[test]
 fn head_reports_whether_its_old_number_is_dropped() {
     let mut bench = long_running(Config::lan());
-    bench.take(bench.copy(1));
+    bench.receive(bench.copy(1));
     let mut old_after = |millis| {
-        bench.pass(Duration::from_millis(millis));
+        bench.advance(Duration::from_millis(millis));
         let mut draft = JournalDraft::Heads { origins: vec![bench.name(1)], max_age: 1_000 };
         let mut buf = [0; 1_200];
         let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
@@ -94,12 +94,12 @@ fn head_reports_whether_its_old_number_is_dropped() {
 #[test]
 fn unserved_head_becomes_a_gap_after_its_own_hold_time() {
     let mut bench = Bench::new(3);
-    bench.take_head(2, (2, 0), (0, 0));
-    bench.pass(HOLD / 2);
-    bench.take_head(2, (5, 0), (0, 0));
-    bench.pass(HOLD / 2);
+    bench.receive_head(2, (2, 0), (0, 0));
+    bench.advance(HOLD / 2);
+    bench.receive_head(2, (5, 0), (0, 0));
+    bench.advance(HOLD / 2);
     assert_eq!(bench.take_reports(), []);
-    bench.pass(HOLD / 2);
+    bench.advance(HOLD / 2);
     assert_eq!((bench.take_reports(), head(&bench)), (vec![Gap(1, 5)], 5));
 }
 
@@ -108,7 +108,7 @@ fn response_skips_old_messages_and_names_its_continuation() {
     let mut bench = long_running(Config::lan());
     for sequence in 1..=200 {
         let age = if sequence <= 50 { 20_000 } else { 0 };
-        bench.take(MessageCopy { age, payload: &[7; 1_000], ..bench.copy(sequence) });
+        bench.receive(MessageCopy { age, payload: &[7; 1_000], ..bench.copy(sequence) });
     }
     assert_eq!(answer(&mut bench, &[(1, u16::MAX)], 10_000), (vec![(51, 114)], true, 115));
     assert_eq!(
@@ -120,8 +120,8 @@ fn response_skips_old_messages_and_names_its_continuation() {
 #[test]
 fn requests_cycle_through_holes_that_do_not_fit_in_one() {
     let mut bench = long_running(Config::lan());
-    (1..=60).for_each(|number| _ = bench.take(bench.copy(2 * number)));
-    bench.pass(Duration::from_secs(2));
+    (1..=60).for_each(|number| _ = bench.receive(bench.copy(2 * number)));
+    bench.advance(Duration::from_secs(2));
     let firsts: Vec<_> = bench.requests().iter().map(|(_, holes)| holes[0].0).take(3).collect();
     assert_eq!(firsts, [1, 97, 1]);
 }
@@ -144,11 +144,11 @@ fn exceeding_max_origins_reports_one_gap() {
         bench.reports([MessageCopy { origin: bench.name(origin), ..bench.copy(1) }])
     };
     (1..=4).for_each(|origin| assert_eq!(publish(&mut bench, origin), [delivered(1)]));
-    bench.pass(Duration::from_secs(60));
+    bench.advance(Duration::from_secs(60));
     assert_eq!(publish(&mut bench, 5), [Gap(0, 0), delivered(1)]);
     assert_eq!(publish(&mut bench, 6), [delivered(1)]);
     assert_eq!(publish(&mut bench, 4), [], "a retired origin stays until its room is needed");
-    bench.take_head(2, (1, 60_000), (0, 0));
+    bench.receive_head(2, (1, 60_000), (0, 0));
     assert_eq!((bench.take_reports(), head(&bench)), (vec![], 0), "the head is not relearned");
 }
 
@@ -156,7 +156,7 @@ fn exceeding_max_origins_reports_one_gap() {
 fn horizon_is_adopted_unless_it_is_younger_than_the_window() {
     let mut bench = long_running(Config::lan());
     assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
-    bench.pass(Duration::from_secs(60));
+    bench.advance(Duration::from_secs(60));
     let mut adopt = |age| {
         bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), age);
         (bench.take_reports(), head(&bench))
@@ -183,7 +183,7 @@ fn persistent_difference_is_compared_less_often() {
 fn forged_generation_does_not_suppress_real_messages() {
     let mut bench = long_running(Config::lan());
     let forged = Author { id: id(1), epoch: 1 << 40, nonce: 0, credentials: &[][..] };
-    bench.take_head_of(2, forged, (1, 0), (0, 0));
+    bench.receive_head_of(2, forged, (1, 0), (0, 0));
     let origin = name_of(&bench.world.table, forged).unwrap();
     assert_eq!(bench.reports([MessageCopy { origin, ..bench.copy(1) }]), [delivered(1)]);
     bench.world.wait(1);
@@ -204,8 +204,8 @@ fn horizon_that_moved_during_a_sleep_is_reported() {
 fn head_from_before_the_horizon_stays_out_of_the_sum() {
     let mut bench = long_running(Config::lan());
     assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
-    bench.pass(Duration::from_secs(100));
+    bench.advance(Duration::from_secs(100));
     bench.broadcast.journal.adopt_horizon(&mut bench.world.cx(), WINDOW);
-    bench.take_head(2, (5, 90_000), (0, 0));
+    bench.receive_head(2, (5, 90_000), (0, 0));
     assert_eq!((bench.take_reports(), head(&bench)), (vec![Gap(0, 0), Gap(2, 5)], 0));
 }

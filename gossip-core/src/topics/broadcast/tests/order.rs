@@ -13,7 +13,7 @@ fn fragment<'a>(copy: MessageCopy<'a>, distance: u64, index: u32, count: u32) ->
 }
 
 /// Sets the continuation count of a copy.
-fn behind(copy: MessageCopy<'_>, surplus: u64) -> MessageCopy<'_> {
+fn with_continuations(copy: MessageCopy<'_>, surplus: u64) -> MessageCopy<'_> {
     let recent = surplus;
     MessageCopy { surplus: Surplus { total: surplus, recent }, ..copy }
 }
@@ -64,8 +64,8 @@ fn hole_is_reported_once_after_its_hold() {
     let mut bench = Bench::new(3);
     let [one, four] = [1, 4].map(|number| bench.copy(number));
     assert_eq!(bench.reports([one, four]), [delivered(1)]);
-    bench.pass(HOLD);
-    bench.pass(Duration::from_secs(1));
+    bench.advance(HOLD);
+    bench.advance(Duration::from_secs(1));
     assert_eq!(bench.take_reports(), [Gap(2, 3), delivered(4)]);
     let [two, three] = [2, 3].map(|number| bench.copy(number));
     assert_eq!(bench.reports([three, two]), [], "too late");
@@ -78,7 +78,7 @@ fn hole_on_another_topic_is_not_reported() {
     let one = bench.copy(1);
     let three = MessageCopy { predecessor: 2, ..bench.copy(3) };
     assert_eq!(bench.reports([one, three]), [delivered(1), delivered(3)]);
-    bench.pass(Duration::from_secs(3));
+    bench.advance(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), []);
     assert_eq!(bench.world.stats.broadcast.lost, 1);
 }
@@ -110,10 +110,10 @@ fn payload_that_left_the_window_is_one_gap() {
     let window = bench.world.config.broadcast.window;
     let surplus = |total| Surplus { total, recent: 0 };
     assert_eq!(bench.reports([fragment(bench.copy(1), 0, 0, 3)]), []);
-    bench.pass(window);
+    bench.advance(window);
     let late = MessageCopy { surplus: surplus(1), ..fragment(bench.copy(2), 1, 1, 3) };
     assert_eq!(bench.reports([late]), [Gap(1, 1)]);
-    bench.pass(window);
+    bench.advance(window);
     let next = MessageCopy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
     assert_eq!(bench.reports([next]), [Delivered(2, b"4".to_vec())]);
 }
@@ -123,13 +123,13 @@ fn hole_in_an_evicted_payload_is_not_attributed_to_the_preceding_message() {
     let mut bench = Bench::new(3);
     let first = fragment(bench.copy(1), 0, 0, 3);
     let between = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(2) };
-    let last = behind(fragment(bench.copy(4), 3, 2, 3), 2);
+    let last = with_continuations(fragment(bench.copy(4), 3, 2, 3), 2);
     assert_eq!(bench.reports([first, between, last]), []);
     for sequence in [1, 2, 4] {
         bench.broadcast.journal.drop(&mut bench.world.cx(), first.origin, sequence);
     }
     assert_eq!(bench.take_reports(), [Gap(1, 1)]);
-    bench.pass(Duration::from_secs(3));
+    bench.advance(Duration::from_secs(3));
     assert_eq!(bench.world.stats.broadcast.lost, 1);
     assert_eq!(bench.take_reports(), []);
 }
@@ -150,7 +150,7 @@ fn payload_survives_the_loss_of_an_interleaved_message() {
     let second = fragment(bench.copy(3), 2, 1, 3);
     let last = fragment(bench.copy(4), 3, 2, 3);
     assert_eq!(bench.reports([first, second]), []);
-    bench.pass(Duration::from_secs(3));
+    bench.advance(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), [], "number 2 was on another topic");
     assert_eq!(bench.world.stats.broadcast.lost, 1);
     assert_eq!(bench.reports([last]), [Delivered(1, b"134".to_vec())]);
@@ -160,13 +160,15 @@ fn payload_survives_the_loss_of_an_interleaved_message() {
 fn payload_without_a_fragment_is_a_gap_of_one_message() {
     for lost in 1..=3 {
         let mut bench = Bench::new(3);
-        let fragments = [0, 1, 2]
-            .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
-        let five = behind(MessageCopy { predecessor: 2, ..bench.copy(5) }, 2);
-        let four = behind(MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(4) }, 2);
+        let fragments = [0, 1, 2].map(|index| {
+            with_continuations(fragment(bench.copy(1 + index), index, index as u32, 3), index)
+        });
+        let five = with_continuations(MessageCopy { predecessor: 2, ..bench.copy(5) }, 2);
+        let four =
+            with_continuations(MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(4) }, 2);
         let rest = fragments.into_iter().filter(|copy| copy.sequence != lost);
         assert_eq!(bench.reports(rest.chain([four, five])), []);
-        bench.pass(Duration::from_secs(3));
+        bench.advance(Duration::from_secs(3));
         assert_eq!(
             bench.take_reports(),
             [Gap(1, 1), Delivered(3, b"5".to_vec())],
@@ -180,9 +182,9 @@ fn payload_without_a_fragment_is_a_gap_of_one_message() {
 fn gap_counts_messages() {
     let mut bench = Bench::new(3);
     // The numbers 2 to 5 were a payload, and number 6 a message.
-    let [one, seven] = [bench.copy(1), behind(bench.copy(7), 3)];
+    let [one, seven] = [bench.copy(1), with_continuations(bench.copy(7), 3)];
     assert_eq!(bench.reports([one, seven]), [delivered(1)]);
-    bench.pass(Duration::from_secs(3));
+    bench.advance(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), [Gap(2, 3), Delivered(4, b"7".to_vec())]);
     assert_eq!(bench.world.stats.broadcast.lost, 5);
 }
@@ -191,9 +193,10 @@ fn gap_counts_messages() {
 fn missing_continuation_count_is_taken_from_the_preceding_message() {
     let mut bench = Bench::new(3);
     // A payload took the numbers 1 to 3. An old member has forwarded number 5.
-    let payload = [0, 1, 2]
-        .map(|index| behind(fragment(bench.copy(1 + index), index, index as u32, 3), index));
-    let [four, six] = [4, 6].map(|number| behind(bench.copy(number), 2));
+    let payload = [0, 1, 2].map(|index| {
+        with_continuations(fragment(bench.copy(1 + index), index, index as u32, 3), index)
+    });
+    let [four, six] = [4, 6].map(|number| with_continuations(bench.copy(number), 2));
     let four = MessageCopy { predecessor: 1, ..four };
     let five = bench.copy(5);
     let reports = bench.reports(payload.into_iter().chain([four, five, six]));
@@ -213,22 +216,22 @@ fn message_that_ends_a_hole_is_accepted_at_the_hole_limit() {
     assert_eq!(bench.reports([one]).len(), 1);
     for number in 0..1_024 {
         let copy = MessageCopy { recent: 98 + 2 * number, ..unordered(&bench, 100 + 2 * number) };
-        assert_eq!(bench.take(copy), Outcome::Accepted);
+        assert_eq!(bench.receive(copy), Outcome::Accepted);
     }
     let [refused, last] = [40, 50].map(|number| unordered(&bench, number));
-    assert_eq!(bench.take(MessageCopy { recent: 38, ..refused }), Outcome::Refused);
+    assert_eq!(bench.receive(MessageCopy { recent: 38, ..refused }), Outcome::Refused);
     // The origin still has number 50, and nothing before it.
     let latest = MessageCopy { recent: 2_097, ..unordered(&bench, 2_147) };
-    assert_eq!(bench.take(latest), Outcome::Accepted);
-    assert_eq!(bench.take(last), Outcome::Accepted);
+    assert_eq!(bench.receive(latest), Outcome::Accepted);
+    assert_eq!(bench.receive(last), Outcome::Accepted);
 }
 
 #[test]
 fn false_count_hides_no_gap() {
     let mut bench = Bench::new(3);
-    let [one, four] = [bench.copy(1), behind(bench.copy(4), 2)];
+    let [one, four] = [bench.copy(1), with_continuations(bench.copy(4), 2)];
     assert_eq!(bench.reports([one, four]), [delivered(1)]);
-    bench.pass(Duration::from_secs(3));
+    bench.advance(Duration::from_secs(3));
     assert_eq!(bench.take_reports(), [Gap(1, 1), Delivered(2, b"4".to_vec())]);
 }
 
@@ -241,7 +244,7 @@ fn complete_payload_between_two_holes_is_reported() {
     let five = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(5) };
     assert_eq!(bench.reports([first, last]), []);
     assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
-    bench.take_head(2, (5, 0), (4, 0));
+    bench.receive_head(2, (5, 0), (4, 0));
     assert_eq!(
         bench.take_reports(),
         [Gap(1, 1), Delivered(2, b"23".to_vec()), Gap(4, 4), delivered(5)]
@@ -253,9 +256,9 @@ fn payload_that_began_before_subscription_is_not_reported() {
     let mut bench = Bench::new(3);
     let [first, last] = [0, 1].map(|index| fragment(bench.copy(1 + index), index, index as u32, 2));
     let three = MessageCopy { predecessor: 1, ..bench.copy(3) };
-    bench.broadcast.journal.unsubscribe(NEWS);
+    bench.broadcast.journal.unsubscribe(TOPIC);
     assert_eq!(bench.reports([first]), []);
-    bench.broadcast.journal.subscribe(NEWS);
+    bench.broadcast.journal.subscribe(TOPIC);
     assert_eq!(bench.reports([last, three]), [delivered(3)]);
 }
 
@@ -266,7 +269,7 @@ fn payload_that_began_before_the_start_does_not_block_delivery() {
     let last = MessageCopy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
     let three = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(3) };
     assert_eq!(bench.reports([last, three]), []);
-    bench.take_head(2, (3, 0), (1, 5_000));
+    bench.receive_head(2, (3, 0), (1, 5_000));
     assert_eq!(bench.take_reports(), [delivered(3)]);
 }
 
@@ -275,7 +278,7 @@ fn former_generation_stays_repairable_until_a_later_one_is_reported() {
     let mut bench = Bench::new(3);
     let [one, two, three, four] = [1, 2, 3, 4].map(|number| bench.copy(number));
     assert_eq!(bench.reports([two, four]), []);
-    bench.renew(1, 1);
+    bench.restart_member(1, 1);
     assert_eq!(bench.reports([one]), [delivered(1), delivered(2)]);
     assert_eq!(bench.reports([bench.copy(1)]), [delivered(1)]);
     assert_eq!(bench.reports([three]), [Gap(3, 3), Gap(4, 4)]);
@@ -298,14 +301,14 @@ fn lost_numbers_are_counted_without_overflow() {
 fn forged_have_does_not_suppress_real_messages() {
     let mut bench = Bench::new(3);
     let forged = Have { origin: bench.name(1), high: 1 << 61, count: 0, age: 0 };
-    let take_have = |bench: &mut Bench| bench.take_have(1, forged);
+    let receive_have = |bench: &mut Bench| bench.receive_have(1, forged);
     // Before the first message, and after it.
-    assert_eq!(take_have(&mut bench), Outcome::Accepted);
+    assert_eq!(receive_have(&mut bench), Outcome::Accepted);
     let [one, two] = [1, 2].map(|number| bench.copy(number));
     assert_eq!(bench.reports([one]), [delivered(1)]);
-    assert_eq!(take_have(&mut bench), Outcome::Accepted);
+    assert_eq!(receive_have(&mut bench), Outcome::Accepted);
     assert_eq!(bench.reports([two]), [delivered(2)]);
-    bench.pass(Duration::from_secs(5));
+    bench.advance(Duration::from_secs(5));
     assert_eq!(bench.take_reports(), []);
     let three = bench.copy(3);
     assert_eq!(bench.reports([three]), [delivered(3)]);
@@ -339,7 +342,7 @@ fn local_pause_does_not_turn_holes_into_gaps() {
     let pause = Duration::from_secs(10);
     bench.world.now = bench.world.now + pause;
     bench.broadcast.postpone(pause);
-    bench.pass(Duration::from_secs(1));
+    bench.advance(Duration::from_secs(1));
     assert_eq!(bench.take_reports(), []);
     let two = bench.copy(2);
     assert_eq!(bench.reports([two]), [delivered(2), delivered(3)]);
@@ -354,7 +357,7 @@ fn message_numbers_increase_while_payloads_are_buffered() {
         bench.broadcast.publish(cx, topic, &vec![7; len], Order::Fifo)
     };
     let numbers: Vec<u64> = (0..200)
-        .filter_map(|_| publish(NEWS, 4_000).ok().or_else(|| publish(OTHER, 1).ok()))
+        .filter_map(|_| publish(TOPIC, 4_000).ok().or_else(|| publish(OTHER, 1).ok()))
         .collect();
     assert!(numbers.is_sorted_by(|one, next| one < next), "{numbers:?}");
     assert!(numbers.len() > 150, "{} messages", numbers.len());

@@ -8,11 +8,11 @@ use crate::wire::Items;
 
 /// Returns the checks that the node sends: the member asked, and its part of the ring.
 fn sent_checks(bench: &mut Bench) -> Vec<(NodeId, Range)> {
-    let question = |(to, draft)| match draft {
+    let check = |(to, draft)| match draft {
         BroadcastDraft::StabilityCheck { range, .. } => Some((to, range)),
         _ => None,
     };
-    bench.sent().into_iter().filter_map(question).collect()
+    bench.sent().into_iter().filter_map(check).collect()
 }
 
 /// Returns the members to which the node sends an answer.
@@ -31,12 +31,12 @@ fn answer(bench: &mut Bench, from: NodeId, high: u64, is_waiting: bool) {
 /// Asks the node whether a part of the ring has the messages of member 1.
 fn ask(bench: &mut Bench, high: u64, range: Range) {
     let origin = bench.name(1);
-    let question = StabilityCheck { origin, high, range, wait: 5_000, exempt: Items(&[]) };
-    bench.broadcast.on_stability_check(&mut bench.world.cx(), id(2), question);
+    let check = StabilityCheck { origin, high, range, wait: 5_000, exempt: Items(&[]) };
+    bench.broadcast.on_stability_check(&mut bench.world.cx(), id(2), check);
 }
 
 fn publish(bench: &mut Bench) {
-    bench.broadcast.publish(&mut bench.world.cx(), NEWS, b"x", Order::Fifo).unwrap();
+    bench.broadcast.publish(&mut bench.world.cx(), TOPIC, b"x", Order::Fifo).unwrap();
 }
 
 /// Publishes and leaves, so that the node asks whether all have the message.
@@ -70,7 +70,7 @@ fn old_messages_are_checked_only_for_members_without_heads() {
     let mut bench = Bench::new(30);
     let check = |bench: &mut Bench| {
         publish(bench);
-        bench.pass(bench.world.config.broadcast.window / 2);
+        bench.advance(bench.world.config.broadcast.window / 2);
         sent_checks(bench).len()
     };
     assert_eq!(check(&mut bench), 0);
@@ -87,7 +87,7 @@ fn silent_member_is_replaced_and_a_waiting_one_is_not() {
     let again: Vec<_> = (0..60)
         .flat_map(|_| {
             answer(&mut bench, waiting, 1, true);
-            bench.pass(Duration::from_millis(20));
+            bench.advance(Duration::from_millis(20));
             sent_checks(&mut bench)
         })
         .collect();
@@ -105,7 +105,7 @@ fn dead_member_is_not_waited_for() {
     }
     assert!(!bench.broadcast.is_all_confirmed());
     bench.world.accuse(2, Level::Dead, 9);
-    bench.pass(Duration::from_millis(500));
+    bench.advance(Duration::from_millis(500));
     assert!(bench.broadcast.is_all_confirmed());
 }
 
@@ -120,14 +120,14 @@ fn late_member_is_waited_for_once() {
         }
         let begin = bench.world.now;
         while !bench.broadcast.is_all_confirmed() {
-            bench.pass(Duration::from_millis(10));
+            bench.advance(Duration::from_millis(10));
             answer(bench, id(2), bench.own_last(), true);
         }
         bench.world.now.saturating_duration_since(begin)
     };
     assert!(wait(&mut bench) >= Duration::from_secs(4));
     assert!(wait(&mut bench) <= Duration::from_secs(2), "the late member is exempt");
-    bench.pass(bench.world.config.broadcast.window);
+    bench.advance(bench.world.config.broadcast.window);
     assert!(wait(&mut bench) >= Duration::from_secs(4), "the exemption ends with the window");
 }
 
@@ -139,7 +139,7 @@ fn silent_member_is_waited_for_again_once_it_responds() {
         answer(bench, id(1), bench.own_last(), false);
         let begin = bench.world.now;
         while !bench.broadcast.is_all_confirmed() {
-            bench.pass(Duration::from_millis(10));
+            bench.advance(Duration::from_millis(10));
         }
         bench.world.now.saturating_duration_since(begin)
     };
@@ -154,10 +154,10 @@ fn member_answers_once_it_has_everything() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
     let [one, two] = [1, 2].map(|number| bench.copy(number));
-    bench.take(one);
+    bench.receive(one);
     ask(&mut bench, 2, alone);
     assert_eq!(answered(&mut bench), []);
-    bench.take(two);
+    bench.receive(two);
     assert_eq!(answered(&mut bench), [id(2)]);
     ask(&mut bench, 2, alone);
     assert_eq!(answered(&mut bench), [id(2)], "a retransmitted check is answered again");
@@ -168,7 +168,7 @@ fn cached_answer_is_not_reused_for_another_range() {
     let mut bench = Bench::new(3);
     let one = bench.copy(1);
     let alone = only(&bench, 0);
-    bench.take(one);
+    bench.receive(one);
     ask(&mut bench, 1, alone);
     assert_eq!(answered(&mut bench), [id(2)]);
     let all = Range { first: ShortId(0), last: ShortId(u32::MAX) };
@@ -181,12 +181,12 @@ fn cached_answer_is_not_reused_for_another_generation() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
     let one = bench.copy(1);
-    bench.take(one);
+    bench.receive(one);
     ask(&mut bench, 1, alone);
     assert_eq!(answered(&mut bench), [id(2)]);
-    bench.renew(1, 1);
+    bench.restart_member(1, 1);
     let have = Have { origin: bench.name(1), high: 1, count: 1, age: 0 };
-    bench.take_have(2, have);
+    bench.receive_have(2, have);
     ask(&mut bench, 1, alone);
     assert_eq!(answered(&mut bench), []);
 }
@@ -195,7 +195,7 @@ fn cached_answer_is_not_reused_for_another_generation() {
 fn forged_have_of_own_messages_does_not_block_confirmation() {
     let mut bench = Bench::new(3);
     let have = Have { origin: bench.name(0), high: 60_000, count: 0, age: 0 };
-    bench.take_have(2, have);
+    bench.receive_have(2, have);
     assert!(bench.broadcast.is_all_confirmed());
     publish(&mut bench);
     for (member, _) in check(&mut bench) {

@@ -52,11 +52,11 @@ fn busy_origin_evicts_only_its_own_messages() {
     let mut bench = Bench::with(small_window(), 3);
     for sequence in 1..=5 {
         let copy = copy(&bench, 2, sequence);
-        bench.take(copy);
+        bench.receive(copy);
     }
     for sequence in 1..=500 {
         let copy = copy(&bench, 1, sequence);
-        bench.take(copy);
+        bench.receive(copy);
     }
     assert_eq!(kept(&mut bench, 2), [1, 2, 3, 4, 5]);
     assert_eq!(kept(&mut bench, 1), [496, 497, 498, 499, 500]);
@@ -66,9 +66,9 @@ fn busy_origin_evicts_only_its_own_messages() {
 fn evicted_last_message_becomes_a_gap_if_it_is_not_refetched() {
     let mut bench = Bench::with(small_window(), 3);
     for sequence in 2..=20 {
-        bench.take(MessageCopy { predecessor: 1, ..copy(&bench, 1, sequence) });
+        bench.receive(MessageCopy { predecessor: 1, ..copy(&bench, 1, sequence) });
     }
-    bench.pass(Duration::from_secs(70));
+    bench.advance(Duration::from_secs(70));
     let reports = bench.take_reports();
     assert!(matches!(reports[..], [Gap(1, 1), .., Gap(_, 20)]), "{reports:?}");
 }
@@ -78,13 +78,13 @@ fn expiry_empties_the_window_and_stops_the_timers() {
     let mut bench = Bench::new(3);
     for sequence in 1..=3 {
         let copy = bench.copy(sequence);
-        bench.take(copy);
+        bench.receive(copy);
     }
-    bench.pass(Duration::from_millis(29_999));
+    bench.advance(Duration::from_millis(29_999));
     assert_eq!(kept(&mut bench, 1), [1, 2, 3]);
-    bench.pass(Duration::from_millis(1));
+    bench.advance(Duration::from_millis(1));
     assert!(bench.broadcast.journal.window.is_empty());
-    bench.pass(Duration::from_secs(1));
+    bench.advance(Duration::from_secs(1));
     assert_eq!(bench.broadcast.next_timeout(), None);
 }
 
@@ -98,9 +98,9 @@ fn fragment(bench: &Bench, sequence: u64, index: u32) -> MessageCopy<'static> {
 fn slow_payload_waits_for_a_lost_fragment_though_the_next_message_has_arrived() {
     let mut bench = Bench::with(Config::lan(), 3);
     assert_eq!(bench.reports([fragment(&bench, 1, 0)]), []);
-    bench.pass(Duration::from_secs(29));
+    bench.advance(Duration::from_secs(29));
     assert_eq!(bench.reports([fragment(&bench, 3, 2), bench.copy(4)]), []);
-    bench.pass(Duration::from_secs(2));
+    bench.advance(Duration::from_secs(2));
     let reports = bench.reports([fragment(&bench, 2, 1)]);
     assert_eq!(reports, [Delivered(1, b"123".to_vec()), delivered(4)]);
 }
@@ -109,10 +109,10 @@ fn slow_payload_waits_for_a_lost_fragment_though_the_next_message_has_arrived() 
 fn slow_payload_outlasts_the_window_though_another_topic_overtakes_it() {
     let mut bench = Bench::new(3);
     assert_eq!(bench.reports([fragment(&bench, 1, 0)]), []);
-    bench.pass(Duration::from_secs(20));
+    bench.advance(Duration::from_secs(20));
     let other = MessageCopy { topic: OTHER, predecessor: 0, ..bench.copy(3) };
     assert_eq!(bench.reports([fragment(&bench, 2, 1), other]), []);
-    bench.pass(Duration::from_secs(20));
+    bench.advance(Duration::from_secs(20));
     assert_eq!(bench.reports([fragment(&bench, 4, 2)]), [Delivered(1, b"124".to_vec())]);
 }
 
@@ -121,7 +121,7 @@ fn payload_that_has_stopped_growing_expires_though_its_fragments_are_repeated() 
     let mut bench = Bench::new(3);
     for _ in 0..3 {
         assert_eq!(bench.reports([fragment(&bench, 1, 0)]), []);
-        bench.pass(Duration::from_secs(10));
+        bench.advance(Duration::from_secs(10));
     }
     assert_eq!(bench.take_reports(), [Gap(1, 1)]);
 }
@@ -129,12 +129,12 @@ fn payload_that_has_stopped_growing_expires_though_its_fragments_are_repeated() 
 #[test]
 fn message_is_served_only_until_one_window_after_publication() {
     let mut bench = Bench::new(3);
-    bench.pass(Duration::from_secs(60));
+    bench.advance(Duration::from_secs(60));
     let copy = MessageCopy { age: 20_000, ..bench.copy(1) };
     assert_eq!(bench.reports([copy]), [delivered(1)]);
-    bench.pass(Duration::from_millis(9_999));
+    bench.advance(Duration::from_millis(9_999));
     assert_eq!(kept(&mut bench, 1), [1]);
-    bench.pass(Duration::from_millis(1));
+    bench.advance(Duration::from_millis(1));
     assert!(kept(&mut bench, 1).is_empty());
 }
 
@@ -146,7 +146,7 @@ fn haves_do_not_evict_origins_with_messages() {
     assert_eq!(bench.reports([one]), [delivered(1)]);
     for origin in 2..=20 {
         let have = Have { origin: bench.name(origin), high: 9, count: 9, age: 0 };
-        assert_eq!(bench.take_have(2, have), Outcome::Accepted);
+        assert_eq!(bench.receive_have(2, have), Outcome::Accepted);
     }
     assert_eq!(bench.broadcast.journal.window.origins().len(), 1);
     assert_eq!(bench.reports([one]), [], "the duplicate is still recognised");
@@ -161,7 +161,7 @@ fn heads_do_not_evict_origins_with_messages() {
     assert_eq!(bench.reports([one]), [delivered(1)]);
     for nonce in 0..20 {
         let author = Author { id: id(99), epoch: 1, nonce, credentials: &[][..] };
-        bench.take_head_of(2, author, (9, 0), (0, 0));
+        bench.receive_head_of(2, author, (9, 0), (0, 0));
     }
     assert_eq!(bench.broadcast.journal.window.origins().len(), 3);
     assert_eq!(bench.reports([one]), [], "the duplicate is still recognised");

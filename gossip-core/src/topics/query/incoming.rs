@@ -1,7 +1,7 @@
 //! The queries that this node has received, and the responses that it keeps for retries.
 //!
-//! A query is [`Waiting`] until [`Load`] admits it. It then has an [`Entry`], which is open until the application
-//! responds. Once the query is acknowledged, cancelled or evicted, only its id remains in [`Finished`].
+//! A query waits in the [`FairQueue`] until [`Load`] admits it. It then has an [`Entry`], which is open until the
+//! application responds. Once the query is acknowledged, cancelled or evicted, only its id remains in [`Finished`].
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -10,7 +10,7 @@ use super::MAX_ANSWER;
 use super::finished::Finished;
 use super::load::{Flow, Load, MAX_SMALL, Usage};
 use super::message::Question;
-use super::waiting::{Incoming, Waiting};
+use super::waiting::{FairQueue, QueuedQuery};
 use crate::events::query::QuestionId;
 use crate::transport::requests::MAX_BYTES_PER_MEMBER;
 use crate::util::deadline::Deadlines;
@@ -29,10 +29,10 @@ const MAX_CALL_BYTES: usize = 16 << 20;
 const RESERVED_BYTES: usize = 4 << 20;
 
 /// Time after which a response counts as delivered, and may be evicted to free space.
-const ANSWER_RETENTION: Duration = Duration::from_secs(300);
+const RESPONSE_RETENTION: Duration = Duration::from_secs(300);
 
 /// How long a query is remembered after its deadline, so that a delayed or retransmitted copy does not count as new.
-const QUESTION_RETENTION: Duration = Duration::from_secs(60);
+const QUERY_RETENTION: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug)]
 enum State {
@@ -51,7 +51,7 @@ struct Entry {
     /// When the response may be sent. Afterwards, when it was sent or the query was closed.
     due: Instant,
     /// The requester's deadline.
-    end: Instant,
+    deadline: Instant,
     topic: Topic,
     /// The slot, if the query is a call.
     slot: Option<u8>,
@@ -59,12 +59,12 @@ struct Entry {
 
 impl Entry {
     fn is_open(&self, now: Instant) -> bool {
-        matches!(self.state, State::Open(_)) && now < self.end
+        matches!(self.state, State::Open(_)) && now < self.deadline
     }
 
     /// Returns whether the entry must stay: the query is open, or a caller may still lack the response.
     fn is_needed(&self, now: Instant) -> bool {
-        now < self.end && (self.slot.is_some() || self.is_open(now))
+        now < self.deadline && (self.slot.is_some() || self.is_open(now))
     }
 
     fn usage(&self) -> Usage {
@@ -88,12 +88,12 @@ impl Entry {
 
 /// The incoming queries that are in progress or have recently ended.
 #[derive(Clone, Debug)]
-pub(super) struct Questions {
-    all: Deadlines<QuestionId, Entry>,
+pub(super) struct IncomingQueries {
+    entries: Deadlines<QuestionId, Entry>,
     /// Maximum number of entries that are not [needed](Entry::is_needed), but cached in case their requesters retry.
     max_cached: usize,
     load: Load,
-    pub(super) waiting: Waiting,
+    pub(super) waiting: FairQueue,
     /// These are separate, so that a flood of one kind does not evict the other.
     finished_calls: Finished,
     finished_queries: Finished,
@@ -111,13 +111,13 @@ pub(super) enum Outcome {
     Over,
 }
 
-impl Questions {
+impl IncomingQueries {
     pub(super) fn new(max_pending: usize, secret: HashKey) -> Self {
         Self {
-            all: Deadlines::new(secret),
+            entries: Deadlines::new(secret),
             max_cached: max_pending,
             load: Load::new(max_pending, secret),
-            waiting: Waiting::new(8 * max_pending),
+            waiting: FairQueue::new(8 * max_pending),
             finished_calls: Finished::new(4 * max_pending, secret),
             finished_queries: Finished::new(4 * max_pending, secret),
         }
@@ -125,7 +125,7 @@ impl Questions {
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         let room_at = if self.waiting.is_empty() { None } else { self.load.next_expiry() };
-        crate::time::earliest([self.all.next(), self.waiting.next_timeout(), room_at])
+        crate::time::earliest([self.entries.next(), self.waiting.next_timeout(), room_at])
     }
 
     /// Classifies an incoming query. A zero timeout is a cancellation, which may overtake the query itself.
@@ -133,15 +133,15 @@ impl Questions {
         &mut self,
         now: Instant,
         id: QuestionId,
-        question: &Question<'_>,
+        query: &Question<'_>,
     ) -> Outcome {
-        if question.timeout == 0 || self.is_finished(now, &id) {
+        if query.timeout == 0 || self.is_finished(now, &id) {
             self.waiting.remove(id);
             self.finish(now, id);
             return Outcome::Over;
         }
-        let Some(mut entry) = self.all.remove(&id) else {
-            if let Some(call) = question.call {
+        let Some(mut entry) = self.entries.remove(&id) else {
+            if let Some(call) = query.call {
                 self.acknowledge(now, id.from, call.slot);
             }
             return Outcome::New;
@@ -151,50 +151,50 @@ impl Questions {
             // The response was lost, so it should be the last to be evicted.
             entry.due = now;
         }
-        entry.end = now + Duration::from_millis(question.timeout.into());
+        entry.deadline = now + Duration::from_millis(query.timeout.into());
         self.keep(now, id, entry);
         Outcome::Known { answered }
     }
 
     /// Stores an entry, with a timer for its delayed response or else for its expiry.
-    fn keep(&mut self, now: Instant, question: QuestionId, entry: Entry) {
-        self.load.set(question, entry.topic, entry.usage(), entry.end);
+    fn keep(&mut self, now: Instant, query: QuestionId, entry: Entry) {
+        self.load.set(query, entry.topic, entry.usage(), entry.deadline);
         let is_delayed = !matches!(entry.state, State::Open(_)) && now < entry.due;
-        let timer = if is_delayed { entry.due } else { entry.end + QUESTION_RETENTION };
-        self.all.set(question, timer, entry);
+        let timer = if is_delayed { entry.due } else { entry.deadline + QUERY_RETENTION };
+        self.entries.set(query, timer, entry);
     }
 
     /// Marks a query as finished, because the requester has the response or has stopped waiting.
-    pub(super) fn finish(&mut self, now: Instant, question: QuestionId) {
-        self.retire(now, question, now + QUESTION_RETENTION);
+    pub(super) fn finish(&mut self, now: Instant, query: QuestionId) {
+        self.retire(now, query, now + QUERY_RETENTION);
     }
 
     /// Keeps only the id of a query, until `expiry`.
-    fn retire(&mut self, now: Instant, question: QuestionId, expiry: Instant) {
-        self.load.remove(question);
-        let is_query = match self.all.remove(&question) {
+    fn retire(&mut self, now: Instant, query: QuestionId, expiry: Instant) {
+        self.load.remove(query);
+        let is_query = match self.entries.remove(&query) {
             Some(entry) => entry.slot.is_none(),
-            None => self.finished_queries.contains(now, &question),
+            None => self.finished_queries.contains(now, &query),
         };
         let finished = if is_query { &mut self.finished_queries } else { &mut self.finished_calls };
-        finished.insert(now, question, expiry);
+        finished.insert(now, query, expiry);
     }
 
     /// Drops an entry whose requester may still retry: it lacks the response, or was marked as dead in error.
-    fn evict(&mut self, now: Instant, question: QuestionId) {
-        if let Some((deadline, entry)) = self.all.entry(&question) {
-            self.retire(now, question, deadline.max(entry.end + QUESTION_RETENTION));
+    fn evict(&mut self, now: Instant, query: QuestionId) {
+        if let Some((timer, entry)) = self.entries.entry(&query) {
+            self.retire(now, query, timer.max(entry.deadline + QUERY_RETENTION));
         }
     }
 
     /// Ends the queries of a requester that has died or left. If that was a false positive, a retry reopens the query.
     /// A retried call is declined instead, because the application may have dropped it meanwhile.
-    pub(super) fn on_gone(&mut self, now: Instant, asker: NodeId) {
-        self.waiting.retain(|flow| flow.from == asker, |_| false);
-        for (question, entry) in self.all.iter_mut() {
-            if question.from == asker {
-                self.load.remove(*question);
-                entry.end = entry.end.min(now);
+    pub(super) fn on_gone(&mut self, now: Instant, requester: NodeId) {
+        self.waiting.retain(|flow| flow.from == requester, |_| false);
+        for (query, entry) in self.entries.iter_mut() {
+            if query.from == requester {
+                self.load.remove(*query);
+                entry.deadline = entry.deadline.min(now);
                 if entry.slot.is_some() && matches!(entry.state, State::Open(_)) {
                     entry.state = State::Closed;
                 }
@@ -223,11 +223,11 @@ impl Questions {
         } else {
             !flow.is_lease() && member.open_queries >= super::MAX_QUERIES
         };
-        let end = |id: &QuestionId, entry: &Entry| {
+        let deadline = |id: &QuestionId, entry: &Entry| {
             let is_similar = entry.slot.is_some() == flow.is_call && entry.topic != Topic::LEASES;
-            (id.from == flow.from && is_similar && entry.is_open(now)).then_some(entry.end)
+            (id.from == flow.from && is_similar && entry.is_open(now)).then_some(entry.deadline)
         };
-        if is_full && let Some(first) = self.earliest_by(end) {
+        if is_full && let Some(first) = self.earliest_by(deadline) {
             self.close(now, &first);
         }
     }
@@ -244,28 +244,28 @@ impl Questions {
     }
 
     /// Takes the next waiting query that can be admitted.
-    pub(super) fn pop_waiting(&mut self, now: Instant) -> Option<Incoming> {
+    pub(super) fn pop_waiting(&mut self, now: Instant) -> Option<QueuedQuery> {
         if !self.load.may_have_room {
             return None;
         }
         let next = self.waiting.pop(now, |flow| self.load.has_room(flow));
         self.load.may_have_room = next.is_some();
-        next.inspect(|question| self.close_abandoned(now, question.flow))
+        next.inspect(|query| self.close_abandoned(now, query.flow))
     }
 
     /// Opens a query for which there is room.
-    pub(super) fn admit(&mut self, now: Instant, question: &Incoming) {
-        let &Incoming { id, flow, slot, due, end, .. } = question;
-        debug_assert!(self.all.get(&id).is_none(), "an admitted query has no earlier entry");
+    pub(super) fn admit(&mut self, now: Instant, query: &QueuedQuery) {
+        let &QueuedQuery { id, flow, slot, due, deadline, .. } = query;
+        debug_assert!(self.entries.get(&id).is_none(), "an admitted query has no earlier entry");
         self.waiting.remove(id);
-        if self.all.len() >= self.load.len() + self.max_cached
+        if self.entries.len() >= self.load.len() + self.max_cached
             && let Some(first) =
                 self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due))
         {
             self.evict(now, first);
         }
-        let state = State::Open(question.len());
-        self.keep(now, id, Entry { state, due: due.max(now), end, topic: flow.topic, slot });
+        let state = State::Open(query.len());
+        self.keep(now, id, Entry { state, due: due.max(now), deadline, topic: flow.topic, slot });
     }
 
     /// Returns the query with the earliest `time`, skipping entries for which it returns `None`.
@@ -273,78 +273,80 @@ impl Questions {
         &self,
         time: impl Fn(&QuestionId, &Entry) -> Option<Instant>,
     ) -> Option<QuestionId> {
-        let all = self.all.iter_with_deadlines();
+        let all = self.entries.iter_with_deadlines();
         let times = all.filter_map(|(id, _, entry)| Some((time(id, entry)?, *id)));
         times.min().map(|(_, id)| id)
     }
 
     /// Discards a query's response, and accepts no further one.
-    fn close(&mut self, now: Instant, question: &QuestionId) {
-        if let Some(entry) = self.all.get_mut(question) {
+    fn close(&mut self, now: Instant, query: &QuestionId) {
+        if let Some(entry) = self.entries.get_mut(query) {
             entry.state = State::Closed;
             entry.due = now;
-            self.load.set(*question, entry.topic, entry.usage(), entry.end);
+            self.load.set(*query, entry.topic, entry.usage(), entry.deadline);
         }
     }
 
     /// Stores a response, or a decline if `answer` is `None`. Returns whether it may be sent now.
-    pub(super) fn store_answer(
+    pub(super) fn store_response(
         &mut self,
         now: Instant,
-        question: QuestionId,
+        query: QuestionId,
         answer: Option<&[u8]>,
         is_large: bool,
     ) -> Result<bool, CommandError> {
-        if !self.is_open(now, &question) {
+        if !self.is_open(now, &query) {
             return Err(CommandError::QuestionOver);
         }
         if is_large {
-            self.make_room_for_answer(now, question, answer.map_or(0, <[u8]>::len))?;
+            self.make_room_for_response(now, query, answer.map_or(0, <[u8]>::len))?;
         }
-        let mut entry = self.all.remove(&question).ok_or(CommandError::QuestionOver)?;
+        let mut entry = self.entries.remove(&query).ok_or(CommandError::QuestionOver)?;
         entry.state = answer.map_or(State::Closed, |answer| State::Answered(answer.into()));
         self.waiting.on_answered(entry.topic, now.saturating_duration_since(entry.due));
         entry.due = entry.due.max(now);
         let may_send = entry.due == now;
-        self.keep(now, question, entry);
+        self.keep(now, query, entry);
         Ok(may_send)
     }
 
     /// Evicts stale responses until one of `len` bytes fits into the cache.
-    fn make_room_for_answer(
+    fn make_room_for_response(
         &mut self,
         now: Instant,
-        question: QuestionId,
+        query: QuestionId,
         len: usize,
     ) -> Result<(), CommandError> {
-        let is_call = self.is_call(&question);
+        let is_call = self.is_call(&query);
         let limit = if is_call { MAX_CALL_BYTES } else { MAX_QUERY_BYTES };
-        let is_of_use = |entry: &Entry| now < entry.end.min(entry.due + ANSWER_RETENTION);
+        let is_fresh = |entry: &Entry| now < entry.deadline.min(entry.due + RESPONSE_RETENTION);
         loop {
             let mut bytes = 0;
-            let mut of_asker = 0;
-            for (id, _, entry) in self.all.iter_with_deadlines() {
+            let mut requester_bytes = 0;
+            for (id, _, entry) in self.entries.iter_with_deadlines() {
                 if entry.slot.is_some() == is_call {
                     bytes += entry.len();
-                    let is_in_flight = entry.len() > MAX_SMALL && is_of_use(entry);
-                    if id.from == question.from && is_in_flight {
-                        of_asker += entry.len();
+                    let is_in_flight = entry.len() > MAX_SMALL && is_fresh(entry);
+                    if id.from == query.from && is_in_flight {
+                        requester_bytes += entry.len();
                     }
                 }
             }
-            if is_call && of_asker > 0 && of_asker + len > MAX_BYTES_PER_MEMBER {
+            if is_call && requester_bytes > 0 && requester_bytes + len > MAX_BYTES_PER_MEMBER {
                 return Err(CommandError::Busy);
             }
             if bytes + len.min(MAX_ANSWER) <= limit {
                 return Ok(());
             }
             let first = self.earliest_by(|_, entry| {
-                (entry.len() > 0 && entry.slot.is_some() == is_call && !is_of_use(entry))
+                (entry.len() > 0 && entry.slot.is_some() == is_call && !is_fresh(entry))
                     .then_some(entry.due)
             });
             match first {
                 Some(first) => self.close(now, &first),
-                None if of_asker + len <= limit / 64 && bytes + len <= limit + RESERVED_BYTES => {
+                None if requester_bytes + len <= limit / 64
+                    && bytes + len <= limit + RESERVED_BYTES =>
+                {
                     return Ok(());
                 }
                 None => return Err(CommandError::Busy),
@@ -353,42 +355,42 @@ impl Questions {
     }
 
     /// Returns whether the requester still waits for this node's response.
-    pub(super) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
-        self.all.get(question).is_some_and(|entry| entry.is_open(now))
+    pub(super) fn is_open(&self, now: Instant, query: &QuestionId) -> bool {
+        self.entries.get(query).is_some_and(|entry| entry.is_open(now))
     }
 
     /// Returns how far back this node remembers every call that it has admitted.
     pub(super) fn history(&self, now: Instant) -> Duration {
-        let since = |horizon| now.saturating_duration_since(horizon).min(QUESTION_RETENTION);
-        self.finished_calls.horizon.map_or(QUESTION_RETENTION, since)
+        let since = |horizon| now.saturating_duration_since(horizon).min(QUERY_RETENTION);
+        self.finished_calls.horizon.map_or(QUERY_RETENTION, since)
     }
 
-    fn is_finished(&self, now: Instant, question: &QuestionId) -> bool {
-        self.finished_calls.contains(now, question) || self.finished_queries.contains(now, question)
+    fn is_finished(&self, now: Instant, query: &QuestionId) -> bool {
+        self.finished_calls.contains(now, query) || self.finished_queries.contains(now, query)
     }
 
     /// Returns whether a query has been admitted or cancelled.
-    pub(super) fn contains(&self, now: Instant, question: &QuestionId) -> bool {
-        self.all.get(question).is_some() || self.is_finished(now, question)
+    pub(super) fn contains(&self, now: Instant, query: &QuestionId) -> bool {
+        self.entries.get(query).is_some() || self.is_finished(now, query)
     }
 
     /// Returns when the requester stops waiting.
-    pub(super) fn end(&self, question: &QuestionId) -> Option<Instant> {
-        self.all.get(question).map(|entry| entry.end)
+    pub(super) fn deadline(&self, query: &QuestionId) -> Option<Instant> {
+        self.entries.get(query).map(|entry| entry.deadline)
     }
 
-    pub(super) fn is_call(&self, question: &QuestionId) -> bool {
-        self.all.get(question).is_some_and(|entry| entry.slot.is_some())
+    pub(super) fn is_call(&self, query: &QuestionId) -> bool {
+        self.entries.get(query).is_some_and(|entry| entry.slot.is_some())
     }
 
     /// Returns whether a caller may still lack its response.
     pub(super) fn has_open_calls(&self, now: Instant) -> bool {
-        self.all.values().any(|entry| entry.slot.is_some() && entry.is_needed(now))
+        self.entries.values().any(|entry| entry.slot.is_some() && entry.is_needed(now))
     }
 
     /// Returns the stored response to a query, or `Some(None)` if this node declined.
-    pub(super) fn answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
-        match &self.all.get(question)?.state {
+    pub(super) fn answer(&self, query: &QuestionId) -> Option<Option<&[u8]>> {
+        match &self.entries.get(query)?.state {
             State::Open(_) => None,
             State::Answered(answer) => Some(Some(answer)),
             State::Closed => Some(None),
@@ -398,10 +400,10 @@ impl Questions {
     /// Returns the next query whose delayed response is due, and drops expired entries.
     pub(super) fn pop_due(&mut self, now: Instant) -> Option<QuestionId> {
         loop {
-            let (question, entry) = self.all.pop(now)?;
-            if now < entry.end + QUESTION_RETENTION {
-                self.keep(now, question, entry);
-                return Some(question);
+            let (query, entry) = self.entries.pop(now)?;
+            if now < entry.deadline + QUERY_RETENTION {
+                self.keep(now, query, entry);
+                return Some(query);
             }
         }
     }

@@ -39,8 +39,10 @@ impl<A: Address> Swarm<A> {
         let has_several_senders =
             self.journal.window.get(&origin).is_some_and(|origin| origin.has_several_senders(base));
         let is_accepted = verdict == Verdict::Accept;
-        let sequences =
-            self.journal.window.change(&origin, |origin| origin.apply_verdict(base, is_accepted));
+        let sequences = self
+            .journal
+            .window
+            .update(&origin, |origin| origin.apply_validation(base, is_accepted));
         let Some(sequences) = sequences.flatten() else { return false };
         match verdict {
             Verdict::Accept => {
@@ -64,16 +66,16 @@ impl<A: Address> Swarm<A> {
 
     fn forward_accepted(&mut self, origin: Name, sequence: u64, from: Name) {
         if let Some(kept) = self.journal.window.message_mut(&origin, sequence) {
-            let duty = kept.duty.end_hold();
+            let duty = kept.forward_state.end_hold();
             self.perform_duty(origin, sequence, duty);
             self.push_to_leaves(origin, sequence, from);
         }
     }
 
     /// Asks the application to validate a message, if that is complete now.
-    pub(super) fn request_verdict(&mut self, from: Name, origin: Name, base: u64) {
+    pub(super) fn request_validation(&mut self, from: Name, origin: Name, base: u64) {
         if let Some(origin) = self.journal.window.get_mut(&origin) {
-            origin.note_sender(base, self.secret.hash(&from.position().to_le_bytes()) as u32);
+            origin.record_sender(base, self.secret.hash(&from.position().to_le_bytes()) as u32);
         }
         if let Some((digest, message)) = self.pending_message(origin, base) {
             let ticket = Ticket { origin, base, from, source: self.source_of(from), digest };
@@ -84,8 +86,8 @@ impl<A: Address> Swarm<A> {
     /// Returns a pending message, and the digest of its payload.
     fn pending_message(&self, origin: Name, base: u64) -> Option<(u64, Message)> {
         let known = self.journal.window.get(&origin)?;
-        let whole = known.pending(self.state.now, base)?;
-        let digest = self.secret.hash(&whole.payload);
-        Some((digest, state::to_message(&known.author, whole)))
+        let message = known.pending(self.state.now, base)?;
+        let digest = self.secret.hash(&message.payload);
+        Some((digest, state::to_message(&known.author, message)))
     }
 }

@@ -2,11 +2,11 @@
 
 use core::time::Duration;
 
-use super::asked::Outcome;
 use super::call::max_call;
+use super::incoming::Outcome;
 use super::load::{Flow, MAX_SMALL};
 use super::message::{Answer, Question};
-use super::waiting::Incoming;
+use super::waiting::QueuedQuery;
 use super::{Queries, max_answer, max_datagram_answer};
 use crate::events::query::{QueryEvent, QuestionId};
 use crate::member::Phase;
@@ -39,12 +39,12 @@ impl Queries {
         } else {
             cx.now + self.rng.within(MAX_SPREAD.min(Duration::from_millis(spread.into())))
         };
-        match self.asked.on_question(cx.now, key, &question) {
+        match self.incoming.on_question(cx.now, key, &question) {
             Outcome::New => {}
             Outcome::Known { answered } => {
                 cx.stats.query.repeated += 1;
                 if answered {
-                    self.send_answer(cx, key);
+                    self.send_response(cx, key);
                 }
                 return true;
             }
@@ -53,50 +53,50 @@ impl Queries {
         let local = cx.table.local().member.id;
         let flow =
             Flow { from, topic, is_call: call.is_some(), is_large: payload.len() > MAX_SMALL };
-        let incoming = Incoming {
+        let query = QueuedQuery {
             id: key,
             flow,
             slot: call.map(|call| call.slot),
             payload: Some(payload.into()),
             arrived: cx.now,
-            history: self.asked.history(cx.now),
+            history: self.incoming.history(cx.now),
             due,
-            end: cx.now + Duration::from_millis(question.timeout.into()),
+            deadline: cx.now + Duration::from_millis(question.timeout.into()),
         };
         let is_leaving = cx.table.local().member.claim.phase != Phase::Up;
         if is_leaving && flow.is_call && from != local {
-            refuse(cx, &incoming);
+            refuse(cx, &query);
             return false;
         }
         // Queued queries go first, and may include an earlier copy of this one.
         self.serve_waiting(cx);
-        if self.asked.contains(cx.now, &key) {
+        if self.incoming.contains(cx.now, &key) {
             return true;
         }
-        let has_room = self.asked.make_room(cx.now, flow);
+        let has_room = self.incoming.make_room(cx.now, flow);
         if has_room {
-            self.deliver(cx, incoming);
+            self.deliver(cx, query);
         } else {
             cx.stats.query.refused += 1;
-            self.asked.waiting.push(incoming, local);
+            self.incoming.waiting.push(query, local);
         }
         has_room
     }
 
     /// Delivers the waiting queries for which there is room.
     pub(super) fn serve_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        self.asked.expire(cx.now);
+        self.incoming.expire(cx.now);
         while cx.has_event_headroom() {
-            let Some(incoming) = self.asked.pop_waiting(cx.now) else { return };
-            self.deliver(cx, incoming);
+            let Some(query) = self.incoming.pop_waiting(cx.now) else { return };
+            self.deliver(cx, query);
         }
-        self.asked.waiting.wake_by(cx.now + EVENT_RETRY_INTERVAL);
+        self.incoming.waiting.wake_by(cx.now + EVENT_RETRY_INTERVAL);
     }
 
     /// Refuses the waiting calls of other members, because this node begins to leave.
     pub(crate) fn refuse_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let local = cx.table.local().member.id;
-        self.asked.waiting.retain(
+        self.incoming.waiting.retain(
             |flow| flow.is_call && flow.from != local,
             |call| {
                 refuse(cx, call);
@@ -105,10 +105,10 @@ impl Queries {
         );
     }
 
-    fn deliver<A: Address>(&mut self, cx: &mut Context<'_, A>, incoming: Incoming) {
-        self.asked.admit(cx.now, &incoming);
+    fn deliver<A: Address>(&mut self, cx: &mut Context<'_, A>, query: QueuedQuery) {
+        self.incoming.admit(cx.now, &query);
         cx.stats.query.questions += 1;
-        let Incoming { id: question, flow: Flow { from, topic, .. }, payload, .. } = incoming;
+        let QueuedQuery { id: question, flow: Flow { from, topic, .. }, payload, .. } = query;
         if self.topics.binary_search(&topic).is_ok() {
             let payload = payload.unwrap_or_default();
             cx.emit(Event::Query(QueryEvent::Asked { question, topic, from, payload }));
@@ -126,40 +126,40 @@ impl Queries {
         answer: Option<&[u8]>,
     ) -> Result<(), CommandError> {
         let len = answer.map_or(0, <[u8]>::len);
-        let is_call = self.asked.is_call(&question);
+        let is_call = self.incoming.is_call(&question);
         let limit = max_answer(cx.config).max(if is_call { max_call(cx.config) } else { 0 });
         if len > limit {
             return Err(CommandError::TooLarge { limit });
         }
         let is_large = len > max_datagram_answer(cx.config);
         if is_call && is_large && cx.transport.requests.slots.find(question.from).is_err() {
-            let is_open = self.asked.is_open(cx.now, &question);
+            let is_open = self.incoming.is_open(cx.now, &question);
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }
-        let may_send = self.asked.store_answer(cx.now, question, answer, is_large)?;
+        let may_send = self.incoming.store_response(cx.now, question, answer, is_large)?;
         if may_send {
-            self.send_answer(cx, question);
+            self.send_response(cx, question);
         }
         Ok(())
     }
 
     /// Sends a stored response, over a stream if it is too large for a datagram.
-    pub(super) fn send_answer<A: Address>(
+    pub(super) fn send_response<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         question: QuestionId,
     ) {
-        let Some(answer) = self.kept_answer(&question) else { return };
+        let Some(answer) = self.stored_response(&question) else { return };
         let to = question.from;
         let len = answer.map_or(0, <[u8]>::len);
         if to == cx.table.local().member.id {
             let payload = answer.unwrap_or_default().to_vec();
             let answer = Answer { id: question.id, declined: answer.is_none(), payload: &payload };
             self.on_answer(cx, to, answer);
-            self.asked.finish(cx.now, question);
+            self.incoming.finish(cx.now, question);
         } else if len > max_datagram_answer(cx.config) {
-            let end = self.asked.end(&question).unwrap_or(cx.now);
-            cx.request_once(to, RequestKind::Answer(question), end);
+            let deadline = self.incoming.deadline(&question).unwrap_or(cx.now);
+            cx.request_once(to, RequestKind::Answer(question), deadline);
         } else {
             cx.send(to, QueryDraft::Answer(question));
         }
@@ -167,17 +167,17 @@ impl Queries {
 
     /// Returns whether the requester still waits for this node's response.
     pub(crate) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
-        self.asked.is_open(now, question)
+        self.incoming.is_open(now, question)
     }
 
     /// Returns the stored response to a query, or `Some(None)` if this node declined.
-    pub(crate) fn kept_answer(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
-        self.asked.answer(question)
+    pub(crate) fn stored_response(&self, question: &QuestionId) -> Option<Option<&[u8]>> {
+        self.incoming.answer(question)
     }
 }
 
 /// Refuses a call. This needs no state, because a node never stops leaving, and so refuses every later copy too.
-fn refuse<A: Address>(cx: &mut Context<'_, A>, call: &Incoming) {
+fn refuse<A: Address>(cx: &mut Context<'_, A>, call: &QueuedQuery) {
     let history = call.history + cx.now.saturating_duration_since(call.arrived);
     let history = u32::try_from(history.as_millis()).unwrap_or(u32::MAX);
     cx.stats.query.refused += 1;
