@@ -57,8 +57,10 @@ impl<A: Address> Table<A> {
         let address = &self.slot(slot).member.claim.address;
         let old_hash = (*address != claim.address).then(|| self.address_hash(address));
         let entry = self.slot_mut(slot);
-        let (before, was_visible) = (entry.status(), !entry.is_hidden());
-        let (saturated, known) = (entry.member.saturated_accusation(), entry.member.incarnation());
+        let before = entry.status();
+        let was_visible = !entry.is_hidden();
+        let saturated = entry.member.saturated_accusation();
+        let known = entry.member.incarnation();
         let Merged { claim_changed, visible, accusation_changed } =
             entry.member.merge(claim, accusation);
         if visible.is_some_and(|changes| changes.address) {
@@ -80,7 +82,8 @@ impl<A: Address> Table<A> {
             self.reindex(slot);
             let member = &self.slot(slot).member;
             let should_spread = claim_changed || should_spread(saturated, member);
-            let (before, after) = (was_visible.then_some(before), member.record_status());
+            let before = was_visible.then_some(before);
+            let after = member.record_status();
             let forgotten = was_visible && member.is_forgotten();
             Merge::Changed(Change { before, after, visible, should_spread, forgotten })
         } else {
@@ -99,7 +102,8 @@ impl<A: Address> Table<A> {
         let Some(slot) = self.find(id) else { return Merge::Refused { full: false } };
         let entry = self.slot_mut(slot);
         let was_visible = !entry.is_hidden();
-        let (before, saturated) = (entry.status(), entry.member.saturated_accusation());
+        let before = entry.status();
+        let saturated = entry.member.saturated_accusation();
         if !entry.member.accuse(accusation) {
             return Merge::Known;
         }
@@ -107,7 +111,8 @@ impl<A: Address> Table<A> {
         self.reindex(slot);
         let member = &self.slot(slot).member;
         let should_spread = should_spread(saturated, member);
-        let (before, after) = (was_visible.then_some(before), member.record_status());
+        let before = was_visible.then_some(before);
+        let after = member.record_status();
         let forgotten = was_visible && member.is_forgotten();
         Merge::Changed(Change { before, after, visible: None, should_spread, forgotten })
     }
@@ -263,7 +268,8 @@ impl<A: Address> Table<A> {
         let age = i64::try_from(age.as_micros()).unwrap_or(i64::MAX);
         let entry = self.slot_mut(slot);
         entry.departed_at = now.as_signed_micros().saturating_sub(age);
-        let (id, was_expired) = (entry.member.id, core::mem::take(&mut entry.expired));
+        let id = entry.member.id;
+        let was_expired = core::mem::take(&mut entry.expired);
         if was_expired {
             self.list(slot);
         }

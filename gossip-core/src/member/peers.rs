@@ -56,9 +56,9 @@ impl<A: Address> Table<A> {
         &self,
         rng: &mut Rng,
         count: usize,
-        fits: impl Fn(&Slot<A>) -> bool,
+        is_eligible: impl Fn(&Slot<A>) -> bool,
     ) -> SmallVec<[NodeId; 8]> {
-        self.sample_of(Group::All, rng, count, &fits)
+        self.sample_of(Group::All, rng, count, &is_eligible)
     }
 
     /// Samples within a group. It shuffles a short list, and so misses no member that fits. From a long list it makes a
@@ -68,7 +68,7 @@ impl<A: Address> Table<A> {
         group: Group,
         rng: &mut Rng,
         count: usize,
-        fits: &dyn Fn(&Slot<A>) -> bool,
+        is_eligible: &dyn Fn(&Slot<A>) -> bool,
     ) -> SmallVec<[NodeId; 8]> {
         const SHORT: usize = 64;
         let len = self.peer_count(group);
@@ -79,14 +79,15 @@ impl<A: Address> Table<A> {
                 break;
             }
             let index = if len <= SHORT {
-                let (place, last) = (rng.below(len - draw), len - draw - 1);
+                let place = rng.below(len - draw);
+                let last = len - draw - 1;
                 order.swap(place, last);
                 usize::from(order[last])
             } else {
                 rng.below(len)
             };
             let slot = self.peer(group, index);
-            if !drawn.contains(&slot.member.id) && fits(slot) {
+            if !drawn.contains(&slot.member.id) && is_eligible(slot) {
                 drawn.push(slot.member.id);
             }
         }

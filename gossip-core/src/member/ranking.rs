@@ -32,10 +32,10 @@ impl Scores {
 pub(crate) struct Ranking<'a, A> {
     scores: Scores,
     /// The members that are left, each with its rank. The smallest comes first, from the end.
-    rest: Vec<(u64, &'a Member<A>)>,
+    low: Vec<(u64, &'a Member<A>)>,
     /// Those with ranks above [`LOW_RANK_LIMIT`], until no others are left.
-    later: Vec<(u64, &'a Member<A>)>,
-    /// Number of members at the end of `rest` that are in order.
+    high: Vec<(u64, &'a Member<A>)>,
+    /// Number of members at the end of `low` that are in order.
     sorted: usize,
     batch: usize,
 }
@@ -48,39 +48,42 @@ impl<'a, A> Ranking<'a, A> {
         weight: Option<&str>,
     ) -> Self {
         let count = members.size_hint().1.unwrap_or(0);
-        let (mut rest, mut later) = (Vec::with_capacity(count / 4), Vec::with_capacity(count));
+        let mut low = Vec::with_capacity(count / 4);
+        let mut high = Vec::with_capacity(count);
         for member in members {
             let score = scores.get(&member.id);
             match weight.map_or(Some(!score), |tag| weighted(score, member.tag(tag))) {
-                Some(rank @ ..=LOW_RANK_LIMIT) => rest.push((rank, member)),
-                Some(rank) => later.push((rank, member)),
+                Some(rank @ ..=LOW_RANK_LIMIT) => low.push((rank, member)),
+                Some(rank) => high.push((rank, member)),
                 None => {}
             }
         }
-        Self { scores, rest, later, sorted: 0, batch: BATCH }
+        Self { scores, low, high, sorted: 0, batch: BATCH }
     }
 
     /// Moves the next members to the end, and sorts them. Ranks are random, so of all that are left about a batch are
     /// as small as the smallest in a sample of one per batch.
     fn sort_batch(&mut self) {
-        if self.rest.is_empty() {
-            self.rest = core::mem::take(&mut self.later);
+        if self.low.is_empty() {
+            self.low = core::mem::take(&mut self.high);
         }
-        let sample = &self.rest[..self.rest.len() / self.batch];
+        let sample = &self.low[..self.low.len() / self.batch];
         let limit = sample.iter().map(|(rank, _)| *rank).min().unwrap_or(u64::MAX);
-        let mut first = self.rest.len();
+        let mut first = self.low.len();
         for place in (0..first).rev() {
-            if self.rest[place].0 <= limit {
+            if self.low[place].0 <= limit {
                 first -= 1;
-                self.rest.swap(place, first);
+                self.low.swap(place, first);
             }
         }
-        let (scores, batch) = (self.scores, &mut self.rest[first..]);
+        let scores = self.scores;
+        let batch = &mut self.low[first..];
         batch.sort_unstable_by_key(|(rank, _)| Reverse(*rank));
         for tie in batch.chunk_by_mut(|one, next| one.0 == next.0) {
             tie.sort_unstable_by_key(|(_, member)| (scores.get(&member.id), Reverse(member.id)));
         }
-        (self.sorted, self.batch) = (batch.len(), self.batch.saturating_mul(2));
+        self.sorted = batch.len();
+        self.batch = self.batch.saturating_mul(2);
     }
 }
 
@@ -92,7 +95,7 @@ impl<'a, A> Iterator for Ranking<'a, A> {
             self.sort_batch();
         }
         self.sorted = self.sorted.checked_sub(1)?;
-        self.rest.pop().map(|(_, member)| member)
+        self.low.pop().map(|(_, member)| member)
     }
 }
 
@@ -110,13 +113,13 @@ fn minus_log2(score: u64) -> u64 {
     let score = score.max(1);
     let whole = score.leading_zeros();
     // From 1 to 2, in units of 2^−63.
-    let mut rest = score << whole;
+    let mut low = score << whole;
     let mut fraction = 0;
     for _ in 0..32 {
-        let square = u128::from(rest) * u128::from(rest);
+        let square = u128::from(low) * u128::from(low);
         let place = (square >> 127) as u32;
         fraction = fraction << 1 | u64::from(place);
-        rest = (square >> (63 + place)) as u64;
+        low = (square >> (63 + place)) as u64;
     }
     (u64::from(whole + 1) << 32) - fraction
 }

@@ -111,7 +111,8 @@ impl<A, M> Claim<A, M> {
         self.versions[1] >= 2
     }
 
-    /// Returns whether the member transfers large values in parts, acts as a gateway and reports the status of its join,
+    /// Returns whether the member transfers large values in parts, acts as a gateway and reports the status of its
+    /// join,
     /// as all do from the minor version 3 on.
     pub(crate) fn supports_parts(&self) -> bool {
         self.versions[1] >= 3

@@ -68,7 +68,8 @@ mod tests {
     #[test]
     fn members_with_one_short_id_have_one_order_on_all_nodes() {
         let alone = || World::new(Config::lan(), 0);
-        let (world, mut seen) = (alone(), BTreeMap::new());
+        let world = alone();
+        let mut seen = BTreeMap::new();
         let short = |index| world.table.short(&id(index));
         let (low, high) =
             (1..).find_map(|index| Some((seen.insert(short(index), index)?, index))).unwrap();

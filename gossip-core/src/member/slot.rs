@@ -72,7 +72,7 @@ impl<A> Slot<A> {
         Duration::from_micros(now.as_signed_micros().saturating_sub(self.departed_at).max(0) as u64)
     }
 
-    /// Notes an answer of the member from the address that it claims.
+    /// Records an answer of the member from the address that it claims.
     pub(super) fn verify(&mut self, now: Instant) {
         self.last_ack = tenths(now);
     }

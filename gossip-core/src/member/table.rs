@@ -27,7 +27,7 @@ const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
 #[derive(Clone, Debug)]
 pub(crate) struct Table<A> {
     pub(crate) records: Records<Slot<A>>,
-    /// The slot of the member that the present input is about, which is looked up repeatedly. Finding it without a hash
+    /// The slot of the member that the current input is about, which is looked up repeatedly. Finding it without a hash
     /// saves 5.5% of the instructions of an idle node.
     cached_slot: u32,
     /// All live members except this node, unordered.
@@ -149,7 +149,8 @@ impl<A: Address> Table<A> {
         change(&mut member.claim);
         debug_assert!(member.claim.incarnation >= before);
         member.drop_stale_accusation();
-        let (id, incarnation) = (member.id, member.incarnation());
+        let id = member.id;
+        let incarnation = member.incarnation();
         self.local_tag = self.cluster.target_tag(&id, incarnation);
         self.reindex(LOCAL);
         self.sign(now);
@@ -315,7 +316,9 @@ impl<A: Address> Table<A> {
         });
         let (_, slot) = known.min()?;
         let Slot { member, expired, .. } = self.slot(slot);
-        let (id, live, expired) = (member.id, member.record_status().is_live(), *expired);
+        let id = member.id;
+        let live = member.record_status().is_live();
+        let expired = *expired;
         let was_shown = self.slot(slot).is_shown();
         self.expiry.remove(&id);
         self.remove(slot, live);

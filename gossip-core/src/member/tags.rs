@@ -97,7 +97,8 @@ impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for Tags {
 /// Returns whether metadata holds tags, or nothing.
 pub(crate) fn is_tags(meta: &[u8]) -> bool {
     let is_text = |string: &[u8]| string.is_ascii() || str::from_utf8(string).is_ok();
-    let (mut strings, mut last) = (strings(meta), None);
+    let mut strings = strings(meta);
+    let mut last = None;
     while let Some(key) = strings.next() {
         if last >= Some(key) || !is_text(key) || !strings.next().is_some_and(is_text) {
             return false;
@@ -118,7 +119,8 @@ pub(crate) fn pairs(meta: &[u8]) -> impl Iterator<Item = (&str, &str)> {
 pub(crate) fn get<'a>(meta: &'a [u8], key: &str) -> Option<&'a str> {
     let mut strings = strings(meta);
     loop {
-        let (known, value) = (strings.next()?, strings.next()?);
+        let known = strings.next()?;
+        let value = strings.next()?;
         if known == key.as_bytes() {
             return str::from_utf8(value).ok().filter(|_| is_tags(meta));
         }

@@ -64,7 +64,8 @@ proptest! {
         seed in any::<u8>(),
     ) {
         let config = Config::lan();
-        let (mut one, mut other) = (table(&config), table(&config));
+let mut one = table(&config);
+let mut other = table(&config);
         let mut rng = Rng::new(&[seed; 32], "test");
         let mut shuffled: Vec<_> = updates.iter().chain(&updates).collect();
         for index in (1..shuffled.len()).rev() {
@@ -145,15 +146,15 @@ fn departed_member_is_forgotten_after_retention() {
     let mut table = table(&config);
     let left = claim(1, 0, Phase::Left, 1);
     let id = NodeId::from_u128(3);
-    let teach = |table: &mut Table<u32>, at, age| {
+    let merge_with_age = |table: &mut Table<u32>, at, age| {
         table.merge(at, id, &left, None, Duration::from_secs(age))
     };
     let alone = table.records.fingerprint();
 
     // By the oldest record the member left eighty seconds ago.
-    assert!(matches!(teach(&mut table, NOW, 20), Merge::Changed(_)));
-    assert_eq!(teach(&mut table, NOW, 80), Merge::Known);
-    assert_eq!(teach(&mut table, NOW, 10), Merge::Known);
+    assert!(matches!(merge_with_age(&mut table, NOW, 20), Merge::Changed(_)));
+    assert_eq!(merge_with_age(&mut table, NOW, 80), Merge::Known);
+    assert_eq!(merge_with_age(&mut table, NOW, 10), Merge::Known);
     assert_eq!(table.get(&id).unwrap().age(NOW), Duration::from_secs(80));
 
     let end = NOW + Duration::from_secs(20);
@@ -161,7 +162,7 @@ fn departed_member_is_forgotten_after_retention() {
     assert_eq!(table.expire(end), Some((id, true)));
     assert_eq!((table.visible(&id).is_none(), table.records.fingerprint()), (true, alone));
     // The table ignores a late record, from a node that still remembers the member.
-    assert_eq!(teach(&mut table, end, 99), Merge::Known);
+    assert_eq!(merge_with_age(&mut table, end, 99), Merge::Known);
     assert!(table.visible(&id).is_none());
 
     // A day later the table forgets the member, and refuses records of its old departure.
@@ -170,7 +171,7 @@ fn departed_member_is_forgotten_after_retention() {
     assert!(table.get(&id).is_some());
     assert_eq!(table.expire(later), None);
     assert!(table.get(&id).is_none());
-    assert_eq!(teach(&mut table, later, 160), Merge::Refused { full: false });
+    assert_eq!(merge_with_age(&mut table, later, 160), Merge::Refused { full: false });
     assert_eq!(table.next_expiry(), None);
 
     // The table accepts a new generation at any time.
@@ -190,7 +191,8 @@ fn departed_member_is_forgotten_after_retention() {
 fn expired_member_counts_as_forgotten_while_a_peer_retains_it() {
     let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(100));
     let (mut table, mut peer) = (table(&config), table(&config));
-    let (id, left) = (NodeId::from_u128(3), claim(1, 0, Phase::Left, 1));
+    let id = NodeId::from_u128(3);
+    let left = claim(1, 0, Phase::Left, 1);
     let seconds = Duration::from_secs;
     let alone = table.records.fingerprint();
     let forgotten = Accusation::anonymous(left.incarnation, Level::Forgotten);
@@ -255,15 +257,14 @@ fn memory_of_forgotten_members_gives_way_to_others() {
 fn spread_flags(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
     let config = Config::lan();
     let [mut accused, mut merged] = [table(&config), table(&config)];
-    let generation_tag = |number| claim(1, number, Phase::Up, 1);
+    let up = |number| claim(1, number, Phase::Up, 1);
     for table in [&mut accused, &mut merged] {
-        learn(table, &(7, generation_tag(0), None));
+        learn(table, &(7, up(0), None));
     }
     let flags = accusations.iter().map(|&(number, level, accuser)| {
-        let accusation =
-            Accusation::new(generation_tag(number).incarnation, level, ShortId(accuser));
+        let accusation = Accusation::new(up(number).incarnation, level, ShortId(accuser));
         let outcome = accused.accuse(NOW, &NodeId::from_u128(7), &accusation, Duration::ZERO);
-        assert_eq!(learn(&mut merged, &(7, generation_tag(0), Some(accusation))), outcome);
+        assert_eq!(learn(&mut merged, &(7, up(0), Some(accusation))), outcome);
         match outcome {
             Merge::Changed(change) => Some(change.should_spread),
             _ => None,
@@ -334,7 +335,8 @@ fn refutation_is_larger_claim_in_same_generation() {
         learn(&mut table, &(1, then.clone(), None));
         table.get(&NodeId::from_u128(1)).unwrap().refutations(NOW)
     };
-    let (suspect, dead) = (against(0, Level::Suspect), against(0, Level::Dead));
+    let suspect = against(0, Level::Suspect);
+    let dead = against(0, Level::Dead);
     assert_eq!(refutations(core::slice::from_ref(&suspect), &up(1, 1)), 1);
     assert_eq!(
         refutations(&[suspect.clone(), dead.clone()], &up(1, 1)),
@@ -405,14 +407,14 @@ fn answer_ages_alike_at_any_clock_origin() {
 fn reported_age_ends_no_retention() {
     let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(100));
     let id = NodeId::from_u128(1);
-    let ever = Duration::from_secs(u64::from(u32::MAX));
+    let huge_age = Duration::from_secs(u64::from(u32::MAX));
     for answered in [false, true] {
         let mut table = table(&config);
         learn(&mut table, &(1, claim(1, 0, Phase::Up, 1), None));
         let now = NOW + Duration::from_secs(5);
         assert!(!answered || table.verify(NOW, &id, &1));
         for number in 1..9 {
-            table.merge(now, id, &claim(1, number, Phase::Left, 1), None, ever);
+            table.merge(now, id, &claim(1, number, Phase::Left, 1), None, huge_age);
         }
         let age = if answered { Duration::from_secs(5) } else { Duration::from_millis(87_500) };
         assert_eq!(table.get(&id).unwrap().age(now), age);

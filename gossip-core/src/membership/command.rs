@@ -54,7 +54,7 @@ impl<A: Address> Membership<A> {
         self.claim.is_draining().is_some()
     }
 
-    /// Begins a new generation, which voids all that others know of the current one. Returns whether that is possible
+    /// Starts a new generation, which voids all that others know of the current one. Returns whether that is possible
     /// now.
     pub(crate) fn begin_generation(&mut self) -> bool {
         let condition = self.condition();

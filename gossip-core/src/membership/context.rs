@@ -92,7 +92,7 @@ pub(crate) struct Context<'a, A> {
 }
 
 impl<A> Context<'_, A> {
-    /// Queues an effect. The node runs it at the end of the present input.
+    /// Queues an effect. The node runs it at the end of the current input.
     pub(crate) fn push(&mut self, effect: Effect<A>) {
         self.effects.push_back(effect);
     }

@@ -7,7 +7,7 @@ use crate::Instant;
 
 /// A component whose deadline depends on nothing else.
 pub(crate) trait Timer {
-    /// Returns when there is something to do.
+    /// Returns the next deadline.
     fn next_timeout(&self) -> Option<Instant>;
 }
 

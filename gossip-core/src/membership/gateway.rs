@@ -1,6 +1,7 @@
 //! The choice of a source for repairs, so that data enters a zone about once.
 //!
-//! A node that lacks data of another zone does not fetch it. It polls its zone's [gateway](crate::member::Table::gateways)
+//! A node that lacks data of another zone does not fetch it. It polls its zone's
+//! [gateway](crate::member::Table::gateways)
 //! every `detector.probe_timeout`, which makes the gateway import the data, and then repairs within the zone.
 //!
 //! | The gateway | The node |
@@ -155,7 +156,7 @@ impl Gateway {
         self.0.take_if(|wait| wait.zone == cx.table.zone(&with));
     }
 
-    /// Notes a direct exchange. From now on, an idle gateway is no reason for another.
+    /// Records a direct exchange. From now on, an idle gateway is no reason for another.
     pub(crate) fn on_bypassed(&mut self) {
         if let Some(wait) = &mut self.0
             && let Some(responsive) = wait.responsive

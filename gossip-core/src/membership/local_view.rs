@@ -1,8 +1,10 @@
 //! The member list as the application sees it: the records, and the deaths that an isolated node presumes.
 //!
-//! A node that hears nobody may only be cut off. If it wrote its conclusions into the records, they would spread when it
+//! A node that hears nobody may only be cut off. If it wrote its conclusions into the records, they would spread when
+//! it
 //! returns, its barriers would pass without a peer, and it would reap the members that it needs to find the cluster
-//! again. So a [`Presumption`] changes only events and [`Member::status`](crate::Member::status), and the protocol still
+//! again. So a [`Presumption`] changes only events and [`Member::status`](crate::Member::status), and the protocol
+//! still
 //! treats the member as live. It ends when the member answers, or when its record catches up.
 
 use super::Membership;

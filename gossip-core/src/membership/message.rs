@@ -163,7 +163,7 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Writes as much of a draft of membership as fits. Returns whether the draft holds a rest.
+    /// Writes as much of a draft of membership as fits. Returns whether the draft has more to write.
     pub(crate) fn encode(
         &mut self,
         protocols: &mut Protocols<'_, A>,

@@ -173,12 +173,12 @@ impl<A: Address> Membership<A> {
         self.replication.reconciler.is_settled(self.state.table.live().len())
     }
 
-    /// Notes a datagram or frame that a member has sent.
+    /// Records a datagram or frame that a member has sent.
     pub(crate) fn on_heard(&mut self, from: NodeId) {
         self.detector.on_heard(&mut self.state.cx(), from);
     }
 
-    /// Notes that a datagram of a member was handled.
+    /// Records that a datagram of a member was handled.
     #[inline]
     pub(crate) fn on_datagram(&mut self, from: &NodeId) {
         self.detector.on_datagram(&mut self.state.cx(), from);
@@ -189,12 +189,12 @@ impl<A: Address> Membership<A> {
         self.seeds.send_join(&mut self.state.cx(), through);
     }
 
-    /// Notes that a node of another cluster or version is at this address.
+    /// Records that a node of another cluster or version is at this address.
     pub(crate) fn on_foreign(&mut self, address: &A) {
         self.seeds.on_foreign(address);
     }
 
-    /// Returns when there is something to do.
+    /// Returns the next deadline.
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let state = &self.state;
         time::earliest([
@@ -211,7 +211,8 @@ impl<A: Address> Membership<A> {
     /// Does what is due.
     pub(crate) fn on_timeout(&mut self, protocols: &mut Protocols<'_, A>) {
         self.expire_members(protocols);
-        let (pause_threshold, state) = (self.pause_threshold(), &mut self.state);
+        let pause_threshold = self.pause_threshold();
+        let state = &mut self.state;
         state.is_blocked |= state
             .transport
             .outbox
@@ -245,7 +246,7 @@ impl<A: Address> Membership<A> {
         protocols.notify(self, Notice::Paused(pause));
     }
 
-    /// Notes that the driver takes datagrams. Returns whether it was blocked until now.
+    /// Records that the driver takes datagrams. Returns whether it was blocked until now.
     pub(crate) fn on_drained(&mut self) -> bool {
         let state = &mut self.state;
         let since = core::mem::replace(&mut state.transport.outbox.last_drained, state.now);

@@ -32,13 +32,13 @@ impl PathStats {
         backoff_until: Instant::ORIGIN,
     };
 
-    /// Notes that a member answered a first transmission after `rtt`.
+    /// Records that a member answered a first transmission after `rtt`.
     pub(crate) fn on_answer(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
         self.backoffs = 0;
     }
 
-    /// Notes such an answer to a copy that stayed in its zone.
+    /// Records such an answer to a copy that stayed in its zone.
     pub(crate) fn on_zone_answer(&mut self, rtt: Duration) {
         self.zone_rtt.sample(rtt);
         self.backoffs = 0;
@@ -59,7 +59,7 @@ impl PathStats {
         }
     }
 
-    /// Notes whether an unverified member answered.
+    /// Records whether an unverified member answered.
     pub(crate) fn on_unverified(&mut self, answered: bool) {
         self.unverified_ack_rate -= self.unverified_ack_rate / 16;
         self.unverified_ack_rate += if answered { 1 << 12 } else { 0 };

@@ -51,12 +51,12 @@ pub(crate) trait Protocol<A> {
     /// Finishes the work of an input or command, before its effects run.
     fn flush(&mut self, _: &mut Membership<A>) {}
 
-    /// Returns when there is something to do. The node asks at the end of each input.
+    /// Returns the next deadline. The node asks at the end of each input.
     fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
         None
     }
 
-    /// Writes as much of one of this protocol's drafts as fits. Returns whether the draft holds a rest.
+    /// Writes as much of one of this protocol's drafts as fits. Returns whether the draft has more to write.
     fn encode(
         &mut self,
         _: &mut Membership<A>,

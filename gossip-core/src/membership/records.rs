@@ -64,7 +64,8 @@ impl<A: Address> Membership<A> {
         let slot = state.table.get(id);
         let known = slot.map(|slot| slot.member.incarnation().epoch);
         let was_expired = slot.is_some_and(|slot| slot.expired);
-        let (epoch, own) = (claim.incarnation.epoch, &state.table.local().member);
+        let epoch = claim.incarnation.epoch;
+        let own = &state.table.local().member;
         let is_plausible = if state.table.proofs.is_some() {
             // Only the member itself can use up its epochs.
             true

@@ -26,13 +26,14 @@ const SYNC_END_LEN: usize = 8;
 pub(crate) struct Replication {
     pub(crate) rumors: Rumors,
     pub(crate) reconciler: Reconciler,
-    /// The differences that the present datagram or frame has shown, to be answered last.
+    /// The differences that the current datagram or frame has shown, to be answered last.
     pub(crate) difference: Difference,
 }
 
 impl Replication {
     pub(crate) fn new(entropy: &[u8; 32], set: Set) -> Self {
-        let (rumors, reconciler) = (Rumors::new(entropy, set), Reconciler::new(entropy, set));
+        let rumors = Rumors::new(entropy, set);
+        let reconciler = Reconciler::new(entropy, set);
         Self { rumors, reconciler, difference: Difference::default() }
     }
 
@@ -55,7 +56,7 @@ impl Replication {
         self.reconciler.on_timeout(cx, view);
     }
 
-    /// Notes the digest of a member's records.
+    /// Records the digest of a member's records.
     pub(crate) fn on_digest<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -104,8 +105,8 @@ impl Replication {
             RepairMessage::Sync(sync) => return self.on_sync(cx, view, sync, source.via, reply),
             RepairMessage::Roots(roots) => {
                 let from = source.member.filter(|_| source.has_answered)?;
-                let (differing, hot) =
-                    (differing_digits(view, &roots), self.rumors.hot_digits(view));
+                let differing = differing_digits(view, &roots);
+                let hot = self.rumors.hot_digits(view);
                 self.reconciler.on_roots(cx, view, from, differing, hot);
             }
             RepairMessage::Digests(digests) => {
@@ -196,7 +197,7 @@ impl Replication {
         }
     }
 
-    /// Writes as much of a draft about these records as fits. Returns whether the draft holds a rest.
+    /// Writes as much of a draft about these records as fits. Returns whether the draft has more to write.
     pub(crate) fn encode<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -238,7 +239,7 @@ pub(crate) fn on_want<A: Address>(
     cx.respond(source, reply, RumorDraft::Records(set, items).into());
 }
 
-/// Begins to exchange all records that differ with a member. It calls `request` if the caller prefers that or the
+/// Starts to exchange all records that differ with a member. It calls `request` if the caller prefers that or the
 /// versions do not fit into one page, unless another exchange is in flight: a slow request means a slow connection, and
 /// datagrams may be sooner.
 pub(crate) fn begin_exchange<A: Address>(
@@ -254,7 +255,7 @@ pub(crate) fn begin_exchange<A: Address>(
     cx.stats.repair.syncs += u64::from(is_begun);
 }
 
-/// Begins an exchange by datagrams. Returns whether it begins.
+/// Starts an exchange by datagrams. Returns whether it begins.
 pub(crate) fn exchange_by_datagram<A: Address>(
     cx: &mut Context<'_, A>,
     set: Set,

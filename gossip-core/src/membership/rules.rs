@@ -35,9 +35,9 @@ pub(crate) struct Rules {
     /// Whether the outcome of a probe's connection is evidence.
     pub(super) uses_connections: bool,
     /// Time between two checks of a suspicion after its timeout.
-    pub(super) recheck_after: Duration,
+    pub(super) recheck_interval: Duration,
     /// Whether an accuser delays its announcement, and longer if the suspect refuted recently.
-    pub(super) announces_late: bool,
+    pub(super) delays_announcement: bool,
     /// Whether a node that reaches no member withholds its accusations.
     pub(super) detects_isolation: bool,
     /// Whether suspicions wait while this node cannot send.
@@ -71,8 +71,8 @@ impl Rules {
             verifies_verdicts: false,
             backs_off: false,
             uses_connections: false,
-            recheck_after: Duration::from_micros(1),
-            announces_late: false,
+            recheck_interval: Duration::from_micros(1),
+            delays_announcement: false,
             detects_isolation: false,
             waits_for_outbox: false,
             repeats_refutations: false,
@@ -97,8 +97,8 @@ impl Rules {
             verifies_verdicts: true,
             backs_off: true,
             uses_connections: config.detector.connection_evidence && config.requests.enabled,
-            recheck_after: config.detector.probe_interval * 4,
-            announces_late: true,
+            recheck_interval: config.detector.probe_interval * 4,
+            delays_announcement: true,
             detects_isolation: true,
             waits_for_outbox: true,
             repeats_refutations: true,

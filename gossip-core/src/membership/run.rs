@@ -14,7 +14,7 @@ use crate::{Address, Event, LocalEvent, NodeId};
 impl<A: Address> Membership<A> {
     /// Runs the queued effects. Every input and command ends with it.
     pub(crate) fn run_effects(&mut self, protocols: &mut Protocols<'_, A>) {
-        if !self.state.is_stopped && self.claim.has_next_meta() {
+        if !self.state.is_stopped && self.claim.has_pending_meta() {
             let condition = self.condition();
             self.claim.claim_meta(&mut self.state, condition);
         }

@@ -81,7 +81,8 @@ impl<A: Address> Context<'_, A> {
         match source.via {
             Via::Datagram => {
                 let max_len = reply.take_bytes(self.reserve(&draft));
-                let (to, member) = (source.address.clone(), source.member);
+                let to = source.address.clone();
+                let member = source.member;
                 let out =
                     Outgoing { to, member, max_len, answered: Some(source.protection), draft };
                 self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out);

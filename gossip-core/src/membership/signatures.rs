@@ -80,9 +80,12 @@ impl<A: Address> Membership<A> {
     }
 
     fn check_claim(&mut self, record: &Record<A, &[u8]>, proof: &RecordProof<'_>) -> Option<()> {
-        let (own, now) = (self.local_id(), self.state.now);
-        let (stats, proofs) = (&mut self.state.stats.proofs, self.state.table.proofs.as_mut()?);
-        let (fields, meta) = (record.claim.signed(), record.claim.meta);
+        let own = self.local_id();
+        let now = self.state.now;
+        let stats = &mut self.state.stats.proofs;
+        let proofs = self.state.table.proofs.as_mut()?;
+        let fields = record.claim.signed();
+        let meta = record.claim.meta;
         let checked = if record.id == own {
             proofs.is_own_claim(&fields, meta, proof).then_some(()).ok_or(Refusal::Forged)
         } else {
@@ -130,8 +133,8 @@ impl<A: Address> Membership<A> {
 
     /// Returns whether this node refutes an accusation that no node has signed.
     fn should_refute_unsigned(&mut self) -> bool {
-        let (is_up, now) =
-            (self.state.table.local().member.claim.phase == Phase::Up, self.state.now);
+        let is_up = self.state.table.local().member.claim.phase == Phase::Up;
+        let now = self.state.now;
         let proofs = self.state.table.proofs.as_mut();
         is_up && proofs.is_some_and(|proofs| proofs.should_refute_unsigned(now))
     }
@@ -143,10 +146,8 @@ impl<A: Address> Membership<A> {
         standing: Standing,
         reply: &mut Reply,
     ) -> Option<Standing> {
-        let (ours, has_left) = (
-            self.state.table.local().member.incarnation(),
-            self.state.table.local().member.claim.phase == Phase::Left,
-        );
+        let ours = self.state.table.local().member.incarnation();
+        let has_left = self.state.table.local().member.claim.phase == Phase::Left;
         if standing.incarnation > ours || standing.left && !has_left {
             reply.own_record = true;
             return None;
@@ -175,7 +176,8 @@ impl<A: Address> Membership<A> {
         fields: &impl serde::Serialize,
         signed: Option<(Signature, [u8; 32])>,
     ) -> bool {
-        let (stats, proofs) = (&mut self.state.stats.proofs, self.state.table.proofs.as_mut());
+        let stats = &mut self.state.stats.proofs;
+        let proofs = self.state.table.proofs.as_mut();
         let Some(((signature, digest), proofs)) = signed.zip(proofs) else {
             stats.missing += 1;
             return false;

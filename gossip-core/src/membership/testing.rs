@@ -70,7 +70,8 @@ impl World {
     }
 
     fn of(own: Member<u32>, config: Config) -> Self {
-        let (cluster, secret) = (HashKey::of_cluster("test"), HashKey::new(1, 2));
+        let cluster = HashKey::of_cluster("test");
+        let secret = HashKey::new(1, 2);
         let table = Table::new(own, &config, cluster, secret);
         let mut state = State::new(Instant::ORIGIN, config, table);
         state.events = EventQueue::new(1 << 20, 1 << 30);

@@ -27,14 +27,14 @@ pub(crate) struct Zones {
     /// The zones that have members, in order.
     zones: Vec<(Zone, Trie)>,
     /// The placements by slot.
-    places: Vec<Placement>,
+    placements: Vec<Placement>,
     unlisted: u32,
 }
 
 impl Zones {
     /// Returns whether any member has had a zone.
     pub(crate) fn is_used(&self) -> bool {
-        !self.places.is_empty()
+        !self.placements.is_empty()
     }
 
     /// Returns whether all live members are listed, and so understand zones.
@@ -80,28 +80,28 @@ impl Zones {
 
     /// Returns the zone of the member in a slot, if it is listed, and else none.
     pub(crate) fn of(&self, slot: u32) -> Zone {
-        match self.places.get(slot as usize) {
+        match self.placements.get(slot as usize) {
             Some(Placement::In(zone)) => *zone,
             _ => Zone::NONE,
         }
     }
 
     /// Moves the member in a slot.
-    pub(crate) fn set(&mut self, slot: u32, short: ShortId, place: Placement) {
-        while self.places.len() <= slot as usize {
-            grow(&mut self.places);
-            self.places.push(Placement::Absent);
+    pub(crate) fn set(&mut self, slot: u32, short: ShortId, placement: Placement) {
+        while self.placements.len() <= slot as usize {
+            grow(&mut self.placements);
+            self.placements.push(Placement::Absent);
         }
-        let before = self.places[slot as usize];
-        if before != place {
+        let before = self.placements[slot as usize];
+        if before != placement {
             self.remove(slot, short, before);
-            self.places[slot as usize] = self.insert(slot, short, place);
+            self.placements[slot as usize] = self.insert(slot, short, placement);
         }
     }
 
-    fn remove(&mut self, slot: u32, short: ShortId, place: Placement) {
-        self.unlisted -= u32::from(place == Placement::Unlisted);
-        let Placement::In(zone) = place else { return };
+    fn remove(&mut self, slot: u32, short: ShortId, placement: Placement) {
+        self.unlisted -= u32::from(placement == Placement::Unlisted);
+        let Placement::In(zone) = placement else { return };
         let number = self.before(zone);
         let (_, members) = &mut self.zones[number];
         members.remove(short, slot, &no_share);
@@ -111,17 +111,17 @@ impl Zones {
     }
 
     /// Returns the placement that the member got.
-    fn insert(&mut self, slot: u32, short: ShortId, mut place: Placement) -> Placement {
-        if let Placement::In(zone) = place {
+    fn insert(&mut self, slot: u32, short: ShortId, mut placement: Placement) -> Placement {
+        if let Placement::In(zone) = placement {
             if self.number(zone).is_none() && self.zones.len() < MAX_ZONES {
                 self.zones.insert(self.before(zone), (zone, Trie::new()));
             }
             match self.number(zone) {
                 Some(number) => self.zones[number].1.insert(short, slot, &no_share),
-                None => place = Placement::Unlisted,
+                None => placement = Placement::Unlisted,
             }
         }
-        self.unlisted += u32::from(place == Placement::Unlisted);
-        place
+        self.unlisted += u32::from(placement == Placement::Unlisted);
+        placement
     }
 }

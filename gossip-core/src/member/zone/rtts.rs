@@ -30,7 +30,8 @@ pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&
 pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
     let mut reader = Reader(value);
     loop {
-        let (region, micros) = (Region::from_le_bytes(reader.array()?), reader.varint32()?);
+        let region = Region::from_le_bytes(reader.array()?);
+        let micros = reader.varint32()?;
         if region == destination {
             return Some(micros);
         }
@@ -45,7 +46,8 @@ pub(crate) fn between<A: Address>(table: &Table<A>, zones: [Zone; 2]) -> Option<
         let surveyor = surveyor(table, region)?.member.id;
         read(table.annotation(&surveyor, Annotation::ZoneRtts)?, destination)
     };
-    let (from, to) = (one.region(), other.region());
+    let from = one.region();
+    let to = other.region();
     let micros = match one {
         Zone::NONE => None,
         _ if one == other => published(from, OWN_ZONE),

@@ -52,7 +52,7 @@ pub(super) struct Conflicts<A> {
     rounds: (u32, Instant),
     /// Whether a duplicate has answered in one of these rounds.
     is_confirmed: bool,
-    reported: Option<Instant>,
+    reported_at: Option<Instant>,
     former_addresses: Vec<A>,
 }
 
@@ -74,7 +74,7 @@ impl<A> Conflicts<A> {
             last_superseded: None,
             rounds: (0, Instant::ORIGIN),
             is_confirmed: false,
-            reported: None,
+            reported_at: None,
             former_addresses: Vec::new(),
         }
     }
@@ -90,7 +90,7 @@ impl<A> Conflicts<A> {
         }
     }
 
-    /// Notes an address that this node gives up.
+    /// Records an address that this node gives up.
     pub(super) fn add_former_address(&mut self, address: A) {
         self.former_addresses.truncate(FORMER_ADDRESSES - 1);
         self.former_addresses.insert(0, address);
@@ -111,7 +111,8 @@ impl<A> Conflicts<A> {
     fn count_round(&mut self, now: Instant) -> u32 {
         let (rounds, last) = &mut self.rounds;
         if now.saturating_duration_since(*last) > ROUND_WINDOW {
-            (*rounds, self.is_confirmed) = (0, false);
+            *rounds = 0;
+            self.is_confirmed = false;
         }
         *rounds = rounds.saturating_add(1);
         *last = now;
@@ -169,7 +170,7 @@ impl<A: Address> OwnClaim<A> {
         self.probe_duplicate(state, other, address.clone());
     }
 
-    /// Begins to ping a duplicate that has a greater claim.
+    /// Starts to ping a duplicate that has a greater claim.
     pub(super) fn probe_duplicate(
         &mut self,
         state: &State<A>,
@@ -233,8 +234,8 @@ impl<A: Address> OwnClaim<A> {
     /// Reports a conflict, but not more than once an hour.
     pub(super) fn report_conflict(&mut self, state: &mut State<A>, address: A, stops: bool) {
         let recent = |at: Instant| state.now.saturating_duration_since(at) < REPORT_INTERVAL;
-        if stops || !self.conflicts.reported.is_some_and(recent) {
-            self.conflicts.reported = Some(state.now);
+        if stops || !self.conflicts.reported_at.is_some_and(recent) {
+            self.conflicts.reported_at = Some(state.now);
             let mut cx = state.cx();
             cx.emit(Event::Local(LocalEvent::Conflict { address }));
             if stops {
@@ -255,7 +256,8 @@ impl<A: Address> OwnClaim<A> {
         }
         duplicate.pings += 1;
         duplicate.next = state.now + state.config.detector.probe_timeout;
-        let (address, nonce) = (duplicate.address.clone(), duplicate.nonce);
+        let address = duplicate.address.clone();
+        let nonce = duplicate.nonce;
         let target_tag = state.table.target_tag(&own_id(state), duplicate.incarnation);
         self.conflicts.duplicate = Some(duplicate);
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: None };

@@ -34,22 +34,22 @@ pub(super) struct LeaveStage {
     /// Members that acknowledged this stage.
     acked_by: Vec<NodeId>,
     /// When `leave_timeout` started.
-    begun: Instant,
+    started_at: Instant,
     /// When this stage ends at the latest, unless it is draining.
     end: Instant,
     /// When this stage ends at the latest while it is draining.
     drain_end: Instant,
     /// When this node notifies more members.
-    next: Instant,
+    next_announcement: Instant,
     /// When this stage ends at the earliest. Where others leave too, that update takes a moment to arrive.
-    earliest: Instant,
+    earliest_end: Instant,
     /// Whether members may still lack messages or keys of this node, for which this stage waits.
     is_draining: bool,
 }
 
 impl LeaveStage {
     pub(super) fn next_timeout(&self) -> Instant {
-        self.next.min(self.deadline())
+        self.next_announcement.min(self.deadline())
     }
 
     /// Returns when this stage ends in any case.
@@ -59,7 +59,7 @@ impl LeaveStage {
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Begins to leave, and has left once it waits for no message or key. A second call changes nothing.
+    /// Starts to leave, and has left once it waits for no message or key. A second call changes nothing.
     pub(crate) fn leave(&mut self, state: &mut State<A>, is_draining: bool) {
         self.damping.cancel();
         if self.leave_stage.is_none() {
@@ -72,7 +72,7 @@ impl<A: Address> OwnClaim<A> {
         self.leave_stage.as_ref().map(|leave_stage| leave_stage.is_draining)
     }
 
-    /// Notes whether members may still lack messages or keys of this node, which is leaving.
+    /// Records whether members may still lack messages or keys of this node, which is leaving.
     pub(crate) fn set_draining(&mut self, state: &mut State<A>, is_draining: bool) {
         let has_left = state.table.local().member.claim.phase == Phase::Left;
         if let Some(leave_stage) = self.leave_stage.as_mut().filter(|_| !has_left) {
@@ -83,7 +83,7 @@ impl<A: Address> OwnClaim<A> {
 
     pub(crate) fn restart_leave_timeout(&mut self, state: &State<A>) {
         if let Some(leave_stage) = self.leave_stage.as_mut().filter(|stage| stage.is_draining) {
-            leave_stage.begun = state.now;
+            leave_stage.started_at = state.now;
             leave_stage.drain_end = state.now + state.config.leave_timeout * DRAIN_PERCENT / 100;
         }
     }
@@ -94,16 +94,24 @@ impl<A: Address> OwnClaim<A> {
         state.table.claim(now, |claim| claim.phase = phase);
         state.cx().push(Effect::SpreadOwn);
         let timeout = state.config.leave_timeout;
-        let begun = self.leave_stage.as_ref().map_or(now, |leave_stage| leave_stage.begun);
+        let started_at =
+            self.leave_stage.as_ref().map_or(now, |leave_stage| leave_stage.started_at);
         let percent = if phase == Phase::Leaving { LEAVING_PERCENT } else { LEFT_PERCENT };
-        let end = (now + timeout * percent / 100).min(begun + timeout);
-        let drain_end = begun + timeout * DRAIN_PERCENT / 100;
+        let end = (now + timeout * percent / 100).min(started_at + timeout);
+        let drain_end = started_at + timeout * DRAIN_PERCENT / 100;
         let others_leave = state.table.live().any(|slot| slot.member.claim.phase != Phase::Up);
         let waits = phase == Phase::Left && others_leave;
-        let earliest = if waits { end.min(now + state.config.rumors.interval) } else { now };
+        let earliest_end = if waits { end.min(now + state.config.rumors.interval) } else { now };
         let acked_by = Vec::new();
-        self.leave_stage =
-            Some(LeaveStage { acked_by, begun, end, drain_end, next: now, earliest, is_draining });
+        self.leave_stage = Some(LeaveStage {
+            acked_by,
+            started_at,
+            end,
+            drain_end,
+            next_announcement: now,
+            earliest_end,
+            is_draining,
+        });
         self.announce_leave(state);
         self.advance_leave(state);
     }
@@ -128,7 +136,11 @@ impl<A: Address> OwnClaim<A> {
         {
             self.advance_leave(state);
         }
-        if self.leave_stage.as_ref().is_some_and(|leave_stage| leave_stage.next <= state.now) {
+        if self
+            .leave_stage
+            .as_ref()
+            .is_some_and(|leave_stage| leave_stage.next_announcement <= state.now)
+        {
             self.announce_leave(state);
         }
     }
@@ -137,7 +149,7 @@ impl<A: Address> OwnClaim<A> {
     fn advance_leave(&mut self, state: &mut State<A>) {
         let Some(leave_stage) = &self.leave_stage else { return };
         let is_acked = !leave_stage.is_draining
-            && leave_stage.earliest <= state.now
+            && leave_stage.earliest_end <= state.now
             && has_enough_acks(state, &leave_stage.acked_by);
         if !is_acked && leave_stage.deadline() > state.now {
             return;
@@ -154,17 +166,18 @@ impl<A: Address> OwnClaim<A> {
     /// members that stay, as far as this node knows any.
     fn announce_leave(&mut self, state: &mut State<A>) {
         let Some(leave_stage) = &mut self.leave_stage else { return };
-        leave_stage.next = state.now + state.config.rumors.interval;
+        leave_stage.next_announcement = state.now + state.config.rumors.interval;
         let start = self.rng.below(state.table.live().len());
         let live = || state.table.live().skip(start).chain(state.table.live().take(start));
-        let has_staying = live().any(stays);
-        let fits = |slot: &&Slot<A>| {
+        let has_staying = live().any(is_staying);
+        let is_eligible = |slot: &&Slot<A>| {
             let is_acked = leave_stage.acked_by.contains(&slot.member.id);
-            !is_acked && (stays(slot) || !has_staying)
+            !is_acked && (is_staying(slot) || !has_staying)
         };
-        let peers = live().filter(fits).map(|slot| slot.member.id).take(2 * ACKS_NEEDED);
+        let peers = live().filter(is_eligible).map(|slot| slot.member.id).take(2 * ACKS_NEEDED);
         let peers: Vec<NodeId> = peers.collect();
-        let (own, salt) = (own_id(state), salt(state));
+        let own = own_id(state);
+        let salt = salt(state);
         for to in peers {
             let nonce = state.table.cookie(&to, salt);
             state.cx().push(Effect::Ping { to, nonce, attach: Some(own), ring: None });
@@ -176,17 +189,17 @@ impl<A: Address> OwnClaim<A> {
 /// they stop before they spread the update. A suspected member may never acknowledge anything again; if all are
 /// suspected, one of them must.
 fn has_enough_acks<A: Address>(state: &State<A>, acked_by: &[NodeId]) -> bool {
-    let staying = state.table.live().filter(|slot| stays(slot)).take(ACKS_NEEDED).count();
+    let staying = state.table.live().filter(|slot| is_staying(slot)).take(ACKS_NEEDED).count();
     if staying > 0 {
         let acked_by = acked_by.iter().filter_map(|id| state.table.get(id));
-        return acked_by.filter(|slot| stays(slot)).count() >= staying;
+        return acked_by.filter(|slot| is_staying(slot)).count() >= staying;
     }
     let healthy = |slot: &&Slot<A>| slot.status().is_healthy();
     let needed = state.table.live().filter(healthy).take(ACKS_NEEDED).count();
     acked_by.len() >= needed.max(state.table.live().len().min(1))
 }
 
-fn stays<A: Address>(slot: &Slot<A>) -> bool {
+fn is_staying<A: Address>(slot: &Slot<A>) -> bool {
     slot.status() == Status::Up
 }
 

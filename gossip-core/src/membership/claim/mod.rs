@@ -30,7 +30,7 @@ const MIN_GENERATION_AGE: Duration = Duration::from_secs(10);
 /// The condition of this node, as far as it matters to its own claim.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LocalCondition {
-    /// Whether this node has lately been slow, paused or out of reach, by its own evidence.
+    /// Whether this node has recently been slow, paused or out of reach, by its own evidence.
     pub(crate) is_degraded: bool,
     /// Whether this node hears from no member.
     pub(crate) is_cut_off: bool,
@@ -44,11 +44,11 @@ pub(crate) struct OwnClaim<A> {
     conflicts: Conflicts<A>,
     damping: FlapDamping,
     /// When this node last reported an accusation to the application.
-    reported: Option<Instant>,
+    reported_at: Option<Instant>,
     /// Metadata that this node has yet to claim.
-    next_meta: Option<Meta>,
+    pending_meta: Option<Meta>,
     /// When this node last began a new generation to void what others know of the former.
-    begun: Option<Instant>,
+    generation_started_at: Option<Instant>,
 }
 
 impl<A: Address> OwnClaim<A> {
@@ -58,9 +58,9 @@ impl<A: Address> OwnClaim<A> {
             leave_stage: None,
             conflicts: Conflicts::new(),
             damping: FlapDamping::default(),
-            reported: None,
-            next_meta: None,
-            begun: None,
+            reported_at: None,
+            pending_meta: None,
+            generation_started_at: None,
         }
     }
 
@@ -79,17 +79,17 @@ impl<A: Address> OwnClaim<A> {
         meta: &[u8],
         condition: LocalCondition,
     ) {
-        self.next_meta = Some(meta.into());
+        self.pending_meta = Some(meta.into());
         self.claim_meta(state, condition);
     }
 
     /// Returns this node's metadata: what it will claim, if a change waits.
     pub(crate) fn meta<'a>(&'a self, state: &'a State<A>) -> &'a [u8] {
-        self.next_meta.as_ref().unwrap_or(&state.table.local().member.claim.meta)
+        self.pending_meta.as_ref().unwrap_or(&state.table.local().member.claim.meta)
     }
 
-    pub(crate) fn has_next_meta(&self) -> bool {
-        self.next_meta.is_some()
+    pub(crate) fn has_pending_meta(&self) -> bool {
+        self.pending_meta.is_some()
     }
 
     /// Claims the metadata that waits. A node that hears no member, or is held down, claims nothing new: a greater
@@ -99,13 +99,13 @@ impl<A: Address> OwnClaim<A> {
             return;
         }
         let known = &state.table.local().member.claim.meta;
-        if let Some(meta) = self.next_meta.take().filter(|meta| meta != known) {
+        if let Some(meta) = self.pending_meta.take().filter(|meta| meta != known) {
             let own = own_incarnation(state);
             self.bump_incarnation(state, own, |claim| claim.meta = meta);
         }
     }
 
-    /// Begins a new generation, which voids all that others know of the current one. Returns whether it does: not soon
+    /// Starts a new generation, which voids all that others know of the current one. Returns whether it does: not soon
     /// after the last, nor while this node hears no member, is held down or leaves.
     pub(crate) fn begin_generation(
         &mut self,
@@ -115,10 +115,10 @@ impl<A: Address> OwnClaim<A> {
         let is_recent = |at| state.now.saturating_duration_since(at) < MIN_GENERATION_AGE;
         let is_up = state.table.local().member.claim.phase == Phase::Up;
         let must_wait = condition.is_cut_off || self.damping.is_held_down() || !is_up;
-        if must_wait || self.begun.is_some_and(is_recent) {
+        if must_wait || self.generation_started_at.is_some_and(is_recent) {
             return false;
         }
-        self.begun = Some(state.now);
+        self.generation_started_at = Some(state.now);
         let ours = own_incarnation(state);
         let next = ours.epoch.next().map(|epoch| Incarnation { epoch, number: 0, ..ours });
         self.set_incarnation(state, next, |_| ());

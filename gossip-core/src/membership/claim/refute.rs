@@ -73,7 +73,7 @@ impl FlapDamping {
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Notes a ping at this node's address, other than a ping-back. A node that was unreachable returns immediately.
+    /// Records a ping at this node's address, other than a ping-back. A node that was unreachable returns immediately.
     pub(crate) fn on_reached(&mut self, now: Instant) {
         self.damping.unpinged_since = None;
         if let Some((at, _)) =
@@ -91,7 +91,8 @@ impl<A: Address> OwnClaim<A> {
         accusation: &Accusation,
         condition: LocalCondition,
     ) -> bool {
-        let (accused, ours) = (accusation.incarnation, own_incarnation(state));
+        let accused = accusation.incarnation;
+        let ours = own_incarnation(state);
         let phase = state.table.local().member.claim.phase;
         if accused.generation() != ours.generation() || phase == Phase::Left {
             return false;
@@ -126,10 +127,11 @@ impl<A: Address> OwnClaim<A> {
     /// Counts an accusation of the current incarnation, and reports it at most once per interval.
     fn report_accusation(&mut self, state: &mut State<A>, dead: bool) {
         state.stats.local.accusations += 1;
-        let (now, interval) = (state.now, state.config.detector.probe_interval);
+        let now = state.now;
+        let interval = state.config.detector.probe_interval;
         let is_recent = |at| now.saturating_duration_since(at) < interval;
-        if !self.reported.is_some_and(is_recent) {
-            self.reported = Some(now);
+        if !self.reported_at.is_some_and(is_recent) {
+            self.reported_at = Some(now);
             state.cx().emit(Event::Local(LocalEvent::Accused { dead }));
         }
     }

@@ -351,9 +351,9 @@ fn metadata_waits_while_no_member_is_heard() {
     let cut_off = LocalCondition { is_cut_off: true, ..HEALTHY };
     claim.set_meta(&mut world, b"one", cut_off);
     claim.set_meta(&mut world, b"two", cut_off);
-    assert_eq!((own(&world), claim.has_next_meta()), (before, true));
+    assert_eq!((own(&world), claim.has_pending_meta()), (before, true));
     claim.claim_meta(&mut world, HEALTHY);
-    assert_eq!((own(&world).number, claim.has_next_meta()), (before.number + 1, false));
+    assert_eq!((own(&world).number, claim.has_pending_meta()), (before.number + 1, false));
     assert_eq!(world.table.local().member.meta(), b"two");
     claim.set_meta(&mut world, b"two", HEALTHY);
     assert_eq!(own(&world).number, before.number + 1, "nothing changed");

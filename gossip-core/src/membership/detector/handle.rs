@@ -166,7 +166,8 @@ impl<A: Address> Membership<A> {
         self.detector.on_reached(&mut self.state.cx());
         self.detector.on_answer(&mut self.state.cx(), id);
         let was_verified = self.state.table.is_verified(&id);
-        let (now, table) = (self.state.now, &mut self.state.table);
+        let now = self.state.now;
+        let table = &mut self.state.table;
         // A probe's nonce may have gone to the previous address. A cookie depends on the address.
         let is_stale =
             table.get(&id).is_some_and(Slot::has_moved) && ack.nonce != table.cookie(&id, 0);
@@ -205,7 +206,7 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Notes the digests of a member's two sets of records.
+    /// Records the digests of a member's two sets of records.
     fn on_digests(
         &mut self,
         protocols: &mut Protocols<'_, A>,

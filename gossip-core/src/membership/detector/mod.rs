@@ -73,7 +73,7 @@ use crate::{Address, Config, Instant, NodeId, Status, Verdict, time};
 const SILENT_INTERVALS: u32 = 4;
 
 /// Number of pings in progress on behalf of other members.
-const MAX_RELAYS: usize = 512;
+const MAX_FORWARDED: usize = 512;
 
 /// The detector of one node.
 #[derive(Clone, Debug)]
@@ -121,7 +121,7 @@ impl FailureDetector {
         self.search.is_isolated()
     }
 
-    /// Returns a random target for one probe in eight, and for each during a search: the watched
+    /// Returns a random target for one probe in eight, and for each during a search: the monitored
     /// members may all be dead, and members may hide from their monitors.
     fn random_target<A: Address>(
         &mut self,
@@ -130,7 +130,7 @@ impl FailureDetector {
     ) -> Option<ProbeTarget> {
         let is_random = self.search.is_searching() || self.schedule.should_skip(&mut self.rng, due);
         let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
-        target.map(ProbeTarget::unwatched)
+        target.map(ProbeTarget::unmonitored)
     }
 
     /// Resumes the probes after a `pause` in which this node could not send.
@@ -150,13 +150,13 @@ impl FailureDetector {
         self.schedule.postpone(pause);
     }
 
-    /// Handles a change of a member's status or of the accusation against it. `came_up` if it is
+    /// Handles a change of a member's status or of the accusation against it. `became_live` if it is
     /// live now and was not before.
     pub(crate) fn on_change<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         id: NodeId,
-        came_up: bool,
+        became_live: bool,
     ) {
         let Some(slot) = cx.table.get(&id) else { return };
         match (slot.status(), slot.member.accusation()) {
@@ -164,7 +164,7 @@ impl FailureDetector {
             (Status::Dead, _) => self.record_verdict(cx, id),
             _ => {
                 self.suspicions.remove(&id);
-                if came_up || !slot.is_presumed() {
+                if became_live || !slot.is_presumed() {
                     self.verdicts.remove(&id);
                 }
             }
@@ -173,7 +173,7 @@ impl FailureDetector {
             // No member is left whose answers would measure this node's health.
             cx.timing.health.improve(u8::MAX);
         }
-        self.schedule.on_change(cx, &mut self.rng, id, came_up);
+        self.schedule.on_change(cx, &mut self.rng, id, became_live);
     }
 
     #[cfg(test)]
@@ -196,7 +196,7 @@ impl FailureDetector {
         cx.paths.on_unverified(true);
         if let Some(slot) = cx.table.get(id) {
             self.schedule.on_verified(cx, &mut self.rng, slot);
-            self.accuse_replaced(cx, slot);
+            self.suspect_replaced(cx, slot);
         }
     }
 
@@ -207,7 +207,7 @@ impl FailureDetector {
         self.schedule.on_change(cx, &mut self.rng, id, false);
     }
 
-    /// Returns whether this node has lately been slow, paused or out of reach, by its own evidence. Returns `false`
+    /// Returns whether this node has recently been slow, paused or out of reach, by its own evidence. Returns `false`
     /// while the node is isolated.
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
         let is_unpinged =
@@ -225,7 +225,7 @@ impl FailureDetector {
             || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > max_silence)
     }
 
-    /// Notes the ping of a monitor in this ring. Returns the time until it should ping again.
+    /// Records the ping of a monitor in this ring. Returns the time until it should ping again.
     pub(crate) fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
         match &mut self.schedule {
             Schedule::Rings(rings) if ring < RINGS => {

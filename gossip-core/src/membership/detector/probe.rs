@@ -33,7 +33,7 @@ pub(crate) struct Probe {
     pub(super) target: ProbeTarget,
     /// The target's incarnation when the probe began. A failure counts only against this one.
     pub(super) incarnation: Incarnation,
-    pub(super) begun: Instant,
+    pub(super) started_at: Instant,
     /// The connectivity epoch in which the probe began.
     pub(super) connectivity_epoch: u32,
     timing: ProbeTiming,
@@ -69,7 +69,7 @@ struct Steps {
 
 impl Probe {
     pub(super) fn postpone(&mut self, pause: Duration) {
-        self.begun = self.begun + pause;
+        self.started_at = self.started_at + pause;
         self.end = self.end + pause;
     }
 
@@ -105,7 +105,7 @@ impl FailureDetector {
         cx.timing.probe_window().is_none_or(|window| running() < window)
     }
 
-    /// Begins a full probe. Returns its nonce.
+    /// Starts a full probe. Returns its nonce.
     pub(super) fn probe<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -120,8 +120,8 @@ impl FailureDetector {
         Some(self.start_probe(cx, target, member?, timing, cx.rules.rounds))
     }
 
-    /// Begins more direct pings to a suspect. Returns their nonce.
-    pub(super) fn ping_again<A: Address>(
+    /// Starts more direct pings to a suspect. Returns their nonce.
+    pub(super) fn ping_suspect<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
@@ -144,10 +144,10 @@ impl FailureDetector {
         let probe = Probe {
             target,
             incarnation: member.incarnation(),
-            begun: cx.now,
+            started_at: cx.now,
             connectivity_epoch: self.search.connectivity_epoch(),
             timing,
-            end: cx.now + timing.length,
+            end: cx.now + timing.duration,
             is_full_probe: rounds > 0,
             remaining: Steps { pings: timing.pings, rounds },
             pings: 0,
@@ -212,11 +212,11 @@ impl FailureDetector {
             configured.into()
         };
         let mut relays = self.relays_for(cx, target, count);
-        let left = probe.end.saturating_duration_since(cx.now);
+        let time_left = probe.end.saturating_duration_since(cx.now);
         // The last round is left to all members: the path to the whole zone may be broken.
         if probe.remaining.rounds > 1
             && self.add_relay_in_zone(cx, target, &mut relays)
-            && left >= nack_timeout(cx) + zone_ack_time(cx, probe.target)
+            && time_left >= nack_timeout(cx) + zone_ack_time(cx, probe.target)
         {
             probe.zone_answered.get_or_insert(false);
         }
@@ -229,16 +229,16 @@ impl FailureDetector {
         }
         probe.relays += relays.len() as u8;
         // A nack would come too late in the last of several rounds, or from far away.
-        let is_in_time = left >= nack_timeout(cx) + expected_ack_time(cx, Rtt::UNKNOWN);
+        let is_in_time = time_left >= nack_timeout(cx) + expected_ack_time(cx, Rtt::UNKNOWN);
         if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
             probe.nacks_expected += relays.len() as u8;
         }
-        let next = cx.now + left / u32::from(probe.remaining.rounds);
+        let next = cx.now + time_left / u32::from(probe.remaining.rounds);
         probe.remaining.rounds -= 1;
         self.probes.set(nonce, next, probe);
     }
 
-    /// Draws relays for a probe: members that have answered this node lately, or any others under SWIM's rules or too
+    /// Draws relays for a probe: members that have answered this node recently, or any others under SWIM's rules or too
     /// few have answered.
     fn relays_for<A: Address>(
         &mut self,
@@ -319,7 +319,7 @@ impl FailureDetector {
         cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
-        let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.begun));
+        let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.started_at));
         self.check_delay(cx, &probe);
         if let Some(rtt) = rtt {
             cx.paths.on_answer(rtt);
@@ -393,7 +393,7 @@ impl FailureDetector {
         if !probe.is_full_probe {
             self.end_verification(cx, id, nonce);
             self.keep_probing(cx, &id, probe.connectivity_epoch);
-        } else if self.on_timed_out(cx, id, nonce) {
+        } else if self.record_timeout(cx, id, nonce) {
             self.on_failure(cx, probe);
         }
     }

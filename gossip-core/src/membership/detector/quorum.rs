@@ -21,7 +21,7 @@ pub(super) struct Quorum {
 }
 
 impl Quorum {
-    /// Notes a packet of a verified member.
+    /// Records a packet of a verified member.
     pub(super) fn on_heard(&mut self, now: Instant, id: NodeId) {
         let mut displaced = Some((id, now));
         for entry in &mut self.heard {
@@ -48,7 +48,7 @@ impl Quorum {
     }
 
     /// Returns whether enough other members were heard from since then to declare a suspect dead. Of the `peers` live
-    /// members, `reachable` others are not suspected and have answered lately.
+    /// members, `reachable` others are not suspected and have answered recently.
     ///
     /// Two members lost at once cannot count for each other's quorum. The lone survivor of three has no quorum and
     /// declares no member dead.
@@ -65,10 +65,10 @@ impl Quorum {
     }
 }
 
-/// Returns whether a member has answered this node lately.
+/// Returns whether a member has answered this node recently.
 pub(super) fn is_reachable<A>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
-    let lately = cx.config.detector.probe_interval * REACHABLE_INTERVALS;
-    slot.since_last_ack(cx.now).is_some_and(|ago| ago < lately)
+    let window = cx.config.detector.probe_interval * REACHABLE_INTERVALS;
+    slot.since_last_ack(cx.now).is_some_and(|ago| ago < window)
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Indirect probes on behalf of other members.
 
-use super::{FailureDetector, MAX_RELAYS};
+use super::{FailureDetector, MAX_FORWARDED};
 use crate::member::Table;
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
@@ -37,23 +37,23 @@ impl FailureDetector {
         target: NodeId,
         nonce: u32,
     ) {
-        if self.forwarded.len() >= MAX_RELAYS.min(cx.config.queues.max_pending) {
+        if self.forwarded.len() >= MAX_FORWARDED.min(cx.config.queues.max_pending) {
             cx.stats.detector.relays_dropped += 1;
             return;
         }
-        let ours = self.rng.next_u32();
+        let own_nonce = self.rng.next_u32();
         let probe = ForwardedProbe { origin, nonce, target, nacked: false };
-        self.forwarded.set(ours, cx.now + nack_timeout(cx), probe);
-        cx.push(Effect::Ping { to: target, nonce: ours, attach: None, ring: None });
+        self.forwarded.set(own_nonce, cx.now + nack_timeout(cx), probe);
+        cx.push(Effect::Ping { to: target, nonce: own_nonce, attach: None, ring: None });
     }
 
     /// Passes an ack on to the member that requested the ping. Returns the target, if the ack is for such a ping.
     pub(super) fn forward_ack<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
-        ours: u32,
+        own_nonce: u32,
     ) -> Option<NodeId> {
-        let probe = self.forwarded.remove(&ours)?;
+        let probe = self.forwarded.remove(&own_nonce)?;
         cx.send(probe.origin, DetectorDraft::IndirectAck { nonce: probe.nonce });
         Some(probe.target)
     }
@@ -61,7 +61,7 @@ impl FailureDetector {
     pub(super) fn on_forwarded_timeout<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
-        ours: u32,
+        own_nonce: u32,
         probe: ForwardedProbe,
     ) {
         if probe.nacked {
@@ -70,6 +70,6 @@ impl FailureDetector {
         cx.send(probe.origin, DetectorDraft::Nack { nonce: probe.nonce });
         // An ack that comes after all is still passed on.
         let at = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
-        self.forwarded.set(ours, at, ForwardedProbe { nacked: true, ..probe });
+        self.forwarded.set(own_nonce, at, ForwardedProbe { nacked: true, ..probe });
     }
 }

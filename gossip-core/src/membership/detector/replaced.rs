@@ -15,7 +15,7 @@ const MAX_REPLACED: usize = 16;
 impl FailureDetector {
     /// Accuses the other live members at the address of a member that has just answered there for the first time: one
     /// address belongs to one process. The accused may still refute, and a verdict needs a failed last probe.
-    pub(super) fn accuse_replaced<A: Address>(&mut self, cx: &mut Context<'_, A>, new: &Slot<A>) {
+    pub(super) fn suspect_replaced<A: Address>(&mut self, cx: &mut Context<'_, A>, new: &Slot<A>) {
         let is_replaced =
             |slot: &&Slot<A>| slot.member.id != new.member.id && slot.status().is_live();
         let there = cx.table.at_address(&new.member.claim.address);
@@ -24,12 +24,12 @@ impl FailureDetector {
             replaced.map(|slot| (slot.member.id, slot.member.incarnation())).collect();
         for (id, incarnation) in replaced {
             cx.stats.detector.members_replaced += 1;
-            self.accuse_at_once(cx, id, incarnation);
+            self.suspect_immediately(cx, id, incarnation);
         }
     }
 
-    /// Begins a suspicion that this node announces without delay.
-    fn accuse_at_once<A: Address>(
+    /// Starts a suspicion that this node announces without delay.
+    fn suspect_immediately<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         id: NodeId,

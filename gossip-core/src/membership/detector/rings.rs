@@ -1,4 +1,4 @@
-//! Eight fixed monitors per member (`watcher` in the code), whose probes the member schedules.
+//! Eight fixed monitors per member (`monitor` in the code), whose probes the member schedules.
 //!
 //! The members form eight rings, each in a different order, and a node monitors its successor in each. The monitored
 //! member keeps a schedule with one slot per ring, evenly spaced over eight probe intervals. Each ack carries an
@@ -31,7 +31,7 @@ pub(super) struct Rings {
     /// The next probe in each ring; never where this node monitors no member. Stored apart from the
     /// monitored members, since they are read all the time.
     deadlines: [Instant; RINGS as usize],
-    watched: [WatchedMember; RINGS as usize],
+    monitored: [MonitoredMember; RINGS as usize],
     /// Members that would be nearer, but have never answered this node. It probes them as well, and
     /// monitors them once they answer.
     candidates: [Option<Candidate>; RINGS as usize],
@@ -53,23 +53,23 @@ struct Candidate {
 
 /// The member that this node monitors in one ring.
 #[derive(Clone, Copy, Debug)]
-struct WatchedMember {
+struct MonitoredMember {
     id: Option<NodeId>,
     /// Its distance behind this node.
     distance: u64,
     rtt: Rtt,
     /// Number of probes in a row that only a request rescued.
-    request_only_acks: u8,
+    stream_only_acks: u8,
     /// Whether the last probe gave way to a random probe.
     was_skipped: bool,
 }
 
-impl WatchedMember {
+impl MonitoredMember {
     const NONE: Self = Self {
         id: None,
         distance: u64::MAX,
         rtt: Rtt::UNKNOWN,
-        request_only_acks: 0,
+        stream_only_acks: 0,
         was_skipped: false,
     };
 }
@@ -78,7 +78,7 @@ impl Rings {
     pub(super) fn new(now: Instant, config: &Config, rng: &mut Rng) -> Self {
         Self {
             deadlines: [NEVER; RINGS as usize],
-            watched: [WatchedMember::NONE; RINGS as usize],
+            monitored: [MonitoredMember::NONE; RINGS as usize],
             candidates: [None; RINGS as usize],
             idle_until: now + config.detector.probe_interval,
             origin: now + rng.within(config.detector.probe_interval),
@@ -101,20 +101,20 @@ impl Rings {
         let mut candidates = self.candidates.iter_mut().flatten();
         if let Some(candidate) = candidates.find(|candidate| candidate.deadline <= cx.now) {
             candidate.deadline = cx.now + round;
-            return Some(ProbeTarget::unwatched(candidate.id));
+            return Some(ProbeTarget::unmonitored(candidate.id));
         }
         let mut deadlines = (0..).zip(&mut self.deadlines);
         let (ring, deadline) = deadlines.find(|(_, deadline)| **deadline <= cx.now)?;
         *deadline = cx.now + round;
-        let WatchedMember { id, rtt, .. } = self.watched[usize::from(ring)];
+        let MonitoredMember { id, rtt, .. } = self.monitored[usize::from(ring)];
         let id = id?;
         let silent = cx.now.saturating_duration_since(self.last_pinged[usize::from(ring)]);
         if silent > round * SILENT_ROUNDS * cx.timing.backoff.factor() {
             self.last_pinged[usize::from(ring)] = cx.now;
-            let watcher = watcher(cx, ring, cx.table.local().short);
-            if let Some((watcher, _)) = watcher.verified.or(watcher.any) {
+            let monitor = monitor(cx, ring, cx.table.local().short);
+            if let Some((monitor, _)) = monitor.verified.or(monitor.any) {
                 cx.stats.detector.watchers_called += 1;
-                cx.compare_digests(watcher);
+                cx.compare_digests(monitor);
             }
         }
         Some(ProbeTarget { id, ring: Some(ring), rtt })
@@ -123,14 +123,14 @@ impl Rings {
     /// Draws whether the probe in a ring gives way to a random probe: one in four of those in even rings, and never two
     /// of one monitor in a row. So a member waits two intervals for a ping at most, and never has to prompt a monitor.
     pub(super) fn should_skip(&mut self, rng: &mut Rng, ring: u8) -> bool {
-        let was_skipped = &mut self.watched[usize::from(ring)].was_skipped;
+        let was_skipped = &mut self.monitored[usize::from(ring)].was_skipped;
         *was_skipped = ring.is_multiple_of(2) && !*was_skipped && rng.below(3) == 0;
         *was_skipped
     }
 
     /// Considers a healthy member, and monitors it in each ring in which it is the nearest. A member
     /// that has never answered does not displace one that has.
-    pub(super) fn consider_watching<A: Address>(
+    pub(super) fn consider_monitoring<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         rng: &mut Rng,
@@ -140,19 +140,19 @@ impl Rings {
         if slot.short == own.short {
             return;
         }
-        for (ring, watched) in (0..).zip(&mut self.watched) {
+        for (ring, monitored) in (0..).zip(&mut self.monitored) {
             let distance = distance(ring, own.short, slot.short);
-            if distance >= watched.distance {
+            if distance >= monitored.distance {
                 continue;
             }
             let index = usize::from(ring);
             let candidate = &mut self.candidates[index];
             let id = slot.member.id;
-            if watched
+            if monitored
                 .id
-                .is_none_or(|watched| slot.is_verified() || !cx.table.is_verified(&watched))
+                .is_none_or(|monitored| slot.is_verified() || !cx.table.is_verified(&monitored))
             {
-                *watched = WatchedMember::new(id, distance);
+                *monitored = MonitoredMember::new(id, distance);
                 self.deadlines[index] = first_probe_time(cx, rng);
                 candidate.take_if(|candidate| candidate.distance >= distance);
             } else if candidate.is_none_or(|candidate| distance < candidate.distance) {
@@ -164,22 +164,23 @@ impl Rings {
     /// Watches the next healthy members in place of one that is not.
     pub(super) fn replace<A: Address>(&mut self, cx: &Context<'_, A>, rng: &mut Rng, id: NodeId) {
         let own = cx.table.local().short;
-        for (ring, watched) in (0..).zip(&mut self.watched) {
+        for (ring, monitored) in (0..).zip(&mut self.monitored) {
             let index = usize::from(ring);
             let was_candidate = self.candidates[index].take_if(|known| known.id == id).is_some();
-            let was_watched = watched.id == Some(id);
-            if !was_candidate && !was_watched {
+            let was_monitored = monitored.id == Some(id);
+            if !was_candidate && !was_monitored {
                 continue;
             }
             let Nearest { verified, any } = nearest(cx, |short| distance(ring, own, short));
-            if was_watched {
-                (*watched, self.deadlines[index]) = (WatchedMember::NONE, NEVER);
+            if was_monitored {
+                *monitored = MonitoredMember::NONE;
+                self.deadlines[index] = NEVER;
                 if let Some((next, dist)) = verified.or(any) {
-                    *watched = WatchedMember::new(next, dist);
+                    *monitored = MonitoredMember::new(next, dist);
                     self.deadlines[index] = first_probe_time(cx, rng);
                 }
             }
-            let nearer = any.filter(|(_, dist)| *dist < watched.distance);
+            let nearer = any.filter(|(_, dist)| *dist < monitored.distance);
             self.candidates[index] = nearer.map(|(id, distance)| Candidate {
                 id,
                 distance,
@@ -190,11 +191,11 @@ impl Rings {
 
     /// Returns a member as a target, with its ring if this node monitors it.
     pub(super) fn target(&self, id: NodeId) -> ProbeTarget {
-        let watched = (0..).zip(&self.watched).find(|(_, watched)| watched.id == Some(id));
-        watched.map_or(ProbeTarget::unwatched(id), |(ring, watched)| ProbeTarget {
+        let monitored = (0..).zip(&self.monitored).find(|(_, monitored)| monitored.id == Some(id));
+        monitored.map_or(ProbeTarget::unmonitored(id), |(ring, monitored)| ProbeTarget {
             id,
             ring: Some(ring),
-            rtt: watched.rtt,
+            rtt: monitored.rtt,
         })
     }
 
@@ -209,24 +210,24 @@ impl Rings {
         via_stream: bool,
     ) -> bool {
         let Some(ring) = target.ring.map(usize::from) else { return false };
-        let watched = &mut self.watched[ring];
-        if watched.id != Some(target.id) {
+        let monitored = &mut self.monitored[ring];
+        if monitored.id != Some(target.id) {
             return false;
         }
         if let Some(rtt) = rtt {
-            watched.rtt.sample(rtt);
+            monitored.rtt.sample(rtt);
         }
         if let Some(wait) = appointment {
             // The ack travelled for half of the RTT; the next ping will for the other half.
             let wait = wait.saturating_sub(rtt.unwrap_or_default());
             self.deadlines[ring] = cx.now + wait.max(cx.config.detector.probe_interval / 2);
         }
-        let acks = &mut watched.request_only_acks;
+        let acks = &mut monitored.stream_only_acks;
         *acks = if via_stream { acks.saturating_add(1) } else { 0 };
         *acks == 2
     }
 
-    /// Notes the ping of a monitor. Returns the time until its next slot.
+    /// Records the ping of a monitor. Returns the time until its next slot.
     pub(super) fn appointment(&mut self, now: Instant, interval: Duration, ring: u8) -> Duration {
         self.last_pinged[usize::from(ring)] = now;
         let round = (interval * u32::from(RINGS)).as_micros() as u64;
@@ -253,7 +254,7 @@ impl Rings {
     }
 }
 
-impl WatchedMember {
+impl MonitoredMember {
     fn new(id: NodeId, distance: u64) -> Self {
         Self { id: Some(id), distance, ..Self::NONE }
     }
@@ -267,10 +268,11 @@ fn first_probe_time<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
 }
 
 /// Notifies the other monitors of a suspect.
-pub(super) fn notify_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId) {
-    let (own, short) = (cx.table.local().short, cx.table.short(&suspect));
+pub(super) fn notify_monitors<A: Address>(cx: &mut Context<'_, A>, suspect: NodeId) {
+    let own = cx.table.local().short;
+    let short = cx.table.short(&suspect);
     for ring in 0..RINGS {
-        if let Some((to, dist)) = watcher(cx, ring, short).any
+        if let Some((to, dist)) = monitor(cx, ring, short).any
             && dist < distance(ring, own, short)
         {
             cx.ping_once(to, Some(suspect));
@@ -279,7 +281,7 @@ pub(super) fn notify_watchers<A: Address>(cx: &mut Context<'_, A>, suspect: Node
 }
 
 /// Returns the other members that come before one in a ring.
-fn watcher<A: Address>(cx: &Context<'_, A>, ring: u8, of: ShortId) -> Nearest {
+fn monitor<A: Address>(cx: &Context<'_, A>, ring: u8, of: ShortId) -> Nearest {
     // A member is farthest from itself.
     nearest(cx, |short| distance(ring, short, of).wrapping_sub(1))
 }
@@ -341,26 +343,26 @@ mod tests {
     }
 
     fn targets(rings: &Rings) -> Vec<Option<NodeId>> {
-        rings.watched.iter().map(|watched| watched.id).collect()
+        rings.monitored.iter().map(|monitored| monitored.id).collect()
     }
 
     #[test]
-    fn watched_members_do_not_depend_on_arrival() {
+    fn monitored_members_do_not_depend_on_arrival() {
         let mut world = World::new(Config::lan(), 50);
         let (mut rings, mut rng) = rings(&mut world);
         let mut expected = None;
         for order in [[1, 2, 3, 4, 5, 6], [6, 4, 2, 5, 3, 1]] {
-            let mut rings = Rings { watched: [WatchedMember::NONE; 8], ..rings_of(&rings) };
+            let mut rings = Rings { monitored: [MonitoredMember::NONE; 8], ..rings_of(&rings) };
             for index in order {
                 let cx = world.cx();
-                rings.consider_watching(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
+                rings.consider_monitoring(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
             }
             let seen = targets(&rings);
             assert_eq!(expected.get_or_insert(seen.clone()), &seen);
         }
         for index in 1..=50 {
             let cx = world.cx();
-            rings.consider_watching(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
+            rings.consider_monitoring(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
         }
         let before = targets(&rings);
         let lost = before[0].unwrap();
@@ -370,14 +372,14 @@ mod tests {
         assert_eq!(rings.target(lost).ring, None);
         world.learn(index, 1);
         let cx = world.cx();
-        rings.consider_watching(&cx, &mut rng, cx.table.get(&lost).unwrap());
+        rings.consider_monitoring(&cx, &mut rng, cx.table.get(&lost).unwrap());
         assert_eq!(targets(&rings), before);
     }
 
     fn rings_of(rings: &Rings) -> Rings {
         Rings {
             deadlines: rings.deadlines,
-            watched: rings.watched,
+            monitored: rings.monitored,
             candidates: rings.candidates,
             idle_until: rings.idle_until,
             origin: rings.origin,
@@ -401,11 +403,11 @@ mod tests {
     }
 
     #[test]
-    fn watchers_keep_their_appointments() {
+    fn monitors_keep_their_appointments() {
         let mut world = World::new(Config::lan(), 1);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();
-        rings.consider_watching(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
+        rings.consider_monitoring(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
         world.now = world.now + SECOND;
         for ring in 0..RINGS {
             let target = rings.take(&mut world.cx()).unwrap();
@@ -419,12 +421,12 @@ mod tests {
     }
 
     #[test]
-    fn missing_watchers_are_pinged() {
+    fn missing_monitors_are_pinged() {
         let mut world = World::new(Config::lan(), 30);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();
         for slot in cx.table.live() {
-            rings.consider_watching(&cx, &mut rng, slot);
+            rings.consider_monitoring(&cx, &mut rng, slot);
         }
         let own = world.table.local().short;
         let before = |ring| {
@@ -454,7 +456,7 @@ mod tests {
         let mut world = World::new(Config::lan(), 1);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();
-        rings.consider_watching(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
+        rings.consider_monitoring(&cx, &mut rng, cx.table.get(&id(1)).unwrap());
         let target = ProbeTarget { id: id(1), ring: Some(3), rtt: Rtt::UNKNOWN };
         let mut answer = |via_stream| rings.on_ack(&cx, target, None, None, via_stream);
         assert_eq!(

@@ -55,27 +55,27 @@ impl Schedule {
         }
     }
 
-    /// Handles a change of a member's status. `came_up` if it is live now and was not before.
+    /// Handles a change of a member's status. `became_live` if it is live now and was not before.
     pub(super) fn on_change<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         rng: &mut Rng,
         id: NodeId,
-        came_up: bool,
+        became_live: bool,
     ) {
         match self {
-            Self::Shuffled(shuffled) if came_up => shuffled.add(cx, id),
+            Self::Shuffled(shuffled) if became_live => shuffled.add(cx, id),
             Self::Shuffled(_) => {}
             Self::Rings(rings) => match cx.table.get(&id) {
                 Some(slot) if slot.status().is_healthy() => {
-                    rings.consider_watching(cx, rng, slot);
+                    rings.consider_monitoring(cx, rng, slot);
                 }
                 _ => rings.replace(cx, rng, id),
             },
         }
     }
 
-    /// Handles the first answer of a member: it may be nearer than a watched one.
+    /// Handles the first answer of a member: it may be nearer than a monitored one.
     pub(super) fn on_verified<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -85,7 +85,7 @@ impl Schedule {
         if let Self::Rings(rings) = self
             && slot.status().is_healthy()
         {
-            rings.consider_watching(cx, rng, slot);
+            rings.consider_monitoring(cx, rng, slot);
         }
     }
 
@@ -107,7 +107,7 @@ impl Schedule {
     /// Returns a member as a target, outside its turn.
     pub(super) fn target(&self, id: NodeId) -> ProbeTarget {
         match self {
-            Self::Shuffled(_) => ProbeTarget::unwatched(id),
+            Self::Shuffled(_) => ProbeTarget::unmonitored(id),
             Self::Rings(rings) => rings.target(id),
         }
     }
@@ -129,7 +129,7 @@ impl Schedule {
 }
 
 /// SWIM's round-robin over a shuffled list: each live member once per round, so that two rounds
-/// bound the time to the first probe of a crashed member. Newcomers enter the present round at a
+/// bound the time to the first probe of a crashed member. Newcomers enter the current round at a
 /// random position.
 #[derive(Clone, Debug)]
 pub(super) struct Shuffled {
@@ -165,7 +165,7 @@ impl Shuffled {
                 let slot = self.rest.swap_remove(rng.below(self.rest.len()));
                 let member = cx.table.records.get(slot).map(|slot| &slot.member);
                 if let Some(member) = member.filter(|member| member.record_status().is_live()) {
-                    return Some(ProbeTarget::unwatched(member.id));
+                    return Some(ProbeTarget::unmonitored(member.id));
                 }
             }
             self.rest.extend_from_slice(cx.table.live_slots());

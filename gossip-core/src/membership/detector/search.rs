@@ -94,11 +94,11 @@ impl Search {
     }
 
     pub(super) fn start<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        self.confirm(cx, 0);
+        self.continue_or_isolate(cx, 0);
     }
 
-    /// Begins another round after `rounds` unanswered ones, or reports the isolation.
-    fn confirm<A: Address>(&mut self, cx: &mut Context<'_, A>, rounds: u8) {
+    /// Starts another round after `rounds` unanswered ones, or reports the isolation.
+    fn continue_or_isolate<A: Address>(&mut self, cx: &mut Context<'_, A>, rounds: u8) {
         if rounds < CONFIRMING_ROUNDS {
             self.state = Connectivity::Searching { rounds: rounds + 1 };
             self.next_round = Some(cx.now + ack_timeout(cx, Rtt::UNKNOWN));
@@ -151,8 +151,9 @@ impl Search {
             cx.push(Effect::PresumeDead { id, connection: ConnectionOutcome::Refused });
         }
         let peers = cx.table.live().len();
-        let is_over = cx.config.detector.isolation_timeout.is_some_and(|it| *since + it <= cx.now);
-        if is_over && *pings >= PASSES * peers && cx.table.presumed_count() < peers {
+        let is_expired =
+            cx.config.detector.isolation_timeout.is_some_and(|it| *since + it <= cx.now);
+        if is_expired && *pings >= PASSES * peers && cx.table.presumed_count() < peers {
             for id in cx.table.live().map(|slot| slot.member.id) {
                 cx.push(Effect::PresumeDead { id, connection: ConnectionOutcome::Unanswered });
             }
@@ -194,7 +195,7 @@ impl Search {
 }
 
 impl FailureDetector {
-    /// Begins the next round, if it is due.
+    /// Starts the next round, if it is due.
     pub(super) fn on_search_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let search = &mut self.search;
         if search.next_round.is_none_or(|at| cx.now < at) {
@@ -202,7 +203,7 @@ impl FailureDetector {
         }
         search.next_round = Some(cx.now + cx.timing.retry_interval());
         match search.state {
-            Connectivity::Searching { rounds } => search.confirm(cx, rounds),
+            Connectivity::Searching { rounds } => search.continue_or_isolate(cx, rounds),
             Connectivity::Isolated { .. } => {
                 search.presume_deaths(cx);
                 search.ping_next(cx, PINGS_PER_ROUND);
@@ -215,13 +216,13 @@ impl FailureDetector {
                 if let Some(slot) = cx.table.live().filter(|slot| slot.is_presumed()).nth(index)
                     && self.may_probe(cx)
                 {
-                    self.probe(cx, ProbeTarget::unwatched(slot.member.id));
+                    self.probe(cx, ProbeTarget::unmonitored(slot.member.id));
                 }
             }
         }
     }
 
-    /// Notes a packet of a verified member, and pings the member back if this node is looking for it.
+    /// Records a packet of a verified member, and pings the member back if this node is looking for it.
     pub(crate) fn on_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         self.quorum.on_heard(cx.now, id);
         let is_missing = self.search.is_searching() || cx.table.is_presumed(&id);

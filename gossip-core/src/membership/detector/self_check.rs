@@ -64,7 +64,7 @@ impl SelfChecks {
         }
     }
 
-    /// Notes the failed probe of `target`, one of `peers` live members. Returns whether a self-check should start.
+    /// Records the failed probe of `target`, one of `peers` live members. Returns whether a self-check should start.
     fn on_silence(&mut self, target: NodeId, peers: usize) -> bool {
         if self.silent.contains(&target) || self.silent.len() == SILENT_THRESHOLD {
             return false;
@@ -156,7 +156,7 @@ impl FailureDetector {
         }
     }
 
-    /// Notes that a member answered a ping of this node: this node is not cut off.
+    /// Records that a member answered a ping of this node: this node is not cut off.
     pub(crate) fn on_reached<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.self_checks.silent.clear();
         if self.search.is_isolated() {

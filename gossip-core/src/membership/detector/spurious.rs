@@ -16,10 +16,10 @@ use crate::{Address, ConnectionOutcome, Instant, NodeId, Status};
 const MAX_TIMED_OUT: usize = 32;
 
 /// Number of probe intervals within which a member refutes a death that was premature, and not due to a partition.
-const RECENT_DEATH: u32 = 4;
+const RECENT_DEATH_INTERVALS: u32 = 4;
 
-/// Number of probe intervals for which a failed probe says something about the present network.
-const RECENT_TIMEOUT: u32 = 30;
+/// Number of probe intervals for which a failed probe says something about the current network.
+const RECENT_TIMEOUT_INTERVALS: u32 = 30;
 
 /// A failed probe of a live member that has answered no ping since.
 #[derive(Clone, Debug)]
@@ -31,12 +31,18 @@ pub(super) struct TimedOut {
 }
 
 impl FailureDetector {
-    /// Remembers a failed probe, and returns whether it is evidence. Under congestion, it takes two failures in a row to
+    /// Remembers a failed probe, and returns whether it is evidence. Under congestion, it takes two failures in a row
+    /// to
     /// start a suspicion, because every member would have to learn of the refutation.
-    pub(super) fn on_timed_out<A>(&mut self, cx: &Context<'_, A>, id: NodeId, nonce: u32) -> bool {
+    pub(super) fn record_timeout<A>(
+        &mut self,
+        cx: &Context<'_, A>,
+        id: NodeId,
+        nonce: u32,
+    ) -> bool {
         let is_second = self.forget_timeout(&id);
         self.timed_out.truncate(MAX_TIMED_OUT - 1);
-        let signals_until = cx.now + cx.config.detector.probe_interval * RECENT_TIMEOUT;
+        let signals_until = cx.now + cx.config.detector.probe_interval * RECENT_TIMEOUT_INTERVALS;
         self.timed_out.insert(0, TimedOut { id, nonce, signals_until });
         is_second || !cx.timing.is_congested() || self.suspicions.get(&id).is_some()
     }
@@ -57,10 +63,11 @@ impl FailureDetector {
         }
     }
 
-    /// Handles a successful probe. The longer timeouts of a backoff hide congestion, which still shows in slow acks, and in
+    /// Handles a successful probe. The longer timeouts of a backoff hide congestion, which still shows in slow acks,
+    /// and in
     /// probes that need relays. A single lost ping is common without congestion.
     pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
-        let is_slow = || probe.begun + 2 * cx.config.detector.probe_timeout < cx.now;
+        let is_slow = || probe.started_at + 2 * cx.config.detector.probe_timeout < cx.now;
         if cx.timing.is_congested() && (probe.relays > 0 || is_slow()) {
             self.signal(cx, &probe.target.id, Signal::Weak);
         }
@@ -75,7 +82,7 @@ impl FailureDetector {
         }
     }
 
-    /// Notes a datagram of a member, after its records were merged.
+    /// Records a datagram of a member, after its records were merged.
     #[inline]
     pub(crate) fn on_datagram<A: Address>(&mut self, cx: &mut Context<'_, A>, from: &NodeId) {
         if let Some(probe) =
@@ -100,8 +107,9 @@ impl FailureDetector {
         }
         let (signal, is_from_partition) = match (change.before, change.after) {
             (Some(Status::Dead), Status::Up) => {
-                let recently =
-                    cx.now.saturating_sub(cx.config.detector.probe_interval * RECENT_DEATH);
+                let recently = cx
+                    .now
+                    .saturating_sub(cx.config.detector.probe_interval * RECENT_DEATH_INTERVALS);
                 (
                     Signal::Strong,
                     self.verdicts.get(id).is_none_or(|verdict| verdict.declared < recently),

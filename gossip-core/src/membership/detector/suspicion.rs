@@ -29,7 +29,7 @@ use core::time::Duration;
 use super::FailureDetector;
 use super::probe::Probe;
 use super::quorum::{QUORUM_SIZE, is_reachable};
-use super::rings::notify_watchers;
+use super::rings::notify_monitors;
 use super::target::ProbeTarget;
 use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
@@ -60,7 +60,7 @@ pub(crate) struct Suspicion {
     pub(super) heard_at: Instant,
     /// The start of the timeout. It is earlier than `heard_at` if others announced late, and later
     /// if the suspect refuted recently.
-    counted_from: Instant,
+    timeout_start: Instant,
     pub(super) incarnation: Incarnation,
     pub(super) expires_at: Instant,
     /// The earliest end of the timeout while the suspect accepts connections.
@@ -95,7 +95,7 @@ impl Suspicion {
         Self {
             target,
             heard_at: now,
-            counted_from: now,
+            timeout_start: now,
             incarnation,
             expires_at: now,
             stall_until: now,
@@ -140,7 +140,7 @@ impl Suspicion {
                 evidence.connection = earlier.connection.or(evidence.connection);
             }
         } else {
-            self.stall_until = probe.begun + stall_timeout(cx);
+            self.stall_until = probe.started_at + stall_timeout(cx);
         }
         self.evidence.replace(evidence).is_none()
     }
@@ -154,7 +154,7 @@ impl Suspicion {
 
     pub(super) fn postpone(&mut self, pause: Duration) {
         self.heard_at = self.heard_at + pause;
-        self.counted_from = self.counted_from + pause;
+        self.timeout_start = self.timeout_start + pause;
         self.expires_at = self.expires_at + pause;
         self.stall_until = self.stall_until + pause;
         self.private_until = self.private_until.map(|until| until + pause);
@@ -162,7 +162,7 @@ impl Suspicion {
 }
 
 impl FailureDetector {
-    /// Begins a suspicion of an accused member, or shortens it if there are more accusers now.
+    /// Starts a suspicion of an accused member, or shortens it if there are more accusers now.
     pub(super) fn suspect<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -179,16 +179,16 @@ impl FailureDetector {
         let mut suspicion = known.unwrap_or_else(|| {
             let connectivity_epoch = self.search.connectivity_epoch();
             let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
-            suspicion.counted_from = cx.now.saturating_sub(announce_delay(cx));
+            suspicion.timeout_start = cx.now.saturating_sub(announce_delay(cx));
             suspicion
         });
         // Others know of it, so its timeout begins now at the latest.
-        suspicion.counted_from = suspicion.counted_from.min(cx.now);
+        suspicion.timeout_start = suspicion.timeout_start.min(cx.now);
         // A bystander gives the accusers the longest timeout.
         let may_declare = suspicion.evidence.is_some() || !cx.rules.needs_evidence;
         let accusers = if may_declare { accusation.accusers.as_slice().len() } else { 1 };
-        let earlier_deadline = suspicion.deadline();
-        suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, &id, accusers);
+        let old_deadline = suspicion.deadline();
+        suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, &id, accusers);
         if suspicion.private_until.take().is_some() {
             // This node has suspected the member for a while, and confirms.
             announce_suspicion(cx, id, incarnation);
@@ -199,14 +199,14 @@ impl FailureDetector {
         } else if is_new && !trusts_rumor(cx) && !cx.timing.is_congested() {
             // Pinging now saves verifying the verdict, which would delay it at each hop.
             suspicion.probe =
-                self.ping_again(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
+                self.ping_suspect(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
         } else if cx.rules.needs_evidence && suspicion.evidence.is_some() {
-            self.meet_deadline(cx, &mut suspicion, earlier_deadline);
+            self.align_final_probe(cx, &mut suspicion, old_deadline);
         }
         self.reschedule(cx, suspicion);
     }
 
-    /// Notes the outcome of an accuser's connection to its suspect.
+    /// Records the outcome of an accuser's connection to its suspect.
     pub(super) fn update_evidence<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -214,34 +214,34 @@ impl FailureDetector {
         outcome: ConnectionOutcome,
     ) {
         let Some(mut suspicion) = self.suspicions.remove(id) else { return };
-        let earlier_deadline = suspicion.deadline();
+        let old_deadline = suspicion.deadline();
         if let Some(evidence) = &mut suspicion.evidence {
             evidence.connection = Some(outcome);
         }
-        if cx.now < earlier_deadline && suspicion.deadline() < earlier_deadline {
-            self.meet_deadline(cx, &mut suspicion, earlier_deadline);
+        if cx.now < old_deadline && suspicion.deadline() < old_deadline {
+            self.align_final_probe(cx, &mut suspicion, old_deadline);
         }
         self.reschedule(cx, suspicion);
     }
 
     /// Makes an accuser's last probe end with a deadline that may have moved, or as soon after it as possible.
-    fn meet_deadline<A: Address>(
+    fn align_final_probe<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         suspicion: &mut Suspicion,
-        earlier_deadline: Instant,
+        old_deadline: Instant,
     ) {
-        let is_shortened = suspicion.deadline() < earlier_deadline;
+        let is_shortened = suspicion.deadline() < old_deadline;
         let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
         // A single ping does not hold up the last probe.
         if running.is_some_and(|probe| probe.is_full_probe || !is_shortened) {
             return;
         }
-        let left = suspicion.deadline().saturating_duration_since(cx.now);
+        let time_left = suspicion.deadline().saturating_duration_since(cx.now);
         let rtt = self.schedule.target(suspicion.target.id).rtt;
-        if left.is_zero() {
+        if time_left.is_zero() {
             suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
-        } else if left < ProbeTiming::of(cx, rtt).length * 2 {
+        } else if time_left < ProbeTiming::of(cx, rtt).duration * 2 {
             suspicion.probe = self.next_ping(cx, suspicion);
         }
     }
@@ -273,14 +273,14 @@ impl FailureDetector {
         let known = known.filter(|known| known.incarnation == incarnation);
         let mut suspicion = known.unwrap_or_else(|| {
             let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
-            suspicion.counted_from = cx.now + flap_delay(cx, &id);
-            suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, &id, 1);
-            let announced = suspicion.counted_from + announce_delay(cx);
+            suspicion.timeout_start = cx.now + flap_delay(cx, &id);
+            suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, &id, 1);
+            let announced = suspicion.timeout_start + announce_delay(cx);
             suspicion.private_until = (announced > cx.now).then_some(announced);
             suspicion
         });
         let is_first = suspicion.add_evidence(cx, probe);
-        let is_over = suspicion.deadline() <= cx.now;
+        let is_expired = suspicion.deadline() <= cx.now;
         let is_private = suspicion.private_until.is_some();
         let evaluation = self.evaluate_suspicion(cx, &suspicion, is_current);
         self.reschedule(cx, suspicion);
@@ -290,9 +290,9 @@ impl FailureDetector {
         if is_first && !is_private {
             // A bystander gives no verdict at its first failure; it confirms.
             announce_suspicion(cx, id, incarnation);
-        } else if is_over && evaluation == Evaluation::Dead {
+        } else if is_expired && evaluation == Evaluation::Dead {
             return declare_dead(cx, id, incarnation);
-        } else if is_over && evaluation == Evaluation::Unconfirmed {
+        } else if is_expired && evaluation == Evaluation::Unconfirmed {
             // The members that could confirm may not have learned of the suspicion.
             cx.push(Effect::Spread { id });
         }
@@ -306,11 +306,13 @@ impl FailureDetector {
         suspicion: &Suspicion,
         is_current: bool,
     ) -> Evaluation {
-        let (id, incarnation) = (suspicion.target.id, suspicion.incarnation);
+        let id = suspicion.target.id;
+        let incarnation = suspicion.incarnation;
         let members = cx.table.live().map(|slot| &slot.member);
         let healthy =
             members.filter(|member| member.record_status().is_healthy() && member.id != id);
-        let (healthy, peers) = (healthy.take(QUORUM_SIZE).count(), cx.table.live().len());
+        let healthy = healthy.take(QUORUM_SIZE).count();
+        let peers = cx.table.live().len();
         let alone_from =
             suspicion.expires_at + cx.config.detector.probe_interval * SINGLE_ACCUSER_INTERVALS;
         let is_alone = cx.table.proofs.is_some() && alone_from <= cx.now;
@@ -337,9 +339,9 @@ impl FailureDetector {
         let is_unreliable = self.is_unreliable(&suspicion);
         if !is_unreliable && suspicion.private_until.take_if(|until| *until <= cx.now).is_some() {
             // A late announcement leaves the suspect as much time to refute.
-            let counted_from = cx.now.saturating_sub(announce_delay(cx));
-            suspicion.counted_from = suspicion.counted_from.max(counted_from);
-            let expires_at = suspicion.counted_from + suspicion_timeout_for(cx, id, 1);
+            let timeout_start = cx.now.saturating_sub(announce_delay(cx));
+            suspicion.timeout_start = suspicion.timeout_start.max(timeout_start);
+            let expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, id, 1);
             suspicion.expires_at = suspicion.expires_at.max(expires_at);
             announce_suspicion(cx, *id, suspicion.incarnation);
         }
@@ -349,7 +351,7 @@ impl FailureDetector {
         self.reschedule(cx, suspicion);
     }
 
-    /// Begins an accuser's next ping, or its last probe when the timeout leaves time for nothing
+    /// Starts an accuser's next ping, or its last probe when the timeout leaves time for nothing
     /// else. Returns the nonce.
     fn next_ping<A: Address>(
         &mut self,
@@ -357,9 +359,9 @@ impl FailureDetector {
         suspicion: &Suspicion,
     ) -> Option<u32> {
         let target = ProbeTarget { ring: None, ..suspicion.target };
-        let left = suspicion.deadline().saturating_duration_since(cx.now);
-        let spare = left.saturating_sub(ProbeTiming::of(cx, target.rtt).length);
-        if left.is_zero() {
+        let time_left = suspicion.deadline().saturating_duration_since(cx.now);
+        let spare = time_left.saturating_sub(ProbeTiming::of(cx, target.rtt).duration);
+        if time_left.is_zero() {
             // The last probe could not decide. Another follows when the suspicion is rechecked.
             return None;
         }
@@ -369,9 +371,10 @@ impl FailureDetector {
         let private = suspicion.private_until.map(|until| until.saturating_duration_since(cx.now));
         // The private time is short, and each ping in it may save a rumour.
         let prompt = direct_timeout(cx, target.rtt).max(expected_ack_time(cx, target.rtt));
-        let private = private.filter(|left| !left.is_zero()).map(|left| left.min(prompt));
-        let length = private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare);
-        self.ping_again(cx, target, ProbeTiming::one_ping(length))
+        let private =
+            private.filter(|time_left| !time_left.is_zero()).map(|time_left| time_left.min(prompt));
+        let duration = private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare);
+        self.ping_suspect(cx, target, ProbeTiming::one_ping(duration))
     }
 
     /// Handles the expiry of a suspicion timeout.
@@ -406,7 +409,7 @@ impl FailureDetector {
         suspicion.is_contested = true;
         suspicion.verification = None;
         if suspicion.evidence.take().is_some() {
-            suspicion.expires_at = suspicion.counted_from + suspicion_timeout_for(cx, id, 1);
+            suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, id, 1);
         }
         self.reschedule(cx, suspicion);
     }
@@ -465,7 +468,7 @@ fn trusts_rumor<A: Address>(cx: &Context<'_, A>) -> bool {
         || (cx.table.live().len() >= LARGE_CLUSTER && !cx.timing.backoff.is_alert(cx.now))
 }
 
-/// Returns the number of healthy members other than `suspect` that have answered this node lately, at
+/// Returns the number of healthy members other than `suspect` that have answered this node recently, at
 /// most [`QUORUM_SIZE`]. After a mass crash these are the survivors.
 fn reachable<A: Address>(cx: &Context<'_, A>, suspect: NodeId) -> usize {
     let others = cx.table.live().filter(|slot| slot.member.id != suspect);
@@ -490,7 +493,7 @@ pub(super) fn announce_suspicion<A: Address>(
     // Where a hop is slow, the rumour takes longer to the other monitors than their probes do.
     let is_slow = expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2;
     if is_slow || cx.timing.is_congested() {
-        notify_watchers(cx, id);
+        notify_monitors(cx, id);
     }
 }
 

@@ -15,7 +15,7 @@ pub(super) struct ProbeTarget {
 
 impl ProbeTarget {
     /// Returns a target that this node does not watch.
-    pub(super) fn unwatched(id: NodeId) -> Self {
+    pub(super) fn unmonitored(id: NodeId) -> Self {
         Self { id, ring: None, rtt: Rtt::UNKNOWN }
     }
 }

@@ -201,7 +201,7 @@ fn swim_ignores_ack_of_suspect() {
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     confirm(&mut world, &mut detector, target);
     let before = detector.suspicions.next();
-    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unwatched(target)).unwrap();
+    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(target)).unwrap();
     assert_eq!(detector.on_ack(&mut world.cx(), nonce, false, None), Some(target));
     assert_eq!(detector.suspicions.next(), before);
 }
@@ -223,7 +223,7 @@ fn relay_forwards_ack_even_after_its_nack() {
 }
 
 #[test]
-fn relay_of_watchers_sends_nack_in_time() {
+fn relay_of_monitors_sends_nack_in_time() {
     let mut world = World::new(Config::lan(), 3);
     let mut detector = detector(&world);
     detector.on_ping_request(&mut world.cx(), id(1), id(2), 77);
@@ -241,11 +241,11 @@ fn relay_of_watchers_sends_nack_in_time() {
 fn relays_are_limited() {
     let mut world = World::new(lifeguard(), 3);
     let mut detector = detector(&world);
-    for nonce in 0..2 * MAX_RELAYS as u32 {
+    for nonce in 0..2 * MAX_FORWARDED as u32 {
         detector.on_ping_request(&mut world.cx(), id(1), id(2), nonce);
     }
-    assert_eq!(world.effects().len(), MAX_RELAYS);
-    assert_eq!(world.stats.detector.relays_dropped, MAX_RELAYS as u64);
+    assert_eq!(world.effects().len(), MAX_FORWARDED);
+    assert_eq!(world.stats.detector.relays_dropped, MAX_FORWARDED as u64);
     // Relays expire.
     world.wait(10_000);
     detector.on_timeout(&mut world);
@@ -256,7 +256,7 @@ fn relays_are_limited() {
 
 /// Returns a detector that monitors its peers in eight rings, the target of its first probe, and the
 /// nonce.
-fn watcher(world: &mut World) -> (FailureDetector, NodeId, u32) {
+fn monitor(world: &mut World) -> (FailureDetector, NodeId, u32) {
     world.paths.on_answer(Duration::from_millis(2));
     let mut detector = detector(world);
     let peers: Vec<_> = world.table.live().map(|slot| slot.member.id).collect();
@@ -309,9 +309,9 @@ fn announce_delay(world: &mut World) -> Duration {
 }
 
 #[test]
-fn watcher_probes_with_three_pings_and_nine_relays() {
+fn monitor_probes_with_three_pings_and_nine_relays() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     let begun = world.now;
     let sent = until_accused(&mut world, &mut detector, target, Level::Suspect);
     let failed = begun + world.config.detector.probe_timeout * 2;
@@ -332,11 +332,11 @@ fn watcher_probes_with_three_pings_and_nine_relays() {
 fn short_rtt_allows_more_pings_per_probe() {
     for (millis, pings) in [(2, 5), (60, 4), (200, 3)] {
         let mut world = World::new(Config::lan(), 200);
-        let (mut detector, target, _) = watcher(&mut world);
+        let (mut detector, target, _) = monitor(&mut world);
         let mut rtt = Rtt::UNKNOWN;
         (0..100).for_each(|_| rtt.sample(Duration::from_millis(millis)));
         let target = ProbeTarget { id: target, ring: Some(0), rtt };
-        let direct_timeout = ProbeTiming::of(&world.cx(), target.rtt).length / 2;
+        let direct_timeout = ProbeTiming::of(&world.cx(), target.rtt).duration / 2;
         let nonce = detector.probe(&mut world.cx(), target).unwrap();
         let begun = world.now;
         let mut sent = world.effects().len();
@@ -379,10 +379,10 @@ fn missing_nacks_of_late_relays_do_not_count() {
 }
 
 #[test]
-fn watchers_notify_suspect_without_buddy_system() {
+fn monitors_notify_suspect_without_buddy_system() {
     let mut world =
         World::new(Config::lan().with(|config| config.detector.buddy_system = false), 100);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     let notified: Vec<_> = (0..20).flat_map(|_| next(&mut world, &mut detector)).collect();
     assert!(
@@ -395,7 +395,7 @@ fn watchers_notify_suspect_without_buddy_system() {
 fn probe_without_relays_sends_one_request() {
     let mut world =
         World::new(Config::lan().with(|config| config.detector.indirect_probes = 0), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     let sent = until_accused(&mut world, &mut detector, target, Level::Suspect);
     let requests = sent.iter().filter(|effect| matches!(effect, Effect::Request { .. }));
     assert_eq!(requests.count(), 1);
@@ -421,9 +421,10 @@ fn confirm(world: &mut World, detector: &mut FailureDetector, suspect: NodeId) {
 #[test]
 fn accuser_pings_suspect_and_declares_after_last_probe() {
     let mut world = World::new(Config::lan(), 20);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let (suspected, public) = (world.now.saturating_sub(announce_delay(&mut world)), world.now);
+    let suspected = world.now.saturating_sub(announce_delay(&mut world));
+    let public = world.now;
     confirm(&mut world, &mut detector, target);
     let sent = until_accused(&mut world, &mut detector, target, Level::Dead);
     // One of three confirmations: half the way from the maximum down to the minimum, which is three
@@ -441,7 +442,7 @@ fn accuser_pings_suspect_and_declares_after_last_probe() {
 fn unconfirmed_accuser_keeps_announcing() {
     // Among so many no random probe meets the suspect.
     let mut world = World::new(Config::lan(), 100);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     let mut announced = Vec::new();
     while announced.len() < 5 {
@@ -469,14 +470,14 @@ fn unconfirmed_accuser_keeps_announcing() {
 }
 
 #[test]
-fn watcher_probes_accused_member_at_once() {
+fn monitor_probes_accused_member_at_once() {
     let mut world = World::new(Config::lan(), 20);
-    let (mut detector, target, nonce) = watcher(&mut world);
+    let (mut detector, target, nonce) = monitor(&mut world);
     detector.on_ack(&mut world.cx(), nonce, false, None);
-    let watched = |id: &NodeId| detector.schedule.target(*id).ring.is_some();
-    let stranger = (1..=20).find(|&index| !watched(&id(index))).unwrap();
+    let monitored = |id: &NodeId| detector.schedule.target(*id).ring.is_some();
+    let unmonitored = (1..=20).find(|&index| !monitored(&id(index))).unwrap();
     let accused = index_of(target);
-    accuse(&mut world, &mut detector, stranger, 77);
+    accuse(&mut world, &mut detector, unmonitored, 77);
     assert!(matches!(world.effects()[..], [Effect::Ping { attach: Some(_), ring: None, .. }]));
     assert!(detector.probes.values().all(|probe| !probe.is_full_probe), "a bystander only pings");
     accuse(&mut world, &mut detector, accused, 77);
@@ -488,7 +489,7 @@ fn watcher_probes_accused_member_at_once() {
 }
 
 /// Makes all pinged members answer, except `silent`.
-fn all_answer_but(
+fn all_ack_except(
     world: &mut World,
     detector: &mut FailureDetector,
     silent: NodeId,
@@ -516,15 +517,15 @@ fn refute(world: &mut World, detector: &mut FailureDetector, suspect: NodeId) {
 
 /// Pauses this node.
 fn pause(world: &mut World, detector: &mut FailureDetector, seconds: u64) {
-    let length = Duration::from_secs(seconds);
-    world.now = world.now + length;
-    detector.postpone(world, length);
+    let duration = Duration::from_secs(seconds);
+    world.now = world.now + duration;
+    detector.postpone(world, duration);
 }
 
 fn pings(target: NodeId) -> impl Fn(&Effect<u32>) -> bool {
     move |effect| matches!(effect, Effect::Ping { to, .. } if *to == target)
 }
 
-fn has_accuser_signature(target: NodeId) -> impl Fn(&Effect<u32>) -> bool {
+fn accuses(target: NodeId) -> impl Fn(&Effect<u32>) -> bool {
     move |effect| matches!(effect, Effect::Accuse { id, .. } if *id == target)
 }

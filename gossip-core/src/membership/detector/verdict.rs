@@ -80,12 +80,14 @@ mod tests {
              local probe failed: 5 pings, 1 relay, 0 nacks, stream tried; no response from its zone"
         );
         verdict.probe = Some(FailedProbe::misdirected(suspected));
-        (verdict.declared, verdict.accusers) = (None, Vec::new());
+        verdict.declared = None;
+        verdict.accusers = Vec::new();
         assert_eq!(
             verdict.to_string(),
             "suspect, not yet marked as dead; another member responds at its address"
         );
-        (verdict.declared, verdict.probe) = (Some(suspected), None);
+        verdict.declared = Some(suspected);
+        verdict.probe = None;
         assert_eq!(
             verdict.to_string(),
             "marked as dead with no prior suspicion seen; no local probe failed"

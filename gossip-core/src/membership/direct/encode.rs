@@ -18,13 +18,15 @@ impl DirectDraft {
     ) {
         match self {
             Self::Payload { target_tag, bytes, number } => {
-                let (from, target_tag, number) = (cx.table.local().member.id, *target_tag, *number);
+                let from = cx.table.local().member.id;
+                let target_tag = *target_tag;
+                let number = *number;
                 writer.put(PAYLOAD, &Payload { from, target_tag, bytes, number });
             }
             &Self::Ack { nonce } => {
                 let digest = cx.table.records.digest();
-                let (appointment, keys) =
-                    (Ack::NO_APPOINTMENT, replica.map_or(0, |view| view.digest()));
+                let appointment = Ack::NO_APPOINTMENT;
+                let keys = replica.map_or(0, |view| view.digest());
                 writer.put(ACK, &Ack { nonce, digest, acquainted: true, appointment, keys });
             }
         }

@@ -38,7 +38,8 @@ pub(crate) struct Payload<'a> {
 impl<'a> Payload<'a> {
     fn read(body: &'a [u8]) -> Option<Self> {
         let mut reader = Reader(body);
-        let (from, target_tag) = (NodeId(reader.array()?), reader.fixed32()?);
+        let from = NodeId(reader.array()?);
+        let target_tag = reader.fixed32()?;
         let len = usize::try_from(reader.varint()?).ok()?;
         let bytes = reader.slice(len)?;
         let number = reader.array().map_or(0, u16::from_le_bytes);

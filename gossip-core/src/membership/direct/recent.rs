@@ -15,7 +15,7 @@ const TTL: Duration = Duration::from_secs(1);
 pub(crate) struct DedupCache(VecDeque<(Instant, u32, u16)>);
 
 impl DedupCache {
-    /// Notes a payload. Returns whether it is new.
+    /// Records a payload. Returns whether it is new.
     pub(crate) fn insert(&mut self, now: Instant, generation_tag: u32, number: u16) -> bool {
         while self.0.front().is_some_and(|(at, ..)| *at + TTL <= now) {
             self.0.pop_front();

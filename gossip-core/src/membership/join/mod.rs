@@ -60,7 +60,7 @@ pub(crate) struct Seeds<A> {
     /// Whether the driver has seeds that it may not have resolved yet.
     pub(super) are_expected: bool,
     /// When this node stops waiting for its seeds. It is set once the node has a peer.
-    wait_ends: Option<Instant>,
+    wait_deadline: Option<Instant>,
     next: Instant,
 }
 
@@ -110,7 +110,7 @@ impl<A: Address> Seeds<A> {
             cursor: 0,
             prefers_seed: false,
             are_expected: false,
-            wait_ends: None,
+            wait_deadline: None,
             next,
         }
     }
@@ -122,7 +122,8 @@ impl<A: Address> Seeds<A> {
         if cx.table.live().len() > 0 {
             return;
         }
-        let (own, joining) = (cx.table.local().member.claim.address.clone(), self.unanswered());
+        let own = cx.table.local().member.claim.address.clone();
+        let joining = self.unanswered();
         let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
         for seed in self.configured.iter().filter(is_new) {
             cx.push(join_effect(seed, self.nonce));
@@ -140,19 +141,20 @@ impl<A: Address> Seeds<A> {
         self.joins.is_empty()
     }
 
-    /// Returns whether this node has seeds, but only peers that are not among them. Those seeds may be gone for good, so
+    /// Returns whether this node has seeds, but only peers that are not among them. Those seeds may be gone for good,
+    /// so
     /// the wait ends `join.timeout` after the first peer.
     pub(crate) fn is_waiting(&mut self, cx: &Context<'_, A>) -> bool {
-        if self.wait_ends.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
+        if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
             return false;
         }
         let has_seeds = self.are_expected || self.find(cx.table, &|_| true).is_some();
         let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
         let is_waiting = has_seeds && self.find(cx.table, &is_listed).is_none();
         if is_waiting {
-            self.wait_ends.get_or_insert(cx.now + cx.config.join.timeout);
+            self.wait_deadline.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
-            self.wait_ends = Some(cx.now);
+            self.wait_deadline = Some(cx.now);
         }
         is_waiting
     }
@@ -175,7 +177,7 @@ impl<A: Address> Seeds<A> {
         silent.map(|seed| seed.address.clone()).collect()
     }
 
-    /// Begins a join.
+    /// Starts a join.
     pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {
         let own = &cx.table.local().member;
         let rng = &mut self.rng;
@@ -223,13 +225,13 @@ impl<A: Address> Seeds<A> {
                 welcome.nonce != !self.nonce || welcome.status.is_joined()
             };
             if ends_wait {
-                self.wait_ends = Some(cx.now);
+                self.wait_deadline = Some(cx.now);
             }
         }
         self.try_joins(cx);
     }
 
-    /// Notes that a node of another cluster or version is at this address.
+    /// Records that a node of another cluster or version is at this address.
     pub(crate) fn on_foreign(&mut self, address: &A) {
         for seed in self.joins.iter_mut().flat_map(|join| &mut join.seeds) {
             if seed.address == *address && seed.error == JoinError::NoAnswer {
@@ -250,12 +252,12 @@ impl<A: Address> Seeds<A> {
         for join in self.joins.iter_mut().filter(|join| join.next <= now && now < join.end) {
             let silent = join.seeds.iter().filter(|seed| seed.admitted_by.is_none());
             let count = silent.clone().count();
-            let at_once = if join.asked == 0 { count } else { count.min(MAX_RETRIED) };
+            let batch_size = if join.asked == 0 { count } else { count.min(MAX_RETRIED) };
             let next = join.asked % count.max(1);
-            for seed in silent.cycle().skip(next).take(at_once) {
+            for seed in silent.cycle().skip(next).take(batch_size) {
                 cx.push(join_effect(&seed.address, seed.nonce));
             }
-            join.asked += at_once;
+            join.asked += batch_size;
             join.next =
                 cx.now + cx.timing.probe_timeout().min(4 * cx.config.detector.probe_timeout);
         }
@@ -332,7 +334,8 @@ impl<A: Address> Seeds<A> {
 
 /// Returns the time between two attempts, which is shorter for a node without a live peer.
 fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
-    let (alone, interval) = (cx.table.live().len() == 0, cx.config.join.reconnect_interval);
+    let alone = cx.table.live().len() == 0;
+    let interval = cx.config.join.reconnect_interval;
     if alone { interval.min(cx.config.detector.probe_interval) } else { interval }
 }
 

@@ -6,7 +6,7 @@ use crate::member::{Slot, Table};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId, Status};
 
-/// A shuffled round of the dead members, each once. Members that die meanwhile enter the present round at a random
+/// A shuffled round of the dead members, each once. Members that die meanwhile enter the current round at a random
 /// position.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReconnectQueue {

@@ -9,7 +9,7 @@ fn seeds(world: &World) -> Seeds<u32> {
     Seeds::new(world.now, &world.config, &[3; 32])
 }
 
-fn answer(nonce: u32, seed: u32, admitted: bool) -> Welcome {
+fn welcome_from(nonce: u32, seed: u32, admitted: bool) -> Welcome {
     Welcome {
         nonce,
         id: id(seed),
@@ -28,7 +28,7 @@ fn catch_up(seed: u32) -> Effect<u32> {
 }
 
 /// Takes what the node asks of the seeds: address and nonce.
-fn asked(world: &mut World) -> Vec<(u32, u32)> {
+fn sent_joins(world: &mut World) -> Vec<(u32, u32)> {
     let join = |effect| match effect {
         Effect::SendTo { address, draft: Draft::Join(JoinDraft::Join { nonce }) } => {
             (address, nonce)
@@ -56,22 +56,22 @@ fn join_contacts_silent_seeds_again() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     let join = seeds.join(&mut world.cx(), [7, 8].into());
-    let first = asked(&mut world);
+    let first = sent_joins(&mut world);
     assert_eq!(first.iter().map(|(to, _)| *to).collect::<Vec<_>>(), [7, 8]);
 
-    let welcome = answer(first[0].1, 7, true);
+    let welcome = welcome_from(first[0].1, 7, true);
     seeds.on_welcome(&mut world.cx(), welcome);
     assert_eq!(world.effects(), [catch_up(7)]);
 
     world.now = seeds.next_timeout(&world).unwrap();
     seeds.on_timeout(&mut world);
-    assert_eq!(asked(&mut world), first[1..], "only the silent one, by the same nonce");
+    assert_eq!(sent_joins(&mut world), first[1..], "only the silent one, by the same nonce");
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
     let outcomes = [(7, Ok(id(7))), (8, Err(JoinError::NoAnswer))];
     assert_eq!(world.reported(), [finished(join, &outcomes)]);
-    assert_eq!(asked(&mut world), [(8, seeds.nonce)]);
+    assert_eq!(sent_joins(&mut world), [(8, seeds.nonce)]);
     assert!(seeds.is_idle());
 }
 
@@ -81,10 +81,10 @@ fn many_silent_seeds_are_asked_again_in_turn() {
     let mut seeds = seeds(&world);
     seeds.join(&mut world.cx(), (1..=20).collect());
     let mut round = || {
-        let asked = asked(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>();
+        let sent_joins = sent_joins(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>();
         world.now = world.now + world.config.detector.probe_timeout;
         seeds.try_joins(&mut world.cx());
-        asked
+        sent_joins
     };
     let rounds = [(); 4].map(|()| round());
     assert_eq!(rounds[0], Vec::from_iter(1..=20));
@@ -107,21 +107,21 @@ fn refusal_counts_at_end_of_join() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     let join = seeds.join(&mut world.cx(), [7, 8].into());
-    let seeds_asked = asked(&mut world);
-    let [(_, first), (_, second)] = seeds_asked[..] else { panic!("{seeds_asked:?}") };
-    let forged = answer(first.wrapping_add(1), 9, true);
+    let first_joins = sent_joins(&mut world);
+    let [(_, first), (_, second)] = first_joins[..] else { panic!("{first_joins:?}") };
+    let forged = welcome_from(first.wrapping_add(1), 9, true);
     seeds.on_welcome(&mut world.cx(), forged);
     for (nonce, index) in [(first, 7), (second, 8)] {
-        let refusal = answer(nonce, index, false);
+        let refusal = welcome_from(nonce, index, false);
         seeds.on_welcome(&mut world.cx(), refusal);
     }
     assert_eq!(world.effects(), []);
 
     world.now = world.now + world.config.detector.probe_timeout;
     seeds.on_timeout(&mut world);
-    assert_eq!(asked(&mut world), seeds_asked, "both are asked again");
-    seeds.on_welcome(&mut world.cx(), answer(first, 7, true));
-    seeds.on_welcome(&mut world.cx(), answer(first, 7, false));
+    assert_eq!(sent_joins(&mut world), first_joins, "both are asked again");
+    seeds.on_welcome(&mut world.cx(), welcome_from(first, 7, true));
+    seeds.on_welcome(&mut world.cx(), welcome_from(first, 7, false));
     assert_eq!(world.effects(), [catch_up(7)], "late refusals are void");
 
     world.now = world.now + world.config.join.timeout;
@@ -135,11 +135,11 @@ fn node_of_another_cluster_is_no_silence() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     let join = seeds.join(&mut world.cx(), [7, 8, 9].into());
-    let nonces: Vec<_> = asked(&mut world).into_iter().map(|(_, nonce)| nonce).collect();
+    let nonces: Vec<_> = sent_joins(&mut world).into_iter().map(|(_, nonce)| nonce).collect();
     (7..=9).for_each(|address| seeds.on_foreign(&address));
     // A sender that forges an address cannot spoil the answer of the seed there.
-    seeds.on_welcome(&mut world.cx(), answer(nonces[1], 8, true));
-    seeds.on_welcome(&mut world.cx(), answer(nonces[2], 9, false));
+    seeds.on_welcome(&mut world.cx(), welcome_from(nonces[1], 8, true));
+    seeds.on_welcome(&mut world.cx(), welcome_from(nonces[2], 9, false));
     seeds.on_foreign(&9);
     assert_eq!(world.effects(), [catch_up(8)]);
 
@@ -148,7 +148,7 @@ fn node_of_another_cluster_is_no_silence() {
     let foreign = (7, Err(JoinError::OtherCluster));
     let outcomes = [foreign, (8, Ok(id(8))), (9, Err(JoinError::Refused))];
     assert_eq!(world.reported(), [finished(join, &outcomes)]);
-    assert_eq!(asked(&mut world), [(7, seeds.nonce)]);
+    assert_eq!(sent_joins(&mut world), [(7, seeds.nonce)]);
 }
 
 #[test]
@@ -157,7 +157,8 @@ fn reconnect_alternates_between_dead_and_absent_seeds() {
     let mut seeds = seeds(&world);
     seeds.set(&mut world.cx(), [2, 50].into());
     world.accuse(1, crate::member::Level::Dead, 9);
-    let (mut dead, mut absent) = (0, 0);
+    let mut dead = 0;
+    let mut absent = 0;
     for _ in 0..40 {
         world.now = seeds.next_timeout(&world).unwrap();
         seeds.on_timeout(&mut world);
@@ -166,7 +167,7 @@ fn reconnect_alternates_between_dead_and_absent_seeds() {
             dead += 1;
             world.effects.clear();
         }
-        for (to, nonce) in asked(&mut world) {
+        for (to, nonce) in sent_joins(&mut world) {
             assert_eq!((to, nonce), (50, seeds.nonce), "a live member is at 2");
             absent += 1;
         }
@@ -181,8 +182,8 @@ fn silent_seeds_of_joins_are_contacted_later() {
     let mut seeds = seeds(&world);
     for first in [100, 110] {
         seeds.join(&mut world.cx(), (first..first + 40).collect());
-        let nonce = asked(&mut world)[0].1;
-        let welcome = answer(nonce, first, true);
+        let nonce = sent_joins(&mut world)[0].1;
+        let welcome = welcome_from(nonce, first, true);
         seeds.on_welcome(&mut world.cx(), welcome);
         world.now = world.now + world.config.join.timeout;
         seeds.on_timeout(&mut world);
@@ -195,7 +196,7 @@ fn silent_seeds_of_joins_are_contacted_later() {
     for _ in 0..50 {
         world.now = seeds.next_timeout(&world).unwrap();
         seeds.on_timeout(&mut world);
-        contacted.extend(asked(&mut world).iter().map(|(to, _)| *to));
+        contacted.extend(sent_joins(&mut world).iter().map(|(to, _)| *to));
     }
     contacted.sort_unstable();
     // Seed 110 was silent in the first join, and answered in the second.
@@ -210,7 +211,7 @@ fn lone_node_contacts_new_seeds_at_once() {
     world.effects();
     let mut set = |addresses: &[u32]| {
         seeds.set(&mut world.cx(), addresses.into());
-        asked(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>()
+        sent_joins(&mut world).into_iter().map(|(to, _)| to).collect::<Vec<_>>()
     };
     assert_eq!(set(&[0, 7, 8, 9]), [7, 8], "neither its own address nor the seed of a join");
     assert_eq!(set(&[6, 7, 8]), [6]);
@@ -221,7 +222,7 @@ fn lone_node_contacts_new_seeds_at_once() {
 fn node_with_peers_contacts_new_seeds_in_turn() {
     let mut world = World::new(Config::lan(), 1);
     seeds(&world).set(&mut world.cx(), [7, 8].into());
-    assert_eq!(asked(&mut world), []);
+    assert_eq!(sent_joins(&mut world), []);
 }
 
 #[test]
@@ -307,8 +308,8 @@ fn own_welcome_ends_the_wait_only_without_other_seeds() {
         let mut seeds = seeds(&world);
         seeds.are_expected = true;
         seeds.join(&mut world.cx(), [7, 8].into());
-        for &(_, nonce) in &asked(&mut world)[..aliases] {
-            seeds.on_welcome(&mut world.cx(), answer(nonce, 0, true));
+        for &(_, nonce) in &sent_joins(&mut world)[..aliases] {
+            seeds.on_welcome(&mut world.cx(), welcome_from(nonce, 0, true));
         }
         assert_eq!(seeds.is_waiting(&world.cx()), is_waiting);
     }

@@ -21,7 +21,7 @@ const PADDED_LEN: usize = 16 * (HEADER + 12 + 8 * LIST_THRESHOLD) / AMPLIFICATIO
 const PAGE_ITEMS: usize = 4_096;
 
 impl RepairDraft {
-    /// Writes as much as fits. Returns whether the draft holds a rest for another datagram or
+    /// Writes as much as fits. Returns whether the draft has more to write for another datagram or
     /// frame. An [`Answer`](Content::Answer) holds records, so the replication writes it.
     pub(crate) fn write(
         &mut self,

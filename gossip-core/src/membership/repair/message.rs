@@ -88,7 +88,8 @@ pub(crate) struct Digests {
 impl Digests {
     fn read(body: &[u8]) -> Option<Self> {
         let mut reader = Reader(body);
-        let (first, digits) = (ShortId(reader.fixed32()?), reader.byte()?);
+        let first = ShortId(reader.fixed32()?);
+        let digits = reader.byte()?;
         Some(Self { first, digits, digests: *reader.0.as_chunks().0.first_chunk()? })
     }
 }

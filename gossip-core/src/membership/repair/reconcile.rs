@@ -36,7 +36,7 @@ const MAX_REPEATED_AGREEMENTS: u8 = 8;
 
 /// Number of the sixteen parts of the table from which on a node that catches up exchanges
 /// everything at once.
-const MIN_SYNC_PARTS: u32 = 12;
+const MIN_DIFFERING_ROOTS: u32 = 12;
 
 /// Number of repairs without effect after which a node repairs by request: the path may lose long
 /// datagrams, or the other node may see this one at another address.
@@ -73,7 +73,7 @@ pub(crate) enum Method {
 pub(crate) struct Reconciler {
     set: Set,
     /// Set if this node begins to catch up when it first sees a difference.
-    is_new: bool,
+    catches_up_on_difference: bool,
     rng: Rng,
     /// The next comparison while this node catches up.
     next_catch_up: Option<Instant>,
@@ -84,7 +84,7 @@ pub(crate) struct Reconciler {
     /// The last members that agreed, in a row.
     agreed: SmallVec<[NodeId; AGREEMENTS_NEEDED]>,
     /// Number of further comparisons with them since the last new one.
-    repeated: u8,
+    repeated_agreements: u8,
     /// The first digits below which the last comparison differed.
     differed: u16,
     /// Number of repairs at the current fingerprint since members last agreed.
@@ -105,13 +105,13 @@ impl Reconciler {
         };
         Self {
             set,
-            is_new: false,
+            catches_up_on_difference: false,
             rng: Rng::new(entropy, stream),
             next_catch_up: None,
             next_recheck: None,
             next_repair: Instant::ORIGIN,
             agreed: SmallVec::new(),
-            repeated: 0,
+            repeated_agreements: 0,
             differed: 0,
             repairs: 0,
             repair_fingerprint: 0,
@@ -126,7 +126,7 @@ impl Reconciler {
         self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEMENTS_NEEDED)
     }
 
-    /// Begins to catch up. The first comparison is at a random time within a repair interval, so that
+    /// Starts to catch up. The first comparison is at a random time within a repair interval, so that
     /// nodes that begin together do not stay in step.
     pub(crate) fn catch_up<A: Address>(&mut self, cx: &Context<'_, A>) {
         self.agreed.clear();
@@ -137,15 +137,16 @@ impl Reconciler {
         }
     }
 
-    /// Begins to catch up when this node first sees a difference: a cluster without keys has none.
+    /// Starts to catch up when this node first sees a difference: a cluster without keys has none.
     pub(crate) fn catch_up_if_different(&mut self) {
         self.agreed.clear();
-        self.is_new = true;
+        self.catches_up_on_difference = true;
     }
 
     /// Stops catching up, because this node has the keys of the cluster.
     pub(crate) fn end_catch_up(&mut self) {
-        (self.next_catch_up, self.is_new) = (None, false);
+        self.next_catch_up = None;
+        self.catches_up_on_difference = false;
     }
 
     /// Delays the next comparison, if one is scheduled.
@@ -181,7 +182,7 @@ impl Reconciler {
             self.next_recheck = None;
         } else {
             self.agreed.clear();
-            if core::mem::take(&mut self.is_new) {
+            if core::mem::take(&mut self.catches_up_on_difference) {
                 self.catch_up(cx);
             }
             if self.differed == 0 {
@@ -197,11 +198,13 @@ impl Reconciler {
     fn on_agreement<A: Address>(&mut self, cx: &mut Context<'_, A>, with: NodeId) {
         if !self.agreed.contains(&with) {
             self.agreed.push(with);
-            self.repeated = 0;
+            self.repeated_agreements = 0;
             return;
         }
-        self.repeated = (self.repeated + 1) % MAX_REPEATED_AGREEMENTS;
-        if self.repeated == 0 && self.agreed.len() < cx.table.peer_count(Group::of(self.set)) {
+        self.repeated_agreements = (self.repeated_agreements + 1) % MAX_REPEATED_AGREEMENTS;
+        if self.repeated_agreements == 0
+            && self.agreed.len() < cx.table.peer_count(Group::of(self.set))
+        {
             let is_missing = |slot: &Slot<A>| !self.agreed.contains(&slot.member.id);
             if let Some(&other) =
                 cx.table.sample_of(Group::of(self.set), &mut self.rng, 1, &is_missing).first()
@@ -226,7 +229,7 @@ impl Reconciler {
         }
     }
 
-    /// Notes differing roots as [`on_roots`](Self::on_roots) does, but only returns the repair that is due.
+    /// Records differing roots as [`on_roots`](Self::on_roots) does, but only returns the repair that is due.
     pub(crate) fn plan_repair<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -242,12 +245,12 @@ impl Reconciler {
             (0, _) => (u16::MAX, u16::MAX),
             known => known,
         };
-        let again = if catching_up { differing } else { differing & before & !hot };
+        let persistent = if catching_up { differing } else { differing & before & !hot };
         self.differed = differing;
         if differing & !hot != 0 && !lacks_room {
             self.next_recheck.get_or_insert(cx.now + cx.timing.repair_interval());
         }
-        if again == 0 || cx.now < self.next_repair || self.is_paused(cx) {
+        if persistent == 0 || cx.now < self.next_repair || self.is_paused(cx) {
             return None;
         }
         if self.repair_fingerprint != view.fingerprint() {
@@ -256,12 +259,12 @@ impl Reconciler {
         }
         let method = if self.repairs >= MAX_DATAGRAM_REPAIRS {
             Method::Exchange { prefer_request: true }
-        } else if catching_up && again.count_ones() >= MIN_SYNC_PARTS {
+        } else if catching_up && persistent.count_ones() >= MIN_DIFFERING_ROOTS {
             Method::Exchange { prefer_request: false }
         } else {
             Method::Descent
         };
-        Some(Repair { digits: again, method })
+        Some(Repair { digits: persistent, method })
     }
 
     pub(crate) fn begin_repair<A: Address>(
@@ -314,7 +317,8 @@ impl Reconciler {
             self.next_catch_up = None;
         }
         if view.is_overflowing() || peers == 0 {
-            (self.next_catch_up, self.next_recheck) = (None, None);
+            self.next_catch_up = None;
+            self.next_recheck = None;
         }
         // One comparison serves both purposes.
         let mut next = cx.now + cx.timing.repair_interval();

@@ -13,7 +13,7 @@ use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::kind::{DIGESTS, SYNC};
 use crate::wire::{Items, MIN_BUDGET, Writer, frames, open};
 
-const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
+const CLUSTER: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
 /// Writes a draft in one datagram of `budget` bytes. Returns kinds and bodies, and whether there is
 /// a rest.
@@ -23,10 +23,10 @@ fn written(
     budget: usize,
 ) -> (Vec<(u8, Vec<u8>)>, bool) {
     let mut buf = [0; 60_000];
-    let mut writer = Writer::datagram(&mut buf, budget, STAMP, ShortId(0));
+    let mut writer = Writer::datagram(&mut buf, budget, CLUSTER, ShortId(0));
     let more = draft.write(&world.table, &mut writer, &mut Vec::new());
     let (len, _) = writer.finish();
-    let frames = frames(open(&buf[..len], STAMP).unwrap().1);
+    let frames = frames(open(&buf[..len], CLUSTER).unwrap().1);
     (frames.map(|frame| frame.map(|(kind, body)| (kind, body.into())).unwrap()).collect(), more)
 }
 

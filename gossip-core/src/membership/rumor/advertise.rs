@@ -125,7 +125,7 @@ impl Rumors {
     ) {
         let old =
             self.hot.iter().filter(|rumor| rumor.stage == Stage::Old && !rumor.came_from(zone));
-        // If a slot was reused, its present record is advertised just as truly.
+        // If a slot was reused, its current record is advertised just as truly.
         scratch.clear();
         for advert in old.filter_map(|rumor| view.advert(rumor.slot)) {
             scratch.extend_from_slice(&advert.to_bytes());

@@ -20,7 +20,7 @@ pub(crate) fn max_records<A>(cx: &Context<'_, A>, set: Set) -> usize {
 }
 
 impl Rumors {
-    /// Writes as much of a draft as fits. Returns whether the draft holds a rest for another
+    /// Writes as much of a draft as fits. Returns whether the draft has more to write for another
     /// datagram or frame.
     pub(crate) fn write<A: Address>(
         &mut self,

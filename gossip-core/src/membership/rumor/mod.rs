@@ -63,7 +63,7 @@ struct Rumor {
     short: ShortId,
     /// The slot of the record in its set.
     slot: u32,
-    /// The age at which the rumour arrived. Once it is old, its present age.
+    /// The age at which the rumour arrived. Once it is old, its current age.
     age: u8,
     /// The member that sent it, and so knows it.
     from: Option<NodeId>,
@@ -254,7 +254,7 @@ impl Rumors {
         }
     }
 
-    /// Returns when there is something to do, once the driver can send.
+    /// Returns the next deadline, once the driver can send.
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let retry = self.requests.front().map(|request| request.retry_at);
         time::earliest([self.next_push, self.next_round, retry])

@@ -25,19 +25,24 @@ impl Rumors {
     ) -> SmallVec<[NodeId; 8]> {
         let topology = Topology::new(cx.table, self.set);
         let mut drawn = SmallVec::<[NodeId; 8]>::new();
-        let fits = |id: &NodeId, drawn: &[NodeId]| Some(*id) != source && !drawn.contains(id);
+        let is_eligible =
+            |id: &NodeId, drawn: &[NodeId]| Some(*id) != source && !drawn.contains(id);
         if tier == Tier::Local && cx.paths.unverified_are_silent() {
             self.resample_verified(cx);
             self.verified.retain(|id| topology.remote_zone(Some(*id)).is_none());
             for _ in 1..count {
                 let known = self.verified.get(self.rng.below(self.verified.len())).copied();
-                drawn.extend(known.filter(|id| fits(id, &drawn)));
+                drawn.extend(known.filter(|id| is_eligible(id, &drawn)));
             }
         }
         if tier == Tier::Local && !topology.has_zones() {
-            let fits = |slot: &Slot<A>| fits(&slot.member.id, &drawn);
-            let rest =
-                cx.table.sample_of(Group::of(self.set), &mut self.rng, count - drawn.len(), &fits);
+            let is_eligible = |slot: &Slot<A>| is_eligible(&slot.member.id, &drawn);
+            let rest = cx.table.sample_of(
+                Group::of(self.set),
+                &mut self.rng,
+                count - drawn.len(),
+                &is_eligible,
+            );
             drawn.extend(rest);
             return drawn;
         }
@@ -51,7 +56,7 @@ impl Rumors {
                 Some(peers) => self.take_random(peers),
                 None => topology.get(tier, self.rng.below(size)).map(|member| member.id),
             };
-            drawn.extend(peer.filter(|id| fits(id, &drawn)));
+            drawn.extend(peer.filter(|id| is_eligible(id, &drawn)));
         }
         drawn
     }

@@ -18,7 +18,7 @@ use crate::wire::kind::RECORD;
 use crate::wire::{Writer, frames, open};
 use crate::{Config, keys};
 
-const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
+const CLUSTER: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
 fn rumors() -> Rumors {
     Rumors::new(&[4; 32], Set::Members)
@@ -62,7 +62,7 @@ fn pushed_from(
     first: u8,
 ) -> (Vec<(NodeId, u8)>, Option<u8>) {
     let mut buf = [0; 1_200];
-    let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
+    let mut writer = Writer::datagram(&mut buf, 1_200, CLUSTER, ShortId(0));
     let next = world.with_members(|cx, view| {
         rumors.write_pushes(cx, view, id(to), Some(hops), first, &mut writer)
     });
@@ -72,7 +72,7 @@ fn pushed_from(
         let record = Record::<u32, _>::read(body).unwrap();
         (record.id, record.round)
     };
-    let frames = frames(open(&buf[..len], STAMP).unwrap().1);
+    let frames = frames(open(&buf[..len], CLUSTER).unwrap().1);
     (frames.map(|frame| record(frame.unwrap())).collect(), next)
 }
 
@@ -86,14 +86,14 @@ fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, hops: u8) -> Vec<(Nod
 /// Returns the number of advertised records.
 fn adverts(world: &mut World, rumors: &Rumors) -> usize {
     let mut buf = [0; 1_200];
-    let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, ShortId(0));
+    let mut writer = Writer::datagram(&mut buf, 1_200, CLUSTER, ShortId(0));
     rumors.write_adverts(None, &world.table, &mut writer, &mut Vec::new());
     let (len, _) = writer.finish();
     let count = |(kind, body): (u8, &[u8])| match message::RumorMessage::read(kind, body) {
         Ok(message::RumorMessage::Adverts(Set::Members, items)) => items.iter().count(),
         other => panic!("{other:?}"),
     };
-    frames(open(&buf[..len], STAMP).unwrap().1).map(|frame| count(frame.unwrap())).sum()
+    frames(open(&buf[..len], CLUSTER).unwrap().1).map(|frame| count(frame.unwrap())).sum()
 }
 
 #[test]
@@ -167,7 +167,8 @@ fn pushes_continue_in_next_datagram() {
         spread(&mut world, &mut rumors, index, 0, None);
     }
     next(&mut world, &mut rumors);
-    let (mut seen, mut first) = (Vec::new(), Some(0));
+    let mut seen = Vec::new();
+    let mut first = Some(0);
     let mut datagrams = 0;
     while let Some(index) = first {
         let (records, next) = pushed_from(&mut world, &rumors, 150, 0, index);
@@ -321,7 +322,8 @@ fn newer(index: u32) -> Advert {
 fn retries_go_to_other_advertisers() {
     let mut world = World::new(Config::lan(), 9);
     let mut rumors = rumors();
-    let (first, second) = (newer(2), newer(3));
+    let first = newer(2);
+    let second = newer(3);
     let mut receive = |world: &mut World, from: u32, adverts: &[Advert]| {
         world
             .with_members(|cx, view| {

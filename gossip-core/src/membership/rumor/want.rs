@@ -54,7 +54,7 @@ impl Rumors {
                     fewest_fallbacks.into_iter().chain([index]).min_by_key(fallbacks);
             } else if self.requests.len() < self.max_requests() {
                 wanted.push(advert.short);
-                self.note_request(cx, advert, SmallVec::new());
+                self.track_request(cx, advert, SmallVec::new());
             } else {
                 cx.stats.rumors.wants_dropped += 1;
             }
@@ -69,7 +69,7 @@ impl Rumors {
     }
 
     /// Remembers a request. For a key it waits at least an RTT, because an early retry would fetch a second copy.
-    fn note_request<A: Address>(
+    fn track_request<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         advert: Advert,
@@ -96,7 +96,7 @@ impl Rumors {
             // Without fallbacks, this node requests the record from the next member that advertises it.
             if let Some(from) = fallbacks.pop() {
                 cx.send(from, RumorDraft::want(self.set, advert.short));
-                self.note_request(cx, advert, fallbacks);
+                self.track_request(cx, advert, fallbacks);
             }
         }
     }

@@ -63,7 +63,7 @@ impl Backoff {
         1 << self.level
     }
 
-    /// Returns whether any timeout has lately proved wrong, or a partition has healed.
+    /// Returns whether any timeout has recently proved wrong, or a partition has healed.
     pub(crate) fn is_alert(&self, now: Instant) -> bool {
         self.level > 0 || now < self.alert_until
     }

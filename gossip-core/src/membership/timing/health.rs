@@ -44,7 +44,7 @@ impl LocalHealth {
         }
     }
 
-    /// Notes a pause, or a probe whose relays did not report.
+    /// Records a pause, or a probe whose relays did not report.
     pub(crate) fn on_degraded(&mut self, now: Instant) {
         self.degraded_until = now + DEGRADED_FOR;
     }

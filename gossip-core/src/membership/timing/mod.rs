@@ -34,7 +34,8 @@ use crate::Config;
 /// Number of concurrent probes, before it is divided by the backoff factor.
 const PROBE_WINDOW: usize = 8;
 
-/// The rate limit of anti-entropy under congestion. At the highest level, its version lists cost as much as idle probes do.
+/// The rate limit of anti-entropy under congestion. At the highest level, its version lists cost as much as idle probes
+/// do.
 const RECORDS_PER_REPAIR_INTERVAL: u32 = 40;
 
 /// The versions in one datagram. A larger set is compared by digests.

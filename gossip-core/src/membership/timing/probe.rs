@@ -15,13 +15,13 @@ pub(crate) struct ProbeTiming {
     /// Time from each further ping to the next step.
     pub(crate) gap: Duration,
     /// Time from the first ping until the probe has failed.
-    pub(crate) length: Duration,
+    pub(crate) duration: Duration,
 }
 
 impl ProbeTiming {
     /// Returns the timing of a single ping.
-    pub(crate) const fn one_ping(length: Duration) -> Self {
-        Self { pings: 1, first_gap: length, gap: length, length }
+    pub(crate) const fn one_ping(duration: Duration) -> Self {
+        Self { pings: 1, first_gap: duration, gap: duration, duration }
     }
 
     /// Returns the timing of the pings that verify another node's verdict. A backoff does not stretch it: the pings
@@ -29,14 +29,14 @@ impl ProbeTiming {
     pub(crate) fn verification<A>(cx: &Context<'_, A>) -> Self {
         let gap = cx.config.detector.probe_timeout;
         let pings = if cx.timing.is_congested() { 1 } else { 2 };
-        Self { pings, first_gap: gap, gap, length: 2 * gap }
+        Self { pings, first_gap: gap, gap, duration: 2 * gap }
     }
 
     /// Returns the timing of a full probe. Its steps come at even times, whether an answer can have come or not.
     pub(crate) fn of<A>(cx: &Context<'_, A>, rtt: Rtt) -> Self {
         let scale = cx.timing.health_factor();
         let timeout = direct_timeout(cx, rtt) * scale;
-        let length = if cx.rules.adapts_to_rtt {
+        let duration = if cx.rules.adapts_to_rtt {
             timeout * 2
         } else {
             cx.config.detector.probe_interval * scale
@@ -49,7 +49,7 @@ impl ProbeTiming {
             }
         }
         let gap = timeout / u32::from(pings);
-        Self { pings, first_gap: gap, gap, length }
+        Self { pings, first_gap: gap, gap, duration }
     }
 
     /// Leaves a far member the time to answer the first ping, and relays the time for their two round trips. Otherwise
@@ -59,11 +59,12 @@ impl ProbeTiming {
         if wait <= self.gap {
             return self;
         }
-        let (timeout, retries) = (self.length / 2, u32::from(self.pings - 1));
+        let timeout = self.duration / 2;
+        let retries = u32::from(self.pings - 1);
         let direct = timeout.max(wait + timeout / 5);
         let relayed = (2 * wait).clamp(timeout, timeout * 3 / 2);
         let gap = (direct - wait) / retries.max(1);
-        Self { first_gap: wait, gap, length: direct + relayed, ..self }
+        Self { first_gap: wait, gap, duration: direct + relayed, ..self }
     }
 }
 

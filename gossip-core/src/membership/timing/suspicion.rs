@@ -11,21 +11,23 @@ use crate::{Address, Instant, NodeId, Status};
 /// Returns how long an accuser keeps a suspicion private while it pings on. A suspect that is only
 /// slow answers by then, and the other monitors still have time to confirm.
 pub(crate) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
-    if !cx.rules.announces_late {
+    if !cx.rules.delays_announcement {
         return Duration::ZERO;
     }
     let minimum = suspicion_timeout(cx, Accusers::MAX);
     // The rumour, the other monitors' probes, and this node's last one must fit.
-    minimum.saturating_sub(cx.timing.rumor_interval() + probe_time(cx) * 2).min(minimum / 3)
+    minimum
+        .saturating_sub(cx.timing.rumor_interval() + typical_probe_duration(cx) * 2)
+        .min(minimum / 3)
 }
 
 /// Returns the additional delay of a suspicion if the suspect refuted recently. Such a member may
 /// lose packets or be slow at times, and a few pings cost less than a suspicion and a refutation,
 /// which go to all members.
 pub(crate) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Duration {
-    let slot = cx.table.get(id).filter(|_| cx.rules.announces_late);
+    let slot = cx.table.get(id).filter(|_| cx.rules.delays_announcement);
     let refutations = slot.map_or(0, |slot| slot.refutations(cx.now));
-    // Zero, about the length of a probe, three times that.
+    // Zero, about the duration of a probe, three times that.
     let step = announce_delay(cx).max(cx.timing.probe_timeout() * 2) / cx.timing.backoff.factor();
     step * ((1 << refutations) - 1)
 }
@@ -60,7 +62,7 @@ pub(crate) fn is_overdue<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> boo
 
 /// Returns when a node looks at a suspicion again whose timeout ends at `deadline`.
 pub(crate) fn next_check<A>(cx: &Context<'_, A>, deadline: Instant, is_accuser: bool) -> Instant {
-    let recheck = cx.now + cx.rules.recheck_after * cx.timing.backoff.factor().min(2);
+    let recheck = cx.now + cx.rules.recheck_interval * cx.timing.backoff.factor().min(2);
     if deadline <= cx.now {
         recheck
     } else if cx.timing.is_congested() && !is_accuser {
@@ -72,7 +74,7 @@ pub(crate) fn next_check<A>(cx: &Context<'_, A>, deadline: Instant, is_accuser: 
 }
 
 fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
-    lifeguard_timeout(cx, timeout_floor(cx, probe_time(cx)), accusers)
+    lifeguard_timeout(cx, timeout_floor(cx, typical_probe_duration(cx)), accusers)
 }
 
 /// Returns the shortest suspicion timeout that any member may have, whatever its RTTs.
@@ -88,7 +90,7 @@ fn timeout_floor<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
 }
 
 /// Returns how long a probe of a suspect takes, by the RTTs to all members.
-fn probe_time<A>(cx: &Context<'_, A>) -> Duration {
+fn typical_probe_duration<A>(cx: &Context<'_, A>) -> Duration {
     direct_timeout(cx, cx.paths.rtt()) * 2
 }
 

@@ -20,7 +20,7 @@ fn announce_delay_leaves_time_to_confirm() {
 fn slow_rumours_leave_no_announce_delay() {
     let interval = Duration::from_secs(1);
     let mut world = World::new(Config::lan().with(|config| config.rumors.interval = interval), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     let begun = world.now;
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     assert_eq!(world.now, begun + world.config.detector.probe_timeout * 2);
@@ -29,7 +29,7 @@ fn slow_rumours_leave_no_announce_delay() {
 #[test]
 fn recent_refutations_delay_the_announcement() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     let delay = announce_delay(&mut world);
     let step = delay.max(world.config.detector.probe_timeout * 2);
     let mut delayed = |world: &mut World, seconds| {
@@ -48,7 +48,7 @@ fn recent_refutations_delay_the_announcement() {
 #[test]
 fn recent_refutations_leave_time_to_refute_unchanged() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     let mut decided = |world: &mut World| {
         until_accused(world, &mut detector, target, Level::Suspect);
         let announced = world.now;
@@ -75,12 +75,12 @@ fn swim_announces_at_once_despite_refutations() {
 #[test]
 fn delayed_suspicion_counts_normally_once_others_accuse() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     refute(&mut world, &mut detector, target);
     while detector.suspicions.get(&target).is_none() {
         let sent = next(&mut world, &mut detector);
-        all_answer_but(&mut world, &mut detector, target, &sent);
+        all_ack_except(&mut world, &mut detector, target, &sent);
     }
     let index = index_of(target);
     // More accusers than the record can name besides this node.

@@ -45,7 +45,7 @@ fn block(world: &mut World, detector: &mut FailureDetector) {
 #[test]
 fn blocked_datagrams_postpone_probes() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     block(&mut world, &mut detector);
     let released = world.now;
     until_accused(&mut world, &mut detector, target, Level::Suspect);
@@ -57,7 +57,7 @@ fn blocked_datagrams_postpone_probes() {
 #[test]
 fn blocked_datagrams_postpone_second_opinion() {
     let mut world = World::new(Config::lan(), 20);
-    let (mut detector, target, nonce) = watcher(&mut world);
+    let (mut detector, target, nonce) = monitor(&mut world);
     detector.on_ack(&mut world.cx(), nonce, false, None);
     let index = index_of(target);
     assert!(detector.schedule.target(target).ring.is_some());
@@ -73,14 +73,14 @@ fn blocked_datagrams_postpone_second_opinion() {
     let mut begun = None;
     loop {
         let sent = next(&mut world, &mut detector);
-        all_answer_but(&mut world, &mut detector, target, &sent);
+        all_ack_except(&mut world, &mut detector, target, &sent);
         begun = begun.or(sent.iter().any(pings(target)).then_some(world.now));
-        if sent.iter().any(has_accuser_signature(target)) {
+        if sent.iter().any(accuses(target)) {
             break;
         }
     }
     assert!(begun.is_some_and(|begun| begun < released + blocked));
-    // The probe has its full length, although it was wanted long before it began. It counts at the
+    // The probe has its full duration, although it was wanted long before it began. It counts at the
     // next ack, since its relays are silent.
     let end = begun.unwrap() + world.config.detector.probe_timeout * 2;
     assert!(world.now >= end && world.now < end + world.config.detector.probe_timeout);
@@ -96,7 +96,7 @@ fn swim_suspicion_expires_while_datagrams_are_blocked() {
     assert_eq!(detector.next_timeout(&world), Some(end));
     world.now = end;
     detector.on_timeout(&mut world);
-    assert!(world.effects().iter().any(has_accuser_signature(id(7))));
+    assert!(world.effects().iter().any(accuses(id(7))));
 }
 
 #[test]

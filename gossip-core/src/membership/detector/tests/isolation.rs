@@ -4,16 +4,16 @@ use super::*;
 use crate::DetectorEvent;
 
 #[test]
-fn isolated_node_probes_unwatched_members() {
+fn isolated_node_probes_unmonitored_members() {
     let mut world = World::new(Config::lan(), 40);
-    let (mut detector, ..) = watcher(&mut world);
-    let watched = (1..=40).filter(|&index| detector.schedule.target(id(index)).ring.is_some());
-    let watched: Vec<_> = watched.map(id).collect();
+    let (mut detector, ..) = monitor(&mut world);
+    let monitored = (1..=40).filter(|&index| detector.schedule.target(id(index)).ring.is_some());
+    let monitored: Vec<_> = monitored.map(id).collect();
     let mut others = 0;
     while others < 5 {
         for effect in next(&mut world, &mut detector) {
             match effect {
-                Effect::Ping { to, .. } if detector.is_isolated() && !watched.contains(&to) => {
+                Effect::Ping { to, .. } if detector.is_isolated() && !monitored.contains(&to) => {
                     others += 1;
                 }
                 Effect::Send { to, draft } => nack(&world, &mut detector, to, &draft),
@@ -22,7 +22,7 @@ fn isolated_node_probes_unwatched_members() {
         }
         assert!(
             world.now < Instant::ORIGIN + Duration::from_secs(120),
-            "only {others} unwatched members"
+            "only {others} unmonitored members"
         );
     }
 }
@@ -30,26 +30,27 @@ fn isolated_node_probes_unwatched_members() {
 #[test]
 fn isolated_node_withholds_accusations() {
     let mut world = World::new(Config::lan(), 20);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let mut said = Vec::new();
+    let mut effects = Vec::new();
     for _ in 0..2_000 {
-        let said_now = next(&mut world, &mut detector).into_iter();
-        said.extend(
-            said_now.filter(|effect| matches!(effect, Effect::Accuse { .. } | Effect::Report(_))),
+        let new_effects = next(&mut world, &mut detector).into_iter();
+        effects.extend(
+            new_effects
+                .filter(|effect| matches!(effect, Effect::Accuse { .. } | Effect::Report(_))),
         );
     }
     // The node may accuse one more silent member before it considers itself isolated.
-    let accused = said.iter().filter(|effect| matches!(effect, Effect::Accuse { .. })).count();
-    assert!(accused <= 2, "{said:?}");
-    assert_eq!(said[accused..], [Effect::Report(DetectorEvent::Isolated)], "the last effect");
+    let accused = effects.iter().filter(|effect| matches!(effect, Effect::Accuse { .. })).count();
+    assert!(accused <= 2, "{effects:?}");
+    assert_eq!(effects[accused..], [Effect::Report(DetectorEvent::Isolated)], "the last effect");
     assert_eq!(world.stats.detector.deaths_declared, 0);
     assert!(world.stats.detector.accusations_withheld > 0);
 }
 
 /// Returns a node that is isolated while it has a private suspicion, the suspect, and its index.
 fn isolated_with_private_suspicion(world: &mut World) -> (FailureDetector, NodeId, u32) {
-    let (mut detector, target, _) = watcher(world);
+    let (mut detector, target, _) = monitor(world);
     let index = index_of(target);
     for _ in 0..2 {
         accuse(world, &mut detector, index, 77);
@@ -59,7 +60,7 @@ fn isolated_with_private_suspicion(world: &mut World) -> (FailureDetector, NodeI
     // The target does not answer. Once it is suspected, no member answers.
     while detector.suspicions.get(&target).is_none() {
         let sent = next(world, &mut detector);
-        all_answer_but(world, &mut detector, target, &sent);
+        all_ack_except(world, &mut detector, target, &sent);
     }
     while !detector.is_isolated() {
         next(world, &mut detector);
@@ -76,16 +77,16 @@ fn until_reconnected(
     seconds: u64,
 ) -> bool {
     let end = world.now + Duration::from_secs(seconds);
-    let mut said = world.effects();
+    let mut effects = world.effects();
     while detector.is_isolated() {
         let sent = next(world, detector);
         if world.now >= end {
-            all_answer_but(world, detector, target, &sent);
+            all_ack_except(world, detector, target, &sent);
         }
-        said.extend(sent);
+        effects.extend(sent);
     }
-    said.extend(world.effects());
-    said.iter().any(|said| matches!(said, Effect::Accuse { .. }))
+    effects.extend(world.effects());
+    effects.iter().any(|effects| matches!(effects, Effect::Accuse { .. }))
 }
 
 #[test]
@@ -100,8 +101,8 @@ fn reconnected_accuser_pings_before_it_announces() {
         let mut pinged_at = None;
         loop {
             let sent = next(&mut world, &mut detector);
-            all_answer_but(&mut world, &mut detector, target, &sent);
-            if sent.iter().any(has_accuser_signature(target)) {
+            all_ack_except(&mut world, &mut detector, target, &sent);
+            if sent.iter().any(accuses(target)) {
                 break;
             }
             pinged_at = pinged_at.or(sent.iter().any(pings(target)).then_some(world.now));
@@ -117,7 +118,7 @@ fn reconnected_accuser_pings_before_it_announces() {
         let mut pinged = 0;
         while world.now < expires_at {
             let sent = next(&mut world, &mut detector);
-            all_answer_but(&mut world, &mut detector, target, &sent);
+            all_ack_except(&mut world, &mut detector, target, &sent);
             pinged += sent.iter().filter(|sent| pings(target)(sent)).count() as u128;
         }
         let lasted = expires_at.saturating_duration_since(announced).as_millis();
@@ -128,7 +129,7 @@ fn reconnected_accuser_pings_before_it_announces() {
 #[test]
 fn single_ack_after_isolation_allows_no_verdict() {
     let mut world = World::new(Config::lan(), 20);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     confirm(&mut world, &mut detector, target);
     let end = world.now + Duration::from_secs(60);
@@ -137,11 +138,11 @@ fn single_ack_after_isolation_allows_no_verdict() {
         sent = next(&mut world, &mut detector);
     }
     // A probe that began during the isolation ends just after the first ack.
-    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unwatched(target)).unwrap();
+    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(target)).unwrap();
     while detector.probes.get(&nonce).unwrap().relays < 9 {
         sent.extend(next(&mut world, &mut detector));
     }
-    all_answer_but(&mut world, &mut detector, target, &sent);
+    all_ack_except(&mut world, &mut detector, target, &sent);
     assert!(!detector.is_isolated());
     world.effects();
     while detector.probes.get(&nonce).is_some() {
@@ -156,7 +157,7 @@ fn survivors_of_mass_failure_declare_others_dead() {
     // The silence of the dead suggests that this node is isolated, and the living show that it is not.
     for (peers, alive, at_least) in [(40, 4, 36), (200, 20, 100)] {
         let mut world = World::new(Config::lan(), peers);
-        let (mut detector, ..) = watcher(&mut world);
+        let (mut detector, ..) = monitor(&mut world);
         let end = world.now + Duration::from_secs(600);
         while world.now < end {
             for effect in next(&mut world, &mut detector) {
@@ -190,7 +191,7 @@ fn survivors_of_mass_failure_declare_others_dead() {
 #[test]
 fn accuser_resumes_after_isolation() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
     let heard_at = detector.suspicions.get(&target).unwrap().heard_at;
     while !detector.is_isolated() {
@@ -200,7 +201,7 @@ fn accuser_resumes_after_isolation() {
     let end = world.now + Duration::from_secs(5);
     while world.now < end {
         let sent = next(&mut world, &mut detector);
-        all_answer_but(&mut world, &mut detector, target, &sent);
+        all_ack_except(&mut world, &mut detector, target, &sent);
     }
     let suspicion = detector.suspicions.get(&target).unwrap();
     assert!(suspicion.heard_at == heard_at && suspicion.evidence.is_some());
@@ -219,20 +220,17 @@ fn isolated_accuser_becomes_bystander_when_others_accuse() {
         let mut waits = pinged;
         while waits {
             let sent = next(&mut world, &mut detector);
-            all_answer_but(&mut world, &mut detector, target, &sent);
+            all_ack_except(&mut world, &mut detector, target, &sent);
             waits = !sent.iter().any(pings(target));
         }
         accuse(&mut world, &mut detector, index, 78);
-        assert!(
-            !world.effects().iter().any(has_accuser_signature(target)),
-            "its own evidence does not count"
-        );
+        assert!(!world.effects().iter().any(accuses(target)), "its own evidence does not count");
         let first = loop {
             let sent = next(&mut world, &mut detector);
             (1..=4).for_each(|other| detector.on_heard(&mut world.cx(), id(other)));
-            all_answer_but(&mut world, &mut detector, target, &sent);
-            let mut said = sent.into_iter();
-            let accused = said.find_map(|said| match said {
+            all_ack_except(&mut world, &mut detector, target, &sent);
+            let mut effects = sent.into_iter();
+            let accused = effects.find_map(|effects| match effects {
                 Effect::Accuse { id, accusation } if id == target => Some(accusation.level),
                 _ => None,
             });

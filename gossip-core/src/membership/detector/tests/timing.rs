@@ -10,16 +10,16 @@ fn rtt(millis: u64) -> Rtt {
 
 #[test]
 fn probe_waits_for_the_answer_of_a_far_member() {
-    let course = |millis| {
+    let millis_at_rtt = |millis| {
         let mut world = World::new(Config::lan(), 1);
         let cx = world.cx();
         let timing = ProbeTiming::of(&cx, rtt(millis)).extend_for_rtt(&cx, rtt(millis));
-        [timing.first_gap, timing.gap, timing.length].map(|time| time.as_millis())
+        [timing.first_gap, timing.gap, timing.duration].map(|time| time.as_millis())
     };
-    assert_eq!(course(2), [50, 50, 500]);
-    assert_eq!(course(200), [250, 125, 1_000]);
-    assert_eq!(course(600), [750, 50, 1_600]);
-    assert_eq!(course(60_000), [1_000, 50, 1_850]);
+    assert_eq!(millis_at_rtt(2), [50, 50, 500]);
+    assert_eq!(millis_at_rtt(200), [250, 125, 1_000]);
+    assert_eq!(millis_at_rtt(600), [750, 50, 1_600]);
+    assert_eq!(millis_at_rtt(60_000), [1_000, 50, 1_850]);
 }
 
 #[test]
@@ -27,7 +27,7 @@ fn only_the_ack_of_the_first_ping_is_an_rtt_sample() {
     for (answered, measured) in [(0, Some(400)), (1, None)] {
         let mut world = World::new(Config::lan(), 1);
         let mut detector = detector(&world);
-        detector.probe(&mut world.cx(), ProbeTarget::unwatched(id(1)));
+        detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(1)));
         let pings = [world.effects(), next(&mut world, &mut detector)];
         world.now = Instant::ORIGIN + Duration::from_millis(400);
         let (target, nonce) = target_of(&pings[answered]);
@@ -39,9 +39,9 @@ fn only_the_ack_of_the_first_ping_is_an_rtt_sample() {
 #[test]
 fn member_never_misses_two_probes_in_a_row() {
     let mut world = World::new(Config::lan(), 200);
-    let (mut detector, target, _) = watcher(&mut world);
+    let (mut detector, target, _) = monitor(&mut world);
     let mut should_skip = |ring| {
-        let due = ProbeTarget { ring: Some(ring), ..ProbeTarget::unwatched(target) };
+        let due = ProbeTarget { ring: Some(ring), ..ProbeTarget::unmonitored(target) };
         detector.schedule.should_skip(&mut detector.rng, due)
     };
     let skipped: Vec<bool> = (0..1_000).flat_map(|_| 0..RINGS).map(&mut should_skip).collect();
@@ -52,7 +52,7 @@ fn member_never_misses_two_probes_in_a_row() {
 }
 
 #[test]
-fn far_accuser_notifies_the_other_watchers() {
+fn far_accuser_notifies_the_other_monitors() {
     let notified = |millis| {
         let mut world = World::new(Config::lan(), 200);
         world.paths.on_answer(Duration::from_millis(millis));
@@ -68,7 +68,7 @@ fn far_accuser_notifies_the_other_watchers() {
     let (notified, world) = notified(600);
     let short = |index| world.table.short(&id(index));
     let others = || (0..=200).filter(|index| *index != 7);
-    let watcher = |ring| others().min_by_key(|it| rings::distance(ring, short(*it), short(7)));
-    let watchers = (0..RINGS).filter_map(watcher).filter(|index| *index != 0);
-    assert_eq!(notified, watchers.map(id).collect::<Vec<_>>());
+    let monitor = |ring| others().min_by_key(|it| rings::distance(ring, short(*it), short(7)));
+    let monitors = (0..RINGS).filter_map(monitor).filter(|index| *index != 0);
+    assert_eq!(notified, monitors.map(id).collect::<Vec<_>>());
 }
