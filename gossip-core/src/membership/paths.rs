@@ -3,92 +3,100 @@
 use core::time::Duration;
 
 use crate::Instant;
+use crate::util::backoff::Backoff;
 use crate::util::rtt::Rtt;
 
-/// The RTT, and the share of unverified members that answered.
+/// The average RTT, the retransmission backoff, and the fraction of unverified members that respond.
 #[derive(Clone, Debug)]
 pub(crate) struct PathStats {
     rtt: Rtt,
-    /// The RTT of copies that stay in their zone. They are so many that they would hide all others.
+    /// The RTT of broadcast packets within a zone. They are so numerous that they would dominate `rtt`.
     zone_rtt: Rtt,
-    /// Moving share of the probed unverified members that answered, in 2^16ths: members that had
-    /// never answered this node.
+    /// Moving average of how often a probed unverified member responds, as a fraction of [`FULL_RATE`].
     unverified_ack_rate: u32,
-    /// The number of timeouts since the last answer to a first transmission, and the end of the last one. Each but the
-    /// first doubles the timeout.
-    backoffs: u8,
+    /// Number of timeouts since the last RTT sample.
+    timeouts: u8,
+    /// Further timeouts before this time belong to the same loss event.
     backoff_until: Instant,
 }
 
-/// Number of consecutive timeouts that count.
-const MAX_BACKOFFS: u8 = 8;
+/// Maximum number of consecutive timeouts that count.
+const MAX_TIMEOUTS: u8 = 8;
+
+/// An ack rate of 100%, and the inverse weight of one sample in its moving average.
+const FULL_RATE: u32 = 1 << 16;
+const RATE_SMOOTHING: u32 = 16;
 
 impl PathStats {
     pub(crate) const UNKNOWN: Self = Self {
         rtt: Rtt::UNKNOWN,
         zone_rtt: Rtt::UNKNOWN,
-        unverified_ack_rate: 1 << 16,
-        backoffs: 0,
+        unverified_ack_rate: FULL_RATE,
+        timeouts: 0,
         backoff_until: Instant::ORIGIN,
     };
 
-    /// Records that a member answered a first transmission after `rtt`.
+    /// Records the RTT of a packet that was not retransmitted.
     pub(crate) fn on_answer(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
-        self.backoffs = 0;
+        self.timeouts = 0;
     }
 
-    /// Records such an answer to a copy that stayed in its zone.
+    /// Like [`on_answer`](Self::on_answer), for a broadcast packet within a zone.
     pub(crate) fn on_zone_answer(&mut self, rtt: Duration) {
         self.zone_rtt.sample(rtt);
-        self.backoffs = 0;
+        self.timeouts = 0;
     }
 
-    /// Returns the RTT to all members together.
     pub(crate) fn rtt(&self) -> Rtt {
         self.rtt
     }
 
-    /// Doubles the timeout after unanswered first transmissions, from the second timeout in a row on: the first may be
-    /// a loss. If the RTT has risen, an answer then comes in time and gives a sample: answers to retransmissions give
-    /// none (Karn and Partridge, SIGCOMM 1987). What was lost together counts once.
+    /// Records that a first transmission timed out. Every consecutive timeout doubles the RTO, except the first, which
+    /// may be random loss.
+    ///
+    /// Acks of retransmissions give no RTT sample (Karn and Partridge, SIGCOMM 1987), so only a longer RTO can reveal
+    /// that the RTT has risen. Packets that were lost together count once.
     pub(crate) fn back_off(&mut self, now: Instant, timeout: Duration) {
-        if self.backoff_until <= now && self.backoffs < MAX_BACKOFFS {
-            self.backoffs += 1;
+        if self.backoff_until <= now && self.timeouts < MAX_TIMEOUTS {
+            self.timeouts += 1;
             self.backoff_until = now + timeout;
         }
     }
 
     /// Records whether an unverified member answered.
     pub(crate) fn on_unverified(&mut self, answered: bool) {
-        self.unverified_ack_rate -= self.unverified_ack_rate / 16;
-        self.unverified_ack_rate += if answered { 1 << 12 } else { 0 };
+        self.unverified_ack_rate -= self.unverified_ack_rate / RATE_SMOOTHING;
+        if answered {
+            self.unverified_ack_rate += FULL_RATE / RATE_SMOOTHING;
+        }
+        debug_assert!(self.unverified_ack_rate <= FULL_RATE, "the ack rate is at most 100%");
     }
 
     /// Returns whether most unverified members are silent: many members may not exist.
     pub(crate) fn unverified_are_silent(&self) -> bool {
-        self.unverified_ack_rate < 1 << 15
+        self.unverified_ack_rate < FULL_RATE / 2
     }
 
-    /// Returns how long to wait for an answer, if an RTT was measured: at least two RTTs. The acks of a burst come
-    /// together, so they show no variation, however much the next burst differs.
+    /// Returns the RTO, if there is an RTT sample. It is at least two RTTs, because the acks of a burst arrive together
+    /// and understate the variation.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         self.timeout_by(self.rtt)
     }
 
-    /// Returns the same for a copy that stays in its zone.
+    /// Returns the RTO within a zone.
     pub(crate) fn zone_timeout(&self) -> Option<Duration> {
         self.timeout_by(self.zone_rtt)
     }
 
     fn timeout_by(&self, rtt: Rtt) -> Option<Duration> {
-        let least = 2 * rtt.smoothed()?;
-        rtt.timeout().map(|timeout| self.backed_off(timeout.max(least)))
+        let min = 2 * rtt.smoothed()?;
+        Some(self.backed_off(rtt.timeout()?.max(min)))
     }
 
-    /// Returns a time to wait, doubled for each timeout that [counts](Self::back_off).
+    /// Applies the [retransmission backoff](Self::back_off) to a timeout.
     pub(crate) fn backed_off(&self, time: Duration) -> Duration {
-        time * (1 << self.backoffs.saturating_sub(1))
+        Backoff::new(self.timeouts.saturating_sub(1)).delay(time)
     }
 }
 
@@ -115,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_rtts_leave_room_for_a_longer_one() {
+    fn timeout_is_at_least_two_rtts() {
         let mut paths = PathStats::UNKNOWN;
         (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
         assert_eq!(paths.timeout(), Some(Duration::from_millis(20)));

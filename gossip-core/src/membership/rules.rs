@@ -4,26 +4,25 @@ use core::time::Duration;
 
 use crate::{Config, DetectorKind};
 
-/// Number of accusers that a verdict needs, if as many members could accuse. The suspect does not
-/// hear a lone accuser, and could not refute; nor do the members that reach the suspect.
+/// Number of accusers that a verdict needs, if the cluster has that many. A lone accuser may be on a bad link, so that
+/// its suspicion never reaches the suspect, which then cannot refute it.
 pub(crate) const ACCUSERS_NEEDED: usize = 2;
 
 /// The rules of failure detection.
 #[derive(Clone, Debug)]
 pub(crate) struct Rules {
-    /// Direct pings of a probe, and their maximum where acks come soon enough for more.
+    /// Minimum and maximum number of direct pings per probe. A short RTT leaves time for more.
     pub(super) pings: u8,
     pub(super) max_pings: u8,
     /// Rounds of indirect probes.
     pub(super) rounds: u8,
-    /// Whether a probe waits as long as the measured RTT suggests. If not, it waits for the probe timeout, and for
-    /// relays until the probe interval is over.
+    /// Whether probe timeouts follow the measured RTT.
     pub(super) adapts_to_rtt: bool,
-    /// Whether an ack counts that comes after the end of its probe, but before the verdict.
+    /// Whether an ack counts if its probe has expired, but the probe's timer has not fired yet.
     pub(super) accepts_late_acks: bool,
     /// Whether a ping tells a suspect about the suspicion.
     pub(super) notifies_suspects: bool,
-    /// Time after which a relay reports that the target has not answered, in fifths of the probe timeout.
+    /// A relay's nack timeout, in fifths of the probe timeout.
     pub(super) nack_fifths: u32,
     /// Whether only an accuser, a node whose own probe failed, may declare a suspect dead. If not,
     /// any node does once the suspicion timeout expires.
@@ -34,7 +33,7 @@ pub(crate) struct Rules {
     pub(super) backs_off: bool,
     /// Whether the outcome of a probe's connection is evidence.
     pub(super) uses_connections: bool,
-    /// Time between two checks of a suspicion after its timeout.
+    /// Interval at which an expired suspicion is rechecked.
     pub(super) recheck_interval: Duration,
     /// Whether an accuser delays its announcement, and longer if the suspect refuted recently.
     pub(super) delays_announcement: bool,
@@ -80,10 +79,10 @@ impl Rules {
         }
     }
 
-    /// Returns the rules of monitors on rings. A suspect that missed the rumour learns of it only
-    /// from its monitors, so they always tell it. A relay's nack arrives before the probe ends:
-    /// the probe may give relays only half a probe timeout, a third of which has passed in the
-    /// second round.
+    /// Returns the rules of the default detector.
+    ///
+    /// Monitors always notify a suspect, because it may have missed the rumour. Relays nack early enough for the second
+    /// round of the shortest probe, which starts a third of a probe timeout before the end.
     fn rings(config: &Config) -> Self {
         Self {
             pings: 3,

@@ -24,6 +24,7 @@ use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::replica::{Prefix, Set, View};
 use crate::transport::draft::{Content, RepairDraft};
+use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
@@ -278,7 +279,7 @@ impl Reconciler {
         let failed_repairs = if view.is_overflowing() { u8::MAX } else { self.repairs };
         let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
         let compared = view.order().len() * repair.digits.count_ones() as usize / 16;
-        self.next_repair = cx.now + cx.timing.repair_pause(compared, doublings);
+        self.next_repair = cx.now + cx.timing.repair_pause(compared, Backoff::new(doublings));
         if self.set == Set::Keys {
             // A descent takes two RTTs. Another one meanwhile would transfer the same values.
             let rtt = cx.paths.rtt().timeout().unwrap_or_default();

@@ -4,47 +4,49 @@
 //! refutation, which keep the queue full. A node that learns that timeouts were wrong therefore slows down. Real
 //! failures give no such signal, so they do not slow detection.
 //!
-//! All times are in probe intervals.
+//! All time constants in this file are in probe intervals.
 
 use core::time::Duration;
 
 use crate::Instant;
 use crate::id::ShortId;
+use crate::util::backoff::Backoff;
 
+/// Each level doubles the timeouts.
 pub(crate) const MAX_LEVEL: u8 = 4;
 
-/// Time within which three signals start a backoff. Two raise it further, because the node then probes less. Signals in
-/// a row about one member count once, since they may be that member's own fault.
+/// Window in which three signals start a backoff. During a backoff, two signals raise the level, because the node
+/// probes less. Consecutive signals about one member count once, since that member may be at fault.
 const SIGNAL_WINDOW: u32 = 8;
 
-/// Time after a strong signal for which weak ones count.
+/// How long weak signals count after a strong signal.
 const ALERT_WINDOW: u32 = 60;
 
-/// Time without a raise after which the level falls by one.
+/// The level falls by one after this long without a raise.
 const DECAY: u32 = 15;
 
 /// Evidence that a timeout was spurious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Signal {
-    /// A member was heard from after its probe had failed, or a dead member has refuted.
+    /// A member sent a datagram after its probe failed, or refuted its death.
     Strong,
     /// A suspect has refuted, or a probe was slow or had silent relays during a backoff. Random loss and long paths
     /// cause that too.
     Weak,
 }
 
-/// The backoff level of one node.
+/// The node-wide backoff level, which spurious timeouts raise and time lowers.
 #[derive(Clone, Debug)]
-pub(crate) struct Backoff {
+pub(crate) struct CongestionBackoff {
     level: u8,
     changed_at: Instant,
     alert_until: Instant,
-    /// The last two signals, the latest first: their members, which differ, and until when each counts.
+    /// The member and expiry of the last two signals, newest first. The two members differ.
     recent: [Option<(ShortId, Instant)>; 2],
     interval: Duration,
 }
 
-impl Backoff {
+impl CongestionBackoff {
     pub(super) fn new(interval: Duration) -> Self {
         Self {
             level: 0,
@@ -60,15 +62,15 @@ impl Backoff {
     }
 
     pub(crate) fn factor(&self) -> u32 {
-        1 << self.level
+        Backoff::new(self.level).factor()
     }
 
-    /// Returns whether any timeout has recently proved wrong, or a partition has healed.
+    /// Returns whether a timeout recently proved spurious, or a partition recently healed.
     pub(crate) fn is_alert(&self, now: Instant) -> bool {
         self.level > 0 || now < self.alert_until
     }
 
-    /// Lets weak signals count for a while.
+    /// Makes weak signals count for the next [`ALERT_WINDOW`].
     pub(crate) fn alert(&mut self, now: Instant) {
         self.alert_until = now + self.interval * ALERT_WINDOW;
     }
@@ -118,9 +120,9 @@ mod tests {
         Instant::ORIGIN + Duration::from_secs(second.into())
     }
 
-    /// Returns the backoff after signals, each with its second and its member.
-    fn after(signals: impl IntoIterator<Item = (u32, u32, Signal)>) -> Backoff {
-        let mut backoff = Backoff::new(Duration::from_secs(1));
+    /// Returns the backoff after a sequence of `(second, member, signal)`.
+    fn after(signals: impl IntoIterator<Item = (u32, u32, Signal)>) -> CongestionBackoff {
+        let mut backoff = CongestionBackoff::new(Duration::from_secs(1));
         for (second, member, signal) in signals {
             backoff.on_signal(at(second), ShortId(member), signal);
         }
@@ -144,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn level_rises_step_by_step_and_is_back_within_a_minute() {
+    fn level_rises_once_per_interval_and_decays_within_a_minute() {
         let storm = |last: u32| after((0..9 * (last + 1)).map(|index| (index / 9, index, Strong)));
         assert_eq!([0, 1, 2, 3, 99].map(|last| storm(last).level), [1, 2, 3, 4, 4]);
         let mut backoff = storm(7);

@@ -4,24 +4,30 @@ use core::time::Duration;
 
 use crate::Instant;
 
-/// Time for which a sign of degradation counts.
+/// How long a node counts as degraded after a pause or a missing nack.
 const DEGRADED_FOR: Duration = Duration::from_secs(60);
 
-/// The local health multiplier of Lifeguard (arXiv 1707.00788, section IV-A): a saturating score,
-/// 0 when well.
+/// Lifeguard's local health multiplier (arXiv 1707.00788, section IV-A): a saturating score, where 0 is healthy.
+///
+/// Missing nacks and refuted accusations raise the score, and each successful probe lowers it by one.
 #[derive(Clone, Debug)]
 pub(crate) struct LocalHealth {
     score: u8,
-    worst: u8,
+    max_score: u8,
     degraded_until: Instant,
-    /// When an accusation worsens the score again.
+    /// The earliest time at which another accusation raises the score.
     next_accusation: Instant,
 }
 
 impl LocalHealth {
-    /// Creates a healthy score. `worst` of zero switches it off.
-    pub(crate) fn new(worst: u8) -> Self {
-        Self { score: 0, worst, degraded_until: Instant::ORIGIN, next_accusation: Instant::ORIGIN }
+    /// A `max_score` of zero disables the multiplier.
+    pub(crate) fn new(max_score: u8) -> Self {
+        Self {
+            score: 0,
+            max_score,
+            degraded_until: Instant::ORIGIN,
+            next_accusation: Instant::ORIGIN,
+        }
     }
 
     pub(crate) fn score(&self) -> u8 {
@@ -33,7 +39,7 @@ impl LocalHealth {
     }
 
     pub(crate) fn worsen(&mut self, by: u8) {
-        self.score = self.score.saturating_add(by).min(self.worst);
+        self.score = self.score.saturating_add(by).min(self.max_score);
     }
 
     /// Worsens the score because this node was accused, at most once per `interval`.
@@ -44,13 +50,13 @@ impl LocalHealth {
         }
     }
 
-    /// Records a pause, or a probe whose relays did not report.
+    /// Records a pause of this process, or a failed probe with missing nacks.
     pub(crate) fn on_degraded(&mut self, now: Instant) {
         self.degraded_until = now + DEGRADED_FOR;
     }
 
-    /// Returns whether this node has recent evidence that it is slow or unreachable. Accusations are no evidence, since
-    /// anybody can make them.
+    /// Returns whether this node has recent evidence that it is slow or unreachable. Accusations do not count, because
+    /// any node can make them.
     pub(crate) fn is_degraded(&self, now: Instant) -> bool {
         now < self.degraded_until
     }

@@ -1,16 +1,34 @@
 //! Timing: every timeout of the failure detector, and the intervals of rumours and anti-entropy.
 //!
-//! Each time starts from the configuration. Probes shorten theirs by the measured RTT (`probe`), and suspicions by the
-//! number of accusers (`suspicion`). Three observations stretch them:
+//! # From a crash to its detection
+//!
+//! This timeline is for the default detector with `Config::lan()`, 100 members and an RTT of 2 ms. A member is probed
+//! once per `probe_interval` (1 s), so time 0 is about half a second after the crash.
+//!
+//! | Time | The first monitor to probe the member | Computed by |
+//! | --- | --- | --- |
+//! | 0 | sends five direct pings, 50 ms apart. | [`probe::direct_timeout`] |
+//! | 0.25 s | pings over TCP, and starts three rounds of indirect pings. | [`probe::ProbeTiming`] |
+//! | 0.5 s | fails the probe. A suspicion timeout of 9 s starts. | [`suspicion::suspicion_timeout_for`] |
+//! | 0.9 s | announces the suspicion, so the other monitors probe too. | [`suspicion::announce_delay`] |
+//! | 1.4 s | receives their confirmations, which cut the timeout to 1.5 s. | [`suspicion::suspicion_timeout_for`] |
+//! | 1.5 s | starts a final probe, which ends with the timeout. | `detector::suspicion` |
+//! | 2 s | marks the member as dead, if the evidence suffices. | `detector::evaluate` |
+//!
+//! # What extends the times
 //!
 //! | Observation | Mechanism | Effect |
 //! | --- | --- | --- |
-//! | The network is congested. | `backoff` | The times of [`Timing`], up to 16-fold. The probe interval stays. |
-//! | This node is slow. | `health` | Its probes, up to 9-fold by default |
-//! | One member flaps. | `suspicion::flap_delay` | Its suspicion starts later. |
+//! | The RTT is long. | [`probe`] | Probes take longer, and so does the minimum suspicion timeout. |
+//! | The network is congested. | [`backoff`] | The times of [`Timing`] grow up to 16-fold. The probe interval stays. |
+//! | This node is slow. | [`health`] | Its probes and self-checks take up to 9 times as long by default. |
+//! | The member flaps. | [`suspicion::flap_delay`] | Its suspicion timeout starts 1 s or 3 s later. |
+//! | The member accepts TCP. | [`suspicion::stall_timeout`] | It stays suspect until at least 6 s on the timeline. |
 //!
-//! Congestion causes all three at once, so they do not multiply. A probe is stretched by no more than the greater of
-//! its two factors, and the flap delay ignores both.
+//! Congestion triggers the backoff, local health and the flap delay together, so they must not multiply. A probe is
+//! scaled by at most the greater of its two factors, and the flap delay ignores both.
+//!
+//! # Sending less under congestion
 //!
 //! Longer timeouts alone do not drain a link, because a failed probe and a rumour still take as many packets. So a node
 //! that [is congested](Timing::is_congested) also sends less:
@@ -26,25 +44,27 @@ pub(crate) mod suspicion;
 
 use core::time::Duration;
 
-use backoff::Backoff;
+use backoff::CongestionBackoff;
 use health::LocalHealth;
 
 use crate::Config;
+use crate::util::backoff::Backoff;
 
-/// Number of concurrent probes, before it is divided by the backoff factor.
+/// Limit on unanswered probes under congestion, before it is divided by the backoff factor.
 const PROBE_WINDOW: usize = 8;
 
-/// The rate limit of anti-entropy under congestion. At the highest level, its version lists cost as much as idle probes
-/// do.
+/// Anti-entropy rate limit under congestion. At the highest level, version lists cost as much as idle probes.
 const RECORDS_PER_REPAIR_INTERVAL: u32 = 40;
 
-/// The versions in one datagram. A larger set is compared by digests.
+/// Number of versions in one datagram. Larger sets are compared by digests, so they cost no more.
 const MAX_CHARGED_RECORDS: usize = 150;
 
-/// The times that are in effect on one node.
+/// The configured times, and the state that scales them.
+///
+/// The getters include the backoff. Code that reads a time from the [`Config`] gets it unscaled.
 #[derive(Clone, Debug)]
 pub(crate) struct Timing {
-    pub(crate) backoff: Backoff,
+    pub(crate) backoff: CongestionBackoff,
     pub(crate) health: LocalHealth,
     probe_interval: Duration,
     probe_timeout: Duration,
@@ -56,7 +76,7 @@ pub(crate) struct Timing {
 impl Timing {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
-            backoff: Backoff::new(config.detector.probe_interval),
+            backoff: CongestionBackoff::new(config.detector.probe_interval),
             health: LocalHealth::new(config.detector.max_local_health),
             probe_interval: config.detector.probe_interval,
             probe_timeout: config.detector.probe_timeout,
@@ -70,7 +90,8 @@ impl Timing {
         self.probe_timeout * self.backoff.factor()
     }
 
-    /// Returns the probe interval with backoff, for all but the regular probes: search rounds, first probes and dials.
+    /// Returns the probe interval with backoff. Search rounds, first probes and TCP pings use it, but regular probes do
+    /// not.
     pub(crate) fn retry_interval(&self) -> Duration {
         self.probe_interval * self.backoff.factor()
     }
@@ -97,24 +118,25 @@ impl Timing {
         usize::from(if self.is_congested() { configured.min(1) } else { configured })
     }
 
-    /// Returns how many unanswered probes keep this node from starting another one, if there is a limit.
+    /// Returns the maximum number of unanswered probes, or `None` if there is no limit.
     pub(crate) fn probe_window(&self) -> Option<usize> {
         self.is_congested().then(|| (PROBE_WINDOW >> self.backoff.level()).max(1))
     }
 
-    /// Returns the time after an anti-entropy exchange that compared this many records, before the next may begin.
-    /// `doublings` is the exchange's own backoff after attempts without effect.
-    pub(crate) fn repair_pause(&self, records: usize, doublings: u8) -> Duration {
-        let pause = self.repair_interval * (1 << doublings.max(self.backoff.level())) * 3 / 4;
+    /// Returns the pause after an anti-entropy exchange that compared `records` records.
+    ///
+    /// `retry` is the caller's own backoff after ineffective exchanges. The greater of the two backoffs applies.
+    pub(crate) fn repair_pause(&self, records: usize, retry: Backoff) -> Duration {
+        let backoff = retry.max(Backoff::new(self.backoff.level()));
+        let pause = backoff.delay(self.repair_interval) * 3 / 4;
         if !self.is_congested() {
             return pause;
         }
-        pause
-            + self.repair_interval() * records.min(MAX_CHARGED_RECORDS) as u32
-                / RECORDS_PER_REPAIR_INTERVAL
+        let charged = records.min(MAX_CHARGED_RECORDS) as u32;
+        pause + self.repair_interval() * charged / RECORDS_PER_REPAIR_INTERVAL
     }
 
-    /// Returns the factor by which local health stretches a probe beyond the backoff.
+    /// Returns Lifeguard's multiplier (score + 1), divided by the backoff factor that the timeouts already include.
     pub(crate) fn health_factor(&self) -> u32 {
         ((u32::from(self.health.score()) + 1) / self.backoff.factor()).max(1)
     }

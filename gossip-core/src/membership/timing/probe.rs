@@ -1,11 +1,27 @@
 //! Probe timeouts. They follow the measured RTT, so one configuration suits both nearby and distant members.
+//!
+//! ```text
+//! ping        ping  ping  relays + TCP  relays      relays      failure
+//! | first_gap | gap | gap |             |           |           |
+//! |<--- direct phase ---->|<---------- indirect phase --------->|
+//! |<------------------------- duration ------------------------>|
+//! ```
+//!
+//! By default, each of the two phases lasts one [`direct_timeout`] times the local health factor, unless it is
+//! [extended](ProbeTiming::extend_for_rtt) for a distant member. An ack ends the probe at any point. The *RTO* is TCP's
+//! retransmission timeout: the smoothed RTT plus four times its variation.
+//!
+//! SWIM ignores the RTT. It sends one ping, asks relays after `probe_timeout`, and fails after `probe_interval`.
 
 use core::time::Duration;
 
 use crate::membership::context::Context;
 use crate::util::rtt::Rtt;
 
-/// The timing of a probe that gets no answer.
+/// Length of the direct phase in RTOs, before clamping.
+const DIRECT_RTOS: u32 = 3;
+
+/// The schedule of a probe that gets no ack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ProbeTiming {
     /// Number of direct pings.
@@ -14,80 +30,87 @@ pub(crate) struct ProbeTiming {
     pub(crate) first_gap: Duration,
     /// Time from each further ping to the next step.
     pub(crate) gap: Duration,
-    /// Time from the first ping until the probe has failed.
+    /// Time from the first ping until the probe fails.
     pub(crate) duration: Duration,
 }
 
 impl ProbeTiming {
-    /// Returns the timing of a single ping.
     pub(crate) const fn one_ping(duration: Duration) -> Self {
         Self { pings: 1, first_gap: duration, gap: duration, duration }
     }
 
-    /// Returns the timing of the pings that verify another node's verdict. A backoff does not stretch it: the pings
-    /// protect members on a clear path, and each hop of the verdict waits for them.
+    /// Returns the timing of the pings that verify another node's verdict. The backoff does not scale it, because the
+    /// pings protect members on uncongested paths, and delay the verdict at every hop.
     pub(crate) fn verification<A>(cx: &Context<'_, A>) -> Self {
         let gap = cx.config.detector.probe_timeout;
         let pings = if cx.timing.is_congested() { 1 } else { 2 };
         Self { pings, first_gap: gap, gap, duration: 2 * gap }
     }
 
-    /// Returns the timing of a full probe. Its steps come at even times, whether an answer can have come or not.
+    /// Returns the timing of a full probe with evenly spaced pings, even if the gaps are shorter than the RTT.
     pub(crate) fn of<A>(cx: &Context<'_, A>, rtt: Rtt) -> Self {
         let scale = cx.timing.health_factor();
-        let timeout = direct_timeout(cx, rtt) * scale;
+        let direct_phase = direct_timeout(cx, rtt) * scale;
         let duration = if cx.rules.adapts_to_rtt {
-            timeout * 2
+            direct_phase * 2
         } else {
             cx.config.detector.probe_interval * scale
         };
         let mut pings = cx.rules.pings;
         if let Some(rto) = rtt.timeout() {
-            // Where acks come soon, there is time for more pings.
-            while pings < cx.rules.max_pings && rto * u32::from(pings + 1) <= timeout {
+            // Add pings as long as they stay at least one RTO apart.
+            while pings < cx.rules.max_pings && rto * u32::from(pings + 1) <= direct_phase {
                 pings += 1;
             }
         }
-        let gap = timeout / u32::from(pings);
+        let gap = direct_phase / u32::from(pings);
         Self { pings, first_gap: gap, gap, duration }
     }
 
-    /// Leaves a far member the time to answer the first ping, and relays the time for their two round trips. Otherwise
-    /// each probe of such a member would take several steps.
+    /// Gives a distant member time to ack the first ping, and relays time for their two round trips. Otherwise every
+    /// probe of that member would send needless retries.
     pub(crate) fn extend_for_rtt<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
-        let wait = expected_ack_time(cx, rtt);
-        if wait <= self.gap {
+        let ack_time = expected_ack_time(cx, rtt);
+        if ack_time <= self.gap {
             return self;
         }
-        let timeout = self.duration / 2;
+        let usual_phase = self.duration / 2;
+        let min_retry_time = usual_phase / 5;
+        let direct_phase = usual_phase.max(ack_time + min_retry_time);
+        let indirect_phase = (2 * ack_time).clamp(usual_phase, usual_phase * 3 / 2);
         let retries = u32::from(self.pings - 1);
-        let direct = timeout.max(wait + timeout / 5);
-        let relayed = (2 * wait).clamp(timeout, timeout * 3 / 2);
-        let gap = (direct - wait) / retries.max(1);
-        Self { first_gap: wait, gap, duration: direct + relayed, ..self }
+        let gap = (direct_phase - ack_time) / retries.max(1);
+        Self { first_gap: ack_time, gap, duration: direct_phase + indirect_phase, ..self }
     }
 }
 
-/// Returns how long a healthy node sends direct pings: three RTOs, within a half and the whole of the probe timeout.
+/// Returns the direct phase of a healthy node's probe: between half and all of the probe timeout, and all of it if the
+/// RTT is unknown.
 pub(crate) fn direct_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
-    let longest = cx.timing.probe_timeout();
-    let measured = rtt.timeout().filter(|_| cx.rules.adapts_to_rtt);
-    measured.map_or(longest, |timeout| (timeout * 3).clamp(longest / 2, longest))
+    let max = cx.timing.probe_timeout();
+    match rtt.timeout() {
+        Some(rto) if cx.rules.adapts_to_rtt => (rto * DIRECT_RTOS).clamp(max / 2, max),
+        _ => max,
+    }
 }
 
-/// Returns the time in which an ack usually comes: a quarter more than the RTT, which is that of all members together
-/// if `rtt` is unknown. It is zero without a measurement, and two probe timeouts at most.
+/// Returns the time within which an ack usually arrives: 1.25 RTTs, up to two probe timeouts.
+///
+/// An unknown `rtt` falls back to the average over all members. Without any sample, the result is zero.
 pub(crate) fn expected_ack_time<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
-    let smoothed = rtt.smoothed().or(cx.paths.rtt().smoothed()).filter(|_| cx.rules.adapts_to_rtt);
-    (smoothed.unwrap_or_default() * 5 / 4).min(cx.timing.probe_timeout() * 2)
+    if !cx.rules.adapts_to_rtt {
+        return Duration::ZERO;
+    }
+    let smoothed = rtt.smoothed().or(cx.paths.rtt().smoothed()).unwrap_or_default();
+    (smoothed * 5 / 4).min(cx.timing.probe_timeout() * 2)
 }
 
-/// Returns the probe timeout, or the [`expected_ack_time`] where that is longer.
+/// Returns how long to wait for the ack of a single ping outside a full probe.
 pub(crate) fn ack_timeout<A>(cx: &Context<'_, A>, rtt: Rtt) -> Duration {
     cx.timing.probe_timeout().max(expected_ack_time(cx, rtt))
 }
 
-/// Returns the time after which a relay reports that the target has not answered.
+/// Returns how long a relay waits for the target before it sends a nack.
 pub(crate) fn nack_timeout<A>(cx: &Context<'_, A>) -> Duration {
     cx.timing.probe_timeout() * cx.rules.nack_fifths / 5
 }

@@ -1,4 +1,16 @@
-//! The timeouts of suspicions, and the delays of their announcements.
+//! Suspicion timeouts and announcement delays.
+//!
+//! ```text
+//! probe fails  timeout starts   announcement               deadline
+//! | flap_delay | announce_delay |            | final probe |
+//! |<--------- private --------->|
+//!              |<----------- suspicion timeout ----------->|
+//! ```
+//!
+//! The timeout follows Lifeguard. Its minimum is `suspicion_timeout` × max(1, log10 n) for n live members, but at least
+//! three probes. Its maximum is `suspicion_max_mult` times the minimum. It falls from the maximum with one accuser to
+//! the minimum with four, or with as many as the cluster has. With `Config::lan()`, 100 members and a short RTT, one to
+//! four accusers give 9 s, 5.25 s, 3.375 s and 1.5 s.
 
 use core::time::Duration;
 
@@ -6,48 +18,66 @@ use super::probe::direct_timeout;
 use crate::member::{Accusers, Phase, Slot};
 use crate::membership::context::Context;
 use crate::membership::rules::ACCUSERS_NEEDED;
+use crate::util::backoff::Backoff;
 use crate::{Address, Instant, NodeId, Status};
 
-/// Returns how long an accuser keeps a suspicion private while it pings on. A suspect that is only
-/// slow answers by then, and the other monitors still have time to confirm.
+/// Minimum suspicion timeout in probes: one each for the private pings, the other monitors and the final probe.
+const MIN_PROBES: u32 = 3;
+
+/// The [`stall_timeout`] in probe intervals, and the longest interval that it scales with.
+const STALL_INTERVALS: u32 = 6;
+const MAX_STALL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The backoff at most doubles the interval at which a suspicion is rechecked.
+const MAX_RECHECK_FACTOR: u32 = 2;
+
+/// 1 and log10(2) in fixed point, with eight fractional bits.
+const FIXED_ONE: u32 = 256;
+const FIXED_LOG10_2: u32 = 77;
+
+/// Returns how long an accuser keeps pinging before it announces a suspicion. A merely slow member responds by then.
+/// The delay is part of the suspicion timeout, and is not added to it.
 pub(crate) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
     if !cx.rules.delays_announcement {
         return Duration::ZERO;
     }
     let minimum = suspicion_timeout(cx, Accusers::MAX);
-    // The rumour, the other monitors' probes, and this node's last one must fit.
-    minimum
-        .saturating_sub(cx.timing.rumor_interval() + typical_probe_duration(cx) * 2)
-        .min(minimum / 3)
+    // Leave time for the rumour, the other monitors' probes and the final probe.
+    let reserved = cx.timing.rumor_interval() + typical_probe_duration(cx) * 2;
+    minimum.saturating_sub(reserved).min(minimum / MIN_PROBES)
 }
 
-/// Returns the additional delay of a suspicion if the suspect refuted recently. Such a member may
-/// lose packets or be slow at times, and a few pings cost less than a suspicion and a refutation,
-/// which go to all members.
+/// Returns how much later the suspicion timeout starts for a member that refuted recently: one step after one
+/// refutation, and three steps after more. A step is about as long as a probe with an unknown RTT.
+///
+/// Such a member may be lossy or slow at times, and a few pings cost less than sending a suspicion and its refutation
+/// to all members.
 pub(crate) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Duration {
-    let slot = cx.table.get(id).filter(|_| cx.rules.delays_announcement);
-    let refutations = slot.map_or(0, |slot| slot.refutations(cx.now));
-    // Zero, about the duration of a probe, three times that.
-    let step = announce_delay(cx).max(cx.timing.probe_timeout() * 2) / cx.timing.backoff.factor();
-    step * ((1 << refutations) - 1)
+    if !cx.rules.delays_announcement {
+        return Duration::ZERO;
+    }
+    let refutations = cx.table.get(id).map_or(0, |slot| slot.refutations(cx.now));
+    let step_with_backoff = announce_delay(cx).max(cx.timing.probe_timeout() * 2);
+    let step = step_with_backoff / cx.timing.backoff.factor();
+    step * (Backoff::new(refutations).factor() - 1)
 }
 
-/// Returns the suspicion timeout of a member. A member that is known to leave gets the minimum: it
-/// may have stopped, and its end is no failure.
+/// Returns a member's suspicion timeout. A leaving member gets the minimum, because it is expected to stop, and will be
+/// reported as left instead of failed.
 pub(crate) fn suspicion_timeout_for<A: Address>(
     cx: &Context<'_, A>,
     id: &NodeId,
     accusers: usize,
 ) -> Duration {
-    let slot = cx.table.get(id).filter(|_| cx.rules.needs_evidence);
-    let leaves = slot.is_some_and(|slot| slot.member.claim.phase == Phase::Leaving);
-    suspicion_timeout(cx, if leaves { Accusers::MAX } else { accusers })
+    let gets_minimum = cx.rules.needs_evidence
+        && cx.table.get(id).is_some_and(|slot| slot.member.claim.phase == Phase::Leaving);
+    suspicion_timeout(cx, if gets_minimum { Accusers::MAX } else { accusers })
 }
 
-/// Returns how long a process may be stalled, from the first ping that it leaves unanswered. A configuration with
-/// faster probes than the presets asks for faster detection.
+/// Returns how long a member that accepts connections may stall, counted from its first unanswered ping. A shorter
+/// probe interval than the presets' asks for faster detection, so it shortens this timeout too.
 pub(crate) fn stall_timeout<A>(cx: &Context<'_, A>) -> Duration {
-    6 * cx.config.detector.probe_interval.min(Duration::from_secs(1))
+    STALL_INTERVALS * cx.config.detector.probe_interval.min(MAX_STALL_INTERVAL)
 }
 
 /// Returns whether a confirmed suspect has outlasted its timeout. It is still live only because it may be stalled, and
@@ -60,9 +90,10 @@ pub(crate) fn is_overdue<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> boo
         && slot.absence(cx.now) + announce_delay(cx) >= suspicion_timeout(cx, accusers)
 }
 
-/// Returns when a node looks at a suspicion again whose timeout ends at `deadline`.
+/// Returns when a suspicion's timer fires next: at its `deadline`, and periodically after that.
 pub(crate) fn next_check<A>(cx: &Context<'_, A>, deadline: Instant, is_accuser: bool) -> Instant {
-    let recheck = cx.now + cx.rules.recheck_interval * cx.timing.backoff.factor().min(2);
+    let factor = cx.timing.backoff.factor().min(MAX_RECHECK_FACTOR);
+    let recheck = cx.now + cx.rules.recheck_interval * factor;
     if deadline <= cx.now {
         recheck
     } else if cx.timing.is_congested() && !is_accuser {
@@ -74,22 +105,17 @@ pub(crate) fn next_check<A>(cx: &Context<'_, A>, deadline: Instant, is_accuser: 
 }
 
 fn suspicion_timeout<A: Address>(cx: &Context<'_, A>, accusers: usize) -> Duration {
-    lifeguard_timeout(cx, timeout_floor(cx, typical_probe_duration(cx)), accusers)
+    let probe =
+        if cx.rules.adapts_to_rtt { typical_probe_duration(cx) } else { cx.timing.probe_timeout() };
+    lifeguard_timeout(cx, MIN_PROBES * probe, accusers)
 }
 
-/// Returns the shortest suspicion timeout that any member may have, whatever its RTTs.
+/// Returns the shortest suspicion timeout for any RTT. The shortest probe takes one probe timeout.
 pub(crate) fn min_suspicion_timeout<A: Address>(cx: &Context<'_, A>) -> Duration {
-    let floor = timeout_floor(cx, cx.timing.probe_timeout());
-    lifeguard_timeout(cx, floor, Accusers::MAX)
+    lifeguard_timeout(cx, MIN_PROBES * cx.timing.probe_timeout(), Accusers::MAX)
 }
 
-/// Returns the time that a suspicion needs where a probe takes so long: for private pings, the probes of the other
-/// monitors, and the last probe. SWIM has none of these, and takes the shortest probe.
-fn timeout_floor<A>(cx: &Context<'_, A>, probe: Duration) -> Duration {
-    3 * if cx.rules.adapts_to_rtt { probe } else { cx.timing.probe_timeout() }
-}
-
-/// Returns how long a probe of a suspect takes, by the RTTs to all members.
+/// Returns how long a healthy node probes a suspect, given the average RTT over all members.
 fn typical_probe_duration<A>(cx: &Context<'_, A>) -> Duration {
     direct_timeout(cx, cx.paths.rtt()) * 2
 }
@@ -101,27 +127,26 @@ fn lifeguard_timeout<A: Address>(
     floor: Duration,
     accusers: usize,
 ) -> Duration {
-    let cluster = cx.table.live().len() + 1;
-    // log10(n) = log2(n) * 0.301; at least one, as in memberlist.
-    let log10 = (log2(cluster) * 77 / 256).max(256);
-    let min = floor.max(cx.timing.suspicion_timeout() * log10 / 256);
+    let cluster_size = cx.table.live().len() + 1;
+    // The scale is at least one, as in memberlist.
+    let log10 = (log2(cluster_size) * FIXED_LOG10_2 / FIXED_ONE).max(FIXED_ONE);
+    let min = floor.max(cx.timing.suspicion_timeout() * log10 / FIXED_ONE);
     let max = min * u32::from(cx.config.detector.suspicion_max_mult);
-    // Confirmations that give the minimum: Lifeguard's K of three, which a record can name, or as
-    // many as the cluster can give.
-    let wanted = (Accusers::MAX - 1).min(cluster.saturating_sub(2));
-    let confirmations = accusers.saturating_sub(1).min(wanted);
-    if wanted == 0 {
+    // Lifeguard's K is three. Neither the suspect nor its first accuser can confirm.
+    let max_confirmations = (Accusers::MAX - 1).min(cluster_size.saturating_sub(2));
+    if max_confirmations == 0 {
         return min;
     }
-    max - (max - min) * log2(confirmations + 1) / log2(wanted + 1)
+    let confirmations = accusers.saturating_sub(1).min(max_confirmations);
+    max - (max - min) * log2(confirmations + 1) / log2(max_confirmations + 1)
 }
 
-/// Returns the logarithm to base 2 in 256ths, linear between powers of two; 0 for 0. Integer
-/// arithmetic, so that every target agrees.
+/// Returns log2(n) in fixed point, interpolated linearly between powers of two, or 0 for 0. Integer arithmetic gives
+/// the same result on every platform.
 fn log2(n: usize) -> u32 {
     let Some(whole) = n.checked_ilog2() else { return 0 };
     let fraction = ((n as u64) << 8 >> whole) as u32 & 0xff;
-    whole * 256 + fraction
+    whole * FIXED_ONE + fraction
 }
 
 #[cfg(test)]
@@ -135,11 +160,23 @@ mod tests {
     #[test]
     fn confirmations_shorten_timeout() {
         let mut world = World::new(Config::lan().lifeguard(), 99);
-        let seconds: Vec<_> = (1..=4)
+        let millis: Vec<_> = (1..=4)
             .map(|accusers| lifeguard_timeout(&world.cx(), Duration::ZERO, accusers).as_millis())
             .collect();
         // log10(100) is 505/256 here, 1.4% too low. The minimum is five times that.
-        assert_eq!(seconds, [59_179, 34_521, 22_192, 9_863]);
+        assert_eq!(millis, [59_179, 34_521, 22_192, 9_863]);
+    }
+
+    #[test]
+    fn lan_preset_has_the_documented_times() {
+        let mut world = World::new(Config::lan(), 99);
+        world.paths.on_answer(Duration::from_millis(2));
+        let cx = world.cx();
+        let timeouts = [1, 2, 3, 4].map(|accusers| suspicion_timeout(&cx, accusers).as_millis());
+        assert_eq!(timeouts, [9_000, 5_250, 3_375, 1_500]);
+        assert_eq!(typical_probe_duration(&cx).as_millis(), 500);
+        assert_eq!(announce_delay(&cx).as_millis(), 400);
+        assert_eq!(stall_timeout(&cx).as_millis(), 6_000);
     }
 
     #[test]
