@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 use super::table::LOCAL;
-use super::{Group, Slot, Table};
+use super::{Accusation, Group, Slot, Table};
 use crate::id::ShortId;
 use crate::replica::{Trie, no_share};
 use crate::util::rng::Rng;
@@ -27,9 +27,16 @@ impl<A: Address> Table<A> {
         self.slot(indexed.unwrap_or_else(|| self.live_slots()[index]))
     }
 
-    /// Returns whether a member is live and in a group.
+    pub(crate) fn is_live(&self, id: &NodeId) -> bool {
+        self.is_live_in(id, Group::All)
+    }
+
     pub(crate) fn is_live_in(&self, id: &NodeId, group: Group) -> bool {
         self.get(id).is_some_and(|slot| slot.member.is_live_in(group))
+    }
+
+    pub(crate) fn is_suspect(&self, id: &NodeId) -> bool {
+        self.get(id).is_some_and(|slot| slot.status() == Status::Suspect)
     }
 
     pub(crate) fn is_leaving(&self, id: &NodeId) -> bool {
@@ -38,6 +45,12 @@ impl<A: Address> Table<A> {
 
     pub(crate) fn supports_parts(&self, id: &NodeId) -> bool {
         self.get(id).is_some_and(|slot| slot.member.claim.supports_parts())
+    }
+
+    /// Iterates over the accusers that this node knows as live.
+    pub(crate) fn live_accusers(&self, accusation: &Accusation) -> impl Iterator<Item = &Slot<A>> {
+        let known = accusation.accusers.as_slice().iter().filter_map(|&short| self.by_short(short));
+        known.filter(|slot| slot.status().is_live())
     }
 
     /// Returns whether this node knows a member to be outside a group.

@@ -68,6 +68,7 @@ pub(crate) mod records;
 pub(crate) mod repair;
 pub(crate) mod replication;
 pub(crate) mod requests;
+mod round_robin;
 pub(crate) mod rules;
 pub(crate) mod rumor;
 pub(crate) mod run;

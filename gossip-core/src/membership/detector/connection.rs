@@ -1,4 +1,4 @@
-//! The evidence in a probe's connection, which the member's kernel answers even if its process does not.
+//! Evidence from a probe's TCP connection, which the member's kernel accepts or refuses even if its process is silent.
 //!
 //! An accepted connection means that the process exists but is stalled, so the member stays a suspect for longer. That
 //! time is bounded, because a proxy may accept on behalf of a dead host. A refused connection means that the process is
@@ -11,7 +11,7 @@ use crate::transport::requests::{InFlight, RequestKind};
 use crate::{Address, ConnectionOutcome};
 
 impl FailureDetector {
-    /// Handles the outcome of a request's connection. Only those of pings count.
+    /// Handles the outcome of a connection attempt, if it belongs to a TCP ping.
     pub(crate) fn on_connection<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -30,14 +30,16 @@ impl FailureDetector {
         self.update_evidence(cx, &request.to, outcome);
     }
 
-    /// Handles the end of a request. Whoever closes an accepted connection, with or without a reply, is not stalled.
+    /// Handles the end of a TCP ping. A process that closes an accepted connection is not stalled, even if it did not
+    /// reply.
     pub(crate) fn on_request_ended<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         request: &InFlight,
     ) {
-        // The timer of a driver may fire a little early.
-        let is_timeout = request.deadline <= cx.now + cx.config.detector.probe_interval / 16;
+        // A driver's timer may fire slightly early.
+        let tolerance = cx.config.detector.probe_interval / 16;
+        let is_timeout = request.deadline <= cx.now + tolerance;
         if request.is_accepted && !is_timeout {
             self.on_connection(cx, request, ConnectionOutcome::Closed);
         }

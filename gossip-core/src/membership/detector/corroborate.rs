@@ -1,17 +1,16 @@
-//! Corroboration of the deaths that others report.
+//! Corroboration of other nodes' verdicts.
 //!
-//! After a partition, each side holds well-supported verdicts about the other, and hands them to the neighbours of
-//! the accused. So a node applies a verdict at once only if it saw it coming: it has held the suspicion for a probe
-//! timeout, and the suspect has not answered its ping. Any other verdict counts as a suspicion. If it has enough
-//! accusers, the node pings the member, and applies it after two probe timeouts without an answer. An ordinary crash is
-//! not delayed, because its suspicion arrives first.
+//! After a partition, each side holds well-supported verdicts about the other, and spreads them to nodes that can reach
+//! those members. A node therefore applies a verdict immediately only if it expected it: it has held the suspicion for
+//! a probe timeout, and the suspect has not acked its ping. Any other verdict is downgraded to a suspicion. If it has
+//! enough accusers, the node pings the member, and applies the verdict after two probe timeouts without an ack. This
+//! does not delay an ordinary crash, whose suspicion arrives first.
 
 use alloc::boxed::Box;
 
 use super::FailureDetector;
 use super::suspicion::{Evaluation, Verification};
 use super::target::ProbeTarget;
-use crate::id::ShortId;
 use crate::member::{Accusation, Level, Slot};
 use crate::membership::context::Context;
 use crate::membership::effect::{Effect, ReportedVerdict};
@@ -20,7 +19,7 @@ use crate::membership::timing::probe::ProbeTiming;
 use crate::membership::timing::suspicion::min_suspicion_timeout;
 use crate::{Address, NodeId};
 
-/// Why the report of a death counts only as a suspicion.
+/// Why a verdict is downgraded to a suspicion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Doubt {
     /// It lacks evidence, or is an order to forget a live member.
@@ -30,7 +29,8 @@ pub(crate) enum Doubt {
 }
 
 impl FailureDetector {
-    /// Returns why an accusation must be merged as a suspicion, if it must. [`on_doubted`](Self::on_doubted) follows.
+    /// Returns the reason to downgrade an accusation, if any. The caller merges it as a suspicion, and then calls
+    /// [`on_doubted`](Self::on_doubted).
     pub(crate) fn doubt<A: Address>(
         &self,
         cx: &Context<'_, A>,
@@ -93,13 +93,12 @@ impl FailureDetector {
         }
     }
 
-    /// Probes a live member whose death no node has signed, at most one per probe interval. Its accusers may be gone,
-    /// and so may its monitors.
+    /// Probes a live member after an unsigned verdict, at most once per probe interval. Its accusers and its monitors
+    /// may all be gone.
     pub(crate) fn on_unsigned_death<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         let is_peer = cx.table.local().member.id != id;
-        let is_live = cx.table.get(&id).is_some_and(|slot| slot.status().is_live());
         if is_peer
-            && is_live
+            && cx.table.is_live(&id)
             && self.next_unsigned_probe <= cx.now
             && self.suspicions.get(&id).is_none()
         {
@@ -108,9 +107,9 @@ impl FailureDetector {
         }
     }
 
-    /// Returns whether this node would declare the member dead if another accused it as well. A node that has marked
-    /// the member as dead accuses it no more, but its record confirms. In a signed cluster that takes another node's
-    /// signature.
+    /// Returns whether this node's own verdict lacks only a second accuser, which `accusation` supplies. A node that
+    /// has marked the member as dead stops suspecting it, so its verdict serves as the confirmation. In a signed
+    /// cluster, it must carry another node's signature.
     fn awaits_confirmation<A: Address>(
         &self,
         cx: &Context<'_, A>,
@@ -119,37 +118,33 @@ impl FailureDetector {
     ) -> bool {
         let own = cx.table.local().short;
         let is_signed = accusation.accusers.as_slice().iter().any(|&accuser| accuser != own);
-        let known = self.suspicions.get(id);
-        let known = known.filter(|known| known.incarnation == accusation.incarnation);
-        (is_signed || cx.table.proofs.is_none())
-            && known.is_some_and(|suspicion| {
-                let is_current = suspicion.connectivity_epoch == self.search.connectivity_epoch();
-                suspicion.evidence.is_some()
-                    && suspicion.deadline() <= cx.now
-                    && self.evaluate_suspicion(cx, suspicion, is_current) != Evaluation::CutOff
-            })
+        if cx.table.proofs.is_some() && !is_signed {
+            return false;
+        }
+        let Some(suspicion) = self.suspicions.get(id) else { return false };
+        suspicion.incarnation == accusation.incarnation
+            && suspicion.evidence.is_some()
+            && suspicion.deadline() <= cx.now
+            && self.evaluate_suspicion(cx, suspicion, suspicion.connectivity_epoch)
+                != Evaluation::CutOff
     }
 }
 
-/// Returns whether enough members accuse, and this node knows one of them as live. In a signed cluster all
-/// must be live, and known for as long as a suspicion lasts: one holder of many keys is one accuser.
+/// Returns whether a verdict has enough accusers, one of which this node knows as live.
+///
+/// In a signed cluster, an accuser counts only if it is live and has been known for a suspicion timeout, so that an
+/// attacker cannot corroborate itself with fresh identities.
 fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> bool {
+    let peers = cx.table.live().len();
+    let mut live_accusers = cx.table.live_accusers(accusation);
     if let Some(proofs) = &cx.table.proofs {
-        let lasts = min_suspicion_timeout(cx);
-        let counts = |short: &&ShortId| {
-            let slot = cx.table.by_short(**short).filter(|slot| slot.status().is_live());
-            slot.is_some_and(|slot| proofs.has_known_for(&slot.member.id, cx.now, lasts))
-        };
-        let accusers = accusation.accusers.as_slice().iter().filter(counts).count();
-        return accusers >= ACCUSERS_NEEDED.min(cx.table.live().len());
+        let min_age = min_suspicion_timeout(cx);
+        let established =
+            live_accusers.filter(|slot| proofs.has_known_for(&slot.member.id, cx.now, min_age));
+        return established.count() >= ACCUSERS_NEEDED.min(peers);
     }
     let needed = if cx.rules.needs_evidence { ACCUSERS_NEEDED } else { 1 };
-    let accusers = accusation.accusers.as_slice();
-    let known = |short| {
-        let slot = cx.table.by_short(short);
-        slot.is_some_and(|slot| slot.status().is_live())
-    };
-    accusers.len() >= needed.min(cx.table.live().len()) && accusers.iter().any(|&by| known(by))
+    accusation.accusers.as_slice().len() >= needed.min(peers) && live_accusers.next().is_some()
 }
 
 /// Returns whether the member answered this node within the shortest suspicion timeout: no node can

@@ -45,20 +45,22 @@ impl DetectorDraft {
                 let appointment = appointment.unwrap_or(Ack::NO_APPOINTMENT);
                 writer.put(ACK, &Ack { nonce, digest, acquainted, appointment, keys });
                 if let Some(slot) = standing_of.and_then(|id| cx.table.get(&id)) {
-                    // Before all else that may not fit.
+                    // The standing goes first, because later messages may not fit.
                     writer.put(STANDING, &Standing::of(&slot.member));
                 }
                 for (view, differs) in
                     [Some(cx.table as View<'_>), replica].into_iter().zip(differs)
                 {
-                    if let Some(view) = view.filter(|_| differs) {
+                    if differs && let Some(view) = view {
                         writer.put(view.set().kind(ROOTS), &Roots::of(view));
                     }
                 }
                 if let Some((nonce, target_tag)) = ping_back {
                     writer.put(PING, &Ping { nonce, target_tag, digest, ring: Ping::BACK, keys });
                 }
-                write_attached(cx, writer, standing_of.filter(|_| with_record));
+                if with_record {
+                    write_attached(cx, writer, standing_of);
+                }
             }
             Self::PingRequest { target, nonce } => {
                 writer.put(PING_REQUEST, &PingRequest { nonce, target });

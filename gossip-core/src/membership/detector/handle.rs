@@ -2,9 +2,9 @@
 
 use core::time::Duration;
 
-use super::RINGS;
 use super::message::{Ack, DetectorMessage, Ping, PingRequest};
 use super::relay::relay_nonce;
+use super::rings::round_duration;
 use crate::member::Slot;
 use crate::membership::Membership;
 use crate::membership::claim::LocalCondition;
@@ -54,10 +54,10 @@ impl<A: Address> Membership<A> {
             return;
         }
         if !self.state.table.is_for_this_node(ping.target_tag) {
-            // The sender means an earlier node at this address: introduce the current one.
+            // The ping is for a previous process at this address, so introduce this node.
             self.state.stats.detector.pings_misdirected += 1;
-            if let Some(of) =
-                source.member.filter(|id| !self.state.table.is_live_at(id, source.address))
+            if let Some(of) = source.member
+                && !self.state.table.is_live_at(&of, source.address)
             {
                 self.cx().respond(source, reply, Draft::Claim(ClaimDraft::Standing { of }));
             }
@@ -67,51 +67,48 @@ impl<A: Address> Membership<A> {
         if ping.ring != Ping::BACK {
             self.claim.on_reached(self.state.now);
         }
-        let nonce = ping.nonce;
-        let differs = ping.digest != self.state.table.records.digest();
+        let members_differ = ping.digest != self.state.table.records.digest();
         let keys_differ = self
             .shared_replica(protocols, source.member)
             .is_some_and(|(keys, _)| ping.keys != keys.digest());
-        let mut ack = DetectorDraft::Ack {
-            nonce,
-            acquainted: false,
-            standing_of: None,
-            with_record: false,
-            ping_back: None,
-            differs: [false; 2],
-            appointment: None,
+        let is_known = source.member.is_some();
+        let appointment = if is_known { self.appointment_millis(ping.ring) } else { None };
+        let table = &self.state.table;
+        let sender = source.member.and_then(|id| table.get(&id));
+        let is_live = sender.is_some_and(|slot| slot.status().is_live());
+        let at_claimed_address = sender.filter(|slot| slot.member.claim.address == *source.address);
+        let is_verified = at_claimed_address.is_some_and(Slot::is_verified);
+        let mut ping_back = None;
+        if let Some(Slot { member, .. }) = at_claimed_address
+            && !is_verified
+            && (members_differ || keys_differ)
+        {
+            // Anti-entropy will exceed the amplification limit, so verify the sender now.
+            let target_tag = table.target_tag(&member.id, member.incarnation());
+            ping_back = Some((table.cookie(&member.id, 0), target_tag));
+        }
+        // A sender that is listed as departed or at another address must learn so, to refute it.
+        let is_listed_correctly = is_live && at_claimed_address.is_some();
+        let ack = DetectorDraft::Ack {
+            nonce: ping.nonce,
+            acquainted: is_known,
+            standing_of: if is_listed_correctly { None } else { source.member },
+            with_record: is_known && !is_live,
+            ping_back,
+            // The roots of both sets would exceed the amplification limit.
+            differs: [members_differ && is_known, keys_differ && is_verified],
+            appointment,
         };
-        if let Some(id) = source.member {
-            let appointment = self.appointment_millis(ping.ring);
-            let slot = self.state.table.get(&id);
-            let live = slot.is_some_and(|slot| slot.status().is_live());
-            let here = slot.filter(|slot| slot.member.claim.address == *source.address);
-            let verified = here.is_some_and(|slot| slot.is_verified());
-            // A sender that differs will soon need more bytes than an unverified one may get.
-            let unverified = here.filter(|slot| !slot.is_verified() && (differs || keys_differ));
-            let ping_back = unverified.map(|slot| {
-                let tag = self.state.table.target_tag(&id, slot.member.incarnation());
-                (self.state.table.cookie(&id, 0), tag)
-            });
-            ack = DetectorDraft::Ack {
-                nonce,
-                acquainted: true,
-                // A live sender that this node believes to be dead should learn of it, to refute.
-                standing_of: (!live || here.is_none()).then_some(id),
-                with_record: !live,
-                ping_back,
-                // An unverified sender gets too few bytes for both.
-                differs: [differs, keys_differ && verified],
-                appointment,
-            };
-            if live && verified && source.via == Via::Datagram {
-                self.on_digests(protocols, id, [ping.digest, ping.keys]);
-            }
+        if let Some(id) = source.member
+            && is_live
+            && is_verified
+            && source.via == Via::Datagram
+        {
+            self.on_digests(protocols, id, ping.digest, ping.keys);
         }
         self.cx().respond(source, reply, Draft::Detector(ack));
     }
 
-    /// Returns this node's condition, by its own evidence.
     pub(crate) fn condition(&self) -> LocalCondition {
         LocalCondition {
             is_degraded: self.detector.is_degraded(&self.state),
@@ -119,12 +116,14 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Returns the milliseconds until a monitor in this ring should ping again. If they do not fit into an ack, a
-    /// monitor that is on time gets none and pings a round later; any other gets the maximum, until it is on time.
+    /// Returns the milliseconds until the monitor in `ring` should ping again.
+    ///
+    /// If the wait overflows the ack's field, a punctual monitor gets no appointment, and so pings one round later. Any
+    /// other monitor gets the maximum, until it is on time.
     fn appointment_millis(&mut self, ring: u8) -> Option<u16> {
         let wait = self.detector.appointment(&self.state.cx(), ring)?;
-        let interval = self.state.config.detector.probe_interval;
-        let is_on_time = wait + interval / 8 >= interval * u32::from(RINGS);
+        let tolerance = self.state.config.detector.probe_interval / 8;
+        let is_on_time = wait + tolerance >= round_duration(&self.state.config);
         match u16::try_from(wait.as_millis()) {
             Ok(wait) => Some(wait.max(1)),
             Err(_) => (!is_on_time).then_some(u16::MAX),
@@ -171,9 +170,11 @@ impl<A: Address> Membership<A> {
         // A probe's nonce may have gone to the previous address. A cookie depends on the address.
         let is_stale =
             table.get(&id).is_some_and(Slot::has_moved) && ack.nonce != table.cookie(&id, 0);
-        let is_here = !via_stream && !is_stale && table.verify(now, &id, source.address);
-        // A node behind a NAT answers from elsewhere.
-        let is_reached = is_here || !via_stream && table.verify_by_cookie(now, &id, ack.nonce);
+        let is_from_claimed_address =
+            !via_stream && !is_stale && table.verify(now, &id, source.address);
+        // A node behind NAT acks from another address.
+        let is_reached =
+            is_from_claimed_address || (!via_stream && table.verify_by_cookie(now, &id, ack.nonce));
         if is_reached {
             if !was_verified {
                 self.detector.on_verified(&mut self.state.cx(), &id);
@@ -182,55 +183,57 @@ impl<A: Address> Membership<A> {
                 }
             }
             source.has_answered = source.member == Some(id);
-            if source.has_answered && !is_here {
-                let address = self.state.table.address_hash(source.address);
-                let proofs = self.state.table.proofs.as_mut();
-                proofs.into_iter().for_each(|proofs| proofs.note_address(&id, address));
-                let table = &self.state.table;
-                let mapping = table.get(&id).map(|slot| table.mapping_hash(slot, source.address));
-                mapping
-                    .into_iter()
-                    .for_each(|mapping| self.state.transport.outbox.unverified.validate(mapping));
+            if source.has_answered && !is_from_claimed_address {
+                self.validate_nat_mapping(&id, source.address);
             }
             protocols.notify(self, Notice::Reached { id });
         } else if !was_verified {
-            self.ping_unverified(id);
+            // The ack came over a stream, through NAT or after a move. A cookie ping can verify the address.
+            self.cx().reset_backoff(&id);
+            self.cx().ping_once(id, None);
         }
-        if is_here {
+        if is_from_claimed_address {
+            // Lift the amplification limit.
             reply.bytes = None;
         }
-        self.on_digests(protocols, id, [ack.digest, ack.keys]);
+        self.on_digests(protocols, id, ack.digest, ack.keys);
         if !ack.acquainted {
             let cx = &mut self.cx();
             cx.respond(source, reply, Draft::record(cx.table.local().short));
         }
     }
 
-    /// Records the digests of a member's two sets of records.
+    /// Passes a peer's member list digest and key digest to anti-entropy.
     fn on_digests(
         &mut self,
         protocols: &mut Protocols<'_, A>,
         from: NodeId,
-        [members, digest]: [u32; 2],
+        members: u32,
+        keys: u32,
     ) {
         let cx = &mut self.state.cx();
         self.replication.on_digest(cx, cx.table, from, members);
-        protocols.notify(self, Notice::Digest { from, digest });
+        protocols.notify(self, Notice::Digest { from, digest: keys });
     }
 
-    /// Pings a member whose answer to a probe did not verify it: it came over a stream or from behind a NAT, or the
-    /// member has moved.
-    fn ping_unverified(&mut self, id: NodeId) {
-        self.cx().reset_backoff(&id);
-        self.cx().ping_once(id, None);
+    /// Records that a verified member sends from `source` instead of its claimed address.
+    fn validate_nat_mapping(&mut self, id: &NodeId, source: &A) {
+        let table = &mut self.state.table;
+        let hash = table.address_hash(source);
+        if let Some(proofs) = &mut table.proofs {
+            proofs.note_address(id, hash);
+        }
+        if let Some(slot) = table.get(id) {
+            self.state.transport.outbox.unverified.validate(table.mapping_hash(slot, source));
+        }
     }
 
     fn on_ping_request(&mut self, request: PingRequest, source: &Source<'_, A>) {
         let table = &self.state.table;
-        let origin = source.member.and_then(|id| table.get(&id));
-        let here = origin.filter(|slot| slot.member.claim.address == *source.address);
-        if let Some(slot) = here.filter(|_| table.visible(&request.target).is_some()) {
-            let id = slot.member.id;
+        if let Some(id) = source.member
+            && table.get(&id).is_some_and(|slot| slot.member.claim.address == *source.address)
+            && table.visible(&request.target).is_some()
+        {
             let cx = &mut self.state.cx();
             self.detector.on_ping_request(cx, id, request.target, request.nonce);
         }

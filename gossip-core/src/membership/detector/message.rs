@@ -35,7 +35,7 @@ pub(crate) struct Ping {
     /// A random number, so that only a node that received the ping can answer it.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) nonce: u32,
-    /// A hash of the target's id, epoch and nonce: only this generation of this node is meant.
+    /// A hash of the target's id and generation, so that a later process at its address does not ack.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) target_tag: u32,
     /// The digest of the sender's table.
@@ -43,7 +43,7 @@ pub(crate) struct Ping {
     pub(crate) digest: u32,
     /// The ring in which the sender monitors the target, [`NO_RING`](Self::NO_RING) or [`BACK`](Self::BACK).
     pub(crate) ring: u8,
-    /// The digest of the sender's keys; left out if it is zero, as without keys.
+    /// The digest of the sender's keys. Omitted if zero, as on a node without keys.
     #[serde(with = "postcard::fixint::le", skip_serializing_if = "is_zero")]
     pub(crate) keys: u32,
 }
@@ -66,7 +66,7 @@ impl Ping {
     }
 }
 
-/// The answer to a ping, or to a payload that came by request.
+/// The response to a ping or a reliable payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Ack {
     /// The nonce of the ping.
@@ -75,13 +75,12 @@ pub(crate) struct Ack {
     /// The digest of the sender's table.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) digest: u32,
-    /// Whether the sender has the record of the node that it answers. If not, it asks for it by
-    /// this flag.
+    /// Whether the sender has the receiver's record. If not, the receiver sends it.
     pub(crate) acquainted: bool,
     /// Milliseconds until the monitor should ping again, or [`NO_APPOINTMENT`](Self::NO_APPOINTMENT).
     #[serde(with = "postcard::fixint::le")]
     pub(crate) appointment: u16,
-    /// The digest of the sender's keys; left out if it is zero, as without keys.
+    /// The digest of the sender's keys. Omitted if zero, as on a node without keys.
     #[serde(with = "postcard::fixint::le", skip_serializing_if = "is_zero")]
     pub(crate) keys: u32,
 }

@@ -2,6 +2,16 @@
 //!
 //! In each interval a node probes one member: directly, then through relays and over TCP. A member that does not
 //! respond becomes suspect, and is marked as dead unless it refutes the suspicion in time.
+//! [`timing`](super::timing) has a timeline from the crash to the verdict.
+//!
+//! # Structure
+//!
+//! 1. `schedule` and `rings` choose the next target. The nodes that regularly probe a member are its *monitors*.
+//! 2. `probe` pings the target, and `relay` pings on behalf of other nodes.
+//! 3. A failed probe must pass `spurious` (is the network congested?) and `self_check` (is this node cut off?).
+//! 4. `suspicion` runs the timeout. A node whose own probe failed is an *accuser*, and any other is a *bystander*.
+//! 5. `evaluate` decides whether the evidence suffices, and `verdict` keeps it for the application.
+//! 6. On the other nodes, `corroborate` decides whether to believe the verdict.
 //!
 //! # Differences from SWIM
 //!
@@ -17,7 +27,7 @@
 //! - **RTT-based timeouts** (`timing`). Probing a nearby member takes half a second, while a probe of a distant
 //!   member waits for the first ack before it sends more. Only the first ping has a unique nonce, so its ack is a valid
 //!   RTT sample however late it arrives.
-//! - **Corroboration** (`suspicion`, `quorum`). A timeout alone never marks a member as dead.
+//! - **Corroboration** (`evaluate`, `quorum`). A timeout alone never marks a member as dead.
 //! - **Self-checks** (`self_check`, `search`). A node that reaches no member suspects its own link first.
 //!
 //! If the driver calls much later than requested, the process was suspended, and all deadlines move by that delay. No
@@ -29,6 +39,7 @@
 mod connection;
 mod corroborate;
 pub(crate) mod encode;
+mod evaluate;
 pub(crate) mod handle;
 pub(crate) mod message;
 mod probe;
@@ -42,6 +53,8 @@ mod self_check;
 mod spurious;
 mod suspicion;
 mod target;
+#[cfg(test)]
+mod tests;
 mod verdict;
 
 use alloc::vec::Vec;
@@ -59,20 +72,20 @@ use self_check::SelfChecks;
 use spurious::TimedOut;
 use suspicion::Suspicion;
 use target::ProbeTarget;
-use verdict::Verdicts;
+use verdict::KnownVerdict;
 
 use super::context::{Context, State};
 use super::effect::Effect;
-use crate::member::{Group, Table};
+use crate::member::Group;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
-use crate::{Address, Config, Instant, NodeId, Status, Verdict, time};
+use crate::{Address, Config, Instant, NodeId, Status, time};
 
-/// Number of probe intervals without any packet of a member after which a node is cut off.
+/// Number of probe intervals without a packet from any member after which a node is cut off.
 const SILENT_INTERVALS: u32 = 4;
 
-/// Number of pings in progress on behalf of other members.
+/// Maximum number of pings in flight on behalf of other members.
 const MAX_FORWARDED: usize = 512;
 
 /// The detector of one node.
@@ -80,13 +93,15 @@ const MAX_FORWARDED: usize = 512;
 pub(crate) struct FailureDetector {
     rng: Rng,
     schedule: Schedule,
+    /// This node's probes in progress, by nonce. Each timer fires at the probe's next step.
     probes: Deadlines<u32, Probe>,
-    /// The latest first.
+    /// Recently failed probes, newest first.
     timed_out: Vec<TimedOut>,
+    /// The pings that this node has sent as a relay, by nonce.
     forwarded: Deadlines<u32, ForwardedProbe>,
     suspicions: Deadlines<NodeId, Suspicion>,
-    verdicts: Verdicts,
-    /// When the next death that no node has signed is worth a probe.
+    verdicts: Deadlines<NodeId, KnownVerdict>,
+    /// Rate limit for probes that an unsigned verdict triggers.
     next_unsigned_probe: Instant,
     quorum: Quorum,
     self_checks: SelfChecks,
@@ -103,7 +118,7 @@ impl FailureDetector {
             timed_out: Vec::new(),
             forwarded: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
-            verdicts: Verdicts::new(secret),
+            verdicts: Deadlines::new(secret),
             next_unsigned_probe: now,
             quorum: Quorum::default(),
             self_checks: SelfChecks::default(),
@@ -121,16 +136,18 @@ impl FailureDetector {
         self.search.is_isolated()
     }
 
-    /// Returns a random target for one probe in eight, and for each during a search: the monitored
-    /// members may all be dead, and members may hide from their monitors.
+    /// Returns a random replacement for the `due` target: for one probe in eight, because a member's monitors may all
+    /// be malicious, and for every probe during a search, because the monitored members may all be dead.
     fn random_target<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         due: ProbeTarget,
     ) -> Option<ProbeTarget> {
         let is_random = self.search.is_searching() || self.schedule.should_skip(&mut self.rng, due);
-        let target = is_random.then(|| cx.table.sample(&mut self.rng, 1, |_| true).pop()).flatten();
-        target.map(ProbeTarget::unmonitored)
+        if !is_random {
+            return None;
+        }
+        cx.table.sample(&mut self.rng, 1, |_| true).pop().map(ProbeTarget::unmonitored)
     }
 
     /// Resumes the probes after a `pause` in which this node could not send.
@@ -150,8 +167,7 @@ impl FailureDetector {
         self.schedule.postpone(pause);
     }
 
-    /// Handles a change of a member's status or of the accusation against it. `became_live` if it is
-    /// live now and was not before.
+    /// Handles a change to a member's status or accusation.
     pub(crate) fn on_change<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -207,11 +223,11 @@ impl FailureDetector {
         self.schedule.on_change(cx, &mut self.rng, id, false);
     }
 
-    /// Returns whether this node has recently been slow, paused or out of reach, by its own evidence. Returns `false`
+    /// Returns whether this node has its own evidence that it was recently slow, paused or unreachable. Returns `false`
     /// while the node is isolated.
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
         let is_unpinged =
-            self.schedule.time_since_pinged(state.now) > state.config.detector.probe_interval * 8;
+            self.schedule.time_since_pinged(state.now) > rings::round_duration(&state.config);
         let is_degraded =
             is_unpinged || self.search.is_searching() || state.timing.health.is_degraded(state.now);
         is_degraded && !self.is_isolated()
@@ -221,11 +237,11 @@ impl FailureDetector {
     pub(crate) fn is_cut_off<A: Address>(&self, state: &State<A>) -> bool {
         let silence = self.quorum.last_heard().map(|at| state.now.saturating_duration_since(at));
         let max_silence = state.config.detector.probe_interval * SILENT_INTERVALS;
-        self.search.is_searching()
-            || state.table.live().len() > 0 && silence.is_some_and(|silence| silence > max_silence)
+        let is_silent = silence.is_some_and(|silence| silence > max_silence);
+        self.search.is_searching() || (is_silent && state.table.live().len() > 0)
     }
 
-    /// Records the ping of a monitor in this ring. Returns the time until it should ping again.
+    /// Records a ping from this node's monitor in `ring`. Returns the time until that monitor should ping again.
     pub(crate) fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
         match &mut self.schedule {
             Schedule::Rings(rings) if ring < RINGS => {
@@ -235,25 +251,8 @@ impl FailureDetector {
         }
     }
 
-    /// Returns why a member is suspected or dead.
-    pub(crate) fn why<A: Address>(&self, table: &Table<A>, id: &NodeId) -> Option<Verdict> {
-        let slot = table
-            .get(id)
-            .filter(|slot| slot.member.accusation().is_some() || slot.is_presumed())?;
-        let (suspected, declared, probe) = match (self.verdicts.get(id), self.suspicions.get(id)) {
-            (Some(verdict), _) => (verdict.suspected, Some(verdict.declared), verdict.probe),
-            (_, Some(suspicion)) => (suspicion.heard_at, None, suspicion.evidence),
-            (None, None) => return None,
-        };
-        let accusers = slot.member.accusation().into_iter().flat_map(|it| it.accusers.as_slice());
-        let known = accusers.filter_map(|&short| table.by_short(short));
-        let accusers = known.map(|slot| slot.member.id).collect();
-        Some(Verdict { accusers, suspected, declared, probe, presumed: slot.is_presumed() })
-    }
-
-    /// Pings a random member of each group that a probed member is outside of. Pings carry the digests of all
-    /// protocols, so each protocol compares as often as in a cluster of its own, and also where no ring joins its
-    /// members.
+    /// For each protocol that the `probed` member does not run, pings a random member that does. Digests travel on
+    /// pings, so every protocol then compares them at the full rate, even if none of its members monitor each other.
     fn ping_other_groups<A: Address>(&mut self, cx: &mut Context<'_, A>, probed: &NodeId) {
         let mut pinged = *probed;
         for group in Group::OPTIONAL {
@@ -268,14 +267,18 @@ impl FailureDetector {
     }
 
     pub(crate) fn next_timeout<A: Address>(&self, state: &State<A>) -> Option<Instant> {
-        let probing = time::earliest([
+        if state.is_blocked {
+            let suspicions = if defers_verdicts(state) { None } else { self.suspicions.next() };
+            return time::earliest([self.forwarded.next(), suspicions]);
+        }
+        time::earliest([
             self.probes.next(),
+            self.forwarded.next(),
+            self.suspicions.next(),
             Some(self.schedule.next_timeout()),
             self.self_checks.next_timeout(),
             self.search.next_timeout(),
-        ]);
-        let suspicions = self.suspicions.next().filter(|_| !defers_verdicts(state));
-        time::earliest([probing.filter(|_| !state.is_blocked), self.forwarded.next(), suspicions])
+        ])
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
@@ -293,14 +296,12 @@ impl FailureDetector {
         while !defers_verdicts && let Some((id, suspicion)) = self.suspicions.pop(cx.now) {
             self.on_suspicion_timeout(cx, id, suspicion);
         }
-        if !cx.is_blocked {
-            self.on_self_check_timeout(cx);
-            self.on_search_timeout(cx);
+        if cx.is_blocked {
+            return;
         }
-        let interval = cx.config.detector.probe_interval * cx.timing.health_factor();
-        while !cx.is_blocked
-            && let Some(target) = self.schedule.take(cx, &mut self.rng, interval)
-        {
+        self.on_self_check_timeout(cx);
+        self.on_search_timeout(cx);
+        while let Some(target) = self.schedule.take(cx, &mut self.rng) {
             let target = self.random_target(cx, target).unwrap_or(target);
             if self.may_probe(cx) {
                 self.probe(cx, target);
@@ -308,16 +309,14 @@ impl FailureDetector {
         }
     }
 
+    /// Moves all deadlines after this process was suspended for `pause`.
     pub(crate) fn postpone<A: Address>(&mut self, state: &mut State<A>, pause: Duration) {
         state.timing.health.on_degraded(state.now);
         self.extend_deadlines(pause);
     }
 }
 
-#[cfg(test)]
-mod tests;
-
-/// Returns whether suspicions wait while this node cannot send, since their last probe cannot leave.
+/// Returns whether suspicions are on hold because this node cannot send their final probes.
 fn defers_verdicts<A>(state: &State<A>) -> bool {
     state.is_blocked && state.rules.waits_for_outbox
 }

@@ -1,4 +1,7 @@
-//! Probes: direct pings, then indirect ones and a request, until one is answered.
+//! Probes: direct pings, then indirect pings and a TCP ping, until the target acks or the probe fails.
+//!
+//! A probe's timer fires once per step, at the times in its [`ProbeTiming`]. The direct pings that a suspect gets
+//! between two *full* probes use the same type, without the indirect rounds.
 
 use core::time::Duration;
 
@@ -11,7 +14,7 @@ use super::target::ProbeTarget;
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;
-use crate::member::{Group, Slot, Table};
+use crate::member::{Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::membership::timing::probe::{ProbeTiming, expected_ack_time, nack_timeout};
@@ -23,9 +26,11 @@ use crate::{
     Status,
 };
 
-/// The bit in which the nonce of later pings differs from that of the first one. So an ack of the first one is an RTT
-/// sample, however late it comes.
+/// Flipped in the nonce of every retry, so that an ack of the first ping is an unambiguous RTT sample.
 pub(super) const RETRY_BIT: u32 = 1;
+
+/// Maximum number of recently reachable members from which relays are drawn.
+const MAX_RELAY_CANDIDATES: usize = 32;
 
 /// A probe in progress. The nonce of its first ping identifies it.
 #[derive(Clone, Debug)]
@@ -37,28 +42,28 @@ pub(crate) struct Probe {
     /// The connectivity epoch in which the probe began.
     pub(super) connectivity_epoch: u32,
     timing: ProbeTiming,
-    /// When the probe has failed.
-    end: Instant,
-    /// Whether this is a full probe, and not just another ping to a suspect.
+    fails_at: Instant,
+    /// Whether the probe has an indirect phase. Only the failure of a full probe is evidence.
     pub(super) is_full_probe: bool,
     remaining: Steps,
+    /// Number of direct pings sent.
     pings: u8,
     /// Number of relays asked.
     pub(super) relays: u8,
-    /// Number of relays that reported no answer. A silent relay hints that this node is cut off.
+    /// Number of nacks received. A silent relay suggests that this node is cut off.
     pub(super) nacks: u8,
     /// Number of relays that had time for a nack.
     pub(super) nacks_expected: u8,
-    /// The points of local health that its failure costs, unless a member answers this node.
+    /// How much the failure worsens local health if the self-check fails too.
     pub(super) health_penalty: u8,
-    /// Whether a relay in the zone of the target has sent a nack, if one was asked.
+    /// Whether a relay in the target's zone has sent a nack, or `None` if no such nack is expected.
     zone_answered: Option<bool>,
-    /// The last relay that reported an answer of the target.
+    /// The last relay that forwarded an ack.
     last_acking_relay: Option<ShortId>,
     pub(super) connection: ConnectionOutcome,
 }
 
-/// The steps of a probe that are still to be taken.
+/// The remaining steps of a probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Steps {
     /// Direct pings.
@@ -70,7 +75,7 @@ struct Steps {
 impl Probe {
     pub(super) fn postpone(&mut self, pause: Duration) {
         self.started_at = self.started_at + pause;
-        self.end = self.end + pause;
+        self.fails_at = self.fails_at + pause;
     }
 
     /// Returns whether the target is still live, in the incarnation that was probed.
@@ -96,9 +101,9 @@ impl Probe {
 }
 
 impl FailureDetector {
-    /// Returns whether the probe window has room for a probe that could also wait.
+    /// Returns whether the probe window has room. Urgent probes, such as confirmations, skip this check.
     pub(super) fn may_probe<A>(&self, cx: &Context<'_, A>) -> bool {
-        // A refusal has crossed the network as well as an ack would have.
+        // A refused connection shows that the network works, just as an ack would.
         let is_unanswered =
             |probe: &&Probe| probe.is_full_probe && probe.connection != ConnectionOutcome::Refused;
         let running = || self.probes.values().filter(is_unanswered).count();
@@ -111,16 +116,17 @@ impl FailureDetector {
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
     ) -> Option<u32> {
-        let member = cx.table.get(&target.id).map(|slot| &slot.member);
-        let is_suspect = member.is_some_and(|member| member.record_status() == Status::Suspect);
-        let timing = ProbeTiming::of(cx, target.rtt);
-        // A suspect is not expected to answer the first ping.
-        let timing = if is_suspect { timing } else { timing.extend_for_rtt(cx, target.rtt) };
         cx.stats.detector.probes += 1;
-        Some(self.start_probe(cx, target, member?, timing, cx.rules.rounds))
+        let member = &cx.table.get(&target.id)?.member;
+        let mut timing = ProbeTiming::of(cx, target.rtt);
+        // A suspect is not expected to ack the first ping, so the retries do not wait for it.
+        if member.record_status() != Status::Suspect {
+            timing = timing.extend_for_rtt(cx, target.rtt);
+        }
+        Some(self.start_probe(cx, target, member, timing, cx.rules.rounds))
     }
 
-    /// Starts more direct pings to a suspect. Returns their nonce.
+    /// Starts a probe without an indirect phase. Returns its nonce.
     pub(super) fn ping_suspect<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -147,7 +153,7 @@ impl FailureDetector {
             started_at: cx.now,
             connectivity_epoch: self.search.connectivity_epoch(),
             timing,
-            end: cx.now + timing.duration,
+            fails_at: cx.now + timing.duration,
             is_full_probe: rounds > 0,
             remaining: Steps { pings: timing.pings, rounds },
             pings: 0,
@@ -169,40 +175,47 @@ impl FailureDetector {
     }
 
     fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
+        debug_assert!(probe.remaining.pings > 0, "the probe is in its direct phase");
         let ProbeTarget { id: to, ring, .. } = probe.target;
         let attach = (is_suspect && cx.rules.notifies_suspects).then_some(to);
-        let ProbeTiming { first_gap, gap, .. } = probe.timing;
-        let (sent, gap) =
-            if probe.pings == 0 { (nonce, first_gap) } else { (nonce ^ RETRY_BIT, gap) };
-        cx.push(Effect::Ping { to, nonce: sent, attach, ring });
+        let is_first = probe.pings == 0;
+        let wire_nonce = if is_first { nonce } else { nonce ^ RETRY_BIT };
+        let gap = if is_first { probe.timing.first_gap } else { probe.timing.gap };
+        cx.push(Effect::Ping { to, nonce: wire_nonce, attach, ring });
         probe.remaining.pings -= 1;
         probe.pings += 1;
         self.probes.set(nonce, cx.now + gap, probe);
     }
 
+    /// Takes the probe's next step. A probe never skips a step, however late its timer fires.
     pub(super) fn on_probe_timeout<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         nonce: u32,
         mut probe: Probe,
     ) {
-        match probe.remaining {
-            // It could decide nothing, and would only occupy the window.
-            _ if cx.timing.is_congested() && !cx.table.is_live_in(&probe.target.id, Group::All) => {
-            }
-            // A probe takes all its steps, however late they are.
-            Steps { pings: 1.., .. } => {
-                let slot = cx.table.get(&probe.target.id);
-                let is_suspect = slot.is_some_and(|slot| slot.status() == Status::Suspect);
-                self.ping(cx, nonce, probe, is_suspect);
-            }
-            Steps { rounds: 1.., .. } => self.ask_relays(cx, nonce, probe),
-            _ if probe.end <= cx.now => self.fail_probe(cx, nonce, &mut probe),
-            _ => self.probes.set(nonce, probe.end, probe),
+        if cx.timing.is_congested() && !cx.table.is_live(&probe.target.id) {
+            // The target has departed, so the probe would only occupy the probe window.
+            return;
+        }
+        if probe.remaining.pings > 0 {
+            let is_suspect = cx.table.is_suspect(&probe.target.id);
+            self.ping(cx, nonce, probe, is_suspect);
+        } else if probe.remaining.rounds > 0 {
+            self.ask_relays(cx, nonce, probe);
+        } else if probe.fails_at <= cx.now {
+            self.fail_probe(cx, nonce, &mut probe);
+        } else {
+            self.probes.set(nonce, probe.fails_at, probe);
         }
     }
 
+    /// Sends one round of indirect pings, and with the first round the TCP ping. The rounds divide the remaining time
+    /// evenly.
     fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
+        debug_assert!(probe.remaining.rounds > 0, "the probe is in its indirect phase");
+        let is_first_round = probe.remaining.rounds == cx.rules.rounds;
+        let is_last_round = probe.remaining.rounds == 1;
         let target = probe.target.id;
         let configured = cx.config.detector.indirect_probes;
         // Without a stream, fewer relays would fail so many probes on a lossy path that the backoff never ends.
@@ -212,9 +225,9 @@ impl FailureDetector {
             configured.into()
         };
         let mut relays = self.relays_for(cx, target, count);
-        let time_left = probe.end.saturating_duration_since(cx.now);
-        // The last round is left to all members: the path to the whole zone may be broken.
-        if probe.remaining.rounds > 1
+        let time_left = probe.fails_at.saturating_duration_since(cx.now);
+        // The last round ignores zones, because the path to the target's whole zone may be broken.
+        if !is_last_round
             && self.add_relay_in_zone(cx, target, &mut relays)
             && time_left >= nack_timeout(cx) + zone_ack_time(cx, probe.target)
         {
@@ -224,13 +237,14 @@ impl FailureDetector {
             let nonce = relay_nonce(cx.table, &relay, nonce);
             cx.send(relay, DetectorDraft::PingRequest { target, nonce });
         }
-        if probe.remaining.rounds == cx.rules.rounds {
+        if is_first_round {
             cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
         }
         probe.relays += relays.len() as u8;
-        // A nack would come too late in the last of several rounds, or from far away.
-        let is_in_time = time_left >= nack_timeout(cx) + expected_ack_time(cx, Rtt::UNKNOWN);
-        if probe.remaining.rounds > 1 && is_in_time || cx.rules.rounds == 1 {
+        // Nacks arrive too late if the relays are distant, or in the last of several rounds.
+        let is_in_time =
+            !is_last_round && time_left >= nack_timeout(cx) + expected_ack_time(cx, Rtt::UNKNOWN);
+        if is_in_time || cx.rules.rounds == 1 {
             probe.nacks_expected += relays.len() as u8;
         }
         let next = cx.now + time_left / u32::from(probe.remaining.rounds);
@@ -238,8 +252,8 @@ impl FailureDetector {
         self.probes.set(nonce, next, probe);
     }
 
-    /// Draws relays for a probe: members that have answered this node recently, or any others under SWIM's rules or too
-    /// few have answered.
+    /// Draws relays among the members that recently acked this node. Draws among all members if too few have, or under
+    /// SWIM's rules.
     fn relays_for<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -248,22 +262,19 @@ impl FailureDetector {
     ) -> SmallVec<[NodeId; 8]> {
         let is_up = |slot: &Slot<A>| slot.member.id != target && slot.status() == Status::Up;
         if cx.rules.detects_isolation {
-            let mut known = [target; 32];
+            let reachable = cx.table.live().filter(|slot| is_up(slot) && is_reachable(cx, slot));
+            let mut candidates = [target; MAX_RELAY_CANDIDATES];
             let mut len = 0;
-            for slot in cx
-                .table
-                .live()
-                .filter(|slot| is_up(slot) && is_reachable(cx, slot))
-                .take(known.len())
-            {
-                known[len] = slot.member.id;
+            for slot in reachable.take(MAX_RELAY_CANDIDATES) {
+                candidates[len] = slot.member.id;
                 len += 1;
             }
             if len >= count {
+                // A partial Fisher-Yates shuffle.
                 let mut relays = SmallVec::new();
                 for last in (len - count..len).rev() {
-                    known.swap(self.rng.below(last + 1), last);
-                    relays.push(known[last]);
+                    candidates.swap(self.rng.below(last + 1), last);
+                    relays.push(candidates[last]);
                 }
                 return relays;
             }
@@ -271,8 +282,8 @@ impl FailureDetector {
         cx.table.sample(&mut self.rng, count, is_up)
     }
 
-    /// Ensures that one of the relays is in the zone of the target, if it has one. Such a relay reaches the target over
-    /// no long link. Returns whether a member could be one, if only it were not suspected.
+    /// Makes one relay a member of the target's zone, which reaches the target without a long link. Returns whether the
+    /// zone has a potential relay, even a suspected one.
     fn add_relay_in_zone<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -280,12 +291,16 @@ impl FailureDetector {
         relays: &mut [NodeId],
     ) -> bool {
         let zone = cx.table.zone(&target);
-        if zone == Zone::NONE || relays.iter().any(|relay| cx.table.zone(relay) == zone) {
-            return zone != Zone::NONE;
+        if zone == Zone::NONE {
+            return false;
+        }
+        if relays.iter().any(|relay| cx.table.zone(relay) == zone) {
+            return true;
         }
         let Some(relay) = relays.first_mut() else { return false };
         let near = cx.table.sample_in(&mut self.rng, cx.table.zones.before(zone), Some(target));
         *relay = near.unwrap_or(*relay);
+        // Neither the target nor this node can relay.
         cx.table.zones.size(zone) > 1 + usize::from(zone == cx.table.own_zone())
     }
 
@@ -301,7 +316,7 @@ impl FailureDetector {
         let is_retry =
             self.probes.get(&nonce).is_none() && self.probes.get(&(nonce ^ RETRY_BIT)).is_some();
         let nonce = if is_retry { nonce ^ RETRY_BIT } else { nonce };
-        let is_late = |probe: &Probe| probe.end < cx.now;
+        let is_late = |probe: &Probe| probe.fails_at < cx.now;
         if !cx.rules.accepts_late_acks && self.probes.get(&nonce).is_some_and(is_late) {
             return None;
         }
@@ -331,8 +346,9 @@ impl FailureDetector {
         Some(id)
     }
 
-    /// Handles the report of a relay that the target of a probe answered. Two relays must report that
-    /// of a suspect, where at least three are asked: one of them may lie. Returns the target if the probe ends.
+    /// Handles an ack that a relay has forwarded. Returns the target if the probe ends.
+    ///
+    /// A relay may lie, so clearing a suspect takes two relays if at least three were asked.
     pub(crate) fn on_indirect_ack<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -342,16 +358,16 @@ impl FailureDetector {
         let probe = self.probes.get_mut(&nonce)?;
         let relay = cx.table.short(&relay);
         let is_second = probe.last_acking_relay.replace(relay).is_some_and(|other| other != relay);
-        let slot = cx.table.get(&probe.target.id);
-        let is_suspect = slot.is_some_and(|slot| slot.status() == Status::Suspect);
-        let are_many = cx.rules.detects_isolation && probe.relays > 2;
-        if is_suspect && are_many && !is_second {
+        let needs_second =
+            cx.rules.detects_isolation && probe.relays > 2 && cx.table.is_suspect(&probe.target.id);
+        if needs_second && !is_second {
             return None;
         }
+        // An indirect ack is not an RTT sample, so treat it like the ack of a retry.
         self.on_ack(cx, nonce ^ RETRY_BIT, false, None)
     }
 
-    /// Handles the report of a relay that the target has not answered. The nonce is the one that the relay got.
+    /// Handles a nack. `nonce` is still masked for that relay.
     pub(crate) fn on_nack<A: Address>(&mut self, table: &Table<A>, relay: NodeId, nonce: u32) {
         if let Some(probe) = self.probes.get_mut(&relay_nonce(table, &relay, nonce)) {
             probe.nacks = probe.nacks.saturating_add(1).min(probe.relays);
@@ -363,28 +379,10 @@ impl FailureDetector {
     }
 
     fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, probe: &mut Probe) {
-        let slot = cx.table.get(&probe.target.id);
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
             self.check_silence(cx, probe);
-            // Lifeguard's LHA-Probe: this node may also have missed relays that sent no nack.
-            // Without relays there is no comparison, and the failure itself counts.
-            let missing = probe.nacks_expected.saturating_sub(probe.nacks);
-            let missing = missing.min(cx.config.detector.indirect_probes);
-            let missing = if probe.relays > 0 { missing } else { 1 };
-            // A member that has never answered proves nothing about this node.
-            let missing = if slot.is_some_and(Slot::is_verified) { missing } else { 0 };
-            if slot.is_some_and(|slot| !slot.is_verified()) {
-                cx.paths.on_unverified(false);
-            }
-            if missing > 0 {
-                cx.timing.health.on_degraded(cx.now);
-            }
-            if cx.rules.detects_isolation {
-                probe.health_penalty = missing;
-            } else {
-                cx.timing.health.worsen(missing);
-            }
+            assess_local_health(cx, probe);
         }
         if !probe.is_about_current_record(cx) {
             return;
@@ -399,7 +397,29 @@ impl FailureDetector {
     }
 }
 
-/// Returns the time in which a member in the zone of a target usually answers.
+/// Applies Lifeguard's LHA-Probe to a failed probe: each missing nack suggests that this node is at fault.
+fn assess_local_health<A: Address>(cx: &mut Context<'_, A>, probe: &mut Probe) {
+    let Some(slot) = cx.table.get(&probe.target.id) else { return };
+    if !slot.is_verified() {
+        // A member that has never responded proves nothing about this node.
+        cx.paths.on_unverified(false);
+        return;
+    }
+    let missing_nacks = probe.nacks_expected.saturating_sub(probe.nacks);
+    // Without relays, the failure itself counts.
+    let penalty =
+        if probe.relays == 0 { 1 } else { missing_nacks.min(cx.config.detector.indirect_probes) };
+    if penalty > 0 {
+        cx.timing.health.on_degraded(cx.now);
+    }
+    if cx.rules.detects_isolation {
+        probe.health_penalty = penalty;
+    } else {
+        cx.timing.health.worsen(penalty);
+    }
+}
+
+/// Returns the expected ack time of a member in the target's zone.
 fn zone_ack_time<A: Address>(cx: &Context<'_, A>, target: ProbeTarget) -> Duration {
     let zones = [cx.table.own_zone(), cx.table.zone(&target.id)];
     let published = rtts::between(cx.table, zones);

@@ -1,4 +1,4 @@
-//! The connectivity of this node itself. A node that is cut off must not suspect others.
+//! The quorum of recently heard peers, which shows that this node is connected enough to mark a suspect as dead.
 
 use crate::member::Slot;
 use crate::membership::context::Context;
@@ -15,13 +15,12 @@ const REACHABLE_INTERVALS: u32 = 16;
 /// The peers that this node heard from last.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quorum {
-    /// The members heard from last, latest first. One more than needed, since one may be the
-    /// suspect.
+    /// Newest first. There is one spare entry, because the suspect may be among them.
     heard: [Option<(NodeId, Instant)>; QUORUM_SIZE + 1],
 }
 
 impl Quorum {
-    /// Records a packet of a verified member.
+    /// Moves a verified member to the front of the list.
     pub(super) fn on_heard(&mut self, now: Instant, id: NodeId) {
         let mut displaced = Some((id, now));
         for entry in &mut self.heard {
@@ -32,12 +31,10 @@ impl Quorum {
         }
     }
 
-    /// Returns the members heard from last, latest first.
     pub(super) fn recent_peers(&self) -> impl Iterator<Item = NodeId> {
         self.heard.iter().flatten().map(|(id, _)| *id)
     }
 
-    /// Returns when any member was last heard from, if one ever was.
     pub(super) fn last_heard(&self) -> Option<Instant> {
         self.heard[0].map(|(_, at)| at)
     }
@@ -47,8 +44,8 @@ impl Quorum {
         self.heard.iter().flatten().any(|(other, _)| *other == id)
     }
 
-    /// Returns whether enough other members were heard from since then to declare a suspect dead. Of the `peers` live
-    /// members, `reachable` others are not suspected and have answered recently.
+    /// Returns whether enough other members were heard from `since` a suspicion began. `peers` counts all live peers,
+    /// and `reachable` the healthy ones that acked recently.
     ///
     /// Two members lost at once cannot count for each other's quorum. The lone survivor of three has no quorum and
     /// declares no member dead.
@@ -65,7 +62,7 @@ impl Quorum {
     }
 }
 
-/// Returns whether a member has answered this node recently.
+/// Returns whether a member has recently acked a ping from this node.
 pub(super) fn is_reachable<A>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
     let window = cx.config.detector.probe_interval * REACHABLE_INTERVALS;
     slot.since_last_ack(cx.now).is_some_and(|ago| ago < window)
@@ -93,7 +90,7 @@ mod tests {
         assert!(quorum.is_met(at(2), id(7), 3, 50));
         quorum.on_heard(at(6), id(1));
         assert!(quorum.is_met(at(2), id(9), 3, 50));
-        // With fewer healthy members all of them, and at least one. The last of two needs none.
+        // A small cluster needs all reachable members, and at least one. The survivor of two needs none.
         assert!(quorum.is_met(at(6), id(9), 1, 4));
         assert!(!quorum.is_met(at(7), id(9), 0, 4));
         assert!(quorum.is_met(at(7), id(9), 0, 1));

@@ -12,8 +12,8 @@ use crate::{Address, NodeId};
 /// Salt of the cookies that hide the nonces of probes from relays.
 const RELAY_SALT: u8 = 3;
 
-/// Turns the nonce of a probe into the one that a relay gets, and back. Only this relay can report with it, and it
-/// does not learn the nonce of the direct pings.
+/// Masks or unmasks a probe's nonce for one relay. Only that relay can report with the masked nonce, and it cannot
+/// derive the nonce of the direct pings.
 pub(super) fn relay_nonce<A: Address>(table: &Table<A>, relay: &NodeId, nonce: u32) -> u32 {
     nonce ^ table.cookie(relay, RELAY_SALT)
 }
@@ -68,7 +68,7 @@ impl FailureDetector {
             return;
         }
         cx.send(probe.origin, DetectorDraft::Nack { nonce: probe.nonce });
-        // An ack that comes after all is still passed on.
+        // Keep the entry, to forward a late ack.
         let at = cx.now + ack_timeout(cx, Rtt::UNKNOWN);
         self.forwarded.set(own_nonce, at, ForwardedProbe { nacked: true, ..probe });
     }

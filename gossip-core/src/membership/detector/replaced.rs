@@ -9,17 +9,17 @@ use crate::membership::context::Context;
 use crate::membership::timing::suspicion::suspicion_timeout_for;
 use crate::{Address, FailedProbe, Incarnation, NodeId};
 
-/// Number of members that a node accuses at once because another one answered at their address.
+/// Maximum number of members that one replacement makes suspect.
 const MAX_REPLACED: usize = 16;
 
 impl FailureDetector {
-    /// Accuses the other live members at the address of a member that has just answered there for the first time: one
-    /// address belongs to one process. The accused may still refute, and a verdict needs a failed last probe.
+    /// Suspects the other live members at a newly verified member's address, because an address belongs to one process.
+    /// They can still refute, and a verdict still needs a failed final probe.
     pub(super) fn suspect_replaced<A: Address>(&mut self, cx: &mut Context<'_, A>, new: &Slot<A>) {
         let is_replaced =
             |slot: &&Slot<A>| slot.member.id != new.member.id && slot.status().is_live();
-        let there = cx.table.at_address(&new.member.claim.address);
-        let replaced = there.filter(is_replaced).take(MAX_REPLACED);
+        let at_address = cx.table.at_address(&new.member.claim.address);
+        let replaced = at_address.filter(is_replaced).take(MAX_REPLACED);
         let replaced: Vec<_> =
             replaced.map(|slot| (slot.member.id, slot.member.incarnation())).collect();
         for (id, incarnation) in replaced {

@@ -1,9 +1,11 @@
-//! Eight fixed monitors per member (`monitor` in the code), whose probes the member schedules.
+//! Eight fixed monitors per member, whose probes the member schedules.
 //!
-//! The members form eight rings, each in a different order, and a node monitors its successor in each. The monitored
-//! member keeps a schedule with one slot per ring, evenly spaced over eight probe intervals. Each ack carries an
-//! *appointment*: the time until the monitor's next slot. Members need no common clock, and the pings to a member are
-//! exactly one interval apart.
+//! The members form eight rings, each in a different order. A node monitors its healthy successor in each ring, and
+//! probes it once per *round* of eight probe intervals. On average, a node therefore sends and receives one probe per
+//! interval.
+//!
+//! The monitored member keeps a schedule with one slot per ring, one interval apart. Each ack carries an *appointment*:
+//! the time until the monitor's next slot. This spaces the probes evenly without a common clock.
 //!
 //! The rings ignore zones, because a detector confined to each zone could not see a whole zone fail.
 
@@ -23,19 +25,20 @@ pub(crate) const RINGS: u8 = 8;
 /// Rounds for which a monitor may miss its slot before the monitored member pings it.
 const SILENT_ROUNDS: u32 = 2;
 
+/// Number of consecutive probes acked only over TCP after which datagrams are reported as blocked.
+const BLOCKED_AFTER_PROBES: u8 = 2;
+
 const NEVER: Instant = Instant::from_micros(u64::MAX);
 
-/// Both sides of the appointments of one node.
+/// The members that this node monitors, and the schedule that it gives to its own monitors.
 #[derive(Clone, Debug)]
 pub(super) struct Rings {
-    /// The next probe in each ring; never where this node monitors no member. Stored apart from the
-    /// monitored members, since they are read all the time.
+    /// The next probe in each ring, or [`NEVER`] if it is empty. Separate from `monitored` for cache locality.
     deadlines: [Instant; RINGS as usize],
     monitored: [MonitoredMember; RINGS as usize],
-    /// Members that would be nearer, but have never answered this node. It probes them as well, and
-    /// monitors them once they answer.
+    /// Closer successors that are still unverified. They are probed too, and monitored once they ack.
     candidates: [Option<Candidate>; RINGS as usize],
-    /// When to look again while there is no member to watch.
+    /// The next wake-up while there is no member to monitor.
     idle_until: Instant,
     /// The start of the schedule. Slot `r` is `r` intervals later, and recurs each round.
     origin: Instant,
@@ -43,7 +46,7 @@ pub(super) struct Rings {
     last_pinged: [Instant; RINGS as usize],
 }
 
-/// A member that has yet to answer.
+/// An unverified successor.
 #[derive(Clone, Copy, Debug)]
 struct Candidate {
     id: NodeId,
@@ -55,12 +58,12 @@ struct Candidate {
 #[derive(Clone, Copy, Debug)]
 struct MonitoredMember {
     id: Option<NodeId>,
-    /// Its distance behind this node.
+    /// The ring distance from this node.
     distance: u64,
     rtt: Rtt,
-    /// Number of probes in a row that only a request rescued.
+    /// Number of consecutive probes that were acked only over TCP.
     stream_only_acks: u8,
-    /// Whether the last probe gave way to a random probe.
+    /// Whether the last probe was replaced by a random probe.
     was_skipped: bool,
 }
 
@@ -72,6 +75,10 @@ impl MonitoredMember {
         stream_only_acks: 0,
         was_skipped: false,
     };
+
+    fn new(id: NodeId, distance: u64) -> Self {
+        Self { id: Some(id), distance, ..Self::NONE }
+    }
 }
 
 impl Rings {
@@ -92,12 +99,12 @@ impl Rings {
         if next == NEVER { self.idle_until } else { next }
     }
 
-    /// Takes the next target that is due. Pings a monitor of this node that has missed its slots.
+    /// Takes the next due target. Also pings this node's monitor in the same ring if it has missed its slots.
     pub(super) fn take<A: Address>(&mut self, cx: &mut Context<'_, A>) -> Option<ProbeTarget> {
         if self.idle_until <= cx.now {
             self.idle_until = cx.now + cx.config.detector.probe_interval;
         }
-        let round = cx.config.detector.probe_interval * u32::from(RINGS);
+        let round = round_duration(cx.config);
         let mut candidates = self.candidates.iter_mut().flatten();
         if let Some(candidate) = candidates.find(|candidate| candidate.deadline <= cx.now) {
             candidate.deadline = cx.now + round;
@@ -120,16 +127,18 @@ impl Rings {
         Some(ProbeTarget { id, ring: Some(ring), rtt })
     }
 
-    /// Draws whether the probe in a ring gives way to a random probe: one in four of those in even rings, and never two
-    /// of one monitor in a row. So a member waits two intervals for a ping at most, and never has to prompt a monitor.
+    /// Decides whether a random probe replaces the probe in `ring`.
+    ///
+    /// Only even rings skip, so a member waits at most two intervals for a ping. No ring skips twice in a row, so the
+    /// member never has to prompt its monitor. A chance of 1/3 then skips 1/4 of an even ring's probes, or 1/8 of all.
     pub(super) fn should_skip(&mut self, rng: &mut Rng, ring: u8) -> bool {
         let was_skipped = &mut self.monitored[usize::from(ring)].was_skipped;
         *was_skipped = ring.is_multiple_of(2) && !*was_skipped && rng.below(3) == 0;
         *was_skipped
     }
 
-    /// Considers a healthy member, and monitors it in each ring in which it is the nearest. A member
-    /// that has never answered does not displace one that has.
+    /// Monitors a healthy member in each ring in which it is the closest successor. An unverified member does not
+    /// displace a verified one, and becomes a candidate instead.
     pub(super) fn consider_monitoring<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -148,10 +157,10 @@ impl Rings {
             let index = usize::from(ring);
             let candidate = &mut self.candidates[index];
             let id = slot.member.id;
-            if monitored
+            let may_displace = monitored
                 .id
-                .is_none_or(|monitored| slot.is_verified() || !cx.table.is_verified(&monitored))
-            {
+                .is_none_or(|current| slot.is_verified() || !cx.table.is_verified(&current));
+            if may_displace {
                 *monitored = MonitoredMember::new(id, distance);
                 self.deadlines[index] = first_probe_time(cx, rng);
                 candidate.take_if(|candidate| candidate.distance >= distance);
@@ -161,7 +170,7 @@ impl Rings {
         }
     }
 
-    /// Watches the next healthy members in place of one that is not.
+    /// Replaces a suspect or departed member with the next healthy successor in each of its rings.
     pub(super) fn replace<A: Address>(&mut self, cx: &Context<'_, A>, rng: &mut Rng, id: NodeId) {
         let own = cx.table.local().short;
         for (ring, monitored) in (0..).zip(&mut self.monitored) {
@@ -199,8 +208,8 @@ impl Rings {
         })
     }
 
-    /// Handles the ack of a monitored member, `rtt` after the first ping if it answers that one. The next slot is
-    /// in `appointment`. Returns whether the member now answers requests alone.
+    /// Handles a monitored member's ack, which has an `rtt` if it is for the first ping. Returns `true` once when
+    /// datagrams to the member appear to be blocked.
     pub(super) fn on_ack<A>(
         &mut self,
         cx: &Context<'_, A>,
@@ -224,18 +233,19 @@ impl Rings {
         }
         let acks = &mut monitored.stream_only_acks;
         *acks = if via_stream { acks.saturating_add(1) } else { 0 };
-        *acks == 2
+        *acks == BLOCKED_AFTER_PROBES
     }
 
-    /// Records the ping of a monitor. Returns the time until its next slot.
+    /// Records a monitor's ping. Returns the time until its next slot.
     pub(super) fn appointment(&mut self, now: Instant, interval: Duration, ring: u8) -> Duration {
+        debug_assert!(ring < RINGS, "the caller checks the ring of a received ping");
         self.last_pinged[usize::from(ring)] = now;
         let round = (interval * u32::from(RINGS)).as_micros() as u64;
-        let first = self.origin + interval * u32::from(ring);
-        let since = (now.as_micros() + round - first.as_micros() % round) % round;
-        let until = Duration::from_micros(round - since);
-        // A monitor that comes up to half an interval early is on time.
-        if until < interval / 2 { until + interval * u32::from(RINGS) } else { until }
+        let first_slot = self.origin + interval * u32::from(ring);
+        let since_slot = (now.as_micros() + round - first_slot.as_micros() % round) % round;
+        let wait = Duration::from_micros(round - since_slot);
+        // A ping that is up to half an interval early counts for the upcoming slot.
+        if wait < interval / 2 { wait + interval * u32::from(RINGS) } else { wait }
     }
 
     /// Returns the time since a monitor last pinged this node.
@@ -254,17 +264,15 @@ impl Rings {
     }
 }
 
-impl MonitoredMember {
-    fn new(id: NodeId, distance: u64) -> Self {
-        Self { id: Some(id), distance, ..Self::NONE }
-    }
+/// Returns the time between two probes in one ring.
+pub(super) fn round_duration(config: &Config) -> Duration {
+    config.detector.probe_interval * u32::from(RINGS)
 }
 
-/// Returns the time of the first probe of a new target. It is random within an interval: when many
-/// members come at once, most do not stay the nearest.
+/// Returns when to probe a new target first. The random delay saves probes when many members arrive at once, because
+/// most are soon displaced by closer successors.
 fn first_probe_time<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
-    let round = cx.config.detector.probe_interval * u32::from(RINGS);
-    cx.now + rng.within(cx.timing.retry_interval().min(round))
+    cx.now + rng.within(cx.timing.retry_interval().min(round_duration(cx.config)))
 }
 
 /// Notifies the other monitors of a suspect.
@@ -280,9 +288,9 @@ pub(super) fn notify_monitors<A: Address>(cx: &mut Context<'_, A>, suspect: Node
     }
 }
 
-/// Returns the other members that come before one in a ring.
+/// Returns a member's closest predecessor in a ring, excluding this node.
 fn monitor<A: Address>(cx: &Context<'_, A>, ring: u8, of: ShortId) -> Nearest {
-    // A member is farthest from itself.
+    // The subtraction wraps the member's distance from itself to the maximum.
     nearest(cx, |short| distance(ring, short, of).wrapping_sub(1))
 }
 
@@ -293,7 +301,7 @@ struct Nearest {
     any: Option<(NodeId, u64)>,
 }
 
-/// Returns the nearest healthy member, and the nearest of those that have answered this node.
+/// Returns the nearest healthy peer, and the nearest one that is also verified. Ids break ties.
 fn nearest<A: Address>(cx: &Context<'_, A>, distance: impl Fn(ShortId) -> u64) -> Nearest {
     let own = cx.table.local().short;
     let mut nearest = Nearest::default();
@@ -313,7 +321,7 @@ fn nearest<A: Address>(cx: &Context<'_, A>, distance: impl Fn(ShortId) -> u64) -
     nearest
 }
 
-/// Returns the distance of `to` behind `from` in a ring. All nodes compute the same.
+/// Returns the clockwise distance in a ring, which is the same on all nodes.
 pub(crate) fn distance(ring: u8, from: ShortId, to: ShortId) -> u64 {
     position(ring, to).wrapping_sub(position(ring, from))
 }
@@ -347,12 +355,12 @@ mod tests {
     }
 
     #[test]
-    fn monitored_members_do_not_depend_on_arrival() {
+    fn monitored_members_do_not_depend_on_arrival_order() {
         let mut world = World::new(Config::lan(), 50);
         let (mut rings, mut rng) = rings(&mut world);
         let mut expected = None;
         for order in [[1, 2, 3, 4, 5, 6], [6, 4, 2, 5, 3, 1]] {
-            let mut rings = Rings { monitored: [MonitoredMember::NONE; 8], ..rings_of(&rings) };
+            let mut rings = Rings { monitored: [MonitoredMember::NONE; 8], ..rings.clone() };
             for index in order {
                 let cx = world.cx();
                 rings.consider_monitoring(&cx, &mut rng, cx.table.get(&id(index)).unwrap());
@@ -374,17 +382,6 @@ mod tests {
         let cx = world.cx();
         rings.consider_monitoring(&cx, &mut rng, cx.table.get(&lost).unwrap());
         assert_eq!(targets(&rings), before);
-    }
-
-    fn rings_of(rings: &Rings) -> Rings {
-        Rings {
-            deadlines: rings.deadlines,
-            monitored: rings.monitored,
-            candidates: rings.candidates,
-            idle_until: rings.idle_until,
-            origin: rings.origin,
-            last_pinged: rings.last_pinged,
-        }
     }
 
     #[test]
@@ -446,13 +443,13 @@ mod tests {
             world.effects()
         };
         assert_eq!(visit(&mut rings, &mut world, round * SILENT_ROUNDS), []);
-        assert_eq!(visit(&mut rings, &mut world, round), expected, "all but the one who came");
-        assert_eq!(visit(&mut rings, &mut world, round), [], "and not again at once");
+        assert_eq!(visit(&mut rings, &mut world, round), expected, "only ring 0 has pinged");
+        assert_eq!(visit(&mut rings, &mut world, round), [], "the prompts are rate-limited");
         assert_eq!(world.stats.detector.watchers_called, 7);
     }
 
     #[test]
-    fn request_only_member_is_reported_once() {
+    fn blocked_datagrams_are_reported_once() {
         let mut world = World::new(Config::lan(), 1);
         let (mut rings, mut rng) = rings(&mut world);
         let cx = world.cx();

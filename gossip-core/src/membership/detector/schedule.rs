@@ -1,13 +1,13 @@
-//! The schedule of probes.
+//! The probe schedule: fixed monitors on `rings` by default, or SWIM's shuffled round-robin.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::rings::Rings;
 use super::target::ProbeTarget;
 use crate::member::Slot;
 use crate::membership::context::Context;
+use crate::membership::round_robin::RoundRobin;
 use crate::util::rng::Rng;
 use crate::{Address, Config, DetectorKind, Instant, NodeId};
 
@@ -33,21 +33,19 @@ impl Schedule {
         }
     }
 
-    /// Takes the next target that is due. `scaled_interval` is the probe interval, stretched by local
-    /// health.
+    /// Takes the next due target.
     pub(super) fn take<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         rng: &mut Rng,
-        scaled_interval: Duration,
     ) -> Option<ProbeTarget> {
         match self {
-            Self::Shuffled(shuffled) => shuffled.take(cx, rng, scaled_interval),
+            Self::Shuffled(shuffled) => shuffled.take(cx, rng),
             Self::Rings(rings) => rings.take(cx),
         }
     }
 
-    /// Draws whether a target that is due gives way to a random one.
+    /// Decides whether a random target replaces the `due` one.
     pub(super) fn should_skip(&mut self, rng: &mut Rng, due: ProbeTarget) -> bool {
         match (self, due.ring) {
             (Self::Rings(rings), Some(ring)) => rings.should_skip(rng, ring),
@@ -55,7 +53,7 @@ impl Schedule {
         }
     }
 
-    /// Handles a change of a member's status. `became_live` if it is live now and was not before.
+    /// Handles a change to a member's status.
     pub(super) fn on_change<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -64,7 +62,9 @@ impl Schedule {
         became_live: bool,
     ) {
         match self {
-            Self::Shuffled(shuffled) if became_live => shuffled.add(cx, id),
+            Self::Shuffled(shuffled) if became_live => {
+                shuffled.round.add(cx.table, cx.table.live_slots(), &id);
+            }
             Self::Shuffled(_) => {}
             Self::Rings(rings) => match cx.table.get(&id) {
                 Some(slot) if slot.status().is_healthy() => {
@@ -75,7 +75,7 @@ impl Schedule {
         }
     }
 
-    /// Handles the first answer of a member: it may be nearer than a monitored one.
+    /// Handles a member's first ack, after which it may displace a monitored member.
     pub(super) fn on_verified<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -89,7 +89,7 @@ impl Schedule {
         }
     }
 
-    /// Handles an ack. Returns whether the target now answers requests alone.
+    /// Handles an ack. Returns whether to report datagrams to the target as blocked.
     pub(super) fn on_ack<A>(
         &mut self,
         cx: &Context<'_, A>,
@@ -104,7 +104,7 @@ impl Schedule {
         }
     }
 
-    /// Returns a member as a target, outside its turn.
+    /// Returns a member as the target of an unscheduled probe.
     pub(super) fn target(&self, id: NodeId) -> ProbeTarget {
         match self {
             Self::Shuffled(_) => ProbeTarget::unmonitored(id),
@@ -128,48 +128,31 @@ impl Schedule {
     }
 }
 
-/// SWIM's round-robin over a shuffled list: each live member once per round, so that two rounds
-/// bound the time to the first probe of a crashed member. Newcomers enter the current round at a
-/// random position.
+/// SWIM's schedule. Each round probes every live member once, so a crashed member is probed within two rounds.
 #[derive(Clone, Debug)]
 pub(super) struct Shuffled {
     next: Instant,
-    /// The slots still to be probed in this round, from which targets are drawn at random. Members
-    /// that died in between are skipped, and flapping members may come twice.
-    rest: Vec<u32>,
+    round: RoundRobin,
 }
 
 impl Shuffled {
     fn new(now: Instant, config: &Config, rng: &mut Rng) -> Self {
         // Nodes that start together should not probe together.
-        Self { next: now + rng.within(config.detector.probe_interval), rest: Vec::new() }
+        Self {
+            next: now + rng.within(config.detector.probe_interval),
+            round: RoundRobin::default(),
+        }
     }
 
-    fn add<A: Address>(&mut self, cx: &Context<'_, A>, id: NodeId) {
-        let slot = cx.table.find(&id).filter(|_| self.rest.len() < 2 * cx.table.live().len());
-        self.rest.extend(slot);
-    }
-
-    fn take<A: Address>(
-        &mut self,
-        cx: &Context<'_, A>,
-        rng: &mut Rng,
-        scaled_interval: Duration,
-    ) -> Option<ProbeTarget> {
+    fn take<A: Address>(&mut self, cx: &Context<'_, A>, rng: &mut Rng) -> Option<ProbeTarget> {
         if self.next > cx.now {
             return None;
         }
-        self.next = cx.now + scaled_interval;
-        for _ in 0..2 {
-            while !self.rest.is_empty() {
-                let slot = self.rest.swap_remove(rng.below(self.rest.len()));
-                let member = cx.table.records.get(slot).map(|slot| &slot.member);
-                if let Some(member) = member.filter(|member| member.record_status().is_live()) {
-                    return Some(ProbeTarget::unmonitored(member.id));
-                }
-            }
-            self.rest.extend_from_slice(cx.table.live_slots());
-        }
-        None
+        // Lifeguard slows an unhealthy node's probes. Rings do not, because each target sets the schedule.
+        self.next = cx.now + cx.config.detector.probe_interval * cx.timing.health_factor();
+        let id = self
+            .round
+            .take(cx.table, cx.table.live_slots(), rng, |slot| slot.status().is_live())?;
+        Some(ProbeTarget::unmonitored(id))
     }
 }

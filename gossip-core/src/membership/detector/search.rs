@@ -1,8 +1,9 @@
-//! The search of a node that has lost all its peers.
+//! The search for any live peer after a failed self-check.
 //!
 //! A searching node suspects no member and pings all of them in turn. If it probed only the members that it monitors,
-//! two survivors of a mass crash might never find each other. It reports isolation after three unanswered rounds. An
-//! earlier report would be wrong whenever only its recent peers have crashed.
+//! two survivors of a mass crash might never find each other. It reports isolation after three unanswered rounds of one
+//! ack timeout each. An earlier report would be wrong whenever only its recent peers have crashed. Later rounds take
+//! one probe interval, with backoff.
 //!
 //! An isolated node presumes a member dead (see `local_view`) whose host refuses a connection, and all members after
 //! the isolation timeout. Once any member answers, the rounds go on for the presumed members alone, until each has
@@ -29,14 +30,14 @@ const PINGS_PER_ROUND: usize = 8;
 /// of a whole cluster that reconnects do not flood their link.
 const PINGS_ON_RECONNECT: usize = 32;
 
-/// Number of unanswered rounds after which a node is isolated. A node whose recent peers have crashed, or whose pings
-/// were lost, finds another member in these.
+/// Number of unanswered rounds after which a node is isolated.
 const CONFIRMING_ROUNDS: u8 = 3;
 
-/// Number of passes over the list in which an isolated node also dials, and which precede the isolation timeout.
+/// Number of passes over the member list in which an isolated node also pings over TCP. The isolation timeout waits for
+/// them.
 const PASSES: usize = 2;
 
-/// Whether members answer a node.
+/// Whether this node can reach any peer.
 #[derive(Clone, Debug, Default)]
 enum Connectivity {
     #[default]
@@ -45,11 +46,11 @@ enum Connectivity {
     Searching { rounds: u8 },
     Isolated {
         since: Instant,
-        /// Number of pings since then.
+        /// Number of pings sent while isolated.
         pings: usize,
-        /// The members that have refused a connection. Their pings have until the next round to be answered.
+        /// Members that refused a connection. They are presumed dead at the next round, unless an ack arrives.
         refused: Vec<NodeId>,
-        /// The members that have accepted one, sorted.
+        /// Members that accepted a connection, sorted.
         accepted: Vec<NodeId>,
     },
 }
@@ -141,7 +142,8 @@ impl Search {
     }
 
     fn has_accepted(&self, id: &NodeId) -> bool {
-        matches!(&self.state, Connectivity::Isolated { accepted, .. } if accepted.binary_search(id).is_ok())
+        let Connectivity::Isolated { accepted, .. } = &self.state else { return false };
+        accepted.binary_search(id).is_ok()
     }
 
     /// Presumes members dead at the end of an isolated node's round.
@@ -151,9 +153,9 @@ impl Search {
             cx.push(Effect::PresumeDead { id, connection: ConnectionOutcome::Refused });
         }
         let peers = cx.table.live().len();
-        let is_expired =
-            cx.config.detector.isolation_timeout.is_some_and(|it| *since + it <= cx.now);
-        if is_expired && *pings >= PASSES * peers && cx.table.presumed_count() < peers {
+        let has_timed_out =
+            cx.config.detector.isolation_timeout.is_some_and(|timeout| *since + timeout <= cx.now);
+        if has_timed_out && *pings >= PASSES * peers && cx.table.presumed_count() < peers {
             for id in cx.table.live().map(|slot| slot.member.id) {
                 cx.push(Effect::PresumeDead { id, connection: ConnectionOutcome::Unanswered });
             }
@@ -222,7 +224,7 @@ impl FailureDetector {
         }
     }
 
-    /// Records a packet of a verified member, and pings the member back if this node is looking for it.
+    /// Records a packet from a verified member, and pings it back if this node is searching for it.
     pub(crate) fn on_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
         self.quorum.on_heard(cx.now, id);
         let is_missing = self.search.is_searching() || cx.table.is_presumed(&id);
@@ -251,10 +253,10 @@ impl FailureDetector {
         let suspected = suspicion.map_or(cx.now, |suspicion| suspicion.heard_at);
         let verdict =
             KnownVerdict { incarnation: None, suspected, declared: cx.now, probe: Some(probe) };
-        self.verdicts.insert(id, verdict, cx.config);
+        self.insert_verdict(id, verdict, cx.config);
     }
 
-    /// Handles the answer of a member that was presumed dead.
+    /// Handles an ack from a member that was presumed dead.
     pub(crate) fn on_found<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
         self.verdicts.remove(id);
         if cx.table.presumed_count() >= PINGS_ON_RECONNECT {

@@ -1,11 +1,12 @@
 //! Self-checks: a node that reaches no member must not suspect others.
 //!
-//! A node starts a *self-check* after three different members in a row are silent (both peers, in a cluster of three),
-//! or when relays are silent too. It defers the failed probes and pings the members that it heard from last. If one of
-//! them responds, the probes count. Otherwise its local health drops. A member that has never responded may not exist,
-//! so its silence counts only while at most three others have responded, as is the case right after a join.
+//! A node starts a *self-check* after probes of three different members fail in a row (both peers, in a cluster of
+//! three), or when a failed probe also lacks nacks. It defers the failed probes, pings the members that it heard from
+//! last, and waits for one ack timeout, scaled by local health.
 //!
-//! If silent members triggered a self-check that fails, the node starts a `search`.
+//! - If any member acks, the deferred probes count immediately.
+//! - Otherwise local health worsens. If enough members are silent, the node drops the probes and starts a `search`. If
+//!   not, the probes count after all.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -22,13 +23,13 @@ use crate::{Address, ConnectionOutcome, Instant, NodeId};
 /// Number of members in a row that must be silent before a self-check starts.
 const SILENT_THRESHOLD: usize = 3;
 
-/// Number of failed probes that a self-check defers.
+/// Maximum number of failed probes that a self-check defers.
 const MAX_DEFERRED_PROBES: usize = 32;
 
 /// The self-checks of one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SelfChecks {
-    /// The members that answered no probe since the last ack.
+    /// The members whose probes have failed since the last ack from any member.
     silent: SmallVec<[NodeId; SILENT_THRESHOLD]>,
     running: Option<SelfCheck>,
 }
@@ -37,7 +38,7 @@ pub(super) struct SelfChecks {
 #[derive(Clone, Debug)]
 struct SelfCheck {
     until: Instant,
-    /// The failed probes, which count if a member answers.
+    /// The deferred probes.
     probes: Vec<Probe>,
 }
 
@@ -64,12 +65,13 @@ impl SelfChecks {
         }
     }
 
-    /// Records the failed probe of `target`, one of `peers` live members. Returns whether a self-check should start.
+    /// Records a failed probe of `target`, one of `peers` live members. Returns whether to start a self-check.
     fn on_silence(&mut self, target: NodeId, peers: usize) -> bool {
         if self.silent.contains(&target) || self.silent.len() == SILENT_THRESHOLD {
             return false;
         }
         self.silent.push(target);
+        debug_assert!(self.silent.len() <= SILENT_THRESHOLD, "the list stays inline");
         self.are_enough_silent(peers)
     }
 
@@ -99,27 +101,23 @@ impl FailureDetector {
         }
         let is_current = probe.connectivity_epoch == self.search.connectivity_epoch();
         let peers = cx.table.live().len();
-        let is_enough = is_current && self.self_checks.on_silence(probe.target.id, peers);
-        if is_enough || probe.health_penalty > 0 && self.self_checks.running.is_none() {
+        let are_enough_silent = is_current && self.self_checks.on_silence(probe.target.id, peers);
+        let lacks_nacks = probe.health_penalty > 0;
+        if are_enough_silent || (lacks_nacks && self.self_checks.running.is_none()) {
             self.start_self_check(cx);
         }
-        match &mut self.self_checks.running {
-            Some(self_check) if self_check.probes.len() < MAX_DEFERRED_PROBES => {
-                self_check.probes.push(probe.clone());
-                true
-            }
-            Some(_) => {
-                cx.stats.detector.accusations_withheld += 1;
-                true
-            }
-            None => false,
+        let Some(self_check) = &mut self.self_checks.running else { return false };
+        if self_check.probes.len() < MAX_DEFERRED_PROBES {
+            self_check.probes.push(probe.clone());
+        } else {
+            cx.stats.detector.accusations_withheld += 1;
         }
+        true
     }
 
     /// Pings the members that this node heard from last, even silent ones: a small cluster has no others.
     fn start_self_check<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let live = |id: &NodeId| cx.table.get(id).is_some_and(|slot| slot.status().is_live());
-        for to in self.quorum.recent_peers().filter(live) {
+        for to in self.quorum.recent_peers().filter(|id| cx.table.is_live(id)) {
             cx.ping_once(to, None);
         }
         let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN) * cx.timing.health_factor();
@@ -128,17 +126,10 @@ impl FailureDetector {
         self.self_checks.running = Some(SelfCheck { until, probes });
     }
 
-    /// Ends a self-check that no member has answered.
+    /// Fails an expired self-check: worsens local health, and starts a search if enough members are silent.
     pub(super) fn on_self_check_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        if let Some(self_check) =
-            self.self_checks.running.take_if(|self_check| self_check.until <= cx.now)
-        {
-            self.on_self_check_failed(cx, self_check);
-        }
-    }
-
-    /// Concludes that this node is slow, and begins the search if enough members are silent.
-    fn on_self_check_failed<A: Address>(&mut self, cx: &mut Context<'_, A>, self_check: SelfCheck) {
+        let expired = self.self_checks.running.take_if(|self_check| self_check.until <= cx.now);
+        let Some(self_check) = expired else { return };
         if self.self_checks.are_enough_silent(cx.table.live().len()) {
             self.search.start(cx);
         }
@@ -156,11 +147,11 @@ impl FailureDetector {
         }
     }
 
-    /// Records that a member answered a ping of this node: this node is not cut off.
+    /// Handles an ack from any member, which ends a self-check or search.
     pub(crate) fn on_reached<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.self_checks.silent.clear();
         if self.search.is_isolated() {
-            // These probes failed for a reason.
+            // The isolation explains these timeouts, so they must not trigger a backoff.
             self.timed_out.clear();
         }
         self.search.on_reached(cx);
@@ -185,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn all_peers_of_small_cluster_start_self_check_unless_there_is_one() {
+    fn small_cluster_starts_self_check_when_all_of_several_peers_are_silent() {
         for (peers, expected) in [(1, None), (2, Some(2)), (3, Some(3))] {
             let mut checks = SelfChecks::default();
             let raised = (1..=peers).find(|&index| checks.on_silence(id(index), peers as usize));

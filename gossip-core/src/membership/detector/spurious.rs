@@ -1,7 +1,7 @@
 //! Detection of spurious timeouts, after which a node backs off.
 //!
-//! A long queue delays the ack of a probe, but a short one drops it. So any datagram counts that a member sends after
-//! its probe has failed.
+//! A deep queue delays a probe's ack, but a shallow queue drops it. So any datagram from a member whose probe has
+//! failed counts as a signal, not only the late ack.
 
 use alloc::vec::Vec;
 
@@ -15,10 +15,10 @@ use crate::{Address, ConnectionOutcome, Instant, NodeId, Status};
 /// Number of failed probes that a node remembers.
 const MAX_TIMED_OUT: usize = 32;
 
-/// Number of probe intervals within which a member refutes a death that was premature, and not due to a partition.
+/// A death that is refuted within this many probe intervals was premature. A later refutation suggests a partition.
 const RECENT_DEATH_INTERVALS: u32 = 4;
 
-/// Number of probe intervals for which a failed probe says something about the current network.
+/// Number of probe intervals for which a failed probe can still prove spurious.
 const RECENT_TIMEOUT_INTERVALS: u32 = 30;
 
 /// A failed probe of a live member that has answered no ping since.
@@ -26,7 +26,8 @@ const RECENT_TIMEOUT_INTERVALS: u32 = 30;
 pub(super) struct TimedOut {
     id: NodeId,
     nonce: u32,
-    /// Until when a datagram of the member is a signal. It is no answer, since the member may be unable to receive.
+    /// A datagram from the member before this time is a signal. It does not clear the failure, because the member may
+    /// be unable to receive.
     signals_until: Instant,
 }
 
@@ -47,15 +48,19 @@ impl FailureDetector {
         is_second || !cx.timing.is_congested() || self.suspicions.get(&id).is_some()
     }
 
+    /// Forgets a member's failed probe. Returns whether there was one.
     #[inline]
     pub(super) fn forget_timeout(&mut self, id: &NodeId) -> bool {
-        let index = self.timed_out.iter().position(|probe| probe.id == *id);
-        index.map(|index| self.timed_out.remove(index)).is_some()
+        let Some(index) = self.timed_out.iter().position(|probe| probe.id == *id) else {
+            return false;
+        };
+        self.timed_out.remove(index);
+        true
     }
 
-    /// Handles an ack that belongs to no running probe. If it answers a failed one, that is no evidence any more.
+    /// Handles an ack that matches no running probe. If it matches a failed probe, that evidence is withdrawn.
     pub(super) fn on_late_ack<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32) {
-        let is_answered = |probe: &&TimedOut| probe.nonce | RETRY_BIT == nonce | RETRY_BIT;
+        let is_answered = |probe: &&TimedOut| (probe.nonce | RETRY_BIT) == (nonce | RETRY_BIT);
         if let Some(&TimedOut { id, .. }) = self.timed_out.iter().find(is_answered) {
             self.on_answer(cx, id);
             self.self_checks.drop_deferred(&id);
@@ -63,9 +68,8 @@ impl FailureDetector {
         }
     }
 
-    /// Handles a successful probe. The longer timeouts of a backoff hide congestion, which still shows in slow acks,
-    /// and in
-    /// probes that need relays. A single lost ping is common without congestion.
+    /// Checks a successful probe for congestion, which the longer timeouts of a backoff would hide. A slow ack or the
+    /// need for relays is a signal. A single lost ping is not, because it is common without congestion.
     pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         let is_slow = || probe.started_at + 2 * cx.config.detector.probe_timeout < cx.now;
         if cx.timing.is_congested() && (probe.relays > 0 || is_slow()) {
@@ -73,7 +77,7 @@ impl FailureDetector {
         }
     }
 
-    /// Handles a failed probe. If not even a relay or the target's host replied, the congestion lasts.
+    /// Checks a failed probe for continuing congestion: not even a relay or the target's host replied.
     pub(super) fn check_silence<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         let is_silent = probe.nacks == 0 && probe.connection == ConnectionOutcome::Unanswered;
         if cx.timing.is_congested() && is_silent && probe.nacks_expected > 0 && !self.is_isolated()
@@ -82,7 +86,7 @@ impl FailureDetector {
         }
     }
 
-    /// Records a datagram of a member, after its records were merged.
+    /// Checks whether a member's datagram proves a timeout spurious. Call it after merging the datagram's records.
     #[inline]
     pub(crate) fn on_datagram<A: Address>(&mut self, cx: &mut Context<'_, A>, from: &NodeId) {
         if let Some(probe) =
@@ -94,7 +98,8 @@ impl FailureDetector {
         }
     }
 
-    /// Handles a change that may be a refutation. A restart is none, because the previous process did fail.
+    /// Checks whether a record change refutes a suspicion or death. A restart does not, because the previous process
+    /// did fail.
     pub(crate) fn check_refutation<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -110,10 +115,9 @@ impl FailureDetector {
                 let recently = cx
                     .now
                     .saturating_sub(cx.config.detector.probe_interval * RECENT_DEATH_INTERVALS);
-                (
-                    Signal::Strong,
-                    self.verdicts.get(id).is_none_or(|verdict| verdict.declared < recently),
-                )
+                let is_old =
+                    self.verdicts.get(id).is_none_or(|verdict| verdict.declared < recently);
+                (Signal::Strong, is_old)
             }
             (Some(Status::Suspect), Status::Up) => {
                 (Signal::Weak, self.suspicions.get(id).is_some_and(|it| it.is_contested))
@@ -123,7 +127,7 @@ impl FailureDetector {
         if !is_from_partition || cx.timing.is_congested() {
             self.signal(cx, id, signal);
         } else if signal == Signal::Strong && cx.rules.backs_off {
-            // These timeouts were right. The healing may overload a link, but a backoff would slow it on all others.
+            // These timeouts were correct. Healing may overload one link, but a backoff would slow it on all links.
             cx.timing.backoff.alert(cx.now);
         }
     }
@@ -146,7 +150,7 @@ impl FailureDetector {
         }
     }
 
-    /// Stretches or shrinks the remaining time of all suspicions, if the backoff factor is not what it was `before`.
+    /// Rescales the remaining time of all suspicions if the backoff factor has changed from `before`.
     fn rescale_suspicions<A: Address>(&mut self, cx: &Context<'_, A>, before: u32) {
         let factor = cx.timing.backoff.factor();
         if factor == before {

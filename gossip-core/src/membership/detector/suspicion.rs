@@ -1,4 +1,6 @@
-//! Suspicion: how long a suspect has to refute, and the evidence needed to mark it as dead.
+//! Suspicion: what a node does while a suspect has time to refute.
+//!
+//! [`timing::suspicion`](crate::membership::timing::suspicion) computes the durations.
 //!
 //! With [`DetectorKind::Swim`](crate::DetectorKind::Swim), any node whose suspicion timeout expires marks the suspect
 //! as dead.
@@ -12,30 +14,26 @@
 //!    notifies them directly. If no member confirms, it announces again, because after a mass crash the first
 //!    announcement may have reached only dead members;
 //! 3. starts a final probe that ends with the suspicion timeout, which lasts at least three probes;
-//! 4. marks the suspect as dead if that probe fails, a second member accuses the suspect too, and it has heard from
-//!    three other members since the suspicion began.
+//! 4. marks the suspect as dead if that probe fails and the evidence suffices (`evaluate`). Otherwise it probes again
+//!    after four probe intervals.
 //!
-//! The second accuser keeps a single node on a lossy link from evicting healthy members. It is required only if such a
-//! member exists, and a signed cluster waits at most 20 probe intervals for it. If fewer than three others have
-//! responded recently, those suffice, but there must be at least one unless the suspect is the only peer. With a
-//! threshold above three, one half of a small cluster could never mark the other half as dead.
+//! The verdict thus comes from the failure of the final probe, never from the suspicion's timer, which only starts
+//! probes. An ack cancels a private suspicion. An announced suspicion needs a refutation, so an ack only turns the
+//! accuser into a bystander.
 //!
-//! All other nodes are bystanders. They ping the suspect once, unless the cluster is large or congested. They probe it
-//! if no accuser has decided when the longest timeout expires, or sooner under congestion.
+//! All other nodes are *bystanders*. They ping the suspect once, unless the cluster is large or congested. They probe
+//! it if no accuser has decided when the maximum timeout expires, or sooner under congestion.
 
 use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::Probe;
-use super::quorum::{QUORUM_SIZE, is_reachable};
 use super::rings::notify_monitors;
 use super::target::ProbeTarget;
-use super::verdict::KnownVerdict;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
 use crate::membership::effect::{Effect, ReportedVerdict};
-use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::membership::timing::probe::{
     ProbeTiming, ack_timeout, direct_timeout, expected_ack_time,
 };
@@ -45,31 +43,31 @@ use crate::membership::timing::suspicion::{
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, FailedProbe, Incarnation, Instant, NodeId};
 
-/// Number of probe intervals after its timeout from which on a suspicion needs no second accuser in a signed cluster.
-/// Peers that have long known the member as dead sign no accusation, and a live member would have refuted by then.
-const SINGLE_ACCUSER_INTERVALS: u32 = 20;
+/// An accuser starts its final probe once less than this time is left for another ping.
+const MIN_PING_TIME: Duration = Duration::from_millis(1);
 
-/// Number of peers from which on bystanders ping a suspect only after a partition or a spurious timeout.
+/// With at least this many peers, bystanders ping a suspect only after a partition or a spurious timeout.
 const LARGE_CLUSTER: usize = 256;
 
 /// A suspicion in progress.
 #[derive(Clone, Debug)]
 pub(crate) struct Suspicion {
-    target: ProbeTarget,
-    /// When this node first learned of it.
+    pub(super) target: ProbeTarget,
+    /// When this node raised the suspicion or first learned of it.
     pub(super) heard_at: Instant,
-    /// The start of the timeout. It is earlier than `heard_at` if others announced late, and later
-    /// if the suspect refuted recently.
+    /// For this node's own suspicion, `heard_at` plus the flap delay. For a received one, `heard_at` minus the announce
+    /// delay, so that the timeout starts at about the same time on all nodes.
     timeout_start: Instant,
     pub(super) incarnation: Incarnation,
+    /// The end of the suspicion timeout. [`deadline`](Self::deadline) also allows for a stalled process.
     pub(super) expires_at: Instant,
     /// The earliest end of the timeout while the suspect accepts connections.
     stall_until: Instant,
-    /// The last probe of the suspect that this suspicion began.
+    /// The nonce of the latest ping or probe that this suspicion started.
     probe: Option<u32>,
     /// This node's own last probe of the suspect, if it failed: the node is then an accuser.
     pub(super) evidence: Option<FailedProbe>,
-    /// When this node announces the suspicion, if no other member knows of it.
+    /// When to announce the suspicion, or `None` once it is public.
     pub(super) private_until: Option<Instant>,
     /// The connectivity epoch of the last failed probe or ping.
     pub(super) connectivity_epoch: u32,
@@ -121,7 +119,7 @@ impl Suspicion {
         self.evidence.is_some_and(|it| it.connection == Some(ConnectionOutcome::Accepted))
     }
 
-    /// Returns whether another node's verdict would be no surprise.
+    /// Returns whether the suspect has had a chance to refute, so that another node's verdict needs no verification.
     pub(super) fn expects_verdict<A: Address>(&self, cx: &Context<'_, A>) -> bool {
         let was_pinged =
             self.evidence.is_some() || (self.probe.is_some() && !cx.timing.is_congested());
@@ -135,7 +133,7 @@ impl Suspicion {
         if let Some(earlier) = self.evidence {
             // Only the first probe may have had the time for a reply from a far zone.
             evidence.zone_answered = evidence.zone_answered.or(earlier.zone_answered);
-            // The listen queue of a stalled process fills up.
+            // A stalled process stops accepting once its listen queue is full, so keep the earlier outcome.
             if probe.connection == ConnectionOutcome::Unanswered {
                 evidence.connection = earlier.connection.or(evidence.connection);
             }
@@ -161,8 +159,18 @@ impl Suspicion {
     }
 }
 
+/// The outcome of evaluating the evidence against a suspect.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Evaluation {
+    /// This node has no quorum, or a search has ended since the probe started, so the fault may be its own.
+    CutOff,
+    /// The suspect has too few accusers.
+    Unconfirmed,
+    Dead,
+}
+
 impl FailureDetector {
-    /// Starts a suspicion of an accused member, or shortens it if there are more accusers now.
+    /// Handles a suspect record: starts a suspicion, or shortens it if the record has gained accusers.
     pub(super) fn suspect<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -170,7 +178,7 @@ impl FailureDetector {
         accusation: &Accusation,
     ) {
         let incarnation = accusation.incarnation;
-        // This node drops an unreliable suspicion of its own: it learned of this one as others did.
+        // An unreliable private suspicion is discarded, and this node starts again as a bystander.
         let known = self.suspicions.remove(&id);
         let known =
             known.filter(|known| known.incarnation == incarnation && !self.is_unreliable(known));
@@ -182,15 +190,15 @@ impl FailureDetector {
             suspicion.timeout_start = cx.now.saturating_sub(announce_delay(cx));
             suspicion
         });
-        // Others know of it, so its timeout begins now at the latest.
+        // The suspicion is public, which cancels any remaining flap delay.
         suspicion.timeout_start = suspicion.timeout_start.min(cx.now);
-        // A bystander gives the accusers the longest timeout.
+        // A bystander uses the maximum timeout, to let the accusers decide first.
         let may_declare = suspicion.evidence.is_some() || !cx.rules.needs_evidence;
         let accusers = if may_declare { accusation.accusers.as_slice().len() } else { 1 };
         let old_deadline = suspicion.deadline();
         suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, &id, accusers);
         if suspicion.private_until.take().is_some() {
-            // This node has suspected the member for a while, and confirms.
+            // Another node announced first, so confirm without further delay.
             announce_suspicion(cx, id, incarnation);
         }
         if is_new && target.ring.is_some() {
@@ -206,7 +214,7 @@ impl FailureDetector {
         self.reschedule(cx, suspicion);
     }
 
-    /// Records the outcome of an accuser's connection to its suspect.
+    /// Records the outcome of an accuser's TCP ping, which may move the deadline.
     pub(super) fn update_evidence<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -224,7 +232,7 @@ impl FailureDetector {
         self.reschedule(cx, suspicion);
     }
 
-    /// Makes an accuser's last probe end with a deadline that may have moved, or as soon after it as possible.
+    /// Makes an accuser's final probe end at the deadline, which may have moved, or as soon after it as possible.
     fn align_final_probe<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -233,7 +241,7 @@ impl FailureDetector {
     ) {
         let is_shortened = suspicion.deadline() < old_deadline;
         let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
-        // A single ping does not hold up the last probe.
+        // A running full probe always finishes. A single ping is superseded if the deadline has moved closer.
         if running.is_some_and(|probe| probe.is_full_probe || !is_shortened) {
             return;
         }
@@ -246,7 +254,7 @@ impl FailureDetector {
         }
     }
 
-    /// Handles the failure of a full probe.
+    /// Handles a failed full probe, unless a self-check or search defers it.
     pub(super) fn on_failure<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         if !cx.rules.detects_isolation || !self.defer_failure(cx, probe) {
             self.on_confirmed_failure(cx, probe);
@@ -255,7 +263,8 @@ impl FailureDetector {
         }
     }
 
-    /// Handles the failure of a full probe that is not this node's own fault.
+    /// Counts a failed full probe as evidence: starts a private suspicion, confirms a public one, or marks the suspect
+    /// as dead if the deadline has passed.
     pub(super) fn on_confirmed_failure<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -267,28 +276,26 @@ impl FailureDetector {
         if !probe.is_about_current_record(cx) {
             return;
         }
-        // A probe that began before the last isolation ended does not decide.
-        let is_current = connectivity_epoch == self.search.connectivity_epoch();
         let known = self.suspicions.remove(&id);
         let known = known.filter(|known| known.incarnation == incarnation);
         let mut suspicion = known.unwrap_or_else(|| {
             let mut suspicion = Suspicion::new(cx.now, target, incarnation, connectivity_epoch);
             suspicion.timeout_start = cx.now + flap_delay(cx, &id);
             suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, &id, 1);
-            let announced = suspicion.timeout_start + announce_delay(cx);
-            suspicion.private_until = (announced > cx.now).then_some(announced);
+            let announce_at = suspicion.timeout_start + announce_delay(cx);
+            suspicion.private_until = (announce_at > cx.now).then_some(announce_at);
             suspicion
         });
         let is_first = suspicion.add_evidence(cx, probe);
         let is_expired = suspicion.deadline() <= cx.now;
         let is_private = suspicion.private_until.is_some();
-        let evaluation = self.evaluate_suspicion(cx, &suspicion, is_current);
+        let evaluation = self.evaluate_suspicion(cx, &suspicion, connectivity_epoch);
         self.reschedule(cx, suspicion);
         if !cx.rules.needs_evidence {
             return announce_suspicion(cx, id, incarnation);
         }
         if is_first && !is_private {
-            // A bystander gives no verdict at its first failure; it confirms.
+            // A node's first failed probe never leads to a verdict, even after the deadline.
             announce_suspicion(cx, id, incarnation);
         } else if is_expired && evaluation == Evaluation::Dead {
             return declare_dead(cx, id, incarnation);
@@ -299,35 +306,8 @@ impl FailureDetector {
         self.keep_probing(cx, &id, connectivity_epoch);
     }
 
-    /// Evaluates the evidence against a suspect when its timeout may have expired.
-    pub(super) fn evaluate_suspicion<A: Address>(
-        &self,
-        cx: &Context<'_, A>,
-        suspicion: &Suspicion,
-        is_current: bool,
-    ) -> Evaluation {
-        let id = suspicion.target.id;
-        let incarnation = suspicion.incarnation;
-        let members = cx.table.live().map(|slot| &slot.member);
-        let healthy =
-            members.filter(|member| member.record_status().is_healthy() && member.id != id);
-        let healthy = healthy.take(QUORUM_SIZE).count();
-        let peers = cx.table.live().len();
-        let alone_from =
-            suspicion.expires_at + cx.config.detector.probe_interval * SINGLE_ACCUSER_INTERVALS;
-        let is_alone = cx.table.proofs.is_some() && alone_from <= cx.now;
-        let needed = if is_alone { 1 } else { ACCUSERS_NEEDED.min(healthy + 1) };
-        if !is_current || !self.quorum.is_met(suspicion.heard_at, id, reachable(cx, id), peers) {
-            Evaluation::CutOff
-        } else if accusers(cx, &id, incarnation) >= needed {
-            Evaluation::Dead
-        } else {
-            Evaluation::Unconfirmed
-        }
-    }
-
-    /// Handles the failure of a ping or probe: an accuser pings its suspect again, and in the end
-    /// probes it once more.
+    /// Advances a suspicion after an unanswered ping or probe: announces it if that is due, and starts an accuser's
+    /// next ping.
     pub(super) fn keep_probing<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -338,7 +318,7 @@ impl FailureDetector {
         suspicion.connectivity_epoch = connectivity_epoch;
         let is_unreliable = self.is_unreliable(&suspicion);
         if !is_unreliable && suspicion.private_until.take_if(|until| *until <= cx.now).is_some() {
-            // A late announcement leaves the suspect as much time to refute.
+            // If the announcement is late, shift the timeout so that the suspect keeps its full time to refute.
             let timeout_start = cx.now.saturating_sub(announce_delay(cx));
             suspicion.timeout_start = suspicion.timeout_start.max(timeout_start);
             let expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, id, 1);
@@ -351,8 +331,7 @@ impl FailureDetector {
         self.reschedule(cx, suspicion);
     }
 
-    /// Starts an accuser's next ping, or its last probe when the timeout leaves time for nothing
-    /// else. Returns the nonce.
+    /// Starts an accuser's next ping, or its final probe if only that fits before the deadline. Returns the nonce.
     fn next_ping<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -360,24 +339,29 @@ impl FailureDetector {
     ) -> Option<u32> {
         let target = ProbeTarget { ring: None, ..suspicion.target };
         let time_left = suspicion.deadline().saturating_duration_since(cx.now);
-        let spare = time_left.saturating_sub(ProbeTiming::of(cx, target.rtt).duration);
         if time_left.is_zero() {
-            // The last probe could not decide. Another follows when the suspicion is rechecked.
+            // The final probe was inconclusive. The suspicion's timer starts the next one.
             return None;
         }
-        if spare < Duration::from_millis(1) {
+        let until_final_probe = time_left.saturating_sub(ProbeTiming::of(cx, target.rtt).duration);
+        if until_final_probe < MIN_PING_TIME {
             return self.probe(cx, target);
         }
-        let private = suspicion.private_until.map(|until| until.saturating_duration_since(cx.now));
-        // The private time is short, and each ping in it may save a rumour.
-        let prompt = direct_timeout(cx, target.rtt).max(expected_ack_time(cx, target.rtt));
-        let private =
-            private.filter(|time_left| !time_left.is_zero()).map(|time_left| time_left.min(prompt));
-        let duration = private.unwrap_or(ack_timeout(cx, target.rtt)).min(spare);
+        let timeout = if let Some(announce_at) = suspicion.private_until
+            && announce_at > cx.now
+        {
+            // Ping faster while the suspicion is private, because an ack saves a rumour. The last of these pings times
+            // out when the announcement is due, and triggers it.
+            let fast = direct_timeout(cx, target.rtt).max(expected_ack_time(cx, target.rtt));
+            fast.min(announce_at.saturating_duration_since(cx.now))
+        } else {
+            ack_timeout(cx, target.rtt)
+        };
+        let duration = timeout.min(until_final_probe);
         self.ping_suspect(cx, target, ProbeTiming::one_ping(duration))
     }
 
-    /// Handles the expiry of a suspicion timeout.
+    /// Handles a suspicion's timer. SWIM marks the suspect as dead, whereas the default detector only probes it.
     pub(super) fn on_suspicion_timeout<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -396,16 +380,16 @@ impl FailureDetector {
         self.reschedule(cx, suspicion);
     }
 
-    /// Handles an ack from a suspect: this node is no accuser any more. A suspicion that no other
-    /// member knows of ends. By SWIM's rules only a refutation counts.
+    /// Handles an ack from a suspect, which cancels a private suspicion and otherwise makes this node a bystander.
+    /// Under SWIM's rules, only a refutation counts.
     pub(super) fn clear_evidence<A: Address>(&mut self, cx: &Context<'_, A>, id: &NodeId) {
         if !cx.rules.needs_evidence {
             return;
         }
-        let known = self.suspicions.remove(id);
-        let Some(mut suspicion) = known.filter(|known| known.private_until.is_none()) else {
+        let Some(mut suspicion) = self.suspicions.remove(id) else { return };
+        if suspicion.private_until.is_some() {
             return;
-        };
+        }
         suspicion.is_contested = true;
         suspicion.verification = None;
         if suspicion.evidence.take().is_some() {
@@ -426,61 +410,18 @@ impl FailureDetector {
         suspicion.probe.is_some_and(|nonce| self.probes.get(&nonce).is_some())
     }
 
-    /// Keeps a suspicion until its timeout expires. An expired one is checked again later.
+    /// Stores a suspicion and sets its timer. Handlers remove a suspicion to update it, and put it back with this.
     pub(super) fn reschedule<A: Address>(&mut self, cx: &Context<'_, A>, suspicion: Suspicion) {
         let next = next_check(cx, suspicion.deadline(), suspicion.evidence.is_some());
         self.suspicions.set(suspicion.target.id, next, suspicion);
     }
-
-    /// Ends the suspicion of a member that was declared dead, and remembers the evidence.
-    pub(super) fn record_verdict<A: Address>(&mut self, cx: &Context<'_, A>, id: NodeId) {
-        let suspicion = self.suspicions.remove(&id);
-        let incarnation = cx.table.get(&id).map(|slot| slot.member.incarnation());
-        let is_same = |known: &KnownVerdict| known.incarnation.or(incarnation) == incarnation;
-        if suspicion.is_none() && self.verdicts.get(&id).is_some_and(is_same) {
-            // A further accuser does not erase the evidence.
-            return;
-        }
-        let verdict = KnownVerdict {
-            incarnation,
-            suspected: suspicion.as_ref().map_or(cx.now, |suspicion| suspicion.heard_at),
-            declared: cx.now,
-            probe: suspicion.and_then(|suspicion| suspicion.evidence),
-        };
-        self.verdicts.insert(id, verdict, cx.config);
-    }
 }
 
-/// The outcome of evaluating the evidence against a suspect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Evaluation {
-    /// This node has not heard from enough other members: it may be cut off itself.
-    CutOff,
-    /// Too few members accuse the suspect.
-    Unconfirmed,
-    Dead,
-}
-
-/// Returns whether a bystander leaves it to the rumour to notify a suspect. The rumour may be stuck on a link that the
-/// two do not need, but the pings of a large cluster would flood the suspect.
+/// Returns whether a bystander relies on the rumour to notify a suspect. A ping is safer, because the rumour may be
+/// stuck on an unrelated link, but the pings of a large cluster would flood the suspect.
 fn trusts_rumor<A: Address>(cx: &Context<'_, A>) -> bool {
     !cx.rules.verifies_verdicts
         || (cx.table.live().len() >= LARGE_CLUSTER && !cx.timing.backoff.is_alert(cx.now))
-}
-
-/// Returns the number of healthy members other than `suspect` that have answered this node recently, at
-/// most [`QUORUM_SIZE`]. After a mass crash these are the survivors.
-fn reachable<A: Address>(cx: &Context<'_, A>, suspect: NodeId) -> usize {
-    let others = cx.table.live().filter(|slot| slot.member.id != suspect);
-    let healthy = others.filter(|slot| slot.status().is_healthy());
-    healthy.filter(|slot| is_reachable(cx, slot)).take(QUORUM_SIZE).count()
-}
-
-/// Returns the number of accusers of this incarnation of a member.
-fn accusers<A: Address>(cx: &Context<'_, A>, id: &NodeId, incarnation: Incarnation) -> usize {
-    let accusation = cx.table.get(id).and_then(|slot| slot.member.accusation());
-    let accusation = accusation.filter(|accusation| accusation.incarnation == incarnation);
-    accusation.map_or(0, |accusation| accusation.accusers.as_slice().len())
 }
 
 pub(super) fn announce_suspicion<A: Address>(
@@ -490,7 +431,7 @@ pub(super) fn announce_suspicion<A: Address>(
 ) {
     cx.stats.detector.suspicions_raised += 1;
     accuse(cx, id, incarnation, Level::Suspect);
-    // Where a hop is slow, the rumour takes longer to the other monitors than their probes do.
+    // On slow links, the rumour would take longer to reach the other monitors than their probes take.
     let is_slow = expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2;
     if is_slow || cx.timing.is_congested() {
         notify_monitors(cx, id);

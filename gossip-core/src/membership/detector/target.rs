@@ -9,12 +9,11 @@ pub(super) struct ProbeTarget {
     pub(super) id: NodeId,
     /// The ring in which this node monitors the target.
     pub(super) ring: Option<u8>,
-    /// The RTT to the target.
+    /// The RTT to the target. It is known only for monitored members.
     pub(super) rtt: Rtt,
 }
 
 impl ProbeTarget {
-    /// Returns a target that this node does not watch.
     pub(super) fn unmonitored(id: NodeId) -> Self {
         Self { id, ring: None, rtt: Rtt::UNKNOWN }
     }

@@ -1,8 +1,8 @@
-//! Tests of the detector alone. They compare whole lists of effects.
+//! Unit tests of the failure detector, which assert on its effects.
 
 mod announce;
-mod held;
 mod isolation;
+mod paused;
 mod replaced;
 mod timing;
 
@@ -31,8 +31,7 @@ fn detector(world: &World) -> FailureDetector {
     FailureDetector::new(world.now, &world.config, &ENTROPY, HashKey::new(1, 2))
 }
 
-/// Advances to the next effects of the detector and returns them. A test that waits for two hours
-/// fails.
+/// Advances time until the detector queues effects, and returns them. Panics after two hours.
 fn next(world: &mut World, detector: &mut FailureDetector) -> Vec<Effect<u32>> {
     loop {
         world.now = detector.next_timeout(world).unwrap();
@@ -45,12 +44,12 @@ fn next(world: &mut World, detector: &mut FailureDetector) -> Vec<Effect<u32>> {
     }
 }
 
-/// Returns the sending of a message to member 1.
+/// Returns the effect that sends `draft` to member 1.
 fn sent(draft: DetectorDraft) -> Effect<u32> {
     Effect::Send { to: id(1), draft: draft.into() }
 }
 
-/// Answers the request of a ping as a relay that has not heard from the target.
+/// Responds to a ping request with a nack from `relay`.
 fn nack(world: &World, detector: &mut FailureDetector, relay: NodeId, request: &Draft) {
     let Draft::Detector(DetectorDraft::PingRequest { nonce, .. }) = *request else {
         panic!("{request:?}");
@@ -103,7 +102,7 @@ fn silent_member_is_pinged_indirectly_and_then_suspected() {
 }
 
 #[test]
-fn ack_by_datagram_or_request_ends_probe() {
+fn ack_by_datagram_or_stream_ends_probe() {
     let mut world = World::new(lifeguard(), 1);
     let mut detector = detector(&world);
     for via_stream in [false, true] {
@@ -223,7 +222,7 @@ fn relay_forwards_ack_even_after_its_nack() {
 }
 
 #[test]
-fn relay_of_monitors_sends_nack_in_time() {
+fn relay_nacks_before_the_shortest_probe_ends() {
     let mut world = World::new(Config::lan(), 3);
     let mut detector = detector(&world);
     detector.on_ping_request(&mut world.cx(), id(1), id(2), 77);
@@ -233,8 +232,8 @@ fn relay_of_monitors_sends_nack_in_time() {
     detector.on_timeout(&mut world);
     assert_eq!(world.effects()[0], sent(DetectorDraft::Nack { nonce: 77 }));
     // The nack arrives within the second round of the shortest probe.
-    let min_suspicion_timeout = world.config.detector.probe_timeout / 2;
-    assert!(world.now < requested + min_suspicion_timeout * 2 / 3);
+    let indirect_phase = world.config.detector.probe_timeout / 2;
+    assert!(world.now < requested + indirect_phase * 2 / 3);
 }
 
 #[test]
@@ -319,7 +318,7 @@ fn monitor_probes_with_three_pings_and_nine_relays() {
     assert_eq!(world.now, failed + delay);
     let count = |fits: fn(&Effect<u32>) -> bool| sent.iter().filter(|effect| fits(effect)).count();
     let pings = count(|effect| matches!(effect, Effect::Ping { .. }));
-    assert_eq!(pings, 2 + 2, "after the first, and while the suspicion was private");
+    assert_eq!(pings, 2 + 2, "two retries, and two pings while the suspicion is private");
     assert_eq!(count(|effect| matches!(effect, Effect::Send { .. })), 9);
     assert_eq!(count(|effect| matches!(effect, Effect::Request { .. })), 1);
     let why = detector.why(&world.table, &target).unwrap();
@@ -343,7 +342,7 @@ fn short_rtt_allows_more_pings_per_probe() {
         while world.now + Duration::from_micros(1) < begun + direct_timeout {
             sent += next(&mut world, &mut detector).iter().filter(|a| is_ping(a, nonce)).count();
         }
-        assert_eq!(sent, pings, "with a round-trip time of {millis} ms");
+        assert_eq!(sent, pings, "RTT of {millis} ms");
     }
 }
 
@@ -419,7 +418,7 @@ fn confirm(world: &mut World, detector: &mut FailureDetector, suspect: NodeId) {
 }
 
 #[test]
-fn accuser_pings_suspect_and_declares_after_last_probe() {
+fn accuser_pings_suspect_and_marks_it_dead_after_final_probe() {
     let mut world = World::new(Config::lan(), 20);
     let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);
@@ -440,7 +439,7 @@ fn accuser_pings_suspect_and_declares_after_last_probe() {
 
 #[test]
 fn unconfirmed_accuser_keeps_announcing() {
-    // Among so many no random probe meets the suspect.
+    // The cluster is large enough that no random probe hits the suspect.
     let mut world = World::new(Config::lan(), 100);
     let (mut detector, target, _) = monitor(&mut world);
     until_accused(&mut world, &mut detector, target, Level::Suspect);

@@ -1,13 +1,14 @@
-//! The last verdicts, and their evidence.
+//! The evidence behind recent verdicts, which the application can query.
 
-use crate::util::deadline::Deadlines;
-use crate::util::hash::HashKey;
-use crate::{Config, FailedProbe, Incarnation, Instant, NodeId};
+use super::FailureDetector;
+use crate::member::Table;
+use crate::membership::context::Context;
+use crate::{Address, Config, FailedProbe, Incarnation, Instant, NodeId, Verdict};
 
-/// Number of verdicts whose evidence a node remembers.
+/// Maximum number of verdicts whose evidence a node keeps.
 const MAX_VERDICTS: usize = 256;
 
-/// The remembered part of a verdict.
+/// This node's evidence for a verdict. The accusers are in the member's record.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct KnownVerdict {
     /// The incarnation that was marked as dead. A presumed death has none.
@@ -17,39 +18,55 @@ pub(super) struct KnownVerdict {
     pub(super) probe: Option<FailedProbe>,
 }
 
-/// The last verdicts, each kept for the retention of departed members.
-#[derive(Clone, Debug)]
-pub(super) struct Verdicts(Deadlines<NodeId, KnownVerdict>);
-
-impl Verdicts {
-    pub(super) fn new(secret: HashKey) -> Self {
-        Self(Deadlines::new(secret))
+impl FailureDetector {
+    /// Returns why a member is suspected or dead.
+    pub(crate) fn why<A: Address>(&self, table: &Table<A>, id: &NodeId) -> Option<Verdict> {
+        let slot = table
+            .get(id)
+            .filter(|slot| slot.member.accusation().is_some() || slot.is_presumed())?;
+        let (suspected, declared, probe) = match (self.verdicts.get(id), self.suspicions.get(id)) {
+            (Some(verdict), _) => (verdict.suspected, Some(verdict.declared), verdict.probe),
+            (_, Some(suspicion)) => (suspicion.heard_at, None, suspicion.evidence),
+            (None, None) => return None,
+        };
+        let accusers = slot.member.accusation().into_iter().flat_map(|it| it.accusers.as_slice());
+        let known = accusers.filter_map(|&short| table.by_short(short));
+        let accusers = known.map(|slot| slot.member.id).collect();
+        Some(Verdict { accusers, suspected, declared, probe, presumed: slot.is_presumed() })
     }
 
-    pub(super) fn get(&self, id: &NodeId) -> Option<&KnownVerdict> {
-        self.0.get(id)
-    }
-
-    pub(super) fn remove(&mut self, id: &NodeId) {
-        self.0.remove(id);
-    }
-
-    /// Remembers a verdict for `members.retention`. The oldest one gives way to it.
-    pub(super) fn insert(&mut self, id: NodeId, verdict: KnownVerdict, config: &Config) {
-        while self.0.pop(verdict.declared).is_some() {}
-        if self.0.len() >= MAX_VERDICTS.min(config.queues.max_pending)
-            && let Some(oldest) = self.0.next()
-        {
-            self.0.pop(oldest);
+    /// Ends the suspicion of a member that was declared dead, and remembers the evidence.
+    pub(super) fn record_verdict<A: Address>(&mut self, cx: &Context<'_, A>, id: NodeId) {
+        let suspicion = self.suspicions.remove(&id);
+        let incarnation = cx.table.get(&id).map(|slot| slot.member.incarnation());
+        let is_same = |known: &KnownVerdict| known.incarnation.or(incarnation) == incarnation;
+        if suspicion.is_none() && self.verdicts.get(&id).is_some_and(is_same) {
+            // A further accuser does not erase the evidence.
+            return;
         }
-        self.0.set(id, verdict.declared + config.members.retention, verdict);
+        let verdict = KnownVerdict {
+            incarnation,
+            suspected: suspicion.as_ref().map_or(cx.now, |suspicion| suspicion.heard_at),
+            declared: cx.now,
+            probe: suspicion.and_then(|suspicion| suspicion.evidence),
+        };
+        self.insert_verdict(id, verdict, cx.config);
+    }
+
+    /// Stores a verdict for `members.retention`. Drops expired verdicts, and evicts the oldest if the map is full.
+    pub(super) fn insert_verdict(&mut self, id: NodeId, verdict: KnownVerdict, config: &Config) {
+        while self.verdicts.pop(verdict.declared).is_some() {}
+        if self.verdicts.len() >= MAX_VERDICTS.min(config.queues.max_pending)
+            && let Some(oldest) = self.verdicts.next()
+        {
+            self.verdicts.pop(oldest);
+        }
+        self.verdicts.set(id, verdict.declared + config.members.retention, verdict);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use crate::FailedProbe;
-    use crate::Verdict;
     use alloc::string::ToString;
     use alloc::vec;
     use alloc::vec::Vec;
@@ -58,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn verdict_is_one_line_in_words() {
+    fn verdict_is_displayed_on_one_line() {
         let suspected = Instant::from_micros(2_000_000);
         let probe = FailedProbe {
             ended: suspected,

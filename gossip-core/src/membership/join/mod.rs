@@ -10,7 +10,6 @@
 pub(crate) mod encode;
 mod handle;
 pub(crate) mod message;
-mod reconnect;
 #[cfg(test)]
 mod tests;
 
@@ -18,14 +17,14 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use message::Welcome;
-use reconnect::ReconnectQueue;
 
 use super::context::{Context, State};
 use super::effect::Effect;
-use crate::member::Table;
+use super::round_robin::RoundRobin;
+use crate::member::{Slot, Table};
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
-use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId};
+use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId, Status};
 
 /// Number of silent seeds of earlier joins that a node keeps contacting.
 const MAX_SILENT: usize = 64;
@@ -52,7 +51,7 @@ pub(crate) struct Seeds<A> {
     /// The latest seeds that turned out to be this node.
     aliases: Vec<A>,
     /// The dead members that the node keeps contacting.
-    dead: ReconnectQueue,
+    dead: RoundRobin,
     /// Where the search for the next address begins.
     cursor: usize,
     /// Whether the next attempt goes to a seed, if there is a choice.
@@ -105,7 +104,7 @@ impl<A: Address> Seeds<A> {
             configured: Vec::new(),
             silent: Vec::new(),
             nonce,
-            dead: ReconnectQueue::default(),
+            dead: RoundRobin::default(),
             aliases: Vec::new(),
             cursor: 0,
             prefers_seed: false,
@@ -133,7 +132,7 @@ impl<A: Address> Seeds<A> {
 
     /// Handles the death of a member.
     pub(crate) fn on_dead(&mut self, table: &Table<A>, id: &NodeId) {
-        self.dead.add(table, id);
+        self.dead.add(table, table.departed_slots(), id);
     }
 
     /// Returns whether no join is in progress.
@@ -284,8 +283,11 @@ impl<A: Address> Seeds<A> {
     fn reconnect(&mut self, cx: &mut Context<'_, A>) {
         let seed = self.next_missing_seed(cx.table);
         self.prefers_seed = !self.prefers_seed && seed.is_some();
-        let dead = (!self.prefers_seed).then(|| self.dead.take(cx.table, &mut self.rng)).flatten();
-        if let Some(to) = dead {
+        let is_dead = |slot: &Slot<A>| slot.status() == Status::Dead && !slot.is_hidden();
+        if !self.prefers_seed
+            && let Some(to) =
+                self.dead.take(cx.table, cx.table.departed_slots(), &mut self.rng, is_dead)
+        {
             cx.ping_once(to, Some(to));
         } else if let Some((index, to)) = seed {
             self.cursor = index + 1;

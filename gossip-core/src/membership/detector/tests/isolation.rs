@@ -108,7 +108,7 @@ fn reconnected_accuser_pings_before_it_announces() {
             pinged_at = pinged_at.or(sent.iter().any(pings(target)).then_some(world.now));
         }
         assert!(pinged_at.is_some_and(|at| at + Duration::from_millis(200) < world.now));
-        // The late announcement leaves the suspect as much time to refute.
+        // The suspect keeps its full time to refute, despite the late announcement.
         accuse(&mut world, &mut detector, index, 1);
         let min = world.config.detector.suspicion_timeout * 22 / 10;
         let expires_at = detector.suspicions.get(&target).unwrap().expires_at;
@@ -154,7 +154,7 @@ fn single_ack_after_isolation_allows_no_verdict() {
 
 #[test]
 fn survivors_of_mass_failure_declare_others_dead() {
-    // The silence of the dead suggests that this node is isolated, and the living show that it is not.
+    // The crashed members trigger self-checks and searches, which acks from the survivors end.
     for (peers, alive, at_least) in [(40, 4, 36), (200, 20, 100)] {
         let mut world = World::new(Config::lan(), peers);
         let (mut detector, ..) = monitor(&mut world);

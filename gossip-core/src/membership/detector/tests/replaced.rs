@@ -1,4 +1,4 @@
-//! A member that answers at the address of another one.
+//! Tests of a new member that responds at an old member's address.
 
 use super::*;
 use crate::member::Level;
@@ -15,7 +15,7 @@ fn replace(world: &mut World, detector: &mut FailureDetector, newcomer: u32) {
 }
 
 #[test]
-fn answer_of_new_member_accuses_old_one() {
+fn ack_from_new_member_makes_its_predecessor_suspect() {
     let mut world = World::new(Config::lan(), 6);
     let mut detector = detector(&world);
     world.wait(100);
@@ -33,13 +33,13 @@ fn answer_of_new_member_accuses_old_one() {
     );
     assert_eq!(world.stats.detector.members_replaced, 1);
 
-    // An ack ends the accusing, as after a failed probe.
+    // An ack withdraws the evidence, as it does after a failed probe.
     assert_eq!(detector.on_ack(&mut world.cx(), nonce, false, None), Some(id(3)));
     assert!(detector.suspicions.get(&id(3)).is_none_or(|known| known.evidence.is_none()));
 }
 
 #[test]
-fn newcomer_at_free_address_accuses_nobody() {
+fn newcomer_at_dead_members_address_raises_no_suspicion() {
     let mut world = World::new(Config::lan(), 6);
     let mut detector = detector(&world);
     world.accuse(3, Level::Dead, 9);

@@ -1,4 +1,4 @@
-//! Tests of the times of probes at long RTTs.
+//! Tests of probe timing, mostly at long RTTs.
 
 use super::*;
 
@@ -9,7 +9,7 @@ fn rtt(millis: u64) -> Rtt {
 }
 
 #[test]
-fn probe_waits_for_the_answer_of_a_far_member() {
+fn probe_waits_for_the_ack_of_a_distant_member() {
     let millis_at_rtt = |millis| {
         let mut world = World::new(Config::lan(), 1);
         let cx = world.cx();

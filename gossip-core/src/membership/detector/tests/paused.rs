@@ -1,4 +1,4 @@
-//! Tests of a node that cannot send, or that was paused: other members are not at fault.
+//! Tests that a node does not blame other members when it is paused or cannot send.
 
 use super::*;
 
@@ -80,8 +80,8 @@ fn blocked_datagrams_postpone_second_opinion() {
         }
     }
     assert!(begun.is_some_and(|begun| begun < released + blocked));
-    // The probe has its full duration, although it was wanted long before it began. It counts at the
-    // next ack, since its relays are silent.
+    // The delayed probe still gets its full duration. Its relays are silent, so a self-check defers it until the next
+    // ack.
     let end = begun.unwrap() + world.config.detector.probe_timeout * 2;
     assert!(world.now >= end && world.now < end + world.config.detector.probe_timeout);
 }
@@ -100,7 +100,7 @@ fn swim_suspicion_expires_while_datagrams_are_blocked() {
 }
 
 #[test]
-fn release_without_peers_makes_nothing_due() {
+fn unblocking_without_peers_fires_no_timer() {
     let mut world = World::new(Config::lan(), 0);
     let mut detector = detector(&world);
     block(&mut world, &mut detector);
