@@ -1,4 +1,4 @@
-//! Commands of the application for the membership. [`Node`](crate::Node) documents them.
+//! The application's membership commands. [`Node`](crate::Node) documents them.
 
 use alloc::vec::Vec;
 
@@ -33,7 +33,7 @@ impl<A: Address> Membership<A> {
             return;
         }
         for seed in self.seeds.unanswered() {
-            // The seed may have admitted this node. The record is written when it leaves.
+            // The seed may have admitted this node. The record is encoded later, so it will show the leave.
             let own = Draft::record(self.state.table.local().short);
             self.cx().enqueue(seed, None, own);
         }
@@ -42,26 +42,25 @@ impl<A: Address> Membership<A> {
         self.claim.leave(&mut self.state, is_draining);
     }
 
-    /// Returns whether data of the application or of a protocol is still on its way, for which leaving waits.
+    /// Returns whether any application or protocol data is still undelivered. A graceful leave waits for it.
     pub(super) fn has_undelivered_data(&self, protocols: &Protocols<'_, A>) -> bool {
         self.has_backlog
             || self.state.transport.requests.kinds().any(RequestKind::is_application_data)
             || protocols.have_undelivered_data(self.state.now)
     }
 
-    /// Returns whether this node has begun to leave.
     pub(crate) fn is_leaving(&self) -> bool {
         self.claim.is_draining().is_some()
     }
 
-    /// Starts a new generation, which voids all that others know of the current one. Returns whether that is possible
-    /// now.
+    /// Starts a new generation, which invalidates all state that peers hold for the current one. Returns `false` if
+    /// that is not possible yet.
     pub(crate) fn begin_generation(&mut self) -> bool {
         let condition = self.condition();
         self.claim.begin_generation(&mut self.state, condition)
     }
 
-    /// Returns this node's metadata: what it will claim, if a change waits.
+    /// Returns this node's metadata, including a pending change.
     pub(crate) fn meta(&self) -> &[u8] {
         self.claim.meta(&self.state)
     }

@@ -1,4 +1,4 @@
-//! The state that all components of a node share, and the view of it that each gets.
+//! The state that a node's components share, and their restricted view of it.
 
 use alloc::collections::VecDeque;
 
@@ -13,7 +13,7 @@ use crate::transport::draft::Draft;
 use crate::util::event_queue::EventQueue;
 use crate::{Address, Config, Event, Instant, NodeId, Stats};
 
-/// Initial capacity of the queue of effects, sufficient for steady state.
+/// Initial capacity of the effect queue, sufficient for steady state.
 const EFFECTS: usize = 8;
 
 /// The state that all components of one node share.
@@ -37,7 +37,7 @@ pub(crate) struct State<A> {
 
 impl<A: Address> State<A> {
     pub(crate) fn new(now: Instant, config: Config, table: Table<A>) -> Self {
-        // All that a gap may hold back, or two frames.
+        // Room for all the messages that one gap can hold back, or for two frames.
         let payload_bytes = config.broadcast.window_bytes.max(2 * config.requests.max_frame);
         Self {
             now,
@@ -57,7 +57,7 @@ impl<A: Address> State<A> {
 }
 
 impl<A> State<A> {
-    // Inlined, it would take a firmware kilobytes.
+    // Inlining this would add kilobytes to a firmware image.
     #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn cx(&mut self) -> Context<'_, A> {
         Context {
@@ -76,7 +76,7 @@ impl<A> State<A> {
     }
 }
 
-/// A component's view of the shared state: the table is read-only, and what a component does to others is an effect.
+/// A component's view of [`State`]. The table is read-only, and other components are reachable only through effects.
 pub(crate) struct Context<'a, A> {
     pub(crate) now: Instant,
     pub(crate) is_blocked: bool,
@@ -102,7 +102,7 @@ impl<A> Context<'_, A> {
         self.push(Effect::Send { to, draft: draft.into() });
     }
 
-    /// Pings a member, with the record of `attach`, without a probe that waits for the answer.
+    /// Sends a stateless ping, which has no timeout and no retries. It carries the record of `attach`.
     pub(crate) fn ping_once(&mut self, to: NodeId, attach: Option<NodeId>)
     where
         A: Address,
@@ -125,14 +125,14 @@ impl<A> Context<'_, A> {
         self.report(Report::Event(event))
     }
 
-    /// Does as [`emit`](Self::emit), for any report.
+    /// Like [`emit`](Self::emit), for any report.
     pub(crate) fn report(&mut self, report: Report<A>) -> bool {
         let kept = self.events.push(report);
         self.stats.events_lost += u64::from(!kept);
         kept
     }
 
-    /// Returns whether the event queue can take a payload that could also wait, and still one that cannot.
+    /// Returns whether the event queue has room for a deferrable payload, and for an urgent one after it.
     pub(crate) fn has_event_headroom(&self) -> bool {
         self.events.has_headroom(2 * self.config.requests.max_frame)
     }

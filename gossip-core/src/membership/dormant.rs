@@ -1,18 +1,18 @@
-//! Components that most inputs do not touch.
+//! Deadline caching for components that most inputs do not touch.
 
 use alloc::boxed::Box;
 use core::ops::{Deref, DerefMut};
 
 use crate::Instant;
 
-/// A component whose deadline depends on nothing else.
+/// A component whose deadline depends only on its own state.
 pub(crate) trait Timer {
-    /// Returns the next deadline.
     fn next_timeout(&self) -> Option<Instant>;
 }
 
-/// A component on the heap, with its deadline cached. The node asks for all deadlines after each input, and would else
-/// read some cold cache lines for each.
+/// A boxed component with a cached deadline, which any mutable access invalidates.
+///
+/// The node polls all deadlines after each input, and would otherwise read cold cache lines for each component.
 #[derive(Clone, Debug)]
 pub(crate) struct Dormant<M> {
     inner: Box<M>,
@@ -27,7 +27,10 @@ impl<M: Timer> Dormant<M> {
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let compute = || self.inner.next_timeout();
-        debug_assert!(self.deadline.is_none_or(|deadline| deadline == compute()));
+        debug_assert!(
+            self.deadline.is_none_or(|deadline| deadline == compute()),
+            "the cached deadline is current"
+        );
         self.deadline.unwrap_or_else(compute)
     }
 

@@ -1,5 +1,5 @@
-//! Effects: all that a component does to other components and to the network. The node runs them at the end of each
-//! input, in their order.
+//! Effects: a component's actions on other components and on the network. The node runs them in order at the end of
+//! each input.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ use crate::transport::requests::{InFlight, RequestKind};
 use crate::wire::keys::ClockReading;
 use crate::{ConnectionOutcome, DetectorEvent, Instant, NodeId};
 
-/// Something that a component wants done.
+/// An action that a component has queued.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Effect<A> {
     /// Send a message to a member.
@@ -22,21 +22,21 @@ pub(crate) enum Effect<A> {
     SendTo { address: A, draft: Draft },
     /// Ping a member, as its monitor in `ring` if there is one, with the record of `attach`.
     Ping { to: NodeId, nonce: u32, attach: Option<NodeId>, ring: Option<u8> },
-    /// Make a request of a member.
+    /// Send a request to a member over a stream.
     Request { to: NodeId, kind: RequestKind },
-    /// Handle the failure of a request, which had no reply in time.
+    /// Handle a request that has timed out, or whose receiver has died.
     RequestFailed(InFlight),
-    /// Exchange all records that differ with a member, by request if datagrams seem to fail.
+    /// Exchange all differing records with a member, over a stream if datagrams seem to fail.
     Exchange { set: Set, with: NodeId, prefer_request: bool },
     /// Compare all records with the cluster, whose member `seed` has admitted this node.
     CatchUp { seed: NodeId, stamp: ClockReading, status: JoinStatus },
-    /// Merge an accusation of this node.
+    /// Merge an accusation that this node makes.
     Accuse { id: NodeId, accusation: Accusation },
     /// Merge the verdict of another node, which this node has verified.
     ApplyVerdict { id: NodeId, verdict: Box<ReportedVerdict> },
     /// Show a member as dead, without changing its record.
     PresumeDead { id: NodeId, connection: ConnectionOutcome },
-    /// List a member again that was presumed dead, and has answered.
+    /// Show a member as live again that was presumed dead and has responded.
     Relist { id: NodeId },
     /// Spread the record of a member once more, since others may have missed it.
     Spread { id: NodeId },
@@ -44,7 +44,7 @@ pub(crate) enum Effect<A> {
     SpreadOwn,
     /// Lower the local health: this node was accused.
     Accused,
-    /// Report a finding of the detector, behind the accusations that it made before.
+    /// Emit a detector event, after the events of the accusations that were queued before it.
     Report(DetectorEvent),
     /// Publish an annotation of this node.
     Annotate { annotation: Annotation, value: Vec<u8> },
@@ -54,7 +54,7 @@ pub(crate) enum Effect<A> {
     RestartLeaveTimeout,
     /// Stop, since another process holds this node's id.
     Stop,
-    /// Stop once the queued datagrams have left.
+    /// Stop once the queued datagrams are sent.
     Leave,
 }
 
@@ -65,6 +65,6 @@ pub(crate) struct ReportedVerdict {
     pub(crate) received: Instant,
     /// The time since the death, when the report was received.
     pub(crate) age: Duration,
-    /// The round in which this node passes it on, if it is a rumour.
+    /// The rumour age with which to forward the verdict, or `None` if it was not a rumour.
     pub(crate) round: Option<u8>,
 }

@@ -1,4 +1,4 @@
-//! The choice of a source for repairs, so that data enters a zone about once.
+//! Routing of anti-entropy through a zone's gateway, so that data enters each zone about once.
 //!
 //! A node that lacks data of another zone does not fetch it. It polls its zone's
 //! [gateway](crate::member::Table::gateways)
@@ -27,7 +27,7 @@ use crate::{Address, Instant, NodeId};
 /// Number of members that a node tries as its gateway.
 const CANDIDATES: usize = 3;
 
-/// Number of polls without an import after which it tries the next one.
+/// Number of polls without an import after which a node tries the next candidate.
 const MAX_POLLS: u8 = 4;
 
 /// Request timeouts between two bypasses: per rank of a candidate, and for other members.
@@ -52,7 +52,7 @@ pub(crate) enum Route {
     Wait,
 }
 
-/// One node's wait for its gateway.
+/// A node's state while it waits for its gateway to import data.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Gateway(Option<Box<Wait>>);
 
@@ -65,11 +65,13 @@ struct Wait {
     candidates: SmallVec<[NodeId; 4]>,
     /// The index of the first candidate that has answered.
     responsive: Option<usize>,
-    /// The index of the current candidate, and the number of its polls since it last reported an import.
+    /// The index of the current candidate.
     candidate: usize,
+    /// Number of polls since that candidate last reported an import.
     polls: u8,
-    /// The member that was polled last, and its answer.
+    /// The member whose response is outstanding.
     polled: Option<NodeId>,
+    /// The response to the last poll.
     is_importing: Option<bool>,
     /// Whether this node has bypassed the gateway before, and still differs. It may be the other zone that lacks data.
     has_bypassed: bool,
@@ -87,6 +89,7 @@ impl Gateway {
             return Route::Direct;
         }
         let timeout = cx.config.requests.timeout;
+        // Discard a stale wait.
         self.0.take_if(|wait| wait.next_poll + timeout * CANDIDATE_TIMEOUTS < cx.now);
         let wait = self.0.get_or_insert_with(|| {
             Box::new(Wait {
@@ -110,11 +113,14 @@ impl Gateway {
         let rank = candidates.iter().position(|id| *id == cx.table.local().member.id);
         let jitter =
             cx.table.local().short.0 % cx.table.zones.size(cx.table.own_zone()).max(1) as u32;
-        let timeouts =
+        let wait_timeouts =
             rank.map_or(MEMBER_TIMEOUTS + jitter, |rank| rank as u32 * CANDIDATE_TIMEOUTS);
         let waited = cx.now.saturating_duration_since(wait.began).as_micros() as u64;
         let elapsed_timeouts = waited / (timeout.as_micros() as u64).max(1);
-        if elapsed_timeouts % u64::from(timeouts + 1) == u64::from(timeouts) {
+        // Each cycle waits for `wait_timeouts` timeouts, and then bypasses the gateway for one.
+        let is_bypassing =
+            elapsed_timeouts % u64::from(wait_timeouts + 1) == u64::from(wait_timeouts);
+        if is_bypassing {
             wait.next_poll = cx.now;
             wait.restart_at(0);
             return Route::Direct;
@@ -124,12 +130,15 @@ impl Gateway {
             wait.on_poll(cx.now + cx.timing.probe_timeout());
         }
         if wait.candidate >= rank.unwrap_or(candidates.len()) {
+            // No candidate ahead of this node is left.
             return Route::Direct;
         }
         if !is_poll_due {
             return Route::Wait;
         }
-        Route::Poll(*wait.polled.insert(candidates[wait.candidate]))
+        let gateway = candidates[wait.candidate];
+        wait.polled = Some(gateway);
+        Route::Poll(gateway)
     }
 
     /// Handles the answer to a poll. Returns whether it was expected.
@@ -156,7 +165,7 @@ impl Gateway {
         self.0.take_if(|wait| wait.zone == cx.table.zone(&with));
     }
 
-    /// Records a direct exchange. From now on, an idle gateway is no reason for another.
+    /// Records a direct exchange. From now on, an idle gateway does not trigger another.
     pub(crate) fn on_bypassed(&mut self) {
         if let Some(wait) = &mut self.0
             && let Some(responsive) = wait.responsive
@@ -180,6 +189,7 @@ impl Wait {
     }
 
     fn on_poll(&mut self, next_poll: Instant) {
+        debug_assert!(self.polls <= MAX_POLLS, "the count restarts with each candidate");
         if self.polls == MAX_POLLS {
             self.candidate = (self.candidate + 1).min(CANDIDATES);
             self.polls = 0;

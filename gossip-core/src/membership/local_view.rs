@@ -37,7 +37,7 @@ impl<A: Address> Membership<A> {
         self.emit(Event::Member(MemberEvent::Forgotten { id }));
     }
 
-    /// Lists a member again that has answered, if it was presumed dead.
+    /// Ends the presumption of death for a member that has responded.
     pub(super) fn relist(&mut self, id: NodeId) {
         if self.state.table.is_presumed(&id) {
             self.state.table.presume(self.state.now, &id, None);
@@ -46,7 +46,7 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Reports the change of a record. Returns `false` if a presumption hides it.
+    /// Reports a record change to the application. Returns `false` if a presumption hides it.
     pub(super) fn show_change(&mut self, id: NodeId, change: Change) -> bool {
         let Some(presumption) =
             self.state.table.get(&id).and_then(|slot| slot.member.presumption())
@@ -68,7 +68,7 @@ impl<A: Address> Membership<A> {
         true
     }
 
-    /// Reports a change to the application: first what the member claims, then its new status.
+    /// Emits the events for a change: first for the member's claim, then for its status.
     fn report(&mut self, id: NodeId, before: Option<Status>, visible: Option<Changes>) {
         let Some(slot) = self.state.table.get(&id) else { return };
         let member = slot.member.clone();

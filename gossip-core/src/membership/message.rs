@@ -1,4 +1,4 @@
-//! The messages of membership: which part reads, handles and writes each.
+//! Dispatch of membership messages to the components that decode, handle and encode them.
 
 use super::Membership;
 use super::claim::message::ClaimMessage;
@@ -22,7 +22,6 @@ use crate::wire::kind::{
 use crate::wire::{ReadError, Writer};
 use crate::{Address, Incarnation, NodeId, Status};
 
-/// A message of membership.
 enum Message<'a, A> {
     Detector(DetectorMessage),
     Member(MemberMessage<'a, A>),
@@ -34,7 +33,7 @@ enum Message<'a, A> {
 }
 
 impl<'a, A: Address> Message<'a, A> {
-    /// Reads one body. Bytes behind the known fields belong to a later version.
+    /// Decodes one message body. Trailing bytes belong to a later version, and are ignored.
     fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match group(kind) {
             DETECTOR_KINDS => DetectorMessage::read(kind, body).map(Self::Detector),
@@ -52,12 +51,12 @@ impl<'a, A: Address> Message<'a, A> {
 }
 
 impl<A: Address> Membership<A> {
-    /// Checks that a message of membership can be read.
+    /// Checks that a membership message is well formed.
     pub(crate) fn check(kind: u8, body: &[u8]) -> Result<(), ReadError> {
         Message::<A>::read(kind, body).map(drop)
     }
 
-    /// Passes a message to its handler. Inlined, each datagram would pay for the setup of all handlers.
+    /// Passes a message to its handler. Inlining it would make every datagram pay for the setup of all handlers.
     #[inline(never)]
     pub(crate) fn on_message(
         &mut self,
@@ -104,18 +103,20 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Corrects a sender whose own claim is behind this node's record of it. The record comes before all other answers,
-    /// since little may fit.
+    /// Corrects a sender whose claim is older than this node's record of it. The correction precedes all other replies,
+    /// because the amplification limit may leave little room.
     #[inline]
     pub(crate) fn correct_sender(&mut self, source: &Source<'_, A>, reply: &mut Reply) {
-        if let Some(shown) = reply.sender_claim.take() {
-            self.correct(shown, source, reply);
+        if let Some((id, incarnation, phase)) = reply.sender_claim.take() {
+            self.send_correction(id, incarnation, phase, source, reply);
         }
     }
 
-    fn correct(
+    fn send_correction(
         &mut self,
-        (id, incarnation, phase): (NodeId, Incarnation, Phase),
+        id: NodeId,
+        incarnation: Incarnation,
+        phase: Phase,
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
@@ -133,7 +134,7 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Sends the answers that come at the end of a datagram or frame.
+    /// Sends the replies that have accumulated while handling a datagram or frame.
     pub(crate) fn finish_reply(
         &mut self,
         protocols: &mut Protocols<'_, A>,
@@ -145,10 +146,9 @@ impl<A: Address> Membership<A> {
             self.replication.finish_reply(cx, cx.table, source, reply);
         }
         if reply.involves_protocols {
-            protocols
-                .iter_mut()
-                .rev()
-                .for_each(|protocol| protocol.finish_reply(self, source, reply));
+            for protocol in protocols.iter_mut().rev() {
+                protocol.finish_reply(self, source, reply);
+            }
         }
         if !reply.owners.is_empty() {
             let items = core::mem::take(&mut reply.owners);
@@ -156,14 +156,14 @@ impl<A: Address> Membership<A> {
             self.cx().respond(source, reply, want.into());
         }
         if reply.own_record {
-            // After all else, since an ack to an unverified address comes first. Other members get the rumour.
-            // Notifying all accusers at once changed nothing, even at 50% loss.
+            // The record goes last, so that the ack fits the amplification limit. Other members get the rumour:
+            // notifying all accusers directly does not help, even at 50% loss.
             let own = Draft::record(self.state.table.local().short);
             self.cx().respond(source, reply, own);
         }
     }
 
-    /// Writes as much of a draft of membership as fits. Returns whether the draft has more to write.
+    /// Writes as much of a membership draft as fits. Returns whether the draft has more to write.
     pub(crate) fn encode(
         &mut self,
         protocols: &mut Protocols<'_, A>,
@@ -181,9 +181,9 @@ impl<A: Address> Membership<A> {
                 draft.write(cx, replica, writer);
                 let is_ping = matches!(draft, DetectorDraft::Ping { .. });
                 if is_ping || matches!(draft, DetectorDraft::Ack { .. }) {
-                    protocols
-                        .iter_mut()
-                        .for_each(|protocol| protocol.piggyback(self, to, is_ping, writer));
+                    for protocol in protocols.iter_mut() {
+                        protocol.piggyback(self, to, is_ping, writer);
+                    }
                     if has_rumors && to.is_some_and(|to| self.state.table.is_verified(&to)) {
                         self.write_adverts(protocols, to, writer);
                     }
@@ -200,8 +200,7 @@ impl<A: Address> Membership<A> {
         false
     }
 
-    /// Returns the records that a protocol replicates and their rumours, unless a member is known to have no such
-    /// records.
+    /// Returns an attached protocol's records and rumours, unless the peer is known not to run that protocol.
     #[inline]
     pub(super) fn shared_replica<'p>(
         &self,

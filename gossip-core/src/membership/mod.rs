@@ -2,6 +2,15 @@
 //!
 //! # Structure
 //!
+//! | Module | Job |
+//! | --- | --- |
+//! | `join` | Contacts seeds, and retries dead members. |
+//! | `detector`, `timing`, `rules` | Detect failed members. |
+//! | `claim` | Maintains this node's own record: refutations, id conflicts and leaving. |
+//! | `signatures`, `records`, `local_view` | Verify received records, merge them, and emit events. |
+//! | `replication`, `rumor`, `repair` | Spread records by rumours and anti-entropy. |
+//! | `direct` | Delivers application payloads to one member. |
+//!
 //! A *component*, such as the failure detector, has its own timers and mutates only itself. It sees shared state
 //! through a [`Context`] and queues whatever it needs from others as an [`Effect`], so a unit test can assert the
 //! complete list of effects. Components that pings do not touch are `Dormant`: they are boxed, and only their deadlines
@@ -33,7 +42,7 @@
 //! | --- | --- |
 //! | A greater claim in a member's name | The member learns of it and claims something greater, usually within one RTT. |
 //! | A forged death | It needs two accusers, one of which the receiver knows as live. The receiver pings the member before it believes a sudden one. |
-//! | Fake members | They count towards no quorum, and give way to live newcomers. Crashes are detected a few seconds later. |
+//! | Fake members | They count towards no quorum, and are evicted for live newcomers. Crashes are detected a few seconds later. |
 //! | Ids chosen so that attackers are a member's only monitors | One probe in eight goes to a random member. |
 //! | Different claims with the same sync version | Two nodes that disagree about them exchange the full records. |
 //! | A forged age, or an order to forget | Neither ends the retention on other nodes, and only departed members can be hidden. |
@@ -105,7 +114,7 @@ pub(crate) struct Membership<A> {
     seeds: Seeds<A>,
     payload_limits: RateLimiter,
     recent_payloads: DedupCache,
-    /// The tag of the generation of which the protocols know.
+    /// The generation tag at the last [`Notice::NewGeneration`].
     generation: u32,
     table_full_reported: bool,
     /// Whether the application has no room for payloads.
@@ -115,7 +124,7 @@ pub(crate) struct Membership<A> {
 }
 
 impl<A: Address> Membership<A> {
-    // This stack frame holds the whole state, and must end before the protocols build theirs.
+    // This stack frame holds the whole state, so it must be popped before the protocols are built.
     #[inline(never)]
     pub(crate) fn new(
         now: Instant,
@@ -174,12 +183,12 @@ impl<A: Address> Membership<A> {
         self.replication.reconciler.is_settled(self.state.table.live().len())
     }
 
-    /// Records a datagram or frame that a member has sent.
+    /// Records a packet from a verified member, or a reply to a request.
     pub(crate) fn on_heard(&mut self, from: NodeId) {
         self.detector.on_heard(&mut self.state.cx(), from);
     }
 
-    /// Records that a datagram of a member was handled.
+    /// Checks for a spurious timeout after a member's datagram was handled.
     #[inline]
     pub(crate) fn on_datagram(&mut self, from: &NodeId) {
         self.detector.on_datagram(&mut self.state.cx(), from);
@@ -195,7 +204,6 @@ impl<A: Address> Membership<A> {
         self.seeds.on_foreign(address);
     }
 
-    /// Returns the next deadline.
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let state = &self.state;
         time::earliest([
@@ -209,16 +217,12 @@ impl<A: Address> Membership<A> {
         ])
     }
 
-    /// Does what is due.
     pub(crate) fn on_timeout(&mut self, protocols: &mut Protocols<'_, A>) {
         self.expire_members(protocols);
         let pause_threshold = self.pause_threshold();
         let state = &mut self.state;
-        state.is_blocked |= state
-            .transport
-            .outbox
-            .waited(state.now)
-            .is_some_and(|waited| waited >= pause_threshold);
+        let queue_delay = state.transport.outbox.waited(state.now);
+        state.is_blocked |= queue_delay.is_some_and(|delay| delay >= pause_threshold);
         self.claim.on_timeout(state);
         self.seeds.on_timeout(state);
         while let Some(request) = state.transport.requests.pop_expired(state.now) {
@@ -228,16 +232,18 @@ impl<A: Address> Membership<A> {
         let cx = &mut state.cx();
         self.replication.on_timeout(cx, cx.table);
         cx.transport.outbox.background.on_wake(cx.now);
-        protocols.iter_mut().for_each(|protocol| protocol.on_timeout(self));
+        for protocol in protocols.iter_mut() {
+            protocol.on_timeout(self);
+        }
     }
 
-    /// Returns the delay of a driver from which on it counts as a pause, or as unable to send.
+    /// Returns how late the driver must be for this node to count as paused or unable to send.
     pub(crate) fn pause_threshold(&self) -> Duration {
         self.state.config.detector.probe_timeout / 2
     }
 
-    /// Gives other members more time, since this node has just paused. What the application waits for, such as a join,
-    /// ends in time anyway.
+    /// Gives other members more time after this process was paused. Timeouts that the application waits for, such as a
+    /// join's, do not move.
     pub(crate) fn postpone(&mut self, protocols: &mut Protocols<'_, A>, pause: Duration) {
         let state = &mut self.state;
         state.stats.traffic.pauses += 1;
@@ -247,7 +253,7 @@ impl<A: Address> Membership<A> {
         protocols.notify(self, Notice::Paused(pause));
     }
 
-    /// Records that the driver takes datagrams. Returns whether it was blocked until now.
+    /// Records that the driver is taking datagrams. Returns whether it was blocked until now.
     pub(crate) fn on_drained(&mut self) -> bool {
         let state = &mut self.state;
         let since = core::mem::replace(&mut state.transport.outbox.last_drained, state.now);
@@ -259,7 +265,7 @@ impl<A: Address> Membership<A> {
         was_blocked
     }
 
-    /// Stops this node: it handles no input and queues nothing any more. Queued datagrams leave if it is to `flush`.
+    /// Stops handling input and queuing output. Queued datagrams are still sent if `flush` is set.
     pub(crate) fn stop(&mut self, protocols: &mut Protocols<'_, A>, flush: bool) {
         self.state.is_stopped = true;
         self.state.transport.outbox.close(flush);

@@ -20,7 +20,7 @@ use crate::{Instant, NodeId};
 
 /// A protocol on top of membership. It calls its `base` directly, and `base` calls it back through this trait.
 pub(crate) trait Protocol<A> {
-    /// Checks that a message of this protocol can be read.
+    /// Checks that one of this protocol's messages is well formed.
     fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError>;
 
     /// Handles a message of this protocol.
@@ -33,11 +33,11 @@ pub(crate) trait Protocol<A> {
         reply: &mut Reply,
     );
 
-    /// Answers what has gathered while the node handled the messages of one datagram or frame.
+    /// Sends the replies that have accumulated while handling one datagram or frame.
     fn finish_reply(&mut self, _: &mut Membership<A>, _: &Source<'_, A>, _: &mut Reply) {}
 
-    /// Handles what has happened in the membership, before the next message is read: a key may follow the record of its
-    /// owner in one datagram.
+    /// Handles a notice. It arrives before the next message is read, because a key may follow its owner's record in the
+    /// same datagram.
     fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>);
 
     /// Handles an ack that answers no probe. Returns the member that has answered, if the ping was this protocol's.
@@ -45,13 +45,13 @@ pub(crate) trait Protocol<A> {
         None
     }
 
-    /// Does what is due. The node calls it whenever any deadline has come.
+    /// Handles expired timers. The node calls it when any deadline passes, including those of other components.
     fn on_timeout(&mut self, base: &mut Membership<A>);
 
     /// Finishes the work of an input or command, before its effects run.
     fn flush(&mut self, _: &mut Membership<A>) {}
 
-    /// Returns the next deadline. The node asks at the end of each input.
+    /// Returns the next deadline. The node polls it after each input.
     fn next_timeout(&self, _: &State<A>) -> Option<Instant> {
         None
     }
@@ -67,7 +67,7 @@ pub(crate) trait Protocol<A> {
         false
     }
 
-    /// Adds to a ping or an ack what the receiver may lack.
+    /// Appends this protocol's data to a ping or ack.
     fn piggyback(
         &mut self,
         base: &mut Membership<A>,
@@ -87,13 +87,13 @@ pub(crate) trait Protocol<A> {
         None
     }
 
-    /// Returns whether peers may lack data of this node, for which leaving waits.
+    /// Returns whether peers may still lack this node's data. A graceful leave waits for it.
     fn has_undelivered_data(&self, _now: Instant) -> bool {
         false
     }
 }
 
-/// What has happened in the membership.
+/// A notification from membership to the attached protocols.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Notice<'a> {
     /// The record of another member has changed.
@@ -104,17 +104,17 @@ pub(crate) enum Notice<'a> {
     MemberRemoved { id: NodeId },
     /// A member has a new value of an annotation.
     Annotated { id: NodeId, annotation: Annotation },
-    /// This node is to publish an annotation.
+    /// This node wants to publish an annotation.
     Annotate { annotation: Annotation, value: &'a [u8] },
     /// A member has answered a probe.
     Probed { id: NodeId },
     /// A member has answered a ping to the address that it claims.
     Reached { id: NodeId },
-    /// A ping or ack has brought the digest of a member's second [replica](Protocol::replica).
+    /// A ping or ack carried the digest of a member's [replica](Protocol::replica).
     Digest { from: NodeId, digest: u32 },
     /// That replica differs from a member's in many records, or datagrams have not repaired it.
     Exchange { with: NodeId, prefer_request: bool },
-    /// A request has its reply, with the end of a page if that was its purpose.
+    /// A request got its reply. `end` is set if it was an anti-entropy page.
     Replied { request: &'a InFlight, is_acked: bool, end: Option<SyncEnd>, delivered: Delivered },
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
@@ -122,9 +122,9 @@ pub(crate) enum Notice<'a> {
     Joined { seed: NodeId, stamp: ClockReading, status: JoinStatus },
     /// This node has begun a new generation.
     NewGeneration,
-    /// This node has just paused, so other members get as much more time.
+    /// This process was paused, so timeouts on other members should be extended by this duration.
     Paused(Duration),
-    /// The application wants this node to leave. It may say so repeatedly.
+    /// The application wants this node to leave. This notice may repeat.
     Leave,
     /// This node has left, and is about to stop.
     Left,
@@ -132,7 +132,7 @@ pub(crate) enum Notice<'a> {
     Stopped,
 }
 
-/// The protocols that are attached to a node, for the time of one call.
+/// A node's attached protocols, borrowed for one call.
 pub(crate) struct Protocols<'a, A>(pub(crate) [Option<&'a mut dyn Protocol<A>>; 3]);
 
 impl<'a, A> Protocols<'a, A> {
@@ -142,12 +142,14 @@ impl<'a, A> Protocols<'a, A> {
         self.0.iter_mut().flatten()
     }
 
-    /// Notifies all protocols, the last one first.
+    /// Notifies all protocols, in reverse order.
     pub(crate) fn notify(&mut self, base: &mut Membership<A>, notice: Notice<'_>) {
-        self.iter_mut().rev().for_each(|protocol| protocol.on_notice(base, &notice));
+        for protocol in self.iter_mut().rev() {
+            protocol.on_notice(base, &notice);
+        }
     }
 
-    /// Returns the second set of records beside the members, and its rumours, if a protocol has one.
+    /// Returns the records and rumours of the protocol that has a replica, if one is attached.
     pub(crate) fn replica(&self) -> Option<(View<'_>, &Rumors)> {
         self.0.iter().flatten().find_map(|protocol| protocol.replica())
     }

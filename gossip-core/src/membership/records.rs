@@ -1,4 +1,4 @@
-//! The effects of a record on the table, on the components, on the protocols and on the application.
+//! Merges member records into the table, and notifies the components, the protocols and the application.
 
 use core::time::Duration;
 
@@ -29,13 +29,14 @@ impl<A: Address> Membership<A> {
             MemberMessage::Record(record) => {
                 let Some(record) = self.verify_record(record, source) else { return };
                 self.apply_record(protocols, &record, source, reply);
-                if self.state.table.short(&record.id) == source.sender
-                    && source.sender != self.state.table.local().short
-                {
+                if source.sender == self.state.table.local().short {
+                    return;
+                }
+                if self.state.table.short(&record.id) == source.sender {
                     let Claim { incarnation, phase, .. } = record.claim;
                     reply.sender_claim = Some((record.id, incarnation, phase));
                 }
-                if source.member.is_none() && source.sender != self.state.table.local().short {
+                if source.member.is_none() {
                     // The sender may have just introduced itself.
                     let slot = self.state.table.sender(source.sender, source.address);
                     source.member = slot.map(|slot| slot.member.id);
@@ -45,8 +46,8 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Merges a record from the wire. Notes what the sender should receive in return: the record of this
-    /// node, or that of a member whose end it missed.
+    /// Merges a received record. May add a record to the reply: this node's refutation, or a departure that the sender
+    /// has missed.
     pub(crate) fn apply_record(
         &mut self,
         protocols: &mut Protocols<'_, A>,
@@ -84,8 +85,7 @@ impl<A: Address> Membership<A> {
             return;
         }
         let age = Duration::from_millis(u64::from(record.age));
-        // An accuser knows the claim and sends it along. If the table kept an accusation that is
-        // ahead of its claim, no other accusation would count any more.
+        // An honest accuser sends the matching claim. An accusation ahead of its claim would mask all genuine ones.
         let accusation = accusation.filter(|a| a.incarnation <= claim.incarnation);
         if known.is_none() && record.displaces_departed() {
             self.make_room(protocols, id);
@@ -140,18 +140,23 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Drops a member from a full table for a live newcomer.
+    /// Evicts a member from a full table to admit a live newcomer.
     fn make_room(&mut self, protocols: &mut Protocols<'_, A>, newcomer: &NodeId) {
         if self.state.table.records.is_full()
             && let Some((id, was_shown)) = self.state.table.evict_for(newcomer)
         {
             self.state.stats.members.dropped += 1;
             self.detector.on_dropped(&self.state.cx(), id);
-            self.replication.reconciler.on_change();
-            protocols.notify(self, Notice::MemberRemoved { id });
-            if was_shown {
-                self.emit(Event::Member(MemberEvent::Forgotten { id }));
-            }
+            self.on_removed(protocols, id, was_shown);
+        }
+    }
+
+    /// Announces that a member was evicted or has expired.
+    fn on_removed(&mut self, protocols: &mut Protocols<'_, A>, id: NodeId, was_shown: bool) {
+        self.replication.reconciler.on_change();
+        protocols.notify(self, Notice::MemberRemoved { id });
+        if was_shown {
+            self.emit(Event::Member(MemberEvent::Forgotten { id }));
         }
     }
 
@@ -215,7 +220,7 @@ impl<A: Address> Membership<A> {
             self.seeds.on_dead(cx.table, &id);
             cx.fail_requests_to(id);
         }
-        if let Some(round) = round.filter(|_| should_spread) {
+        if should_spread && let Some(round) = round {
             self.spread(id, round, from);
         }
         let is_shown = self.show_change(id, change);
@@ -238,11 +243,7 @@ impl<A: Address> Membership<A> {
     /// Removes the members at the end of their retention.
     pub(crate) fn expire_members(&mut self, protocols: &mut Protocols<'_, A>) {
         while let Some((id, was_shown)) = self.state.table.expire(self.state.now) {
-            self.replication.reconciler.on_change();
-            protocols.notify(self, Notice::MemberRemoved { id });
-            if was_shown {
-                self.emit(Event::Member(MemberEvent::Forgotten { id }));
-            }
+            self.on_removed(protocols, id, was_shown);
         }
         self.table_full_reported &= self.state.table.records.is_full();
     }

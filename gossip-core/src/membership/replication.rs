@@ -1,6 +1,6 @@
 //! Replication of one set of records: rumours spread its changes, and anti-entropy repairs what they miss.
 //!
-//! The members have one instance of this, and so has a protocol with records of its own.
+//! The member list has one instance, and the key-value store another.
 
 use smallvec::SmallVec;
 
@@ -18,7 +18,7 @@ use crate::wire::kind::SYNC_END;
 use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId, time};
 
-/// Bytes of the end of a reply.
+/// Encoded size of a [`SyncEnd`].
 const SYNC_END_LEN: usize = 8;
 
 /// The components that keep one set of records equal on all nodes.
@@ -26,15 +26,17 @@ const SYNC_END_LEN: usize = 8;
 pub(crate) struct Replication {
     pub(crate) rumors: Rumors,
     pub(crate) reconciler: Reconciler,
-    /// The differences that the current datagram or frame has shown, to be answered last.
+    /// The differences found in the current datagram or frame, which [`finish_reply`](Self::finish_reply) answers.
     pub(crate) difference: Difference,
 }
 
 impl Replication {
     pub(crate) fn new(entropy: &[u8; 32], set: Set) -> Self {
-        let rumors = Rumors::new(entropy, set);
-        let reconciler = Reconciler::new(entropy, set);
-        Self { rumors, reconciler, difference: Difference::default() }
+        Self {
+            rumors: Rumors::new(entropy, set),
+            reconciler: Reconciler::new(entropy, set),
+            difference: Difference::default(),
+        }
     }
 
     /// Returns whether the last few peers had the same records, and no rumour is in progress.
@@ -43,10 +45,8 @@ impl Replication {
     }
 
     pub(crate) fn next_timeout(&self, is_blocked: bool) -> Option<Instant> {
-        time::earliest([
-            self.rumors.next_timeout().filter(|_| !is_blocked),
-            self.reconciler.next_timeout(),
-        ])
+        let rumors = if is_blocked { None } else { self.rumors.next_timeout() };
+        time::earliest([rumors, self.reconciler.next_timeout()])
     }
 
     pub(crate) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
@@ -67,8 +67,8 @@ impl Replication {
         self.reconciler.on_digest(cx, view, from, digest, !self.rumors.is_idle());
     }
 
-    /// Requests the advertised records that this node lacks: immediately, or later if another member does not answer.
-    /// Sets aside the bytes that the later request may take.
+    /// Requests the advertised records that this node lacks. If they are already requested, the sender becomes a
+    /// fallback, and the retry's bytes are charged to its amplification limit now.
     pub(crate) fn on_adverts<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -78,21 +78,18 @@ impl Replication {
         reply: &mut Reply,
     ) {
         let reserve = padded_want(1, cx.table.proofs.is_some());
-        let from = source.member.filter(|_| reply.bytes.is_none_or(|left| left >= reserve));
+        let can_retry = reply.bytes.is_none_or(|left| left >= reserve);
+        let from = if can_retry { source.member } else { None };
         let items = self.rumors.on_advert(cx, view, from, items.iter().map(Advert::from_bytes));
         if items.is_empty() {
             reply.take_bytes(Some(reserve));
         } else {
-            cx.respond(
-                source,
-                reply,
-                RumorDraft::Want { set: view.set(), items, padded: true }.into(),
-            );
+            let want = RumorDraft::Want { set: view.set(), items, padded: true };
+            cx.respond(source, reply, want.into());
         }
     }
 
-    /// Handles a message of anti-entropy. If it is a page that came by request, returns the answer for the caller to
-    /// send.
+    /// Handles an anti-entropy message. For a page that came over a stream, returns the reply for the caller to send.
     pub(crate) fn on_message<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -104,10 +101,13 @@ impl Replication {
         match message {
             RepairMessage::Sync(sync) => return self.on_sync(cx, view, sync, source.via, reply),
             RepairMessage::Roots(roots) => {
-                let from = source.member.filter(|_| source.has_answered)?;
-                let differing = differing_digits(view, &roots);
-                let hot = self.rumors.hot_digits(view);
-                self.reconciler.on_roots(cx, view, from, differing, hot);
+                if source.has_answered
+                    && let Some(from) = source.member
+                {
+                    let differing = differing_digits(view, &roots);
+                    let hot = self.rumors.hot_digits(view);
+                    self.reconciler.on_roots(cx, view, from, differing, hot);
+                }
             }
             RepairMessage::Digests(digests) => {
                 let (found, left_out) = self.difference.on_digests(view, &digests, reply.items);
@@ -153,7 +153,9 @@ impl Replication {
         let Difference { prefixes, mut records, mut wants, mut unexplained } =
             core::mem::take(&mut self.difference);
         let is_verified = source.is_verified || source.has_answered;
-        if let Some(with) = source.member.filter(|_| is_verified && source.via == Via::Datagram)
+        if let Some(with) = source.member
+            && is_verified
+            && source.via == Via::Datagram
             && !unexplained.is_empty()
             && self.reconciler.begin_exchange(cx, view, with)
         {
@@ -162,11 +164,8 @@ impl Replication {
             wants.append(&mut unexplained);
         }
         if !prefixes.is_empty() {
-            cx.respond(
-                source,
-                reply,
-                RepairDraft { set, content: Content::Descend(prefixes) }.into(),
-            );
+            let descent = RepairDraft { set, content: Content::Descend(prefixes) };
+            cx.respond(source, reply, descent.into());
         }
         if !wants.is_empty() {
             // A sender that came this far has usually verified this node. If it has not, the next comparison repairs
@@ -239,9 +238,10 @@ pub(crate) fn on_want<A: Address>(
     cx.respond(source, reply, RumorDraft::Records(set, items).into());
 }
 
-/// Starts to exchange all records that differ with a member. It calls `request` if the caller prefers that or the
-/// versions do not fit into one page, unless another exchange is in flight: a slow request means a slow connection, and
-/// datagrams may be sooner.
+/// Starts exchanging all differing records with a member.
+///
+/// Calls `request` to use a stream if the caller prefers one or the set is large. Uses datagrams if another stream
+/// exchange is in flight, because its connection is evidently slow.
 pub(crate) fn begin_exchange<A: Address>(
     cx: &mut Context<'_, A>,
     (set, len): (Set, usize),
@@ -249,22 +249,27 @@ pub(crate) fn begin_exchange<A: Address>(
     prefer_request: bool,
     request: impl FnOnce(&mut Context<'_, A>) -> bool,
 ) {
-    let is_small = 8 * len < cx.config.datagram_budget / 2;
+    let is_small = Sync::ITEM_LEN * len < cx.config.datagram_budget / 2;
     let by_request = (prefer_request || !is_small) && !cx.transport.requests.is_syncing(set);
-    let is_begun = by_request && request(cx) || exchange_by_datagram(cx, set, with, ShortId(0));
-    cx.stats.repair.syncs += u64::from(is_begun);
+    let has_started =
+        (by_request && request(cx)) || exchange_by_datagram(cx, set, with, ShortId(0));
+    cx.stats.repair.syncs += u64::from(has_started);
 }
 
-/// Starts an exchange by datagrams. Returns whether it begins.
+/// Starts an exchange over datagrams. Returns whether it did.
 pub(crate) fn exchange_by_datagram<A: Address>(
     cx: &mut Context<'_, A>,
     set: Set,
     with: NodeId,
     first: ShortId,
 ) -> bool {
-    // The reply to a page can have a hundred times its bytes, so the receiver must have verified this node.
-    cx.table.is_verified(&with)
-        // One at a time: a page that waits for the rate limit should include what came in between.
-        && !cx.transport.outbox.background.iter().any(|out| out.draft.is_sync())
-        && cx.enqueue_to(with, RepairDraft { set, content: Content::Sync { first } }.into())
+    // The reply can be a hundred times as large as the page, so the peer must have verified this node.
+    if !cx.table.is_verified(&with) {
+        return false;
+    }
+    // A queued page is encoded only when it is sent, so it already covers any later changes.
+    if cx.transport.outbox.background.iter().any(|out| out.draft.is_sync()) {
+        return false;
+    }
+    cx.enqueue_to(with, RepairDraft { set, content: Content::Sync { first } }.into())
 }

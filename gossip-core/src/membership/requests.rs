@@ -16,7 +16,8 @@ impl<A: Address> Membership<A> {
         self.detector.on_connection(&mut self.state.cx(), &request, outcome);
     }
 
-    /// Handles the end of a reply: whether it has acknowledged a payload, and the end of a page.
+    /// Completes a request after its reply was handled. `is_acked` applies to payloads, and `end` to anti-entropy
+    /// pages.
     pub(crate) fn on_replied(
         &mut self,
         protocols: &mut Protocols<'_, A>,
@@ -28,19 +29,21 @@ impl<A: Address> Membership<A> {
         let cx = &mut self.state.cx();
         match request.kind {
             RequestKind::Payload { id, .. } if is_acked => {
-                _ = cx.emit(Event::Message(MessageEvent::Delivered { id }));
+                cx.emit(Event::Message(MessageEvent::Delivered { id }));
             }
             RequestKind::Payload { id, .. } => {
                 cx.emit(Event::Message(MessageEvent::Refused { id }));
-                _ = cx.emit(Event::Message(MessageEvent::Failed { id }));
+                cx.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Ping { .. } => self.detector.on_request_ended(cx, &request),
             RequestKind::Records(set, rest) if !rest.is_empty() => {
-                _ = cx.request(request.to, RequestKind::Records(set, rest));
+                cx.request(request.to, RequestKind::Records(set, rest));
             }
             RequestKind::Sync { set: Set::Members, .. } => {
-                let rest = self.replication.on_page_reply(cx, cx.table, &request, end);
-                if let Some((first, retries_left)) = end.and(rest) {
+                let next_page = self.replication.on_page_reply(cx, cx.table, &request, end);
+                if end.is_some()
+                    && let Some((first, retries_left)) = next_page
+                {
                     cx.request(request.to, RequestKind::sync(Set::Members, first, retries_left));
                 }
             }
@@ -57,13 +60,13 @@ impl<A: Address> Membership<A> {
         self.state.stats.traffic.requests_failed += 1;
         match request.kind {
             RequestKind::Payload { id, .. } => {
-                _ = self.emit(Event::Message(MessageEvent::Failed { id }));
+                self.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Ping { .. } => {
                 self.detector.on_request_ended(&mut self.state.cx(), request);
             }
             RequestKind::Sync { set: Set::Members, first, .. } => {
-                _ = exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first);
+                exchange_by_datagram(&mut self.cx(), Set::Members, request.to, first);
             }
             _ => protocols.notify(self, Notice::RequestFailed { request }),
         }

@@ -1,4 +1,4 @@
-//! Runs effects, at the end of each input and in their order.
+//! Runs the queued effects in order at the end of each input.
 
 use super::Membership;
 use super::effect::Effect;
@@ -19,11 +19,14 @@ impl<A: Address> Membership<A> {
             self.claim.claim_meta(&mut self.state, condition);
         }
         let generation = self.state.table.local_tag();
-        if core::mem::replace(&mut self.generation, generation) != generation {
+        if self.generation != generation {
+            self.generation = generation;
             protocols.notify(self, Notice::NewGeneration);
         }
         if !self.state.is_stopped {
-            protocols.iter_mut().for_each(|protocol| protocol.flush(self));
+            for protocol in protocols.iter_mut() {
+                protocol.flush(self);
+            }
         }
         self.drain_effects(protocols);
         if let Some(was_draining) = self.claim.is_draining()

@@ -23,7 +23,8 @@ impl<A: Address> Context<'_, A> {
         self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out)
     }
 
-    /// Resets the backoff towards the address that a member claims. Its own datagrams do not if it is behind a NAT.
+    /// Resets the send backoff for a member's claimed address. Behind NAT, its datagrams come from another address, and
+    /// so do not reset it.
     pub(crate) fn reset_backoff(&mut self, id: &NodeId) {
         if let Some(hash) = self.table.claimed_hash(id) {
             self.transport.outbox.unverified.on_heard(hash);
@@ -103,12 +104,13 @@ impl<A: Address> Context<'_, A> {
         }
     }
 
-    /// Returns the bytes of the amplification limit that a reply takes, encryption included; `None` for all of them.
+    /// Returns how much of the amplification limit a reply reserves, including encryption overhead. `None` means all of
+    /// it.
     fn reserve(&self, draft: &Draft) -> Option<usize> {
         draft.reserve(self.table.proofs.is_some()).map(|bytes| bytes + self.transport.overhead)
     }
 
-    /// Pings a source, so that it is verified or validated when it sends more.
+    /// Pings a source address to verify it, because replies to it are amplification-limited until then.
     pub(crate) fn ping_back(&mut self, id: &NodeId, source: &Source<'_, A>, reply: &mut Reply) {
         let table = self.table;
         let Some(slot) = table.get(id) else { return };
@@ -118,11 +120,13 @@ impl<A: Address> Context<'_, A> {
             if is_claimed { table.cookie(id, 0) } else { table.source_cookie(source.address) };
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: Some(Ping::BACK) };
         let ping = Draft::Detector(ping);
-        // An ack reserves most of what the source may get, and usually has room to spare.
+        // An ack reserves most of the amplification limit, but usually has room for the ping.
         let is_spent = reply.bytes.is_some_and(|left| Some(left) < self.reserve(&ping));
-        match self.transport.outbox.ping_in_last_ack(source.address).filter(|_| is_spent) {
-            Some(place) => *place = Some((nonce, target_tag)),
-            None => self.respond(source, reply, ping),
+        if is_spent && let Some(ping_back) = self.transport.outbox.ping_in_last_ack(source.address)
+        {
+            *ping_back = Some((nonce, target_tag));
+        } else {
+            self.respond(source, reply, ping);
         }
     }
 }

@@ -9,9 +9,10 @@ use crate::transport::source::{Reply, Source};
 use crate::{Address, NodeId};
 
 impl<A: Address> Membership<A> {
-    /// Returns what a signed node accepts of a record. It checks only signatures of updates, and none after a wrong
-    /// one: a forged datagram or frame costs one check. Nor does it check a second member for which the table has no
-    /// room, or a second live one for which it makes none.
+    /// Returns the part of a record that passes signature verification.
+    ///
+    /// Verification is expensive, so it covers only updates, and stops at the first forgery in a datagram or frame.
+    /// Once the table has refused one of its members, further members that cannot be admitted are skipped too.
     pub(super) fn verify_record<'b>(
         &mut self,
         record: Record<A, &'b [u8]>,
@@ -21,7 +22,7 @@ impl<A: Address> Membership<A> {
             return Some(record);
         }
         if source.has_forged
-            || source.was_refused(&record) && !self.state.table.has_room_for(&record)
+            || (source.was_refused(&record) && !self.state.table.has_room_for(&record))
         {
             return None;
         }
@@ -33,13 +34,13 @@ impl<A: Address> Membership<A> {
         self.state.table.proofs.is_some()
     }
 
-    /// Returns the record with the accusers that count, if its subject signed it.
+    /// Returns the record with only its verified accusers, or `None` if its member did not sign the claim.
     fn verify_signed_record<'b>(
         &mut self,
         mut record: Record<A, &'b [u8]>,
     ) -> Option<Record<A, &'b [u8]>> {
         if !record.claim.address.is_assignable() {
-            // It is refused for that.
+            // `apply_record` rejects and counts it.
             return Some(record);
         }
         let Some(proof) = RecordProof::read(record.behind) else {
@@ -55,50 +56,52 @@ impl<A: Address> Membership<A> {
         if is_newer {
             self.check_claim(&record, &proof)?;
         }
-        let received = record.accusation.take();
-        if id == self.local_id()
-            && received.as_ref().is_some_and(|received| received.incarnation < incarnation)
-        {
+        let Some(received) = record.accusation.take() else { return Some(record) };
+        let is_own = id == self.local_id();
+        if is_own && received.incarnation < incarnation {
             // The sender missed the refutation, and gets it again.
-            record.accusation = received;
+            record.accusation = Some(received);
             return Some(record);
         }
-        record.accusation =
-            received.filter(|received| received.incarnation == incarnation).and_then(|received| {
-                let verified = self.verify_accusation(&id, &received, &proof);
-                let is_founded = !verified.accusers.as_slice().is_empty()
-                // A member that this node has never known as live learns of it, and refutes.
-                || is_gone && received.level >= Level::Dead
-                || id == self.local_id() && self.should_refute_unsigned();
-                self.state.stats.proofs.unfounded += u64::from(!is_founded);
-                if !is_founded && received.level >= Level::Dead {
-                    self.detector.on_unsigned_death(&mut self.state.cx(), id);
-                }
-                is_founded.then_some(verified)
-            });
+        if received.incarnation != incarnation {
+            return Some(record);
+        }
+        let verified = self.verify_accusation(&id, &received, &proof);
+        let has_signature = !verified.accusers.as_slice().is_empty();
+        let is_verdict = received.level >= Level::Dead;
+        // An unsigned verdict is accepted for a member that is not listed as live. If it is wrong, the member learns of
+        // it and refutes it.
+        if has_signature || (is_gone && is_verdict) || (is_own && self.should_refute_unsigned()) {
+            record.accusation = Some(verified);
+        } else {
+            self.state.stats.proofs.unfounded += 1;
+            if is_verdict {
+                self.detector.on_unsigned_death(&mut self.state.cx(), id);
+            }
+        }
         Some(record)
     }
 
     fn check_claim(&mut self, record: &Record<A, &[u8]>, proof: &RecordProof<'_>) -> Option<()> {
-        let own = self.local_id();
-        let now = self.state.now;
-        let stats = &mut self.state.stats.proofs;
+        let is_own = record.id == self.local_id();
         let proofs = self.state.table.proofs.as_mut()?;
         let fields = record.claim.signed();
         let meta = record.claim.meta;
-        let checked = if record.id == own {
-            proofs.is_own_claim(&fields, meta, proof).then_some(()).ok_or(Refusal::Forged)
+        let checked = if !is_own {
+            proofs.check_claim(self.state.now, record.id, &fields, meta, proof)
+        } else if proofs.is_own_claim(&fields, meta, proof) {
+            Ok(())
         } else {
-            proofs.check_claim(now, record.id, &fields, meta, proof)
+            Err(Refusal::Forged)
         };
         match checked {
-            Ok(()) => stats.valid += 1,
+            Ok(()) => self.state.stats.proofs.valid += 1,
             Err(refusal) => self.count_refusal(refusal),
         }
         checked.ok()
     }
 
-    /// Returns an accusation with those accusers that this node knows, and that have signed it.
+    /// Returns the accusation with only the known accusers whose signatures are valid.
     fn verify_accusation(
         &mut self,
         id: &NodeId,
@@ -111,11 +114,10 @@ impl<A: Address> Membership<A> {
         let table = &mut self.state.table;
         let Some(proofs) = &mut table.proofs else { return verified };
         for (&short, signature) in accusers.as_slice().iter().zip(proof.accusers) {
-            let mut is_verified = proofs.has_accuser_signature(id, incarnation, short);
-            if !is_verified {
+            if !proofs.has_accuser_signature(id, incarnation, short) {
                 let mut known = table.records.all_by_short(short).map(|slot| slot.member.id);
                 let Some(first) = known.next() else { continue };
-                is_verified = core::iter::once(first).chain(known).any(|by| {
+                let is_verified = core::iter::once(first).chain(known).any(|by| {
                     let fields = (id, incarnation);
                     proofs.is_signed(&by, Statement::Accusation, &fields, &[], signature)
                 });
@@ -134,27 +136,28 @@ impl<A: Address> Membership<A> {
     /// Returns whether this node refutes an accusation that no node has signed.
     fn should_refute_unsigned(&mut self) -> bool {
         let is_up = self.state.table.local().member.claim.phase == Phase::Up;
-        let now = self.state.now;
         let proofs = self.state.table.proofs.as_mut();
-        is_up && proofs.is_some_and(|proofs| proofs.should_refute_unsigned(now))
+        is_up && proofs.is_some_and(|proofs| proofs.should_refute_unsigned(self.state.now))
     }
 
-    /// Returns what counts of a message about this node's claim, which has no signature. For a greater claim
-    /// this node shows its own: the sender answers with the record.
+    /// Returns the part of a standing that a signed node acts on, given that standings are unsigned. If it reports a
+    /// greater claim, this node only sends its own record, to which the peer replies with the signed one.
     pub(super) fn filter_standing(
         &mut self,
-        standing: Standing,
+        mut standing: Standing,
         reply: &mut Reply,
     ) -> Option<Standing> {
         let ours = self.state.table.local().member.incarnation();
         let has_left = self.state.table.local().member.claim.phase == Phase::Left;
-        if standing.incarnation > ours || standing.left && !has_left {
+        if standing.incarnation > ours || (standing.left && !has_left) {
             reply.own_record = true;
             return None;
         }
-        let is_present = standing.accused.is_some() && standing.incarnation == ours;
-        let accused = standing.accused.filter(|_| !is_present || self.should_refute_unsigned());
-        Some(Standing { accused, ..standing })
+        let is_accused_now = standing.accused.is_some() && standing.incarnation == ours;
+        if is_accused_now && !self.should_refute_unsigned() {
+            standing.accused = None;
+        }
+        Some(standing)
     }
 
     pub(crate) fn key_of(&self, member: &NodeId) -> Option<PublicKey> {
@@ -185,7 +188,11 @@ impl<A: Address> Membership<A> {
         let is_valid = key.is_some_and(|key| {
             proofs.verify_and_keep(&key, statement, fields, &digest, &signature)
         });
-        *if is_valid { &mut stats.valid } else { &mut stats.forged } += 1;
+        if is_valid {
+            stats.valid += 1;
+        } else {
+            stats.forged += 1;
+        }
         is_valid
     }
 

@@ -49,7 +49,7 @@ pub(crate) fn tagged<V: Into<String>>(
 }
 
 impl World {
-    /// We are node 0, and know nodes 1 to `peers`.
+    /// Creates node 0, which knows nodes 1 to `peers`.
     pub(crate) fn new(config: Config, peers: u32) -> Self {
         let mut world = Self::of(Member::new(id(0), claim(0, 0)), config);
         for index in 1..=peers {
@@ -58,7 +58,7 @@ impl World {
         world
     }
 
-    /// We are node `own` of as many as there are `zones`, each in its own one.
+    /// Creates node `own` of a cluster in which node `i` is in `zones[i]`.
     pub(crate) fn in_zones(own: u32, zones: &[impl AsRef<str>]) -> Self {
         let claim = |index: u32| tagged(index, 0, [("zone", zones[index as usize].as_ref())]);
         let mut world = Self::of(Member::new(id(own), claim(own)), Config::lan());
@@ -97,7 +97,7 @@ impl World {
         self.table.verify(now, &id(index), &index);
     }
 
-    /// Lets members leave.
+    /// Marks members as leaving.
     pub(crate) fn leave(&mut self, indices: impl IntoIterator<Item = u32>) {
         for index in indices {
             let leaving = Claim { phase: Phase::Leaving, ..claim(index, 0) };

@@ -42,6 +42,9 @@ pub(crate) struct Sync<'a> {
 }
 
 impl<'a> Sync<'a> {
+    /// Encoded size of a short id and its version.
+    pub(crate) const ITEM_LEN: usize = 8;
+
     pub(crate) fn iter(self) -> impl Iterator<Item = (ShortId, u32)> + 'a {
         self.items.iter().map(|[a, b, c, d, e, f, g, h]| {
             (ShortId(u32::from_le_bytes([a, b, c, d])), u32::from_le_bytes([e, f, g, h]))
