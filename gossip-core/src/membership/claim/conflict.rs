@@ -16,6 +16,7 @@ use super::{OwnClaim, own_id, own_incarnation};
 use crate::membership::context::State;
 use crate::membership::effect::Effect;
 use crate::transport::draft::{DetectorDraft, Draft};
+use crate::util::backoff::Backoff;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 
 /// Number of pings to a duplicate.
@@ -24,10 +25,10 @@ const MAX_PINGS: u8 = 4;
 /// Longest gap between two rounds that count as consecutive.
 const ROUND_WINDOW: Duration = Duration::from_secs(600);
 
-/// Backoff before the second consecutive round ends. It doubles with each further one.
+/// Base delay before superseding a duplicate. It doubles with each consecutive round.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 
-/// The longest backoff, as a power of two: while no duplicate has answered, and once one has.
+/// Maximum backoff exponent before and after a duplicate is confirmed.
 const MAX_UNCONFIRMED_DOUBLINGS: u32 = 3;
 const MAX_CONFIRMED_DOUBLINGS: u32 = 6;
 
@@ -48,8 +49,9 @@ pub(super) struct Conflicts<A> {
     pending: Option<(Instant, Incarnation)>,
     /// When this node last superseded a claim.
     last_superseded: Option<Instant>,
-    /// Consecutive rounds, and the end of the last one.
-    rounds: (u32, Instant),
+    /// Number of consecutive rounds.
+    rounds: u32,
+    last_round_at: Instant,
     /// Whether a duplicate has answered in one of these rounds.
     is_confirmed: bool,
     reported_at: Option<Instant>,
@@ -63,7 +65,7 @@ struct Duplicate<A> {
     address: A,
     nonce: u32,
     pings: u8,
-    next: Instant,
+    next_ping: Instant,
 }
 
 impl<A> Conflicts<A> {
@@ -72,7 +74,8 @@ impl<A> Conflicts<A> {
             duplicate: None,
             pending: None,
             last_superseded: None,
-            rounds: (0, Instant::ORIGIN),
+            rounds: 0,
+            last_round_at: Instant::ORIGIN,
             is_confirmed: false,
             reported_at: None,
             former_addresses: Vec::new(),
@@ -80,17 +83,16 @@ impl<A> Conflicts<A> {
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        let duplicate = self.duplicate.as_ref().map(|duplicate| duplicate.next);
+        let duplicate = self.duplicate.as_ref().map(|duplicate| duplicate.next_ping);
         time::earliest([duplicate, self.pending.map(|(at, _)| at)])
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {
         if let Some(duplicate) = &mut self.duplicate {
-            duplicate.next = duplicate.next + pause;
+            duplicate.next_ping = duplicate.next_ping + pause;
         }
     }
 
-    /// Records an address that this node gives up.
     pub(super) fn add_former_address(&mut self, address: A) {
         self.former_addresses.truncate(FORMER_ADDRESSES - 1);
         self.former_addresses.insert(0, address);
@@ -98,46 +100,48 @@ impl<A> Conflicts<A> {
 
     /// Returns the backoff before this node supersedes a duplicate.
     fn backoff(&self, now: Instant) -> Duration {
-        let (rounds, last) = self.rounds;
-        if rounds == 0 || now.saturating_duration_since(last) > ROUND_WINDOW {
+        if self.rounds == 0 || now.saturating_duration_since(self.last_round_at) > ROUND_WINDOW {
             return Duration::ZERO;
         }
-        let most =
+        let max =
             if self.is_confirmed { MAX_CONFIRMED_DOUBLINGS } else { MAX_UNCONFIRMED_DOUBLINGS };
-        INITIAL_BACKOFF * (1 << (rounds - 1).min(most))
+        let doublings = (self.rounds - 1).min(max);
+        Backoff::new(doublings as u8).delay(INITIAL_BACKOFF)
     }
 
-    /// Counts a round. Returns how many there were in a row.
-    fn count_round(&mut self, now: Instant) -> u32 {
-        let (rounds, last) = &mut self.rounds;
-        if now.saturating_duration_since(*last) > ROUND_WINDOW {
-            *rounds = 0;
+    fn count_round(&mut self, now: Instant) {
+        if now.saturating_duration_since(self.last_round_at) > ROUND_WINDOW {
+            self.rounds = 0;
             self.is_confirmed = false;
         }
-        *rounds = rounds.saturating_add(1);
-        *last = now;
-        *rounds
+        self.rounds = self.rounds.saturating_add(1);
+        self.last_round_at = now;
+    }
+
+    /// Takes the duplicate that is being pinged with this nonce.
+    fn take_duplicate(&mut self, nonce: u32) -> Option<Duplicate<A>> {
+        self.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
     }
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Supersedes a greater claim of this node's id: immediately, or a little later if it has just superseded another.
+    /// Supersedes a greater claim for this node's id, at most once per rumour interval.
     pub(super) fn supersede(&mut self, state: &mut State<A>, other: Incarnation) {
         let last = self.conflicts.last_superseded;
         let at = last.map_or(state.now, |last| last + state.config.rumors.interval);
         self.supersede_at(state, other, at);
     }
 
-    /// Supersedes another claim of this node's id at a time.
-    fn supersede_at(&mut self, state: &mut State<A>, other: Incarnation, at: Instant) {
-        let pending = &mut self.conflicts.pending;
-        let (at, other) =
-            pending.map_or((at, other), |(known, than)| (known.min(at), than.max(other)));
+    /// Supersedes a claim at time `at`. If another claim is pending, the greater claim and the earlier time apply.
+    fn supersede_at(&mut self, state: &mut State<A>, mut other: Incarnation, mut at: Instant) {
+        if let Some((pending_at, pending)) = self.conflicts.pending.take() {
+            at = at.min(pending_at);
+            other = other.max(pending);
+        }
         if at > state.now {
-            *pending = Some((at, other));
+            self.conflicts.pending = Some((at, other));
             return;
         }
-        *pending = None;
         let ours = own_incarnation(state);
         if other < ours {
             return;
@@ -151,8 +155,8 @@ impl<A: Address> OwnClaim<A> {
         self.set_incarnation(state, next, |_| ());
     }
 
-    /// Handles a claim of this very generation at an address that is not this node's: either it is forged, or another
-    /// process runs from a copy of this one's memory.
+    /// Handles a claim for this node's generation at another address. Either it is forged, or another process runs from
+    /// a copy of this process's memory.
     pub(super) fn on_cloned_generation(
         &mut self,
         state: &mut State<A>,
@@ -170,7 +174,7 @@ impl<A: Address> OwnClaim<A> {
         self.probe_duplicate(state, other, address.clone());
     }
 
-    /// Starts to ping a duplicate that has a greater claim.
+    /// Starts pinging a duplicate that has a greater claim.
     pub(super) fn probe_duplicate(
         &mut self,
         state: &State<A>,
@@ -178,14 +182,13 @@ impl<A: Address> OwnClaim<A> {
         address: A,
     ) {
         let known = self.conflicts.duplicate.as_ref();
-        let pending = self.conflicts.pending.is_some_and(|(_, than)| than > incarnation);
-        if !pending
-            && known.is_none_or(|duplicate| {
-                duplicate.incarnation.generation() < incarnation.generation()
-            })
-        {
+        let is_new =
+            known.is_none_or(|known| known.incarnation.generation() < incarnation.generation());
+        let is_obsolete = self.conflicts.pending.is_some_and(|(_, pending)| pending > incarnation);
+        if is_new && !is_obsolete {
             let nonce = self.rng.next_u32();
-            let duplicate = Duplicate { incarnation, address, nonce, pings: 0, next: state.now };
+            let duplicate =
+                Duplicate { incarnation, address, nonce, pings: 0, next_ping: state.now };
             self.conflicts.duplicate = Some(duplicate);
         }
     }
@@ -193,22 +196,14 @@ impl<A: Address> OwnClaim<A> {
     /// Handles a ping. Returns whether it is this node's own ping to a duplicate, looped back: the address leads to
     /// this node, and there is no duplicate.
     pub(crate) fn on_ping(&mut self, state: &mut State<A>, nonce: u32) -> bool {
-        let Some(duplicate) =
-            self.conflicts.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
-        else {
-            return false;
-        };
+        let Some(duplicate) = self.conflicts.take_duplicate(nonce) else { return false };
         self.supersede(state, duplicate.incarnation);
         true
     }
 
-    /// Handles an ack for which no probe waits. Returns whether it came from the duplicate, which is then confirmed.
+    /// Handles an ack that matches no probe. Returns whether it came from the duplicate, which is then confirmed.
     pub(crate) fn on_duplicate_ack(&mut self, state: &mut State<A>, nonce: u32) -> bool {
-        let Some(duplicate) =
-            self.conflicts.duplicate.take_if(|duplicate| duplicate.nonce == nonce)
-        else {
-            return false;
-        };
+        let Some(duplicate) = self.conflicts.take_duplicate(nonce) else { return false };
         self.conflicts.count_round(state.now);
         self.end_round(state, duplicate, true);
         true
@@ -248,14 +243,15 @@ impl<A: Address> OwnClaim<A> {
         if let Some((at, other)) = self.conflicts.pending.filter(|(at, _)| *at <= state.now) {
             self.supersede_at(state, other, at);
         }
-        let due = |duplicate: &mut Duplicate<A>| duplicate.next <= state.now;
+        let due = |duplicate: &mut Duplicate<A>| duplicate.next_ping <= state.now;
         let Some(mut duplicate) = self.conflicts.duplicate.take_if(due) else { return };
+        debug_assert!(duplicate.pings <= MAX_PINGS, "the last ping ends the round");
         if duplicate.pings == MAX_PINGS {
-            let rounds = self.conflicts.count_round(state.now);
-            return self.end_round(state, duplicate, rounds >= ROUNDS_TO_CONFIRM);
+            self.conflicts.count_round(state.now);
+            return self.end_round(state, duplicate, self.conflicts.rounds >= ROUNDS_TO_CONFIRM);
         }
         duplicate.pings += 1;
-        duplicate.next = state.now + state.config.detector.probe_timeout;
+        duplicate.next_ping = state.now + state.config.detector.probe_timeout;
         let address = duplicate.address.clone();
         let nonce = duplicate.nonce;
         let target_tag = state.table.target_tag(&own_id(state), duplicate.incarnation);

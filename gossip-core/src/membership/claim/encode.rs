@@ -10,23 +10,19 @@ use crate::wire::{NOT_A_RUMOR, Writer};
 
 impl ClaimDraft {
     pub(crate) fn write<A: Address>(&self, cx: &Context<'_, A>, writer: &mut Writer<'_>) {
-        match *self {
-            Self::Standing { of } => {
-                if let Some(slot) = cx.table.get(&of) {
+        let (Self::Standing { of } | Self::Death { of } | Self::Record { of }) = self;
+        let Some(slot) = cx.table.get(of) else { return };
+        match self {
+            Self::Standing { .. } => {
+                writer.put(STANDING, &Standing::of(&slot.member));
+            }
+            Self::Death { .. } => {
+                if !write_record(writer, cx.table, slot, NOT_A_RUMOR, cx.now) {
                     writer.put(STANDING, &Standing::of(&slot.member));
                 }
             }
-            Self::Death { of } => {
-                if let Some(slot) = cx.table.get(&of)
-                    && !write_record(writer, cx.table, slot, NOT_A_RUMOR, cx.now)
-                {
-                    writer.put(STANDING, &Standing::of(&slot.member));
-                }
-            }
-            Self::Record { of } => {
-                if let Some(slot) = cx.table.get(&of) {
-                    write_record_or_bare(writer, cx.table, slot, NOT_A_RUMOR, cx.now);
-                }
+            Self::Record { .. } => {
+                write_record_or_bare(writer, cx.table, slot, NOT_A_RUMOR, cx.now);
             }
         }
     }

@@ -35,15 +35,14 @@ pub(super) struct LeaveStage {
     acked_by: Vec<NodeId>,
     /// When `leave_timeout` started.
     started_at: Instant,
-    /// When this stage ends at the latest, unless it is draining.
+    /// The deadline while not draining.
     end: Instant,
-    /// When this stage ends at the latest while it is draining.
+    /// The deadline while draining.
     drain_end: Instant,
-    /// When this node notifies more members.
     next_announcement: Instant,
-    /// When this stage ends at the earliest. Where others leave too, that update takes a moment to arrive.
+    /// If other members are leaving too, the stage lasts until their announcements have had time to arrive.
     earliest_end: Instant,
-    /// Whether members may still lack messages or keys of this node, for which this stage waits.
+    /// Whether the stage is waiting for members to receive this node's messages or keys.
     is_draining: bool,
 }
 
@@ -52,14 +51,13 @@ impl LeaveStage {
         self.next_announcement.min(self.deadline())
     }
 
-    /// Returns when this stage ends in any case.
     fn deadline(&self) -> Instant {
         if self.is_draining { self.drain_end } else { self.end }
     }
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Starts to leave, and has left once it waits for no message or key. A second call changes nothing.
+    /// Starts a graceful leave. Further calls have no effect.
     pub(crate) fn leave(&mut self, state: &mut State<A>, is_draining: bool) {
         self.damping.cancel();
         if self.leave_stage.is_none() {
@@ -67,15 +65,14 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Returns whether leaving waits for messages or keys of this node, if it is leaving.
+    /// Returns whether the leave is waiting for undelivered data, or `None` if this node is not leaving.
     pub(crate) fn is_draining(&self) -> Option<bool> {
         self.leave_stage.as_ref().map(|leave_stage| leave_stage.is_draining)
     }
 
-    /// Records whether members may still lack messages or keys of this node, which is leaving.
     pub(crate) fn set_draining(&mut self, state: &mut State<A>, is_draining: bool) {
         let has_left = state.table.local().member.claim.phase == Phase::Left;
-        if let Some(leave_stage) = self.leave_stage.as_mut().filter(|_| !has_left) {
+        if !has_left && let Some(leave_stage) = &mut self.leave_stage {
             leave_stage.is_draining = is_draining;
             self.advance_leave(state);
         }
@@ -88,8 +85,8 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Enters a stage of leaving.
     pub(super) fn enter_stage(&mut self, state: &mut State<A>, phase: Phase, is_draining: bool) {
+        debug_assert!(phase != Phase::Up, "the stages are leaving and left");
         let now = state.now;
         state.table.claim(now, |claim| claim.phase = phase);
         state.cx().push(Effect::SpreadOwn);
@@ -129,23 +126,15 @@ impl<A: Address> OwnClaim<A> {
     }
 
     pub(super) fn on_leave_timeout(&mut self, state: &mut State<A>) {
-        if self
-            .leave_stage
-            .as_ref()
-            .is_some_and(|leave_stage| leave_stage.next_timeout() <= state.now)
-        {
+        if self.leave_stage.as_ref().is_some_and(|stage| stage.next_timeout() <= state.now) {
             self.advance_leave(state);
         }
-        if self
-            .leave_stage
-            .as_ref()
-            .is_some_and(|leave_stage| leave_stage.next_announcement <= state.now)
-        {
+        if self.leave_stage.as_ref().is_some_and(|stage| stage.next_announcement <= state.now) {
             self.announce_leave(state);
         }
     }
 
-    /// Ends the current stage if enough members know of it, or its time is over.
+    /// Ends the current stage if it has enough acks, or its deadline has passed.
     fn advance_leave(&mut self, state: &mut State<A>) {
         let Some(leave_stage) = &self.leave_stage else { return };
         let is_acked = !leave_stage.is_draining
@@ -162,8 +151,8 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Pings some members that have not acknowledged the current stage, with this node's record:
-    /// members that stay, as far as this node knows any.
+    /// Sends this node's record to some members that have not acked the current stage. Skips leaving and suspect
+    /// members, unless there are no others.
     fn announce_leave(&mut self, state: &mut State<A>) {
         let Some(leave_stage) = &mut self.leave_stage else { return };
         leave_stage.next_announcement = state.now + state.config.rumors.interval;
@@ -185,9 +174,10 @@ impl<A: Address> OwnClaim<A> {
     }
 }
 
-/// Returns whether enough members have acknowledged a stage. Acks of other leaving members count only where all leave:
-/// they stop before they spread the update. A suspected member may never acknowledge anything again; if all are
-/// suspected, one of them must.
+/// Returns whether enough members have acked a stage.
+///
+/// Acks from leaving members count only if no member stays, because they stop before spreading the update. Suspects may
+/// never ack, so one ack suffices if all members are suspect.
 fn has_enough_acks<A: Address>(state: &State<A>, acked_by: &[NodeId]) -> bool {
     let staying = state.table.live().filter(|slot| is_staying(slot)).take(ACKS_NEEDED).count();
     if staying > 0 {

@@ -24,19 +24,19 @@ use crate::member::{Accusation, Claim, Meta, Phase};
 use crate::util::rng::Rng;
 use crate::{Address, Incarnation, Instant, NodeId, time};
 
-/// The minimum age of a generation that this node ends to void what others know of it.
+/// Minimum time between two calls of [`OwnClaim::begin_generation`] that succeed.
 const MIN_GENERATION_AGE: Duration = Duration::from_secs(10);
 
-/// The condition of this node, as far as it matters to its own claim.
+/// The failure detector's assessment of this node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct LocalCondition {
-    /// Whether this node has recently been slow, paused or out of reach, by its own evidence.
+    /// Whether this node has its own evidence that it was recently slow, paused or unreachable.
     pub(crate) is_degraded: bool,
     /// Whether this node hears from no member.
     pub(crate) is_cut_off: bool,
 }
 
-/// The state of a node's defence of its own claim.
+/// The component that maintains this node's claim.
 #[derive(Clone, Debug)]
 pub(crate) struct OwnClaim<A> {
     rng: Rng,
@@ -47,7 +47,6 @@ pub(crate) struct OwnClaim<A> {
     reported_at: Option<Instant>,
     /// Metadata that this node has yet to claim.
     pending_meta: Option<Meta>,
-    /// When this node last began a new generation to void what others know of the former.
     generation_started_at: Option<Instant>,
 }
 
@@ -64,7 +63,6 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Changes the address.
     pub(crate) fn set_address(&mut self, state: &mut State<A>, address: A) {
         if state.table.local().member.claim.address != address {
             let own = own_incarnation(state);
@@ -83,7 +81,7 @@ impl<A: Address> OwnClaim<A> {
         self.claim_meta(state, condition);
     }
 
-    /// Returns this node's metadata: what it will claim, if a change waits.
+    /// Returns this node's metadata, including a pending change.
     pub(crate) fn meta<'a>(&'a self, state: &'a State<A>) -> &'a [u8] {
         self.pending_meta.as_ref().unwrap_or(&state.table.local().member.claim.meta)
     }
@@ -92,8 +90,8 @@ impl<A: Address> OwnClaim<A> {
         self.pending_meta.is_some()
     }
 
-    /// Claims the metadata that waits. A node that hears no member, or is held down, claims nothing new: a greater
-    /// claim would refute accusations that are right.
+    /// Claims the pending metadata, unless this node is cut off or in a hold-down. A greater claim would then refute
+    /// accusations that are correct.
     pub(crate) fn claim_meta(&mut self, state: &mut State<A>, condition: LocalCondition) {
         if condition.is_cut_off || self.damping.is_held_down() {
             return;
@@ -105,8 +103,8 @@ impl<A: Address> OwnClaim<A> {
         }
     }
 
-    /// Starts a new generation, which voids all that others know of the current one. Returns whether it does: not soon
-    /// after the last, nor while this node hears no member, is held down or leaves.
+    /// Starts a new generation, which invalidates all state that peers hold for the current one. Returns `false` if the
+    /// last one is too recent, or this node is cut off, in a hold-down or leaving.
     pub(crate) fn begin_generation(
         &mut self,
         state: &mut State<A>,
@@ -151,8 +149,7 @@ impl<A: Address> OwnClaim<A> {
         own_incarnation(state) > theirs
     }
 
-    /// Handles a message about this node's claim. Returns whether the sender should receive this
-    /// node's record.
+    /// Handles a peer's view of this node. Returns whether the peer should receive this node's record.
     pub(crate) fn on_standing(
         &mut self,
         state: &mut State<A>,
@@ -166,33 +163,33 @@ impl<A: Address> OwnClaim<A> {
             return false;
         }
         let has_left = state.table.local().member.claim.phase == Phase::Left;
-        let is_wrong = incarnation == ours && left && !has_left;
+        let is_false_leave = incarnation == ours && left && !has_left;
         let is_same_generation = incarnation.generation() == ours.generation();
-        if is_wrong || incarnation > ours && (left || is_same_generation) {
+        if is_false_leave || (incarnation > ours && (left || is_same_generation)) {
             self.supersede(state, incarnation);
             return own_incarnation(state) > incarnation;
         }
-        // The sender returns its whole record for this node's own. It has the address of another generation.
-        incarnation != ours
-            || accused.is_some_and(|level| {
-                let accusation = Accusation::anonymous(incarnation, level);
-                self.on_accusation(state, &accusation, condition)
-            })
+        if incarnation != ours {
+            // If the peer knows a later generation, it replies with that record, which includes the address.
+            return true;
+        }
+        let Some(level) = accused else { return false };
+        self.on_accusation(state, &Accusation::anonymous(incarnation, level), condition)
     }
 
-    /// Makes a claim that is larger than `than`, with a change.
+    /// Applies `change` in an incarnation that exceeds both the current one and `above`.
     fn bump_incarnation(
         &mut self,
         state: &mut State<A>,
-        than: Incarnation,
+        above: Incarnation,
         change: impl FnOnce(&mut Claim<A, Meta>),
     ) {
-        let next = own_incarnation(state).max(than).next();
+        let next = own_incarnation(state).max(above).next();
         self.set_incarnation(state, next, change);
     }
 
-    /// Moves the claim to `next`. `None` means that the incarnations are exhausted: this node keeps
-    /// its claim, and reports that.
+    /// Moves the claim to incarnation `next`. `None` means that the incarnations are exhausted, which is reported as a
+    /// conflict.
     fn set_incarnation(
         &mut self,
         state: &mut State<A>,

@@ -18,20 +18,20 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::{LocalCondition, OwnClaim, own_incarnation};
-use crate::id::ShortId;
 use crate::member::{Accusation, Level, Phase};
 use crate::membership::context::State;
 use crate::membership::effect::Effect;
 use crate::membership::rules::ACCUSERS_NEEDED;
+use crate::util::backoff::Backoff;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 
 /// Time for which a death counts as a flap.
 const FLAP_WINDOW: Duration = Duration::from_secs(600);
 
-/// Number of deaths that count.
+/// Maximum number of deaths that a node remembers.
 const MAX_DEATHS: usize = 8;
 
-/// Hold-down after the second death and those that follow: this, times two to the number of deaths.
+/// From the second death on, the hold-down is `BASE_HOLD_DOWN` × 2^deaths.
 const BASE_HOLD_DOWN: Duration = Duration::from_secs(5);
 const MAX_HOLD_DOWN: Duration = Duration::from_secs(300);
 
@@ -73,11 +73,11 @@ impl FlapDamping {
 }
 
 impl<A: Address> OwnClaim<A> {
-    /// Records a ping at this node's address, other than a ping-back. A node that was unreachable returns immediately.
+    /// Records a ping other than a ping-back. It ends a hold-down that was due to being unreachable.
     pub(crate) fn on_reached(&mut self, now: Instant) {
         self.damping.unpinged_since = None;
-        if let Some((at, _)) =
-            self.damping.delayed_refutation.as_mut().filter(|_| self.damping.awaits_ping)
+        if self.damping.awaits_ping
+            && let Some((at, _)) = &mut self.damping.delayed_refutation
         {
             *at = now;
         }
@@ -104,19 +104,19 @@ impl<A: Address> OwnClaim<A> {
         let dead = accusation.level >= Level::Dead;
         self.report_accusation(state, dead);
         if phase == Phase::Leaving {
-            // A member that is dead while leaving has left. A suspicion is not refuted either: it
-            // may be a verdict elsewhere by now, and no member returns from having left.
+            // A leaving member that is marked as dead counts as left. It does not refute a suspicion either, which may
+            // already be a verdict elsewhere, because a member must not come back after leaving.
             if dead {
                 self.enter_stage(state, Phase::Left, false);
             }
             return false;
         }
-        // A suspicion that is as old as this node's death does not end its hold-down.
+        // A stale suspicion does not end the hold-down.
         let is_held_down = self.damping.delayed_refutation.is_some_and(|(_, last)| accused <= last);
         self.damping.unpinged_since.get_or_insert(state.now);
         // For an unreachable node a suspicion counts as a death: it would refute most of them in time.
         let counts_as_death = self.damping.is_unreachable(state)
-            || dead && condition.is_degraded && is_supported(state, accusation);
+            || (dead && condition.is_degraded && is_supported(state, accusation));
         if (is_held_down || counts_as_death) && self.delay_refutation(state, accused) {
             return false;
         }
@@ -142,8 +142,7 @@ impl<A: Address> OwnClaim<A> {
         self.bump_incarnation(state, accused, |_| ());
     }
 
-    /// Returns whether this node leaves its death unrefuted for now. A node that keeps dying, and knows
-    /// a reason for it, waits before it returns, so that others do not see it come and go.
+    /// Counts a death, and starts a hold-down if this node is flapping. Returns whether the refutation is delayed.
     fn delay_refutation(&mut self, state: &State<A>, accused: Incarnation) -> bool {
         if let Some((_, last)) = &mut self.damping.delayed_refutation {
             *last = accused.max(*last);
@@ -159,7 +158,7 @@ impl<A: Address> OwnClaim<A> {
         if deaths.len() < 2 {
             return false;
         }
-        let hold_down = (BASE_HOLD_DOWN * (1 << deaths.len())).min(MAX_HOLD_DOWN);
+        let hold_down = Backoff::new(deaths.len() as u8).delay(BASE_HOLD_DOWN).min(MAX_HOLD_DOWN);
         self.damping.delayed_refutation = Some((state.now + hold_down, accused));
         self.damping.awaits_ping = self.damping.is_unreachable(state);
         true
@@ -177,12 +176,8 @@ impl<A: Address> OwnClaim<A> {
     }
 }
 
-/// Returns whether as many known and live members accuse this node as a verdict needs.
+/// Returns whether an accusation has enough live accusers for a verdict.
 fn is_supported<A: Address>(state: &State<A>, accusation: &Accusation) -> bool {
-    let known = |short: &&ShortId| {
-        let slot = state.table.by_short(**short);
-        slot.is_some_and(|slot| slot.status().is_live())
-    };
     let needed = ACCUSERS_NEEDED.min(state.table.live().len());
-    accusation.accusers.as_slice().iter().filter(known).count() >= needed
+    state.table.live_accusers(accusation).count() >= needed
 }

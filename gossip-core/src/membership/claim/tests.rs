@@ -1,4 +1,4 @@
-//! The own claim by itself.
+//! Unit tests of refutations, conflicts and leaving.
 
 use alloc::vec;
 use alloc::vec::Vec;
@@ -16,12 +16,10 @@ fn own(world: &World) -> Incarnation {
     own_incarnation(world)
 }
 
-/// Returns the report of an accusation.
 fn accused(dead: bool) -> Event<u32> {
     Event::Local(LocalEvent::Accused { dead })
 }
 
-/// Returns the report of a duplicate.
 fn conflict() -> Event<u32> {
     Event::Local(LocalEvent::Conflict { address: 9 })
 }
@@ -102,7 +100,7 @@ fn earlier_generation_at_own_address_is_superseded() {
     let earlier = Incarnation { epoch: Epoch::new(7).unwrap(), nonce: 5, number: 3 };
     assert!(hear(&mut claim, &mut world, earlier, 0, None));
     assert_eq!(own(&world).epoch, Epoch::new(8).unwrap());
-    assert_eq!(own(&world).nonce, 0, "it is still this generation");
+    assert_eq!(own(&world).nonce, 0, "the node keeps its nonce");
 }
 
 /// Runs timeouts until nothing is left to do. Answers each ping to a duplicate if `answers`.
@@ -156,11 +154,11 @@ fn live_duplicate_is_reported_hourly_and_superseded() {
     }
     let hours = world.now.saturating_duration_since(start).as_secs().div_ceil(3_600);
     assert_eq!(reports.len() as u64, hours);
-    assert!(hours > 2, "duels take longer each time");
+    assert!(hours > 2, "consecutive rounds back off");
 }
 
 #[test]
-fn live_duplicate_stops_node_that_wants_it() {
+fn live_duplicate_stops_the_node_if_configured() {
     let config = Config::lan().with(|config| config.on_conflict = OnConflict::Stop);
     let mut world = World::new(config, 3);
     let mut claim = OwnClaim::new(&[1; 32]);
@@ -194,7 +192,7 @@ fn copy_of_this_process_is_reported() {
 }
 
 #[test]
-fn former_address_is_no_duplicate() {
+fn claim_at_former_address_is_not_a_conflict() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     claim.set_address(&mut world, 50);
@@ -246,7 +244,7 @@ fn leaver_waits_for_acks_of_both_stages() {
     }
 }
 
-/// Acknowledges the pings among these effects of a leaver. Returns their receivers.
+/// Acks the pings among a leaving node's effects. Returns their receivers.
 fn acknowledge(
     claim: &mut OwnClaim<u32>,
     world: &mut World,
@@ -267,7 +265,11 @@ fn acks_of_other_leavers_do_not_count() {
     let pings = world.effects();
     world.leave((1..=60).filter(|index| index % 15 != 0));
     acknowledge(&mut claim, &mut world, &pings);
-    assert_eq!(world.table.local().member.status(), Status::Leaving, "these leave too");
+    assert_eq!(
+        world.table.local().member.status(),
+        Status::Leaving,
+        "the acks came from leaving members"
+    );
 
     let mut done = Vec::new();
     while !done.contains(&Effect::Leave) {
@@ -287,7 +289,7 @@ fn acks_of_other_leavers_do_not_count() {
 }
 
 #[test]
-fn acks_of_leavers_count_where_all_leave() {
+fn acks_of_leavers_count_if_all_members_leave() {
     let mut world = World::new(Config::lan(), 4);
     world.leave(1..=4);
     let mut claim = OwnClaim::new(&[1; 32]);
@@ -344,7 +346,7 @@ fn standing_is_answered_like_a_record() {
 }
 
 #[test]
-fn metadata_waits_while_no_member_is_heard() {
+fn metadata_change_is_deferred_while_cut_off() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     let before = own(&world);
@@ -360,7 +362,7 @@ fn metadata_waits_while_no_member_is_heard() {
 }
 
 #[test]
-fn deaths_without_own_evidence_are_refuted() {
+fn healthy_node_never_delays_refutations() {
     let mut world = World::new(Config::lan(), 3);
     let mut claim = OwnClaim::new(&[1; 32]);
     for _ in 0..20 {

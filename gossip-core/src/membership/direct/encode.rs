@@ -1,4 +1,4 @@
-//! Payloads to send, and their acks.
+//! Encoding of direct messages and their acks.
 
 use super::message::Payload;
 use crate::Address;
@@ -16,14 +16,12 @@ impl DirectDraft {
         replica: Option<View<'_>>,
         writer: &mut Writer<'_>,
     ) {
-        match self {
-            Self::Payload { target_tag, bytes, number } => {
+        match *self {
+            Self::Payload { target_tag, ref bytes, number } => {
                 let from = cx.table.local().member.id;
-                let target_tag = *target_tag;
-                let number = *number;
                 writer.put(PAYLOAD, &Payload { from, target_tag, bytes, number });
             }
-            &Self::Ack { nonce } => {
+            Self::Ack { nonce } => {
                 let digest = cx.table.records.digest();
                 let appointment = Ack::NO_APPOINTMENT;
                 let keys = replica.map_or(0, |view| view.digest());

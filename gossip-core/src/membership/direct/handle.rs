@@ -1,4 +1,4 @@
-//! Payloads that arrive.
+//! Handling of received direct messages.
 
 use super::message::Payload;
 use crate::member::Slot;
@@ -8,9 +8,10 @@ use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Event, MessageEvent, NodeId};
 
 impl<A: Address> Membership<A> {
-    /// Reports a payload to the application. Refuses it if it is reliable and the application has no room, if it is not
-    /// for this generation of this node, if the source is not the member that it names, or if an unverified source
-    /// sends too many. The second copy of a datagram changes nothing.
+    /// Delivers a payload to the application, and acks it if it came over a stream.
+    ///
+    /// Drops duplicates, payloads for another generation, payloads from the wrong source, and those over an unverified
+    /// source's rate limit. Refuses a reliable payload if the application has no room.
     pub(crate) fn on_payload(
         &mut self,
         payload: Payload<'_>,
@@ -51,7 +52,8 @@ impl<A: Address> Membership<A> {
     /// come from the address that the member claims.
     fn sender_of_payload(&self, from: &NodeId, source: &Source<'_, A>) -> Option<&Slot<A>> {
         let slot = self.state.table.visible(from).filter(|slot| slot.short == source.sender)?;
-        let is_here = source.via != Via::Datagram || slot.member.claim.address == *source.address;
-        (is_here && source.sender != self.state.table.local().short).then_some(slot)
+        let is_source_valid =
+            source.via != Via::Datagram || slot.member.claim.address == *source.address;
+        (is_source_valid && source.sender != self.state.table.local().short).then_some(slot)
     }
 }

@@ -21,16 +21,15 @@ impl<'a> DirectMessage<'a> {
     }
 }
 
-/// A payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Payload<'a> {
     pub(crate) from: NodeId,
-    /// The receiver, as in a ping. The ack to a payload that came by request has this nonce.
+    /// Identifies the receiver, as in a ping. The ack of a reliable payload echoes it as its nonce.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) target_tag: u32,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) bytes: &'a [u8],
-    /// The number of a payload by datagram, from 1 on; left out if it is zero, as by request.
+    /// The sequence number for deduplicating datagrams, starting at 1. On a stream it is zero, and omitted.
     #[serde(with = "postcard::fixint::le", skip_serializing_if = "is_zero")]
     pub(crate) number: u16,
 }

@@ -1,16 +1,17 @@
-//! Deduplication of payloads that come by datagram. The network may duplicate one.
+//! Deduplication of datagram payloads, which the network may duplicate.
 
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use crate::Instant;
 
-/// Number of payloads that a node remembers, and for how long. A sender counts those to all members, so its
-/// numbers begin again sooner than 65,535 have come here.
 const CAPACITY: usize = 256;
+
+/// Entries must expire, because a sender uses one sequence for all receivers. It can wrap while few payloads arrive
+/// here.
 const TTL: Duration = Duration::from_secs(1);
 
-/// The last payloads: when they came, the target tag of the sender's generation, and the payload's number in it.
+/// The arrival time, sender's generation tag and sequence number of recent payloads, oldest first.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct DedupCache(VecDeque<(Instant, u32, u16)>);
 
@@ -20,14 +21,15 @@ impl DedupCache {
         while self.0.front().is_some_and(|(at, ..)| *at + TTL <= now) {
             self.0.pop_front();
         }
-        let is_new = !self.0.iter().any(|(_, of, known)| (*of, *known) == (generation_tag, number));
-        if is_new {
-            if self.0.len() == CAPACITY {
-                self.0.pop_front();
-            }
-            self.0.push_back((now, generation_tag, number));
+        if self.0.iter().any(|&(_, tag, seen)| tag == generation_tag && seen == number) {
+            return false;
         }
-        is_new
+        if self.0.len() == CAPACITY {
+            self.0.pop_front();
+        }
+        self.0.push_back((now, generation_tag, number));
+        debug_assert!(self.0.len() <= CAPACITY, "the cache is bounded");
+        true
     }
 }
 
@@ -36,7 +38,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn payload_is_known_until_many_others_came() {
+    fn duplicate_is_detected_until_its_entry_is_evicted() {
         let mut recent = DedupCache::default();
         let mut insert =
             |generation_tag, number| recent.insert(Instant::ORIGIN, generation_tag, number);
@@ -48,7 +50,7 @@ mod tests {
     }
 
     #[test]
-    fn number_that_comes_again_later_is_another_payload() {
+    fn sequence_number_can_be_reused_after_the_ttl() {
         let mut recent = DedupCache::default();
         let mut insert = |millis: u64| recent.insert(Instant::from_micros(1_000 * millis), 7, 1);
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Payloads that the application sends.
+//! Sending of direct messages.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,8 +9,7 @@ use crate::transport::requests::RequestKind;
 use crate::wire::max_body;
 use crate::{Address, CommandError, Config, NodeId, SendId};
 
-/// Bytes of a payload message besides header and payload: the sender's id, the target tag and a
-/// length, in a datagram with a number.
+/// Size of a payload message's own fields: the sender's id, the target tag, and the length with any sequence number.
 const PAYLOAD_OVERHEAD: usize = 16 + 4 + 5;
 
 /// How a payload is delivered to a member.
@@ -68,11 +67,8 @@ impl<A: Address> Membership<A> {
             }
             Delivery::Request => {
                 let deadline = self.state.now + timeout;
-                self.cx().request_until(
-                    to,
-                    RequestKind::Payload { id, target_tag, bytes },
-                    deadline,
-                )
+                let kind = RequestKind::Payload { id, target_tag, bytes };
+                self.cx().request_until(to, kind, deadline)
             }
         };
         if accepted { Ok(id) } else { Err(CommandError::Busy) }

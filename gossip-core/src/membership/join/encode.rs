@@ -9,11 +9,14 @@ use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
 use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
-use crate::wire::{NOT_A_RUMOR, Writer};
+use crate::wire::{AMPLIFICATION, NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
-/// Number of members that a joiner is told about.
+/// Maximum number of other members in a welcome.
 const INITIAL_MEMBERS: usize = 24;
+
+/// The largest sample of members that needs no allocation.
+const SAMPLE_SIZE: usize = 8;
 
 /// Bytes of a join message.
 const JOIN_LEN: usize = 6;
@@ -41,8 +44,8 @@ impl JoinDraft {
                     write_record(writer, cx.table, cx.table.local(), 0, cx.now)
                 });
                 writer.put(JOIN, &Join { nonce });
-                // The reply may be three times as long as the join.
-                writer.pad(cx.config.datagram_budget / 3 + 1);
+                // Pad the join, so that the amplification limit allows a full datagram in reply.
+                writer.pad(cx.config.datagram_budget / AMPLIFICATION + 1);
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
@@ -69,7 +72,7 @@ impl JoinDraft {
     }
 }
 
-/// Writes this node's record, and those of some members to begin with.
+/// Writes this node's record and a random sample of the member list.
 fn write_initial_members<A: Address>(
     cx: &Context<'_, A>,
     rng: &mut Rng,
@@ -77,9 +80,9 @@ fn write_initial_members<A: Address>(
     writer: &mut Writer<'_>,
 ) {
     write_record(writer, cx.table, cx.table.local(), NOT_A_RUMOR, cx.now);
-    for _ in 0..INITIAL_MEMBERS.div_ceil(8) {
+    for _ in 0..INITIAL_MEMBERS.div_ceil(SAMPLE_SIZE) {
         let is_other = |slot: &Slot<A>| Some(slot.member.id) != receiver;
-        for id in cx.table.sample(rng, 8, is_other) {
+        for id in cx.table.sample(rng, SAMPLE_SIZE, is_other) {
             if let Some(slot) = cx.table.get(&id) {
                 write_record(writer, cx.table, slot, NOT_A_RUMOR, cx.now);
             }

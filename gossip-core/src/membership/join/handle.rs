@@ -1,4 +1,4 @@
-//! Joins and welcomes that arrive.
+//! Handling of received joins and welcomes.
 
 use super::message::JoinMessage;
 use crate::Address;

@@ -1,4 +1,4 @@
-//! Messages of joining.
+//! The join and welcome messages.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +7,6 @@ use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{ReadError, Reader, take};
 
-/// A message of joining.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum JoinMessage {
     Join(Join),
@@ -47,7 +46,7 @@ pub(crate) struct Welcome {
     pub(crate) status: JoinStatus,
 }
 
-/// How far the sender of a welcome has come with its own join. Members before the minor version 3 count as joined.
+/// The progress of a seed's own join. Members before minor version 3 count as joined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum JoinStatus {
     Joined,

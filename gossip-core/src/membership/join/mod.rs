@@ -26,12 +26,15 @@ use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId, Status};
 
-/// Number of silent seeds of earlier joins that a node keeps contacting.
+/// Maximum number of unresponsive seeds from earlier joins that a node keeps retrying.
 const MAX_SILENT: usize = 64;
 
-/// Number of silent seeds that a join asks again at once. Datagrams for hosts that are down wait in the socket for
-/// seconds, and more of them would fill it.
+/// Maximum number of seeds that a join retries at once. Datagrams for hosts that are down stay in the socket buffer for
+/// seconds, and more would fill it.
 const MAX_RETRIED: usize = 8;
+
+/// Limit on the factor by which the congestion backoff slows a join's retries.
+const MAX_RETRY_FACTOR: u32 = 4;
 
 /// Number of its own addresses that a node recognises among its seeds.
 const MAX_ALIASES: usize = 8;
@@ -44,15 +47,15 @@ pub(crate) struct Seeds<A> {
     join_count: u64,
     /// Addresses that the node contacts as long as no live member is there.
     configured: Vec<A>,
-    /// Seeds of joins that did not answer, latest last. The node contacts them in the same way.
+    /// Unresponsive seeds from earlier joins, oldest first. They are retried like configured seeds.
     silent: Vec<A>,
-    /// Nonce of the joins sent to both. Joins to other members have its complement.
+    /// The nonce of joins to `configured` and `silent` seeds. Joins to other members use its complement.
     nonce: u32,
     /// The latest seeds that turned out to be this node.
     aliases: Vec<A>,
     /// The dead members that the node keeps contacting.
     dead: RoundRobin,
-    /// Where the search for the next address begins.
+    /// The index of the next seed to retry.
     cursor: usize,
     /// Whether the next attempt goes to a seed, if there is a choice.
     prefers_seed: bool,
@@ -60,17 +63,17 @@ pub(crate) struct Seeds<A> {
     pub(super) are_expected: bool,
     /// When this node stops waiting for its seeds. It is set once the node has a peer.
     wait_deadline: Option<Instant>,
-    next: Instant,
+    next_reconnect: Instant,
 }
 
 #[derive(Clone, Debug)]
 struct Join<A> {
     id: JoinId,
     seeds: Vec<Seed<A>>,
-    /// Number of datagrams sent to them.
-    asked: usize,
-    next: Instant,
-    end: Instant,
+    /// Number of datagrams sent to the seeds.
+    sent: usize,
+    next_retry: Instant,
+    deadline: Instant,
 }
 
 #[derive(Clone, Debug)]
@@ -79,8 +82,7 @@ struct Seed<A> {
     nonce: u32,
     /// The node that admitted this one.
     admitted_by: Option<NodeId>,
-    /// The outcome if no node admits this one. A seed that refused is asked again, since this node
-    /// may meanwhile claim more.
+    /// The outcome unless the seed admits this node. A refusal is retried, because a greater claim may succeed.
     error: JoinError,
 }
 
@@ -96,7 +98,7 @@ impl<A: Address> Seeds<A> {
         let mut rng = Rng::new(entropy, "seeds");
         let nonce = rng.next_u32();
         let phase = rng.below(config.join.reconnect_interval.as_micros() as usize) as u64;
-        let next = now + Duration::from_micros(phase);
+        let next_reconnect = now + Duration::from_micros(phase);
         Self {
             rng,
             joins: Vec::new(),
@@ -110,7 +112,7 @@ impl<A: Address> Seeds<A> {
             prefers_seed: false,
             are_expected: false,
             wait_deadline: None,
-            next,
+            next_reconnect,
         }
     }
 
@@ -126,11 +128,10 @@ impl<A: Address> Seeds<A> {
         let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
         for seed in self.configured.iter().filter(is_new) {
             cx.push(join_effect(seed, self.nonce));
-            self.next = self.next.min(cx.now + retry_interval(cx));
+            self.next_reconnect = self.next_reconnect.min(cx.now + retry_interval(cx));
         }
     }
 
-    /// Handles the death of a member.
     pub(crate) fn on_dead(&mut self, table: &Table<A>, id: &NodeId) {
         self.dead.add(table, table.departed_slots(), id);
     }
@@ -140,9 +141,8 @@ impl<A: Address> Seeds<A> {
         self.joins.is_empty()
     }
 
-    /// Returns whether this node has seeds, but only peers that are not among them. Those seeds may be gone for good,
-    /// so
-    /// the wait ends `join.timeout` after the first peer.
+    /// Returns whether this node has seeds and peers, but no seed is among its peers yet. The seeds may be gone
+    /// permanently, so the wait ends `join.timeout` after the first peer.
     pub(crate) fn is_waiting(&mut self, cx: &Context<'_, A>) -> bool {
         if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
             return false;
@@ -176,7 +176,6 @@ impl<A: Address> Seeds<A> {
         silent.map(|seed| seed.address.clone()).collect()
     }
 
-    /// Starts a join.
     pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {
         let own = &cx.table.local().member;
         let rng = &mut self.rng;
@@ -187,18 +186,17 @@ impl<A: Address> Seeds<A> {
         let seeds = seeds.collect();
         self.join_count += 1;
         let id = JoinId(self.join_count);
-        let end = cx.now + cx.config.join.timeout;
-        self.joins.push(Join { id, seeds, asked: 0, next: cx.now, end });
+        let deadline = cx.now + cx.config.join.timeout;
+        self.joins.push(Join { id, seeds, sent: 0, next_retry: cx.now, deadline });
         self.try_joins(cx);
         id
     }
 
-    /// Handles the answer of a seed.
     pub(crate) fn on_welcome(&mut self, cx: &mut Context<'_, A>, welcome: Welcome) {
-        let seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
-        let asked = seeds.into_iter().find(|seed| seed.nonce == welcome.nonce);
         let is_own = welcome.id == cx.table.local().member.id;
-        match asked {
+        let is_rejoin = welcome.nonce == !self.nonce;
+        let mut seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
+        match seeds.find(|seed| seed.nonce == welcome.nonce) {
             Some(seed) if welcome.admitted => {
                 seed.admitted_by = Some(welcome.id);
                 if is_own && !self.aliases.contains(&seed.address) {
@@ -207,7 +205,7 @@ impl<A: Address> Seeds<A> {
                 }
             }
             Some(seed) => seed.error = JoinError::Refused,
-            None if welcome.nonce == self.nonce || welcome.nonce == !self.nonce => {}
+            None if welcome.nonce == self.nonce || is_rejoin => {}
             None => return,
         }
         if welcome.admitted {
@@ -217,11 +215,13 @@ impl<A: Address> Seeds<A> {
                 status: welcome.status,
             });
             let ends_wait = if is_own {
-                // The node founds the cluster if it has no other seed. Only a join reveals which one is the alias.
-                let alias = self.find(cx.table, &|_| true).filter(|_| self.aliases.is_empty());
+                // The node founds the cluster if it has no other seed. Only a join's nonce reveals which seed is this
+                // node, so without a known alias, assume the first.
+                let alias =
+                    if self.aliases.is_empty() { self.find(cx.table, &|_| true) } else { None };
                 self.find(cx.table, &|seed| Some(seed) != alias).is_none()
             } else {
-                welcome.nonce != !self.nonce || welcome.status.is_joined()
+                !is_rejoin || welcome.status.is_joined()
             };
             if ends_wait {
                 self.wait_deadline = Some(cx.now);
@@ -239,47 +239,48 @@ impl<A: Address> Seeds<A> {
         }
     }
 
-    /// Ends all joins: this node stops.
+    /// Finishes all joins, because this node is stopping.
     pub(crate) fn stop(&mut self, cx: &mut Context<'_, A>) {
         self.finish_joins(cx, &|_| true);
     }
 
-    /// Contacts the seeds that have not admitted this node, first all and then some in turn, and ends the joins that
-    /// are over.
+    /// Contacts the seeds that have not admitted this node: all at first, and then a few at a time. Finishes the joins
+    /// that are complete or have timed out.
     fn try_joins(&mut self, cx: &mut Context<'_, A>) {
         let now = cx.now;
-        for join in self.joins.iter_mut().filter(|join| join.next <= now && now < join.end) {
+        for join in
+            self.joins.iter_mut().filter(|join| join.next_retry <= now && now < join.deadline)
+        {
             let silent = join.seeds.iter().filter(|seed| seed.admitted_by.is_none());
             let count = silent.clone().count();
-            let batch_size = if join.asked == 0 { count } else { count.min(MAX_RETRIED) };
-            let next = join.asked % count.max(1);
+            let batch_size = if join.sent == 0 { count } else { count.min(MAX_RETRIED) };
+            let next = join.sent % count.max(1);
             for seed in silent.cycle().skip(next).take(batch_size) {
                 cx.push(join_effect(&seed.address, seed.nonce));
             }
-            join.asked += batch_size;
-            join.next =
-                cx.now + cx.timing.probe_timeout().min(4 * cx.config.detector.probe_timeout);
+            join.sent += batch_size;
+            let max_timeout = MAX_RETRY_FACTOR * cx.config.detector.probe_timeout;
+            join.next_retry = now + cx.timing.probe_timeout().min(max_timeout);
         }
         let is_done = |join: &Join<A>| join.seeds.iter().all(|seed| seed.admitted_by.is_some());
-        let now = cx.now;
-        self.finish_joins(cx, &|join| join.end <= now || is_done(join));
+        self.finish_joins(cx, &|join| join.deadline <= now || is_done(join));
     }
 
     fn finish_joins(&mut self, cx: &mut Context<'_, A>, is_over: &dyn Fn(&Join<A>) -> bool) {
-        let Self { joins, silent, .. } = self;
-        for Join { id, seeds, .. } in joins.extract_if(.., |join| is_over(join)) {
-            // A node of another cluster may give way to one of this cluster.
-            let absent =
-                |seed: &&Seed<A>| seed.outcome().is_err_and(|error| error != JoinError::Refused);
-            seeds.iter().filter(absent).for_each(|seed| remember_seed(silent, &seed.address));
+        for Join { id, seeds, .. } in self.joins.extract_if(.., |join| is_over(join)) {
+            for seed in &seeds {
+                // This includes an address in another cluster, which a member of this cluster may take over.
+                if seed.outcome().is_err_and(|error| error != JoinError::Refused) {
+                    remember_seed(&mut self.silent, &seed.address);
+                }
+            }
             let outcome = |seed: &Seed<A>| (seed.address.clone(), seed.outcome());
             let outcomes = seeds.iter().map(outcome).collect();
             cx.emit(Event::Join(JoinEvent::Finished { id, outcomes }));
         }
     }
 
-    /// Contacts a dead member, or a seed where no live member is: in turn, if there are both. After a
-    /// partition both sides do so, and the first answer joins the halves.
+    /// Contacts one dead member or one missing seed, alternating if there are both.
     fn reconnect(&mut self, cx: &mut Context<'_, A>) {
         let seed = self.next_missing_seed(cx.table);
         self.prefers_seed = !self.prefers_seed && seed.is_some();
@@ -300,7 +301,7 @@ impl<A: Address> Seeds<A> {
         cx.send(to, JoinDraft::Join { nonce: !self.nonce });
     }
 
-    /// Returns the next address in turn without a live member, and its place.
+    /// Returns the index and address of the next seed that has no live member.
     fn next_missing_seed(&self, table: &Table<A>) -> Option<(usize, A)> {
         let seeds = self.configured.iter().chain(&self.silent).enumerate();
         let later = seeds.clone().skip(self.cursor);
@@ -310,25 +311,25 @@ impl<A: Address> Seeds<A> {
     }
 
     pub(crate) fn next_timeout(&self, state: &State<A>) -> Option<Instant> {
-        let joins = self.joins.iter().map(|join| join.next.min(join.end));
+        let joins = self.joins.iter().map(|join| join.next_retry.min(join.deadline));
         let has_seeds = !self.configured.is_empty() || !self.silent.is_empty();
-        let missing = has_seeds || state.table.has_departed();
-        joins.chain(missing.then_some(self.next)).min()
+        let reconnects = has_seeds || state.table.has_departed();
+        joins.chain(reconnects.then_some(self.next_reconnect)).min()
     }
 
     pub(crate) fn on_timeout(&mut self, state: &mut State<A>) {
         let cx = &mut state.cx();
         self.try_joins(cx);
-        if self.next <= cx.now {
+        if self.next_reconnect <= cx.now {
             let mut interval = retry_interval(cx);
             if self.is_waiting(cx) {
                 interval = interval.min(cx.config.detector.probe_interval);
             }
             if cx.table.live().len() == 0 {
-                // Nodes that start together would overflow the same queue at each retry.
+                // Without jitter, nodes that start together would overflow the same queue at each retry.
                 interval = interval / 2 + self.rng.within(interval);
             }
-            self.next = cx.now + interval;
+            self.next_reconnect = cx.now + interval;
             self.reconnect(cx);
         }
     }
@@ -341,16 +342,16 @@ fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
     if alone { interval.min(cx.config.detector.probe_interval) } else { interval }
 }
 
-/// Asks the node at an address to admit this one.
 fn join_effect<A: Address>(address: &A, nonce: u32) -> Effect<A> {
     Effect::SendTo { address: address.clone(), draft: JoinDraft::Join { nonce }.into() }
 }
 
-/// Keeps the seed of a join. The oldest one gives way to it.
+/// Remembers an unresponsive seed. Evicts the oldest seed if the list is full.
 fn remember_seed<A: Address>(silent: &mut Vec<A>, seed: &A) {
     silent.retain(|other| other != seed);
     if silent.len() == MAX_SILENT {
         silent.remove(0);
     }
     silent.push(seed.clone());
+    debug_assert!(silent.len() <= MAX_SILENT, "the list of seeds is bounded");
 }

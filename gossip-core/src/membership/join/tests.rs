@@ -1,4 +1,4 @@
-//! Joining by itself.
+//! Unit tests of joining and reconnecting.
 
 use super::*;
 use crate::membership::testing::{World, id};
@@ -27,7 +27,7 @@ fn catch_up(seed: u32) -> Effect<u32> {
     }
 }
 
-/// Takes what the node asks of the seeds: address and nonce.
+/// Takes the address and nonce of each queued join.
 fn sent_joins(world: &mut World) -> Vec<(u32, u32)> {
     let join = |effect| match effect {
         Effect::SendTo { address, draft: Draft::Join(JoinDraft::Join { nonce }) } => {
@@ -38,12 +38,11 @@ fn sent_joins(world: &mut World) -> Vec<(u32, u32)> {
     world.effects().into_iter().map(join).collect()
 }
 
-/// Returns the report of the end of a join.
 fn finished(id: JoinId, outcomes: &[(u32, Result<NodeId, JoinError>)]) -> Event<u32> {
     Event::Join(JoinEvent::Finished { id, outcomes: outcomes.into() })
 }
 
-/// Returns the receiver of a ping, and the member with the record in it.
+/// Returns a ping's receiver, and the member whose record is attached.
 fn pinged(effect: &Effect<u32>) -> Option<(NodeId, NodeId)> {
     match *effect {
         Effect::Ping { to, attach, .. } => Some((to, attach?)),
@@ -65,7 +64,7 @@ fn join_contacts_silent_seeds_again() {
 
     world.now = seeds.next_timeout(&world).unwrap();
     seeds.on_timeout(&mut world);
-    assert_eq!(sent_joins(&mut world), first[1..], "only the silent one, by the same nonce");
+    assert_eq!(sent_joins(&mut world), first[1..], "only the silent seed is retried");
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
@@ -76,7 +75,7 @@ fn join_contacts_silent_seeds_again() {
 }
 
 #[test]
-fn many_silent_seeds_are_asked_again_in_turn() {
+fn many_silent_seeds_are_retried_in_batches() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     seeds.join(&mut world.cx(), (1..=20).collect());
@@ -95,7 +94,7 @@ fn many_silent_seeds_are_asked_again_in_turn() {
 }
 
 #[test]
-fn own_address_answers_with_own_id() {
+fn joining_own_address_succeeds_immediately() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     let join = seeds.join(&mut world.cx(), [0].into());
@@ -103,7 +102,7 @@ fn own_address_answers_with_own_id() {
 }
 
 #[test]
-fn refusal_counts_at_end_of_join() {
+fn refusal_is_reported_only_when_the_join_times_out() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     let join = seeds.join(&mut world.cx(), [7, 8].into());
@@ -122,7 +121,7 @@ fn refusal_counts_at_end_of_join() {
     assert_eq!(sent_joins(&mut world), first_joins, "both are asked again");
     seeds.on_welcome(&mut world.cx(), welcome_from(first, 7, true));
     seeds.on_welcome(&mut world.cx(), welcome_from(first, 7, false));
-    assert_eq!(world.effects(), [catch_up(7)], "late refusals are void");
+    assert_eq!(world.effects(), [catch_up(7)], "a late refusal is ignored");
 
     world.now = world.now + world.config.join.timeout;
     seeds.on_timeout(&mut world);
@@ -131,13 +130,13 @@ fn refusal_counts_at_end_of_join() {
 }
 
 #[test]
-fn node_of_another_cluster_is_no_silence() {
+fn seed_in_another_cluster_is_reported_and_retried() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
     let join = seeds.join(&mut world.cx(), [7, 8, 9].into());
     let nonces: Vec<_> = sent_joins(&mut world).into_iter().map(|(_, nonce)| nonce).collect();
     (7..=9).for_each(|address| seeds.on_foreign(&address));
-    // A sender that forges an address cannot spoil the answer of the seed there.
+    // A spoofed datagram cannot override the seed's real response.
     seeds.on_welcome(&mut world.cx(), welcome_from(nonces[1], 8, true));
     seeds.on_welcome(&mut world.cx(), welcome_from(nonces[2], 9, false));
     seeds.on_foreign(&9);
@@ -163,7 +162,7 @@ fn reconnect_alternates_between_dead_and_absent_seeds() {
         world.now = seeds.next_timeout(&world).unwrap();
         seeds.on_timeout(&mut world);
         if let Some(pinged) = world.effects.front().and_then(pinged) {
-            assert_eq!(pinged, (id(1), id(1)), "with the record that it can refute");
+            assert_eq!(pinged, (id(1), id(1)), "the ping carries the record to refute");
             dead += 1;
             world.effects.clear();
         }
@@ -215,11 +214,14 @@ fn lone_node_contacts_new_seeds_at_once() {
     };
     assert_eq!(set(&[0, 7, 8, 9]), [7, 8], "neither its own address nor the seed of a join");
     assert_eq!(set(&[6, 7, 8]), [6]);
-    assert!(seeds.next <= world.now + world.config.detector.probe_interval, "it retries soon");
+    assert!(
+        seeds.next_reconnect <= world.now + world.config.detector.probe_interval,
+        "it retries soon"
+    );
 }
 
 #[test]
-fn node_with_peers_contacts_new_seeds_in_turn() {
+fn node_with_peers_defers_new_seeds() {
     let mut world = World::new(Config::lan(), 1);
     seeds(&world).set(&mut world.cx(), [7, 8].into());
     assert_eq!(sent_joins(&mut world), []);
@@ -259,13 +261,13 @@ fn reconnect_tries_each_dead_member_once_per_round() {
     let interval = Config::lan().join.reconnect_interval.as_millis() as u64;
     let mut times: Vec<_> = (0..250).map(time_until_tried).collect();
     times.sort_unstable();
-    // Random draws took more than three intervals.
+    // Independent random draws would take more than three intervals.
     assert!(times[225] < interval * 5 / 2, "90 %: {} ms", times[225]);
     assert!(times[249] <= 3 * interval, "all: {} ms", times[249]);
 }
 
 #[test]
-fn newly_dead_member_enters_present_round() {
+fn newly_dead_member_enters_the_current_round() {
     let mut world = World::new(Config::lan(), 40);
     let mut seeds = seeds(&world);
     let mut tried = Vec::new();
