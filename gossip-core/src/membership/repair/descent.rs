@@ -1,21 +1,21 @@
-//! The search for differing records: down the table, prefix by prefix, to the records themselves.
+//! The descent of the Merkle trie, from differing digests down to the differing records.
 
 use super::encode::LIST_THRESHOLD;
 use super::message::{Digests, Roots, Sync};
 use crate::id::ShortIds;
 use crate::replica::{Prefix, Prefixes, View};
 
-/// The differences that one datagram or frame showed. The node answers them once it has read all
-/// of it.
+/// The differences found in one datagram or frame. The node answers them after reading all of it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Difference {
     /// Prefixes below which the tables differ.
     pub(crate) prefixes: Prefixes,
-    /// Records that the other node lacks or has in another version, and those that this one does.
+    /// Records to send, which the peer lacks or has in another version.
     pub(crate) records: ShortIds,
+    /// Records to request.
     pub(crate) wants: ShortIds,
-    /// Records of short lists that equal the table's by their versions. If the lists came because the
-    /// tables differ, their versions hide the difference.
+    /// Records from short lists in which all versions match. If differing digests led to such a list, a hash collision
+    /// hides the difference.
     pub(crate) unexplained: ShortIds,
 }
 
@@ -25,8 +25,8 @@ impl Difference {
         prefixes.is_empty() && records.is_empty() && wants.is_empty() && unexplained.is_empty()
     }
 
-    /// Compares the versions in a range with the table. Finds at most `max` records to send.
-    /// Returns how many it found.
+    /// Compares a peer's versions in a range with this node's. Returns how many records it queued to send, at most
+    /// `max`.
     pub(crate) fn on_sync(&mut self, view: View<'_>, sync: Sync<'_>, max: usize) -> usize {
         let before = self.records.len();
         let mut is_equal = max > 0;
@@ -57,7 +57,7 @@ impl Difference {
                     }
                     theirs.next();
                 }
-                (Some(_), None) => unreachable!("the guard above takes it"),
+                (Some(_), None) => unreachable!("the guarded arm above matches this"),
             }
         }
         if is_equal && sync.iter().nth(LIST_THRESHOLD).is_none() {
@@ -96,7 +96,7 @@ pub(crate) fn differing_digits(view: View<'_>, roots: &Roots) -> u16 {
     bits(|digit| ours[digit] as u16 != theirs[digit])
 }
 
-/// Returns one bit for each of the sixteen digits that differs.
+/// Returns a bitmap of the hexadecimal digits that differ.
 fn bits(differs: impl Fn(usize) -> bool) -> u16 {
     (0..16).filter(|&digit| differs(digit)).fold(0, |bits, digit| bits | 1 << digit)
 }

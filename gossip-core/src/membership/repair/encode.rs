@@ -14,15 +14,23 @@ use crate::wire::{AMPLIFICATION, HEADER, Items, Writer};
 /// trip.
 pub(crate) const LIST_THRESHOLD: usize = 16;
 
-/// Length of a request whose answer may have sixteen full lists.
-const PADDED_LEN: usize = 16 * (HEADER + 12 + 8 * LIST_THRESHOLD) / AMPLIFICATION + 64;
+/// Upper bound on the size of a version list without its items.
+const LIST_OVERHEAD: usize = HEADER + 12;
 
-/// Number of items in a page. The reply to a page can be several times as long.
+/// Size of a page without its items: the header, two short ids and the items' length.
+const PAGE_OVERHEAD: usize = HEADER + 8 + 3;
+
+/// Size to which a request is padded, so that sixteen full lists fit the amplification limit.
+const PADDED_LEN: usize =
+    16 * (LIST_OVERHEAD + Sync::ITEM_LEN * LIST_THRESHOLD) / AMPLIFICATION + 64;
+
+/// Maximum number of items in a page. The reply can be several times as large.
 const PAGE_ITEMS: usize = 4_096;
 
 impl RepairDraft {
-    /// Writes as much as fits. Returns whether the draft has more to write for another datagram or
-    /// frame. An [`Answer`](Content::Answer) holds records, so the replication writes it.
+    /// Writes as much as fits. Returns whether the draft has more for another datagram or frame.
+    ///
+    /// `Replication::encode` writes an [`Answer`](Content::Answer), because it holds records.
     pub(crate) fn write(
         &mut self,
         view: View<'_>,
@@ -57,14 +65,13 @@ fn write_page(
     end: ShortId,
     scratch: &mut Vec<u8>,
 ) -> bool {
-    // Eight bytes per item; around them two short ids, two lengths and the kind.
-    let room = writer.room().saturating_sub(HEADER + 8 + 3) / 8;
+    let room = writer.room().saturating_sub(PAGE_OVERHEAD) / Sync::ITEM_LEN;
     let mut versions = view.versions(*first).take_while(|(short, _)| *short <= end).peekable();
     scratch.clear();
     let mut last = *first;
-    for version in versions.by_ref().take(room.min(PAGE_ITEMS)) {
-        push_version(scratch, version);
-        last = version.0;
+    for (short, version) in versions.by_ref().take(room.min(PAGE_ITEMS)) {
+        push_version(scratch, short, version);
+        last = short;
     }
     let more = versions.peek().is_some() && last < end;
     let last = if more { last } else { end };
@@ -81,7 +88,7 @@ fn write_descent(
     prefixes: &mut Prefixes,
     scratch: &mut Vec<u8>,
 ) -> bool {
-    let max_listed = LIST_THRESHOLD.min((writer.capacity() - HEADER - 12) / 8);
+    let max_listed = LIST_THRESHOLD.min((writer.capacity() - LIST_OVERHEAD) / Sync::ITEM_LEN);
     while let Some(&prefix) = prefixes.last() {
         let written = if view.count(prefix) <= max_listed {
             write_list(set, view, writer, prefix, scratch)
@@ -97,7 +104,7 @@ fn write_descent(
     false
 }
 
-/// Writes the digests of the children of a prefix, those of the `inverted` ones with all bits flipped.
+/// Writes the digests of a prefix's children. Those in the `inverted` bitmap are flipped, to force a mismatch.
 fn write_digests(
     set: Set,
     view: View<'_>,
@@ -119,18 +126,18 @@ fn write_list(
     prefix: Prefix,
     scratch: &mut Vec<u8>,
 ) -> bool {
-    if writer.room() < HEADER + 12 {
+    if writer.room() < LIST_OVERHEAD {
         return false;
     }
     let (first, last) = prefix.range();
     scratch.clear();
-    for version in view.versions(first).take_while(|(short, _)| *short <= last) {
-        push_version(scratch, version);
+    for (short, version) in view.versions(first).take_while(|(short, _)| *short <= last) {
+        push_version(scratch, short, version);
     }
     writer.put(set.kind(SYNC), &Sync { first, last, items: Items(scratch) })
 }
 
-fn push_version(items: &mut Vec<u8>, (short, version): (ShortId, u32)) {
+fn push_version(items: &mut Vec<u8>, short: ShortId, version: u32) {
     items.extend_from_slice(&short.0.to_le_bytes());
     items.extend_from_slice(&version.to_le_bytes());
 }

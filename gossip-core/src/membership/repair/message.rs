@@ -52,7 +52,7 @@ impl<'a> Sync<'a> {
     }
 }
 
-/// The end of the reply to a [`Sync`] that came by request.
+/// Ends the reply to a [`Sync`] on a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SyncEnd {
     /// The digest of the sender's table.
@@ -62,7 +62,7 @@ pub(crate) struct SyncEnd {
     pub(crate) more: bool,
 }
 
-/// The digests of the sixteen parts of the sender's table, in two bytes each.
+/// The digests of the sender's sixteen top-level subtrees, truncated to two bytes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Roots {
     pub(crate) digests: [[u8; 2]; 16],
@@ -79,7 +79,7 @@ impl Roots {
     }
 }
 
-/// The digests of the sixteen parts of the sender's table below a prefix.
+/// The digests of the sender's sixteen subtrees below a prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Digests {
     pub(crate) first: ShortId,

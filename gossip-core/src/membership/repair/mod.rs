@@ -3,6 +3,9 @@
 //! `reconcile` decides when to compare, and `descent` walks the Merkle trie down to the differing records. All
 //! differences that one datagram reveals get a single reply, which takes two thirds of the bytes of separate replies.
 //!
+//! The trie branches on the hexadecimal *digits* of short ids, so a `u16` bitmap of digits selects among sixteen
+//! subtrees. The *roots* are the digests of the top-level subtrees, and a *page* lists the record versions in a range.
+//!
 //! An attacker can craft two records for one member with the same hash. If two nodes differ and a short list of
 //! versions does not show where, they therefore exchange the listed records in full, once per peer.
 //!

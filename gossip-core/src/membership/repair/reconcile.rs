@@ -10,9 +10,9 @@
 //! - Otherwise a difference may be a rumour in transit, so the node compares again after `repair.interval`, with
 //!   another member. Waiting for the next probe instead would take 2.5 times as long to reach the last of 1,000 nodes
 //!   at 30% loss.
-//! - The node reconciles the first digits that differ twice in a row and have no active rumour. A ping does not show
-//!   where the difference is, so it counts as all digits. The node repeats this until the sets agree, because any
-//!   datagram may be lost.
+//! - The node reconciles the subtrees that differ twice in a row and have no active rumour. A ping does not show where
+//!   the difference is, so it counts for all subtrees. The node repeats this until the sets agree, because any datagram
+//!   may be lost.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -35,26 +35,27 @@ const AGREEMENTS_NEEDED: usize = 3;
 /// small cluster, its probes may never involve that member.
 const MAX_REPEATED_AGREEMENTS: u8 = 8;
 
-/// Number of the sixteen parts of the table from which on a node that catches up exchanges
-/// everything at once.
+/// A node that is catching up exchanges the whole set if at least this many of the sixteen roots differ.
 const MIN_DIFFERING_ROOTS: u32 = 12;
 
-/// Number of repairs without effect after which a node repairs by request: the path may lose long
-/// datagrams, or the other node may see this one at another address.
+/// Number of ineffective repairs after which a node switches to a stream. The path may drop large datagrams, or the
+/// peer may see this node at another address.
 const MAX_DATAGRAM_REPAIRS: u8 = 5;
 
-/// Number of repairs without effect after which the interval between two of them doubles, up to 128 times. The other
-/// node may refuse what it lacks.
+/// Number of ineffective repairs after which they back off, up to 128-fold. The peer may be refusing the records.
 const BACKOFF_AFTER: u8 = 10;
 const MAX_DOUBLINGS: u8 = 7;
 
-/// Number of members with which a node exchanges records whole while its table does not change.
+/// Maximum number of peers with which a node exchanges full records while its own set is unchanged.
 const MAX_EXCHANGES: usize = 16;
 
-/// Time after which it may exchange them once more, since any datagram may be lost.
+/// Time after which that limit resets, because any datagram may be lost.
 const EXCHANGE_WINDOW: Duration = Duration::from_secs(60);
 
-/// A repair of the differences below some first digits.
+/// The bitmap of all sixteen subtrees.
+const ALL_DIGITS: u16 = u16::MAX;
+
+/// A planned repair of some top-level subtrees.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Repair {
     pub(crate) digits: u16,
@@ -65,7 +66,7 @@ pub(crate) struct Repair {
 pub(crate) enum Method {
     /// Descends the digest tree by datagram.
     Descent,
-    /// Exchanges the whole set: by request if that is preferred, or if the set is large.
+    /// Exchanges the whole set, over a stream if that is preferred or the set is large.
     Exchange { prefer_request: bool },
 }
 
@@ -73,7 +74,6 @@ pub(crate) enum Method {
 #[derive(Clone, Debug)]
 pub(crate) struct Reconciler {
     set: Set,
-    /// Set if this node begins to catch up when it first sees a difference.
     catches_up_on_difference: bool,
     rng: Rng,
     /// The next comparison while this node catches up.
@@ -82,17 +82,17 @@ pub(crate) struct Reconciler {
     next_recheck: Option<Instant>,
     /// The earliest time of the next repair.
     next_repair: Instant,
-    /// The last members that agreed, in a row.
+    /// The distinct members whose digests have matched since the last mismatch or local change.
     agreed: SmallVec<[NodeId; AGREEMENTS_NEEDED]>,
-    /// Number of further comparisons with them since the last new one.
+    /// Number of further matches with those members since the last one was added.
     repeated_agreements: u8,
-    /// The first digits below which the last comparison differed.
+    /// The bitmap of subtrees that differed in the last comparison.
     differed: u16,
     /// Number of repairs at the current fingerprint since members last agreed.
     repairs: u8,
     repair_fingerprint: u64,
-    /// The members with which this node exchanged records whole, its fingerprint at that time, and the
-    /// time at which they no longer count.
+    /// The peers with which this node has exchanged full records. The list resets when the fingerprint differs from
+    /// `exchange_fingerprint`, or at `exchanged_until`.
     exchanged: Vec<NodeId>,
     exchange_fingerprint: u64,
     exchanged_until: Instant,
@@ -127,8 +127,8 @@ impl Reconciler {
         self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEMENTS_NEEDED)
     }
 
-    /// Starts to catch up. The first comparison is at a random time within a repair interval, so that
-    /// nodes that begin together do not stay in step.
+    /// Starts catching up. The first comparison is jittered, so that nodes that start together do not stay
+    /// synchronised.
     pub(crate) fn catch_up<A: Address>(&mut self, cx: &Context<'_, A>) {
         self.agreed.clear();
         if self.next_catch_up.is_none() {
@@ -138,7 +138,7 @@ impl Reconciler {
         }
     }
 
-    /// Starts to catch up when this node first sees a difference: a cluster without keys has none.
+    /// Starts catching up at the first mismatch, which never comes in a cluster without keys.
     pub(crate) fn catch_up_if_different(&mut self) {
         self.agreed.clear();
         self.catches_up_on_difference = true;
@@ -161,9 +161,8 @@ impl Reconciler {
         self.agreed.clear();
     }
 
-    /// Handles the digest of a member's table. If it differs, this node compares again a little
-    /// later, unless rumours are `hot` here: they may end the difference. If it came with an ack,
-    /// the roots of the member follow.
+    /// Handles a peer's digest. A mismatch schedules another comparison, unless rumours are `hot` and may resolve it.
+    /// In an ack, a mismatching digest is followed by the peer's roots.
     pub(crate) fn on_digest<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -188,7 +187,7 @@ impl Reconciler {
             }
             if self.differed == 0 {
                 // The difference may be anywhere.
-                self.differed = u16::MAX;
+                self.differed = ALL_DIGITS;
             }
             if !hot && !view.is_overflowing() {
                 self.next_recheck.get_or_insert(cx.now + cx.timing.repair_interval());
@@ -197,6 +196,7 @@ impl Reconciler {
     }
 
     fn on_agreement<A: Address>(&mut self, cx: &mut Context<'_, A>, with: NodeId) {
+        debug_assert!(self.agreed.len() < AGREEMENTS_NEEDED, "the list stays inline");
         if !self.agreed.contains(&with) {
             self.agreed.push(with);
             self.repeated_agreements = 0;
@@ -215,8 +215,8 @@ impl Reconciler {
         }
     }
 
-    /// Handles the roots of a member, which differs below the first digits `differing`. Rumours are
-    /// `hot` below some of these, and may end the difference there.
+    /// Handles a peer's roots. The bitmaps give the `differing` subtrees, and those with `hot` rumours, which may
+    /// resolve a difference without a repair.
     pub(crate) fn on_roots<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -230,7 +230,7 @@ impl Reconciler {
         }
     }
 
-    /// Records differing roots as [`on_roots`](Self::on_roots) does, but only returns the repair that is due.
+    /// Like [`on_roots`](Self::on_roots), but returns the repair that is due instead of starting it.
     pub(crate) fn plan_repair<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -240,10 +240,10 @@ impl Reconciler {
     ) -> Option<Repair> {
         let lacks_room = view.is_overflowing();
         let catching_up = self.next_catch_up.is_some();
-        // The roots are short hashes. If they hide a difference, it may be anywhere.
+        // The roots are truncated, so they can all match by chance. The difference may then be anywhere.
         let (differing, before) = match (differing, self.differed) {
-            (0, 0) => (u16::MAX, 0),
-            (0, _) => (u16::MAX, u16::MAX),
+            (0, 0) => (ALL_DIGITS, 0),
+            (0, _) => (ALL_DIGITS, ALL_DIGITS),
             known => known,
         };
         let persistent = if catching_up { differing } else { differing & before & !hot };
@@ -275,7 +275,7 @@ impl Reconciler {
         with: NodeId,
         repair: Repair,
     ) {
-        // A set that lacks room stays different. What it misses of its own records still has to come.
+        // An overflowing set never converges, but still needs updates to the records that it holds.
         let failed_repairs = if view.is_overflowing() { u8::MAX } else { self.repairs };
         let doublings = failed_repairs.saturating_sub(BACKOFF_AFTER).min(MAX_DOUBLINGS);
         let compared = view.order().len() * repair.digits.count_ones() as usize / 16;
@@ -338,12 +338,11 @@ impl Reconciler {
         }
     }
 
-    /// Handles a list whose versions do not explain why the tables differ. Returns whether to exchange
-    /// its records whole.
+    /// Handles a version list that does not explain why the digests differ. Returns whether to exchange its records in
+    /// full.
     ///
-    /// A node does so once per member and with few members while its table stays the same, and anew
-    /// after a minute. While it catches up, its table may just have changed. So the first list at each
-    /// state of the table does not count then.
+    /// While the set is unchanged, this happens once per peer and minute, with a limited number of peers. During
+    /// catch-up the first list after each change is ignored, because it may predate the change.
     pub(crate) fn begin_exchange<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -379,7 +378,7 @@ mod tests {
     use crate::Config;
     use crate::membership::testing::{World, id};
 
-    /// Returns the member with which the component compares, if that is all it does.
+    /// Returns the peer of a digest comparison, if that is the only effect.
     fn compared(world: &mut World) -> Option<NodeId> {
         match world.effects()[..] {
             [Effect::Ping { to, attach: Some(_), .. }] => Some(to),
@@ -480,7 +479,7 @@ mod tests {
     }
 
     #[test]
-    fn three_agreeing_members_settle_the_node() {
+    fn node_has_converged_after_three_members_agree() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         let digest = world.table.records.digest();
@@ -515,7 +514,7 @@ mod tests {
     }
 
     #[test]
-    fn repairs_that_change_nothing_end_in_a_request() {
+    fn ineffective_repairs_fall_back_to_a_stream() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
@@ -528,7 +527,7 @@ mod tests {
         let descend = descend(id(3), 1);
         let request = Effect::Exchange { set: Set::Members, with: id(3), prefer_request: true };
         assert_eq!(done, [vec![descend.clone(); 5], vec![request; 2]].concat());
-        // A change of the table begins anew.
+        // A change to the table resets the count.
         world.learn(3, 1);
         world.wait(1_000);
         world.with_members(|cx, view| reconciler.on_roots(cx, view, id(3), 1, 0));
@@ -536,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn repairs_without_effect_become_rare() {
+    fn ineffective_repairs_back_off() {
         let mut world = World::new(Config::lan(), 9);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         let mut repairs_in_a_minute = || {
@@ -556,7 +555,7 @@ mod tests {
     }
 
     #[test]
-    fn exchange_begins_once_per_member_and_table() {
+    fn full_records_are_exchanged_once_per_peer_and_fingerprint() {
         let mut world = World::new(Config::lan(), 30);
         let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
         let begun = |reconciler: &mut Reconciler, world: &mut World| -> Vec<u32> {
@@ -579,13 +578,13 @@ mod tests {
         world.learn(3, 2);
         assert!(
             !world.with_members(|cx, view| reconciler.begin_exchange(cx, view, id(1))),
-            "its list may be older"
+            "the list may predate the change"
         );
         assert!(world.with_members(|cx, view| reconciler.begin_exchange(cx, view, id(1))));
     }
 
     #[test]
-    fn overflowing_table_repairs_rarely_and_full_one_as_usual() {
+    fn repairs_back_off_if_the_table_overflows_but_not_if_it_is_only_full() {
         for (newcomers, expected) in [(0, 12..25), (1, 2..4)] {
             let mut world = World::new(Config::lan().with(|config| config.members.max = 10), 9);
             let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
@@ -598,7 +597,11 @@ mod tests {
                 repairs += world.effects().len();
             }
             assert!(expected.contains(&repairs), "{repairs}");
-            assert_eq!(reconciler.next_timeout().is_none(), newcomers > 0, "it compares");
+            assert_eq!(
+                reconciler.next_timeout().is_none(),
+                newcomers > 0,
+                "overflow stops rechecks"
+            );
         }
     }
 }

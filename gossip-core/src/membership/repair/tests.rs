@@ -1,4 +1,4 @@
-//! The search for differing records by itself.
+//! Unit tests of the descent and its encoding.
 
 use alloc::vec::Vec;
 
@@ -15,8 +15,7 @@ use crate::wire::{Items, MIN_BUDGET, Writer, frames, open};
 
 const CLUSTER: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 
-/// Writes a draft in one datagram of `budget` bytes. Returns kinds and bodies, and whether there is
-/// a rest.
+/// Writes a draft into one datagram of `budget` bytes. Returns its messages, and whether the draft has more.
 fn written(
     world: &mut World,
     draft: &mut RepairDraft,
@@ -74,7 +73,7 @@ fn descent_sends_digests_if_a_list_exceeds_the_datagram() {
 }
 
 #[test]
-fn descent_lists_few_records_and_digests_many() {
+fn descent_sends_lists_for_small_subtrees_and_digests_for_large_ones() {
     let mut world = World::new(Config::lan(), 2_000);
     let (messages, more) =
         written(&mut world, &mut draft(Content::Descend(Prefix::ROOT.children(0b11))), 1_200);
@@ -101,7 +100,7 @@ fn prefixes_without_room_stay_in_the_draft() {
 }
 
 #[test]
-fn difference_finds_both_sides_of_a_range() {
+fn version_list_yields_records_to_send_and_to_request() {
     let world = World::new(Config::lan(), 9);
     let version = world.table.get(&id(1)).unwrap().version();
     let mut items: Vec<(ShortId, u32)> =
@@ -126,7 +125,7 @@ fn difference_finds_both_sides_of_a_range() {
 }
 
 #[test]
-fn short_equal_list_explains_nothing() {
+fn short_matching_list_is_marked_as_unexplained() {
     for (peers, unexplained) in [(15, 16), (16, 0)] {
         let world = World::new(Config::lan(), peers);
         let slots: Vec<_> = in_order(&world.table.records).collect();
@@ -142,7 +141,7 @@ fn short_equal_list_explains_nothing() {
 }
 
 #[test]
-fn differing_digests_lead_below_their_prefix() {
+fn differing_digests_select_child_prefixes() {
     let world = World::new(Config::lan(), 500);
     let mut digests = world.table.records.digests(Prefix::ROOT).map(u32::to_le_bytes);
     digests[3][0] ^= 1;

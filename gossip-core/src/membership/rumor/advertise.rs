@@ -1,4 +1,4 @@
-//! Adverts of old rumours.
+//! The pull phase: after its pushes, a rumour is advertised once per round (`rumors.interval`).
 
 use alloc::vec::Vec;
 
@@ -17,8 +17,7 @@ use crate::{Address, NodeId};
 /// Number of rounds without a request after which a node stops advertising a rumour.
 const UNREQUESTED_ROUNDS: u8 = 3;
 
-/// Number of these rounds in which a node advertises to twice as many members. One member in five
-/// has not learned of the rumour then.
+/// Number of initial rounds with twice the fanout, because the pushes miss about one member in five.
 const DOUBLED_ROUNDS: u8 = 2;
 
 /// Maximum number of rounds in which a node advertises a rumour.
@@ -31,7 +30,7 @@ impl Rumors {
         self.retire(cx);
         self.hot.retain(|rumor| {
             let is_wanted = rumor.unrequested_rounds < UNREQUESTED_ROUNDS;
-            rumor.is_pending() || is_wanted && rumor.age < push_age_limit + MAX_ROUNDS
+            rumor.is_pending() || (is_wanted && rumor.age < push_age_limit + MAX_ROUNDS)
         });
         if self.hot.is_empty() {
             self.round = 0;
@@ -40,8 +39,9 @@ impl Rumors {
         self.next_round = Some(cx.now + cx.timing.rumor_interval());
         let old = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
         if let Some(min) = old().map(|rumor| rumor.unrequested_rounds).min() {
-            let times = if min < DOUBLED_ROUNDS { 2 } else { 1 };
-            let count = times * usize::from(cx.config.rumors.fanout);
+            let factor = if min < DOUBLED_ROUNDS { 2 } else { 1 };
+            let count = factor * usize::from(cx.config.rumors.fanout);
+            // After direct pushes with no sign of loss, few adverts suffice.
             let is_quiet = self.lossy_rounds == 0 && old().all(|rumor| rumor.is_direct);
             let is_writer = old().any(|rumor| rumor.is_root && rumor.from_zone.is_none());
             let is_gateway =
@@ -66,15 +66,17 @@ impl Rumors {
         }
     }
 
-    /// Returns the member to advertise to after direct pushes: in turn the next few in the ring of ids. Every member
-    /// then gets an advert, while as many random ones would miss one in twenty.
+    /// Returns the member to advertise to after direct pushes, rotating through this node's next few successors by id.
+    /// Every member then gets an advert, whereas random targets would miss one in twenty.
     fn successor<A: Address>(&self, cx: &Context<'_, A>) -> Option<NodeId> {
         let peers = Topology::new(cx.table, self.set).small(Tier::Local)?;
         let ids = || peers.iter().map(|member| member.id);
         let steps = self.round % usize::from(UNREQUESTED_ROUNDS).min(peers.len()).max(1);
-        (0..=steps).try_fold(cx.table.local().member.id, |last, _| {
-            ids().filter(|id| *id > last).min().or_else(|| ids().min())
-        })
+        let mut current = cx.table.local().member.id;
+        for _ in 0..=steps {
+            current = ids().filter(|id| *id > current).min().or_else(|| ids().min())?;
+        }
+        Some(current)
     }
 
     /// Advertises to `count` other zones. It alternates between their gateways and fallbacks, because a gateway may be
@@ -89,14 +91,13 @@ impl Rumors {
         }
     }
 
-    /// Returns the age to send with a requested record if it is hot. The receiver counts one hop
-    /// more and so arrives at the age of this node. Other members may lack the record too, so the
-    /// request also restarts its rounds.
+    /// Returns the rumour age to send with a requested record, if it is hot. The receiver adds one hop, and so arrives
+    /// at this node's age. The request also extends the advertising, because other members may lack the record too.
     pub(crate) fn age_for_reply(&mut self, peers: usize, slot: u32) -> Option<u8> {
         let rumor = self.hot.iter_mut().find(|rumor| rumor.slot == slot)?;
         rumor.unrequested_rounds = 0;
         self.lossy_rounds = MAX_ROUNDS;
-        // A key at the age limit would pass for a direct push.
+        // A key at the age limit would be mistaken for a direct push.
         let youngest = push_age_limit(peers) + u8::from(self.set == Set::Keys);
         Some(rumor.age.saturating_sub(1).max(youngest))
     }
@@ -125,7 +126,7 @@ impl Rumors {
     ) {
         let old =
             self.hot.iter().filter(|rumor| rumor.stage == Stage::Old && !rumor.came_from(zone));
-        // If a slot was reused, its current record is advertised just as truly.
+        // If a slot was reused, the advert for its new record is equally valid.
         scratch.clear();
         for advert in old.filter_map(|rumor| view.advert(rumor.slot)) {
             scratch.extend_from_slice(&advert.to_bytes());

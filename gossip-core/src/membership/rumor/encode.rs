@@ -13,8 +13,8 @@ use crate::wire::kind::{KEY_WANT, WANT};
 use crate::wire::{HEADER, Items, NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
 
-/// Returns the number of records in one frame. The receiver answers no ping while it merges them, and members and
-/// signatures take longer than plain keys.
+/// Returns the maximum number of records per frame. The receiver cannot ack pings while it merges them, and members and
+/// signed keys take longer than unsigned keys.
 pub(crate) fn max_records<A>(cx: &Context<'_, A>, set: Set) -> usize {
     if set == Set::Keys && cx.table.proofs.is_none() { 4_096 } else { 1_024 }
 }
@@ -53,8 +53,7 @@ impl Rumors {
         }
     }
 
-    /// Writes the records that fit, the last first, and removes them from `items`. Returns whether
-    /// some are left.
+    /// Writes the records that fit, from the end of `items`, and removes them. Returns whether any are left.
     pub(crate) fn write_records<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -77,7 +76,7 @@ impl Rumors {
                 if !writer.is_limited() && view.write_without_value(writer, slot, age, cx.now) {
                     continue;
                 }
-                // It does not fit even alone.
+                // The record does not fit even in an empty datagram.
                 let limited = writer.is_limited();
                 cx.stats.traffic.replies_limited += u64::from(limited);
                 cx.stats.members.records_oversize += u64::from(!limited);
@@ -96,6 +95,7 @@ pub(crate) fn write_want(
     items: &mut ShortIds,
     scratch: &mut Vec<u8>,
 ) -> bool {
+    // A short id takes four bytes, and the list's length up to three.
     let fitting = items.len().min(writer.room().saturating_sub(HEADER + 3) / 4);
     scratch.clear();
     for short in items.drain(items.len() - fitting..) {

@@ -1,10 +1,9 @@
-//! The message of rumours.
+//! The advert message. Pushes need no message of their own, because they are plain records.
 
 use crate::replica::{Advert, Set};
 use crate::wire::kind::ADVERTS;
 use crate::wire::{HEADER, Items, ReadError, Writer, take};
 
-/// A message of rumours.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RumorMessage<'a> {
     /// The adverts of old rumours of a set.

@@ -50,24 +50,23 @@ use crate::replica::{Set, View, grow};
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId, time};
 
-/// Maximum number of rumours of members, about as many as two datagrams hold. Beyond it
-/// reconciliation is cheaper.
+/// Maximum number of member rumours, about as many as two datagrams hold. Beyond that, anti-entropy is cheaper.
 const MAX_HOT: usize = 48;
 
-/// Maximum number of rumours of keys, as many as one datagram advertises. Keys change more often.
+/// Maximum number of key rumours, as many as one datagram can advertise. Keys change more often than members.
 const MAX_HOT_KEYS: usize = 190;
 
-/// A rumour: one hot record.
+/// A *hot* record: one that this node is spreading.
 #[derive(Clone, Debug)]
 struct Rumor {
     short: ShortId,
     /// The slot of the record in its set.
     slot: u32,
-    /// The age at which the rumour arrived. Once it is old, its current age.
+    /// The hop count on arrival. It grows by one with each round of adverts.
     age: u8,
-    /// The member that sent it, and so knows it.
+    /// The sender, which needs no push.
     from: Option<NodeId>,
-    /// The zone of that member, if it is another one.
+    /// The sender's zone, if it is remote.
     from_zone: Option<Zone>,
     /// Whether this node starts the rumour in its zone, as its writer or a gateway.
     is_root: bool,
@@ -84,7 +83,7 @@ struct Rumor {
 }
 
 impl Rumor {
-    /// Returns whether this node has still to push the rumour.
+    /// Returns whether the rumour is waiting to be pushed.
     fn is_pending(&self) -> bool {
         matches!(self.stage, Stage::Deferred | Stage::Fresh)
     }
@@ -104,9 +103,9 @@ impl Rumor {
 enum Stage {
     /// The node has just pushed its previous write of the key, and pushes this one in the next round.
     Deferred,
-    /// The node has still to push the rumour.
+    /// The rumour is waiting for the next push.
     Fresh,
-    /// The datagrams that leave now push the rumour.
+    /// The pushes are queued, and read the rumour when they are encoded.
     Pushed,
     /// The node only advertises the rumour.
     Old,
@@ -128,8 +127,7 @@ pub(crate) struct Rumors {
     refilled_at: Instant,
     /// The requests in progress, the earliest first.
     requests: VecDeque<Request>,
-    /// Members that have answered this node, and when it draws others. It needs them only while most unverified members
-    /// are silent.
+    /// A periodically refreshed sample of verified members. It is used only while most unverified members are silent.
     verified: Vec<NodeId>,
     resample_at: Option<Instant>,
 }
@@ -173,7 +171,7 @@ impl Rumors {
         let from_zone = topology.remote_zone(from);
         // The writer's choice of a gateway holds even if its member list differs from this node's.
         let is_root =
-            age == 0 || from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS));
+            age == 0 || (from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS)));
         if cx.timing.is_congested() && !is_root {
             return;
         }
@@ -203,7 +201,7 @@ impl Rumors {
             let known = self.hot.remove(index);
             update.pushed_at = known.pushed_at;
             if known.is_pending() {
-                // The pushes that were due stay due, now with the new record, and to all members.
+                // The new version inherits the pending pushes.
                 update.age = age.min(known.age);
                 update.is_root |= known.is_root;
                 update.is_direct = false;
@@ -224,6 +222,7 @@ impl Rumors {
         }
         grow(&mut self.hot);
         self.hot.push(update);
+        debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
         self.next_round.get_or_insert(cx.now + cx.timing.rumor_interval());
     }
 
@@ -235,7 +234,7 @@ impl Rumors {
             self.set == Set::Keys && rumor.pushed_at.is_some_and(|at| cx.now < at + interval);
         if is_too_frequent && rumor.age == 0 {
             Stage::Deferred
-        } else if rumor.is_root || !is_too_frequent && rumor.age < self.age_limit(cx) {
+        } else if rumor.is_root || (!is_too_frequent && rumor.age < self.age_limit(cx)) {
             Stage::Fresh
         } else {
             Stage::Old
@@ -254,7 +253,7 @@ impl Rumors {
         }
     }
 
-    /// Returns the next deadline, once the driver can send.
+    /// Returns the next deadline, which applies only while the driver can send.
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let retry = self.requests.front().map(|request| request.retry_at);
         time::earliest([self.next_push, self.next_round, retry])
@@ -269,7 +268,7 @@ impl Rumors {
                 self.next_push = Some(cx.now);
             }
         }
-        // After the round, which would retire the rumours before their pushes are encoded.
+        // Push after the round, which would otherwise retire the rumours before their pushes are encoded.
         if self.next_push.is_some_and(|at| at <= cx.now) {
             self.next_push = None;
             self.push(cx, view);
@@ -277,7 +276,7 @@ impl Rumors {
         self.retry(cx, view);
     }
 
-    /// Makes the pushed rumours old. Under congestion they end instead.
+    /// Moves pushed rumours on to advertising. Under congestion, drops them instead.
     fn retire<A: Address>(&mut self, cx: &Context<'_, A>) {
         let push_age_limit = self.age_limit(cx);
         if cx.timing.is_congested() {
@@ -289,15 +288,14 @@ impl Rumors {
         }
     }
 
-    /// Returns the first digits of the short ids of hot records, one bit for each digit. Rumours will resolve
-    /// differences there.
+    /// Returns the bitmap of top-level subtrees that have hot records.
     pub(crate) fn hot_digits(&self, view: View<'_>) -> u16 {
         let kept = self.hot.iter().filter(|rumor| rumor.is_in(view));
         kept.fold(0, |digits, rumor| digits | 1 << (rumor.short.0 >> 28))
     }
 }
 
-/// Returns the age from which on a rumour is not pushed: floor(log4 n) + 1.
+/// Returns the age at which pushing stops: floor(log4 n) + 1.
 fn push_age_limit(peers: usize) -> u8 {
     ((peers + 1).ilog2() / 2 + 1) as u8
 }

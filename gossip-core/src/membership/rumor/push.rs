@@ -9,7 +9,7 @@
 //! | Local | Direct | T | only advertises, to one member per round. |
 //! | Local | Tree | T - depth to T - 1 | pushes at the remaining ages. |
 //!
-//! A release that knows no tiers reads these as ordinary ages, so it also spreads a key that it gets as a gateway.
+//! Releases without tiers read these as ordinary ages, so they also spread a key that they receive as a gateway.
 
 use super::receivers::verify;
 use super::topology::{Tier, Topology};
@@ -20,8 +20,8 @@ use crate::transport::draft::RumorDraft;
 use crate::wire::{CHECKSUM, ENVELOPE, Writer};
 use crate::{Address, NodeId};
 
-/// The token bucket for the bytes that direct pushes cost this node beyond a tree: its capacity, and the number of
-/// rounds in which it refills. With the LAN preset, that is less than half of a 1 Mbit/s uplink.
+/// Capacity and refill time of the token bucket for the extra bytes that direct pushes cost compared with a tree. With
+/// the LAN preset, the rate is less than half of a 1 Mbit/s uplink.
 const DIRECT_BYTES: u32 = 16 * 1_024;
 const REFILL_ROUNDS: u32 = 3;
 
@@ -30,7 +30,7 @@ const REFILL_ROUNDS: u32 = 3;
 pub(super) enum Route {
     /// To every peer, at this age.
     Direct { age: u8 },
-    /// To a few random peers at each age from `first` to below `end`.
+    /// To a few random peers for each age in `first..end`.
     Tree { first: u8, end: u8 },
 }
 
@@ -89,7 +89,7 @@ impl Rumors {
             Tier::Local => rumor.is_root && view.max_len(rumor.slot) <= room,
             Tier::Remote => rumor.age == 0,
         };
-        // All of them or none, since they share datagrams.
+        // The eligible rumours share datagrams, so either all or none are pushed directly.
         let direct =
             self.hot.iter().filter(|rumor| rumor.stage == Stage::Pushed && may_be_direct(rumor));
         let len = direct.map(|rumor| view.max_len(rumor.slot)).fold(0, usize::saturating_add);
@@ -97,7 +97,7 @@ impl Rumors {
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
             let Rumor { age, is_root, .. } = *rumor;
             let is_direct = is_affordable && may_be_direct(rumor);
-            let forwards = age == 0 || is_root && age > 1 && !cx.timing.is_congested();
+            let forwards = age == 0 || (is_root && age > 1 && !cx.timing.is_congested());
             match tier {
                 Tier::Local if is_direct => {
                     rumor.local = Route::Direct { age: limit };
@@ -140,7 +140,7 @@ impl Rumors {
 
     /// Pushes to a few peers at each remaining age.
     fn push_to_tree<A: Address>(&mut self, cx: &mut Context<'_, A>, tier: Tier) {
-        // A member that sent all of them does not need them back.
+        // Skip a member that sent all of these rumours.
         let pushed = self.hot.iter().filter(|rumor| rumor.stage == Stage::Pushed);
         let mut sources = pushed.map(|rumor| rumor.from);
         let source = sources.next().flatten().filter(|id| sources.all(|other| other == Some(*id)));
@@ -161,7 +161,7 @@ impl Rumors {
         }
         let mut peers = Topology::new(cx.table, self.set).small(tier).unwrap_or_default();
         while let Some(to) = self.take_random(&mut peers) {
-            // So many effects would enlarge their queue for good.
+            // Bypass the effect queue, which this many effects would enlarge permanently.
             cx.enqueue_to(to, RumorDraft::Push { set: self.set, hops: None, first: 0 }.into());
             verify(cx, to);
         }
@@ -180,12 +180,12 @@ impl Rumors {
     ) -> Option<u8> {
         let zone = Topology::new(cx.table, self.set).remote_zone(Some(to));
         let tier = if zone.is_some() { Tier::Remote } else { Tier::Local };
-        let subject = cx.table.short(&to);
+        let receiver = cx.table.short(&to);
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
             let Some(age) = rumor.route(tier).age(hops) else { continue };
-            // The subject of a record knows it.
+            // A member needs no push of its own record.
             let is_known =
-                rumor.from == Some(to) || rumor.short == subject || rumor.came_from(zone);
+                rumor.from == Some(to) || rumor.short == receiver || rumor.came_from(zone);
             if is_known || !rumor.is_in(view) {
                 continue;
             }
@@ -196,7 +196,7 @@ impl Rumors {
                 return Some(index);
             }
             if !view.write_without_value(writer, rumor.slot, age, cx.now) {
-                // The record does not even fit alone.
+                // The record does not fit even in an empty datagram.
                 cx.stats.members.records_oversize += 1;
             }
         }

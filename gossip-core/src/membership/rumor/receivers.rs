@@ -1,4 +1,4 @@
-//! The choice of the members that receive pushes and adverts.
+//! Selection of the receivers of pushes and adverts.
 
 use smallvec::SmallVec;
 
@@ -8,14 +8,13 @@ use crate::member::{Group, Slot};
 use crate::membership::context::Context;
 use crate::{Address, NodeId};
 
-/// Number of members that a node keeps as receivers while most unverified members are silent, and number of rounds
-/// after which it draws others.
+/// Size of the sample of verified members, and its lifetime in rounds.
 const MAX_VERIFIED: usize = 32;
 const RESAMPLE_ROUNDS: u32 = 10;
 
 impl Rumors {
-    /// Draws peers in a tier other than `source`. If many members may not exist, all but one of the local ones have
-    /// answered this node, as far as it knows as many.
+    /// Draws up to `count` peers in a tier, excluding `source`. If many members may be fake, all local draws but one
+    /// come from the verified members.
     pub(super) fn sample_receivers<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -66,7 +65,7 @@ impl Rumors {
         (!peers.is_empty()).then(|| peers.swap_remove(self.rng.below(peers.len())).id)
     }
 
-    /// Draws members that have answered this node, once in a while: that reads the whole table.
+    /// Refreshes the sample of verified members if it has expired. It is cached because sampling scans the whole table.
     fn resample_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
         if self.resample_at.is_none_or(|at| at <= cx.now) {
             self.resample_at = Some(cx.now + cx.timing.rumor_interval() * RESAMPLE_ROUNDS);

@@ -1,4 +1,4 @@
-//! Tests of rumour spreading alone.
+//! Unit tests of rumour spreading.
 
 use alloc::vec::Vec;
 
@@ -199,9 +199,9 @@ fn key_that_changes_often_is_pushed_once_per_round() {
     assert!((4..=6).contains(&pushes), "{pushes} in half a second");
     world.wait(100);
     rumors.on_timeout(&mut world.cx(), &store);
-    assert!(rumors.hot.iter().all(|rumor| !rumor.is_pending()), "the last one is pushed");
+    assert!(rumors.hot.iter().all(|rumor| !rumor.is_pending()), "the last write is pushed");
     let later = next(&mut world, &mut rumors);
-    assert!(later.iter().any(is_advertising), "and advertised");
+    assert!(later.iter().any(is_advertising), "the last write is advertised");
 }
 
 /// Returns two zones, with the nodes 0 to 19 and 20 to 39.
@@ -239,7 +239,7 @@ fn writer_pushes_to_the_first_healthy_gateway() {
 }
 
 #[test]
-fn large_value_takes_a_tree_in_each_zone() {
+fn large_value_is_pushed_along_a_tree_in_each_zone() {
     let gateway = gateways(20)[0];
     assert_eq!(push_key(&mut two_zones(0), 1_500, 0, None), (9, [id(gateway)].into()));
     assert_eq!(push_key(&mut two_zones(gateway), 1_500, 1, Some(0)), (9, Vec::new()));
@@ -337,7 +337,7 @@ fn retries_go_to_other_advertisers() {
         [second.short],
         "only the record that is not requested yet"
     );
-    // Each datagram adds its sender to the request that has the fewest others.
+    // Each sender becomes a fallback for the request that has the fewest.
     for from in [6, 6, 7, 8] {
         assert_eq!(receive(&mut world, from, &[first, second]), []);
     }

@@ -7,7 +7,7 @@ use crate::member::{Group, Member, Table};
 use crate::replica::Set;
 use crate::{Address, NodeId};
 
-/// Number of members, this node included, up to which a tier is small.
+/// Maximum size, including this node, of a *small* tier, which allows direct pushes.
 const MAX_SMALL: usize = 64;
 
 /// Number of members of a zone that get adverts from other zones: its gateway and the first fallback.

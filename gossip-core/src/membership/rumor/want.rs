@@ -34,8 +34,8 @@ impl Rumors {
         }
     }
 
-    /// Handles adverts and returns the records to request from the sender now. If this node has
-    /// already requested all that it lacks, it remembers `from` for the retry of one of them.
+    /// Returns the advertised records to request from the sender now. If all missing records are already requested,
+    /// `from` becomes a fallback for one of them.
     pub(crate) fn on_advert<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -44,14 +44,15 @@ impl Rumors {
         adverts: impl Iterator<Item = Advert>,
     ) -> ShortIds {
         let mut wanted = SmallVec::new();
-        // Of the requests in progress, the first one with the fewest members to retry.
+        // The index of the first matching request with the fewest fallbacks.
         let mut fewest_fallbacks = None;
         for advert in adverts.filter(|advert| lacks(view, *advert)) {
             let known = |request: &Request| request.advert.short == advert.short;
             if let Some(index) = self.requests.iter().position(known) {
-                let fallbacks = |index: &usize| self.requests[*index].fallbacks.len();
-                fewest_fallbacks =
-                    fewest_fallbacks.into_iter().chain([index]).min_by_key(fallbacks);
+                let fallbacks = |index: usize| self.requests[index].fallbacks.len();
+                if fewest_fallbacks.is_none_or(|fewest| fallbacks(index) < fallbacks(fewest)) {
+                    fewest_fallbacks = Some(index);
+                }
             } else if self.requests.len() < self.max_requests() {
                 wanted.push(advert.short);
                 self.track_request(cx, advert, SmallVec::new());
@@ -59,7 +60,10 @@ impl Rumors {
                 cx.stats.rumors.wants_dropped += 1;
             }
         }
-        if let Some((from, index)) = from.zip(fewest_fallbacks).filter(|_| wanted.is_empty()) {
+        if wanted.is_empty()
+            && let Some(from) = from
+            && let Some(index) = fewest_fallbacks
+        {
             let fallbacks = &mut self.requests[index].fallbacks;
             if fallbacks.len() < MAX_FALLBACKS && !fallbacks.contains(&from) {
                 fallbacks.push(from);
@@ -68,7 +72,8 @@ impl Rumors {
         wanted
     }
 
-    /// Remembers a request. For a key it waits at least an RTT, because an early retry would fetch a second copy.
+    /// Schedules a request's retry. For a key it waits at least one RTO, because an early retry would fetch a second
+    /// copy.
     fn track_request<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -82,6 +87,7 @@ impl Rumors {
         let retry_at = cx.now + timeout;
         let index = self.requests.partition_point(|request| request.retry_at <= retry_at);
         self.requests.insert(index, Request { advert, retry_at, fallbacks });
+        debug_assert!(self.requests.len() <= self.max_requests(), "requests are bounded");
     }
 
     /// Requests missing records from other members.
