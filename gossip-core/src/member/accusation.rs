@@ -13,11 +13,11 @@ use crate::id::ShortId;
 pub(crate) enum Level {
     Suspect,
     Dead,
-    /// Departed, and forgotten by an order of the application.
+    /// Departed, and explicitly forgotten by an application.
     Forgotten,
 }
 
-/// The statement of other nodes that they could not reach a member at one of its incarnations.
+/// A report by other nodes that they could not reach one incarnation of a member.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Accusation {
     pub(crate) incarnation: Incarnation,
@@ -27,7 +27,9 @@ pub(crate) struct Accusation {
 
 impl Accusation {
     pub(crate) fn new(incarnation: Incarnation, level: Level, accuser: ShortId) -> Self {
-        Self { incarnation, level, accusers: Accusers::one(accuser) }
+        let mut accusation = Self::anonymous(incarnation, level);
+        accusation.accusers.insert(accuser);
+        accusation
     }
 
     /// Returns an accusation that names no accuser.
@@ -35,8 +37,8 @@ impl Accusation {
         Self { incarnation, level, accusers: Accusers::default() }
     }
 
-    /// Merges `other` into this accusation: the result is their least upper bound. A verdict so keeps
-    /// the accusers of the suspicion. Returns whether this accusation changed.
+    /// Replaces this accusation with the least upper bound of both, so a verdict keeps the suspicion's accusers.
+    /// Returns whether it changed.
     pub(crate) fn merge(&mut self, other: &Self) -> bool {
         match self.incarnation.cmp(&other.incarnation) {
             Ordering::Less => {
@@ -44,17 +46,20 @@ impl Accusation {
                 true
             }
             Ordering::Equal => {
-                let rises = self.level < other.level;
+                let mut changed = self.level < other.level;
                 self.level = self.level.max(other.level);
-                self.accusers.union(&other.accusers) || rises
+                for &accuser in other.accusers.as_slice() {
+                    changed |= self.accusers.insert(accuser);
+                }
+                changed
             }
             Ordering::Greater => false,
         }
     }
 }
 
-/// The four smallest short ids of all accusers. Such a bottom-k sketch of a union is itself a
-/// semilattice. A suspicion needs fewer than four independent accusers.
+/// The four smallest short ids among all accusers, in ascending order. This bottom-k sketch of a union is itself a
+/// semilattice. Four are enough for the minimum suspicion timeout.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Accusers {
     ids: [ShortId; Self::MAX],
@@ -63,12 +68,6 @@ pub(crate) struct Accusers {
 
 impl Accusers {
     pub(crate) const MAX: usize = 4;
-
-    pub(crate) fn one(accuser: ShortId) -> Self {
-        let mut accusers = Self::default();
-        accusers.insert(accuser);
-        accusers
-    }
 
     pub(crate) fn as_slice(&self) -> &[ShortId] {
         &self.ids[..usize::from(self.len)]
@@ -89,11 +88,8 @@ impl Accusers {
         self.ids.copy_within(index..last, index + 1);
         self.ids[index] = id;
         self.len = (last + 1) as u8;
+        debug_assert!(self.as_slice().is_sorted(), "the wire format requires sorted accusers");
         true
-    }
-
-    fn union(&mut self, other: &Self) -> bool {
-        other.as_slice().iter().fold(false, |changed, &id| self.insert(id) | changed)
     }
 }
 

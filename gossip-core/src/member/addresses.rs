@@ -7,7 +7,7 @@ use crate::replica::{Trie, no_share};
 /// the trie.
 const SLOT_MASK: u32 = 0xfff;
 
-/// The slots of members by the hashes of the addresses that they claim.
+/// Maps the hash of a claimed address to member slots.
 #[derive(Clone, Debug)]
 pub(super) struct Addresses(Trie);
 
@@ -32,5 +32,5 @@ impl Addresses {
 }
 
 fn trie_key(hash: u64, slot: u32) -> ShortId {
-    ShortId(hash as u32 & !SLOT_MASK | slot & SLOT_MASK)
+    ShortId((hash as u32 & !SLOT_MASK) | (slot & SLOT_MASK))
 }

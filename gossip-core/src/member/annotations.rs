@@ -1,11 +1,12 @@
 //! Annotations: small values that a member publishes for the protocols of other members.
 //!
-//! They are no part of its record. The replicated keys carry them and enter them here, so without keys there are none.
+//! They are not part of its record. The key-value store replicates them and copies them here, so a node without keys
+//! has none.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// What an annotation is about.
+/// The kind of an annotation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Annotation {
     /// The encryption keys that the member accepts.
@@ -14,7 +15,7 @@ pub(crate) enum Annotation {
     ZoneRtts,
 }
 
-/// The values of each kind of annotation, by the slots of their members.
+/// Annotation values, indexed by kind and then by member slot.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Annotations([Vec<Option<Box<[u8]>>>; 2]);
 
@@ -32,7 +33,9 @@ impl Annotations {
     /// Removes all annotations of a slot.
     pub(super) fn clear(&mut self, slot: u32) {
         for values in &mut self.0 {
-            values.get_mut(slot as usize).map(Option::take);
+            if let Some(value) = values.get_mut(slot as usize) {
+                *value = None;
+            }
         }
     }
 }

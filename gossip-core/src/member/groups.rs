@@ -2,7 +2,7 @@
 
 use crate::replica::{Set, Trie};
 
-/// The members among which a protocol runs. Its value is the bit of a claim that says that a member is *not* in it.
+/// The members that run a protocol. The discriminant is the bit that a claim sets if its member does *not* run it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Group {
     All = 0,
@@ -23,8 +23,8 @@ impl Group {
     }
 }
 
-/// The slots of the live peers in each optional group, in the order of their short ids. A group has no index while
-/// all members are in it, nor on a node that is outside itself.
+/// The slots of the live peers in each optional group, ordered by short id. A group is indexed only if this node is in
+/// it and some member is not.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Groups {
     keys: Option<Trie>,
@@ -42,6 +42,7 @@ impl Groups {
 
     /// Returns the index of an optional group.
     pub(super) fn get_mut(&mut self, group: Group) -> &mut Option<Trie> {
+        debug_assert!(group != Group::All, "only optional groups have an index");
         if group == Group::Keys { &mut self.keys } else { &mut self.topics }
     }
 }

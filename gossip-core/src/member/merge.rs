@@ -5,17 +5,17 @@ use core::time::Duration;
 
 use super::message::Record;
 use super::record::Merged;
-use super::{Accusation, Changes, Claim, Level, Member, Meta, Phase, Status, Table};
+use super::{Accusation, Changes, Claim, Level, Member, Meta, Phase, Slot, Status, Table};
 use crate::util::hash::HashKey;
 use crate::{Address, Incarnation, Instant, NodeId};
 
-/// Maximum number of members with the same short id. By chance not even three members share one.
+/// Maximum number of members with the same short id. Even three are very unlikely to collide by chance.
 const MAX_SAME_SHORT: usize = 8;
 
 /// The outcome of merging a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Merge {
-    /// The table already held all of it.
+    /// The record contained nothing new.
     Known,
     /// The member is unknown, and the table refused it: it is full, or the member departed longer
     /// ago than the retention.
@@ -30,15 +30,45 @@ pub(crate) struct Change {
     /// The status before, if the member was visible.
     pub(crate) before: Option<Status>,
     pub(crate) after: Status,
-    /// The changes of the claim of a known member that an application can see, if any.
+    /// The application-visible changes to a known member's claim, if any.
     pub(crate) visible: Option<Changes>,
     /// Set if this node should spread the change. It does not spread a further accuser of a dead
     /// member, or of a suspect with a full list of accusers. Lifeguard likewise passes on only
     /// the first three confirmations.
     pub(crate) should_spread: bool,
-    /// Set if the application of some node has forgotten the member, and this node showed it until
-    /// now.
+    /// Whether this change hides the member, because an application on some node has forgotten it.
     pub(crate) forgotten: bool,
+}
+
+/// A member's state before a merge.
+#[derive(Clone, Copy)]
+struct Snapshot {
+    status: Status,
+    is_visible: bool,
+    saturated_accusation: Option<(Incarnation, Level)>,
+}
+
+impl Snapshot {
+    fn of<A: Address>(slot: &Slot<A>) -> Self {
+        Self {
+            status: slot.status(),
+            is_visible: !slot.is_hidden(),
+            saturated_accusation: slot.member.saturated_accusation(),
+        }
+    }
+
+    /// Returns the change from this state to `member`, apart from any changes to its claim.
+    fn diff<A: Address>(self, member: &Member<A>) -> Change {
+        let stays_saturated = self.saturated_accusation.is_some()
+            && self.saturated_accusation == member.saturated_accusation();
+        Change {
+            before: self.is_visible.then_some(self.status),
+            after: member.record_status(),
+            visible: None,
+            should_spread: !stays_saturated,
+            forgotten: self.is_visible && member.is_forgotten(),
+        }
+    }
 }
 
 impl<A: Address> Table<A> {
@@ -57,38 +87,34 @@ impl<A: Address> Table<A> {
         let address = &self.slot(slot).member.claim.address;
         let old_hash = (*address != claim.address).then(|| self.address_hash(address));
         let entry = self.slot_mut(slot);
-        let before = entry.status();
-        let was_visible = !entry.is_hidden();
-        let saturated = entry.member.saturated_accusation();
-        let known = entry.member.incarnation();
+        let before = Snapshot::of(entry);
+        let old_incarnation = entry.member.incarnation();
         let Merged { claim_changed, visible, accusation_changed } =
             entry.member.merge(claim, accusation);
         if visible.is_some_and(|changes| changes.address) {
             entry.on_moved();
         }
         if claim_changed {
-            entry.on_claim(now, before, known);
+            entry.on_claim(now, before.status, old_incarnation);
         }
-        if let Some(old_hash) = old_hash.filter(|_| claim_changed) {
+        if claim_changed && let Some(old_hash) = old_hash {
             self.addresses.remove(old_hash, slot);
             self.addresses.insert(self.address_hash(&claim.address), slot);
         }
         let changed = claim_changed || accusation_changed;
-        if !changed && before.is_live() {
+        if !changed && before.status.is_live() {
             return Merge::Known;
         }
-        self.finish_merge(now, slot, before, claim_changed, age);
-        if changed {
-            self.reindex(slot);
-            let member = &self.slot(slot).member;
-            let should_spread = claim_changed || should_spread(saturated, member);
-            let before = was_visible.then_some(before);
-            let after = member.record_status();
-            let forgotten = was_visible && member.is_forgotten();
-            Merge::Changed(Change { before, after, visible, should_spread, forgotten })
-        } else {
-            Merge::Known
+        // Even an unchanged record may report an earlier departure.
+        self.finish_merge(now, slot, before.status, claim_changed, age);
+        if !changed {
+            return Merge::Known;
         }
+        self.reindex(slot);
+        let mut change = before.diff(&self.slot(slot).member);
+        change.visible = visible;
+        change.should_spread |= claim_changed;
+        Merge::Changed(change)
     }
 
     /// Merges an accusation without a claim.
@@ -101,39 +127,32 @@ impl<A: Address> Table<A> {
     ) -> Merge {
         let Some(slot) = self.find(id) else { return Merge::Refused { full: false } };
         let entry = self.slot_mut(slot);
-        let was_visible = !entry.is_hidden();
-        let before = entry.status();
-        let saturated = entry.member.saturated_accusation();
+        let before = Snapshot::of(entry);
         if !entry.member.accuse(accusation) {
             return Merge::Known;
         }
-        self.finish_merge(now, slot, before, false, age);
+        self.finish_merge(now, slot, before.status, false, age);
         self.reindex(slot);
-        let member = &self.slot(slot).member;
-        let should_spread = should_spread(saturated, member);
-        let before = was_visible.then_some(before);
-        let after = member.record_status();
-        let forgotten = was_visible && member.is_forgotten();
-        Merge::Changed(Change { before, after, visible: None, should_spread, forgotten })
+        Merge::Changed(before.diff(&self.slot(slot).member))
     }
 
-    /// Returns the time of the next expiry.
     pub(crate) fn next_expiry(&self) -> Option<Instant> {
         self.expiry.next()
     }
 
-    /// Retains an expired member again, until the departure that was `age` ago is as old as the retention. The
-    /// member is marked as forgotten, so it stays hidden. Returns whether the table changed: it does not if less
-    /// than `least` of the retention is left.
+    /// Resumes the retention of an expired member that, according to a peer, departed `age` ago. The member is marked
+    /// as forgotten, so it stays hidden. Returns `false` unless more than `min_remaining` of the retention is left.
     pub(crate) fn retain_forgotten(
         &mut self,
         now: Instant,
         id: &NodeId,
         age: Duration,
-        least: Duration,
+        min_remaining: Duration,
     ) -> bool {
-        let slot = self.find(id).filter(|_| age + least < self.retention);
-        let Some(slot) = slot else { return false };
+        if age + min_remaining >= self.retention {
+            return false;
+        }
+        let Some(slot) = self.find(id) else { return false };
         let member = &mut self.slot_mut(slot).member;
         member.accuse(&Accusation::anonymous(member.incarnation(), Level::Forgotten));
         self.set_departed(now, slot, age);
@@ -144,12 +163,12 @@ impl<A: Address> Table<A> {
     /// Returns whether the table knows the subject of a record, or has room for it.
     pub(crate) fn has_room_for<M>(&self, record: &Record<A, M>) -> bool {
         let age = Duration::from_millis(u64::from(record.age));
-        let is_present = record.is_live() || age < self.retention;
-        self.find(&record.id).is_some() || is_present && !self.records.is_full()
+        let is_retained = record.is_live() || age < self.retention;
+        self.find(&record.id).is_some() || (is_retained && !self.records.is_full())
     }
 
-    /// Takes the next member after the end of its retention. It becomes a hidden tombstone, which the table removes
-    /// much later. Returns whether the application saw it until now as well.
+    /// Turns the next member whose retention has ended into a hidden tombstone, and removes expired tombstones. Returns
+    /// the member's id, and whether the application could see it until now.
     pub(crate) fn expire(&mut self, now: Instant) -> Option<(NodeId, bool)> {
         while let Some((id, ())) = self.expiry.pop(now) {
             let Some(slot) = self.find(&id) else { continue };
@@ -232,8 +251,8 @@ impl<A: Address> Table<A> {
         let entry = self.slot(slot);
         let after = entry.status();
         let known_age = entry.age(now);
-        let is_new = before.is_live() || claim_changed && entry.expired;
-        // A member that has answered since has not departed before.
+        let starts_retention = before.is_live() || (claim_changed && entry.expired);
+        // A member cannot have departed before its last ack.
         let since_last_ack = entry.since_last_ack(now);
         let age = self.clamp_age(age).min(since_last_ack.unwrap_or(Duration::MAX));
         if before.is_live() != after.is_live() {
@@ -251,13 +270,13 @@ impl<A: Address> Table<A> {
                 let id = entry.member.id;
                 self.expiry.remove(&id);
             }
-        } else if is_new || age > known_age && !self.slot(slot).expired {
+        } else if starts_retention || (age > known_age && !self.slot(slot).expired) {
             self.set_departed(now, slot, age);
         }
     }
 
-    /// Limits the reported age of a known member's departure. No report of another node ends the retention: the member
-    /// itself must have time to learn of it.
+    /// Limits the reported age of a known member's departure, so that no peer can end the retention before the member
+    /// has had time to refute.
     fn clamp_age(&self, age: Duration) -> Duration {
         age.min(self.retention.saturating_sub(self.min_retention))
     }
@@ -288,9 +307,10 @@ impl<A: Address> Table<A> {
     }
 }
 
-/// Returns the hash of the parts of a record that become equal on all nodes: the claim, and whether
-/// an accusation ended it or an application forgot it. Other nodes may not know an accusation that
-/// has no effect here. The hash is never zero, because zero means that the member has no share.
+/// Returns a member's share of the fingerprint: a hash of the parts of its record that converge on all nodes.
+///
+/// These are the claim, and whether the member was marked as dead or forgotten. Other accusations may not reach all
+/// nodes. The hash is never zero, which stands for no share.
 fn share<A: Address>(cluster: HashKey, member: &Member<A>) -> u64 {
     let status = member.record_status();
     let dead =
@@ -304,21 +324,12 @@ fn share<A: Address>(cluster: HashKey, member: &Member<A>) -> u64 {
     cluster.hash(bytes).max(1)
 }
 
-/// Returns whether this node should spread the accusation of a member. `before` is the saturated accusation before the
-/// change.
-fn should_spread<A: Address>(before: Option<(Incarnation, Level)>, member: &Member<A>) -> bool {
-    before.is_none() || before != member.saturated_accusation()
-}
-
 /// Returns the version in an advert: 16 bits that change with the record, except with the accusers.
 /// An accusation without effect does not count, since it does not spread.
 pub(super) fn version<A>(cluster: HashKey, member: &Member<A>) -> u16 {
     let has_left = member.claim.phase == Phase::Left;
-    let has_effect = |accusation: &&Accusation| {
-        accusation.incarnation == member.claim.incarnation
-            && (!has_left || accusation.level == Level::Forgotten)
-    };
-    let level = member.accusation().filter(has_effect).map(|accusation| accusation.level);
+    let level = member.current_accusation().map(|accusation| accusation.level);
+    let level = level.filter(|&level| !has_left || level == Level::Forgotten);
     let fields = (member.claim.incarnation, member.claim.phase, level);
     let mut bytes = [0; 32];
     let Ok(bytes) = postcard::to_slice(&fields, &mut bytes) else {

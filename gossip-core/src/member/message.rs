@@ -21,7 +21,7 @@ impl<'a, A: Address> MemberMessage<'a, A> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         match kind {
             RECORD => Record::read(body).map(Self::Record).ok_or(ReadError::Malformed),
-            // Its address may have a form of a later version, which harms nothing else in the datagram.
+            // The address may use a future format, which must not invalidate the rest of the datagram.
             WIDE_RECORD => Record::read_wide(body).map(Self::Record).ok_or(ReadError::Unknown),
             WANT => take(body).map(Self::Want),
             _ => Err(ReadError::Unknown),
@@ -118,8 +118,10 @@ fn read_claim<'a, A: Address>(
     Some(Claim { incarnation, phase, versions, address, meta: reader.slice(len)? })
 }
 
-/// Appends a member's record. Returns whether it fits. An epoch that others accept only after the ones before it takes
-/// several records, and all but the last have no metadata. A signed record needs no steps, and its proof follows it.
+/// Appends a member's record, followed by its proof in signed mode. Returns whether it fits.
+///
+/// Without signatures, peers accept a very high epoch only in steps, so records for the intermediate epochs go first,
+/// without metadata.
 pub(crate) fn write_record<A: Address>(
     writer: &mut Writer<'_>,
     table: &Table<A>,
@@ -141,7 +143,7 @@ pub(crate) fn write_record<A: Address>(
     write_with_steps(writer, member, round, age)
 }
 
-/// Appends a record whose epoch takes steps: as many of the last ones as fit before the record.
+/// Appends a record after its intermediate epochs, omitting the earliest ones if they do not all fit.
 fn write_with_steps<A: Address>(
     writer: &mut Writer<'_>,
     member: &Member<A>,
@@ -178,13 +180,14 @@ pub(crate) fn write_record_or_bare<A: Address>(
     round: u8,
     now: Instant,
 ) -> bool {
-    let Member { id, claim, .. } = &slot.member;
-    write_record(writer, table, slot, round, now) || {
-        let age = millis(slot.age(now));
-        let proof = table.proofs.as_ref().map(|proofs| proofs.bare_proof_bytes(id, &claim.meta));
-        let bare = (round, age, id, claim.bare(), Option::<&Accusation>::None);
-        writer.put(RECORD, &(bare, Rest(&proof.unwrap_or_default())))
+    if write_record(writer, table, slot, round, now) {
+        return true;
     }
+    let Member { id, claim, .. } = &slot.member;
+    let age = millis(slot.age(now));
+    let proof = table.proofs.as_ref().map(|proofs| proofs.bare_proof_bytes(id, &claim.meta));
+    let bare = (round, age, id, claim.bare(), Option::<&Accusation>::None);
+    writer.put(RECORD, &(bare, Rest(&proof.unwrap_or_default())))
 }
 
 fn millis(age: Duration) -> u32 {

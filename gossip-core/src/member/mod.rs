@@ -1,5 +1,8 @@
 //! The member list (`Table`), and the lattice of records that it holds.
 //!
+//! `record` and `accusation` define the replicated state, and `slot` adds what only this node knows about a member.
+//! `table` stores the slots, and `merge` applies updates and keeps the indexes (`addresses`, `groups`, `zone`) current.
+//!
 //! A departed (dead or left) member stays listed for `members.retention`, so that a stale record is not mistaken for a
 //! newcomer. While the table is at most half full, it keeps a hidden tombstone for another day. A node that was offline
 //! and still shows the member as live then learns of the departure instead of resurrecting the member.

@@ -1,4 +1,4 @@
-//! The live peers of a group: their number, their order, and random samples.
+//! Queries over the live peers: counts, status and random samples.
 
 use alloc::vec::Vec;
 
@@ -11,13 +11,16 @@ use crate::replica::{Trie, no_share};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId, Status};
 
+/// Maximum length of a list that sampling shuffles.
+const MAX_SHUFFLED: usize = 64;
+
 impl<A: Address> Table<A> {
-    /// Returns the number of live members in a group of this node, without this node.
+    /// Returns the number of live peers in a group to which this node belongs.
     pub(crate) fn peer_count(&self, group: Group) -> usize {
         self.groups.get(group).map_or(self.live_slots().len(), Trie::len)
     }
 
-    /// Iterates over these members, in an arbitrary but reproducible order.
+    /// Iterates over the live peers in a group, in an arbitrary but reproducible order.
     pub(crate) fn peers(&self, group: Group) -> impl ExactSizeIterator<Item = &Slot<A>> {
         (0..self.peer_count(group)).map(move |index| self.peer(group, index))
     }
@@ -59,12 +62,12 @@ impl<A: Address> Table<A> {
             && self.get(id).is_some_and(|slot| !slot.member.claim.is_in(group))
     }
 
-    /// Returns an order by short id that has all live peers of a group, and as few other members as possible.
+    /// Returns the smallest index by short id that contains all live peers of a group.
     pub(crate) fn order_of(&self, group: Group) -> &Trie {
         self.groups.get(group).unwrap_or(self.records.order())
     }
 
-    /// Draws up to `count` distinct live peers that fit, at random.
+    /// Draws up to `count` distinct, eligible live peers at random.
     pub(crate) fn sample(
         &self,
         rng: &mut Rng,
@@ -74,8 +77,8 @@ impl<A: Address> Table<A> {
         self.sample_of(Group::All, rng, count, &is_eligible)
     }
 
-    /// Samples within a group. It shuffles a short list, and so misses no member that fits. From a long list it makes a
-    /// bounded number of draws.
+    /// Samples within a group. A short list is shuffled, so no eligible member is missed. A long list gets a bounded
+    /// number of independent draws.
     pub(crate) fn sample_of(
         &self,
         group: Group,
@@ -83,18 +86,18 @@ impl<A: Address> Table<A> {
         count: usize,
         is_eligible: &dyn Fn(&Slot<A>) -> bool,
     ) -> SmallVec<[NodeId; 8]> {
-        const SHORT: usize = 64;
         let len = self.peer_count(group);
-        let mut order: [u8; SHORT] = core::array::from_fn(|index| index as u8);
+        let shuffles = len <= MAX_SHUFFLED;
+        let max_draws = if shuffles { len } else { 4 * count + 16 };
+        let mut order: [u8; MAX_SHUFFLED] = core::array::from_fn(|index| index as u8);
         let mut drawn = SmallVec::new();
-        for draw in 0..if len <= SHORT { len } else { 4 * count + 16 } {
+        for draw in 0..max_draws {
             if drawn.len() == count {
                 break;
             }
-            let index = if len <= SHORT {
-                let place = rng.below(len - draw);
+            let index = if shuffles {
                 let last = len - draw - 1;
-                order.swap(place, last);
+                order.swap(rng.below(last + 1), last);
                 usize::from(order[last])
             } else {
                 rng.below(len)
@@ -107,8 +110,7 @@ impl<A: Address> Table<A> {
         drawn
     }
 
-    /// Draws up to `count` distinct live peers of a group at random, among those that have answered this node. It
-    /// reads the whole list.
+    /// Draws up to `count` verified live peers of a group by reservoir sampling, which scans the whole list.
     pub(crate) fn sample_verified(&self, group: Group, rng: &mut Rng, count: usize) -> Vec<NodeId> {
         let mut drawn = Vec::new();
         for (index, slot) in self.peers(group).filter(|slot| slot.is_verified()).enumerate() {

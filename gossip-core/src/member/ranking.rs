@@ -1,4 +1,4 @@
-//! The order of members for one key: rendezvous hashing, with weights.
+//! Weighted rendezvous hashing, which ranks the members for a key.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -6,10 +6,10 @@ use core::cmp::Reverse;
 use crate::util::hash::HashKey;
 use crate::{Member, NodeId};
 
-/// Usual number of members that are put in order first. Each further batch is twice as large.
+/// Expected size of the first sorted batch. Each further batch is twice as large.
 const BATCH: usize = 24;
 
-/// The ranks of the first eighth of all members, without weights. Most choices end among these.
+/// Without weights, an eighth of the members rank below this. Most callers need no more.
 const LOW_RANK_LIMIT: u64 = u64::MAX / 8;
 
 /// The scores of all members for one key.
@@ -28,12 +28,12 @@ impl Scores {
     }
 }
 
-/// Members in the order of a key. Sorting is lazy, batch by batch.
+/// An iterator over members by ascending rank. It sorts lazily, one batch at a time.
 pub(crate) struct Ranking<'a, A> {
     scores: Scores,
-    /// The members that are left, each with its rank. The smallest comes first, from the end.
+    /// The next members with their ranks. The iterator pops them from the end.
     low: Vec<(u64, &'a Member<A>)>,
-    /// Those with ranks above [`LOW_RANK_LIMIT`], until no others are left.
+    /// The members that rank above [`LOW_RANK_LIMIT`]. They move to `low` once that is empty.
     high: Vec<(u64, &'a Member<A>)>,
     /// Number of members at the end of `low` that are in order.
     sorted: usize,
@@ -41,7 +41,7 @@ pub(crate) struct Ranking<'a, A> {
 }
 
 impl<'a, A> Ranking<'a, A> {
-    /// Ranks members, with the weights in a tag if one is named.
+    /// Ranks members. `weight` names the tag that holds their weights.
     pub(crate) fn of(
         members: impl Iterator<Item = &'a Member<A>>,
         scores: Scores,
@@ -52,7 +52,11 @@ impl<'a, A> Ranking<'a, A> {
         let mut high = Vec::with_capacity(count);
         for member in members {
             let score = scores.get(&member.id);
-            match weight.map_or(Some(!score), |tag| weighted(score, member.tag(tag))) {
+            let rank = match weight {
+                Some(tag) => weighted(score, member.tag(tag)),
+                None => Some(!score),
+            };
+            match rank {
                 Some(rank @ ..=LOW_RANK_LIMIT) => low.push((rank, member)),
                 Some(rank) => high.push((rank, member)),
                 None => {}
@@ -61,8 +65,8 @@ impl<'a, A> Ranking<'a, A> {
         Self { scores, low, high, sorted: 0, batch: BATCH }
     }
 
-    /// Moves the next members to the end, and sorts them. Ranks are random, so of all that are left about a batch are
-    /// as small as the smallest in a sample of one per batch.
+    /// Moves the next batch to the end of `low`, and sorts it. Ranks are random, so the minimum of `len / batch`
+    /// samples is a pivot with about `batch` members below it.
     fn sort_batch(&mut self) {
         if self.low.is_empty() {
             self.low = core::mem::take(&mut self.high);
@@ -99,27 +103,27 @@ impl<'a, A> Iterator for Ranking<'a, A> {
     }
 }
 
-/// Returns the rank of a score with the weight in a tag, or `None` for the weight zero. Reading and dividing round
-/// alike on all targets (IEEE 754), and the bits of numbers without a sign are in their order.
+/// Returns the rank for a score and a weight tag, or `None` if the weight is zero. Parsing and division round
+/// identically on all platforms (IEEE 754), and non-negative floats sort like their bits.
 fn weighted(score: u64, tag: Option<&str>) -> Option<u64> {
     let weight = tag.and_then(|text| text.trim().parse::<f64>().ok());
     let weight = weight.filter(|weight| weight.is_finite() && *weight >= 0.0).unwrap_or(1.0);
     (weight > 0.0).then(|| (minus_log2(score) as f64 / weight).to_bits())
 }
 
-/// Returns −log2(score / 2^64) in units of 2^−32. Each squaring yields one bit. It is in integers, since the logarithms
-/// of platforms differ.
+/// Returns −log2(score / 2^64) in units of 2^−32. Each squaring yields one bit. It uses integers, because
+/// floating-point logarithms differ between platforms.
 fn minus_log2(score: u64) -> u64 {
     let score = score.max(1);
     let whole = score.leading_zeros();
     // From 1 to 2, in units of 2^−63.
-    let mut low = score << whole;
+    let mut mantissa = score << whole;
     let mut fraction = 0;
     for _ in 0..32 {
-        let square = u128::from(low) * u128::from(low);
-        let place = (square >> 127) as u32;
-        fraction = fraction << 1 | u64::from(place);
-        low = (square >> (63 + place)) as u64;
+        let square = u128::from(mantissa) * u128::from(mantissa);
+        let bit = (square >> 127) as u32;
+        fraction = fraction << 1 | u64::from(bit);
+        mantissa = (square >> (63 + bit)) as u64;
     }
     (u64::from(whole + 1) << 32) - fraction
 }
@@ -132,7 +136,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn logarithm_is_right_to_its_last_place(score in 1..=u64::MAX, shift in 0..64u32) {
+        fn logarithm_is_accurate_to_one_ulp(score in 1..=u64::MAX, shift in 0..64u32) {
             let score = (score >> shift).max(1);
             let exact = (64.0 - (score as f64).log2()) * 2f64.powi(32);
             prop_assert!((minus_log2(score) as f64 - exact).abs() < 1.01);

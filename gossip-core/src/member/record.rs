@@ -22,9 +22,10 @@ use crate::{Epoch, Incarnation, NodeId};
 /// Stored metadata. The usual short metadata needs no heap.
 pub(crate) type Meta = SmallVec<[u8; 16]>;
 
-/// The lowest and the highest minor version of the wire format that this build understands. In a claim, the
-/// upper two bits of the lowest one are those of the [`Group`]s that the member is not in. All releases store, sign and
-/// pass on that byte, while they would drop a new field.
+/// The lowest and highest minor wire version that this build understands.
+///
+/// In a claim, the top two bits of the first byte flag the [`Group`]s that the member is not in. Older releases store,
+/// sign and forward that byte, whereas they would drop a new field.
 pub(crate) const VERSIONS: [u8; 2] = [0, 3];
 
 /// The lifecycle stage that a node claims.
@@ -35,7 +36,7 @@ pub(crate) enum Phase {
     Left,
 }
 
-/// The statement of a node about itself. `M` is [`Meta`] in the table and a borrowed slice on the
+/// A node's statement about itself (SWIM's alive message). `M` is [`Meta`] in the table and a borrowed slice on the
 /// wire.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(bound(serialize = "A: Serialize, M: AsRef<[u8]>"))]
@@ -65,8 +66,8 @@ impl<A: Ord, M: AsRef<[u8]>> Claim<A, M> {
 }
 
 impl<A: Ord> Claim<A, Meta> {
-    /// Returns the changes from this claim to another that an application can see, if any. No
-    /// change is set if the other claim only takes back that the member leaves.
+    /// Returns the application-visible changes from this claim to another, if any. A retracted leave gives `Some` with
+    /// no flag set.
     fn changes<N: AsRef<[u8]>>(&self, to: &Claim<A, N>) -> Option<Changes> {
         let changes = Changes {
             restarted: self.incarnation.generation() != to.incarnation.generation(),
@@ -89,56 +90,56 @@ impl<A, M> Claim<A, M> {
         self.versions[0] & group as u8 == 0
     }
 
-    /// Returns whether the member answers stability checks, as all do from the minor version 1 on.
+    /// Returns the highest minor wire version that the member understands.
+    fn minor_version(&self) -> u8 {
+        self.versions[1]
+    }
+
     pub(crate) fn answers_stability_checks(&self) -> bool {
-        self.versions[1] >= 1
+        self.minor_version() >= 1
     }
 
-    /// Returns whether the member remembers which versions of keys it has seen, as all do from the minor
-    /// version 1 on. Earlier ones also refuse the stamps of clocks that are ahead.
+    /// Returns whether the member remembers which key versions it has seen. Older members also reject timestamps from
+    /// clocks that are ahead.
     pub(crate) fn supports_histories(&self) -> bool {
-        self.versions[1] >= 1
+        self.minor_version() >= 1
     }
 
-    /// Returns whether the member shares its history also with nodes with other keys, as all do from the minor version
-    /// 2 on.
+    /// Returns whether the member shares its history even with nodes whose keys differ.
     pub(crate) fn always_shares_history(&self) -> bool {
-        self.versions[1] >= 2
+        self.minor_version() >= 2
     }
 
-    /// Returns whether the member compares the heads of publishers, as all do from the minor version 2 on.
+    /// Returns whether the member compares each publisher's latest sequence number.
     pub(crate) fn supports_heads(&self) -> bool {
-        self.versions[1] >= 2
+        self.minor_version() >= 2
     }
 
-    /// Returns whether the member transfers large values in parts, acts as a gateway and reports the status of its
-    /// join,
-    /// as all do from the minor version 3 on.
+    /// Returns whether the member transfers large values in parts, acts as a gateway and reports its join status.
     pub(crate) fn supports_parts(&self) -> bool {
-        self.versions[1] >= 3
+        self.minor_version() >= 3
     }
 
-    /// Returns whether the member, as a voter, queues the waiters of a lease, as all do from the minor version 3 on.
+    /// Returns whether the member, as a voter, queues the waiters for a lease.
     pub(crate) fn queues_waiters(&self) -> bool {
-        self.versions[1] >= 3
+        self.minor_version() >= 3
     }
 
-    /// Returns whether the member remembers a query until its deadline, as all do from the minor version 1 on. Earlier
-    /// ones forget it after five minutes, and their applications would receive it again.
+    /// Returns whether the member remembers a query until its deadline. Older members forget it after five minutes, and
+    /// would deliver a retry again.
     pub(crate) fn remembers_queries(&self) -> bool {
-        self.versions[1] >= 1
+        self.minor_version() >= 1
     }
 
-    /// Returns whether the member passes messages on by zones, and hides the key of their RTTs, as all do from the
-    /// minor version 1 on.
+    /// Returns whether the member routes messages by zone, and hides the key that holds the zone RTTs.
     pub(crate) fn supports_zones(&self) -> bool {
-        self.versions[1] >= 1
+        self.minor_version() >= 1
     }
 
-    /// Returns whether the member knows which encryption key others hold if they announce none, as all do from the
-    /// minor version 1 on. Earlier ones would list them as lacking every key.
+    /// Returns whether the member infers the encryption key of peers that announce no keyring. Older members would list
+    /// those peers as lacking every key.
     pub(crate) fn supports_implicit_keyring(&self) -> bool {
-        self.versions[1] >= 1
+        self.minor_version() >= 1
     }
 }
 
@@ -207,8 +208,7 @@ impl Status {
 pub(crate) struct Merged {
     /// Set if the claim grew.
     pub(crate) claim_changed: bool,
-    /// The changes of the claim that an application can see, if any: more than the number of its
-    /// incarnation.
+    /// The application-visible changes to the claim. A new incarnation number alone is not visible.
     pub(crate) visible: Option<Changes>,
     /// Set if the accusation grew.
     pub(crate) accusation_changed: bool,
@@ -223,7 +223,7 @@ pub struct Member<A> {
     absence: Option<Box<Absence>>,
 }
 
-/// What speaks against a member. At least one field is set.
+/// The reasons to consider a member absent. At least one field is set.
 #[derive(Clone, Default, PartialEq, Eq)]
 struct Absence {
     accusation: Option<Accusation>,
@@ -231,7 +231,7 @@ struct Absence {
     presumption: Option<Presumption>,
 }
 
-/// What a node shows its application of a member that it lost while it was isolated.
+/// How the application sees a member that this node lost while isolated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Presumption {
     Dead,
@@ -245,6 +245,11 @@ impl<A> Member<A> {
 
     pub(crate) fn accusation(&self) -> Option<&Accusation> {
         self.absence.as_ref()?.accusation.as_ref()
+    }
+
+    /// Returns the accusation if it applies to the current incarnation.
+    pub(crate) fn current_accusation(&self) -> Option<&Accusation> {
+        self.accusation().filter(|accusation| accusation.incarnation == self.claim.incarnation)
     }
 
     pub(crate) fn presumption(&self) -> Option<Presumption> {
@@ -345,11 +350,10 @@ impl<A> Member<A> {
     /// Returns the status in the replicated record, which is the one that the protocol uses.
     pub(crate) fn record_status(&self) -> Status {
         let claim = &self.claim;
-        let accusation = self.accusation();
-        let dead_in_this_generation = accusation.is_some_and(|a| {
+        let dead_in_this_generation = self.accusation().is_some_and(|a| {
             a.level >= Level::Dead && a.incarnation.generation() == claim.incarnation.generation()
         });
-        let accused = accusation.filter(|a| a.incarnation == claim.incarnation).map(|a| a.level);
+        let accused = self.current_accusation().map(|accusation| accusation.level);
         match (claim.phase, accused) {
             (Phase::Left, _) => Status::Left,
             (Phase::Leaving, _) if dead_in_this_generation => Status::Left,
@@ -362,18 +366,13 @@ impl<A> Member<A> {
 
     /// Returns whether the application of some node has forgotten this member since it departed.
     pub(crate) fn is_forgotten(&self) -> bool {
-        let accusation = self.accusation();
-        accusation
-            .is_some_and(|a| a.level == Level::Forgotten && a.incarnation == self.claim.incarnation)
+        self.current_accusation().is_some_and(|accusation| accusation.level == Level::Forgotten)
     }
 
     /// Returns how many nodes have reported the member's current incarnation as suspect or dead, up to four.
     #[must_use]
     pub fn accusers(&self) -> usize {
-        let accusation = self.accusation();
-        accusation
-            .filter(|a| a.incarnation == self.claim.incarnation)
-            .map_or(0, |a| a.accusers.as_slice().len())
+        self.current_accusation().map_or(0, |accusation| accusation.accusers.as_slice().len())
     }
 
     /// Removes an accusation of an earlier incarnation, and frees its memory if nothing else needs it.
@@ -405,8 +404,7 @@ impl<A: Ord + Clone> Member<A> {
         merged
     }
 
-    /// Returns the accusation if it is saturated: further accusers make no difference. They make none if the level is
-    /// dead, or if the accusation already names as many accusers as it can.
+    /// Returns the accusation if further accusers make no difference, because it is a verdict or its list is full.
     pub(super) fn saturated_accusation(&self) -> Option<(Incarnation, Level)> {
         let Accusation { incarnation, level, accusers } = self.accusation()?;
         let saturated = *level >= Level::Dead || accusers.is_full();

@@ -45,7 +45,7 @@ impl<A: Address> Replica for Table<A> {
     fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
         let mut slots = self.records.sorted_slots(short, |slot| slot.member.id);
         if slots.is_empty() {
-            // For a node that missed the end of the member.
+            // Fall back to the tombstone, for a peer that missed the departure.
             slots.extend(self.records.find(short, |slot| slot.short == short));
         }
         slots
@@ -66,7 +66,7 @@ mod tests {
     use crate::membership::testing::{World, id};
 
     #[test]
-    fn members_with_one_short_id_have_one_order_on_all_nodes() {
+    fn colliding_short_ids_are_ordered_identically_on_all_nodes() {
         let alone = || World::new(Config::lan(), 0);
         let world = alone();
         let mut seen = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Members for applications that serialise them (feature `serde`).
+//! `Serialize` implementations for members (feature `serde`).
 
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};

@@ -1,4 +1,4 @@
-//! A slot of the table: one member.
+//! A table entry: a member's record and this node's local state for it.
 
 use core::time::Duration;
 
@@ -19,8 +19,8 @@ pub(crate) struct Slot<A> {
     pub(crate) short: ShortId,
     /// Index in the table's `live` or `departed` list.
     pub(super) position: u32,
-    /// When the member last answered from the address that it claims, in [`tenths`] of a second. If it
-    /// never did, [`NEVER`] or [`MOVED`], which are even.
+    /// When the member last acked from its claimed address, in [`tenths`] of a second. Times are odd, which leaves even
+    /// values for [`NEVER`] and [`MOVED`].
     last_ack: u32,
     /// Set when the retention has ended: this node no longer offers or shows the record.
     pub(crate) expired: bool,
@@ -36,7 +36,7 @@ const NEVER: u32 = 0;
 /// The `last_ack` of a member that has not answered since it changed its address.
 const MOVED: u32 = 2;
 
-/// Units of ten seconds after which a refutation no longer counts, if the member has made no other.
+/// Time after a member's last refutation at which its count resets, in units of ten seconds.
 const REFUTATION_WINDOW: u16 = 60;
 
 /// Maximum number of refutations that count.
@@ -72,7 +72,7 @@ impl<A> Slot<A> {
         Duration::from_micros(now.as_signed_micros().saturating_sub(self.departed_at).max(0) as u64)
     }
 
-    /// Records an answer of the member from the address that it claims.
+    /// Records an ack from the member's claimed address.
     pub(super) fn verify(&mut self, now: Instant) {
         self.last_ack = tenths(now);
     }
@@ -86,12 +86,12 @@ impl<A> Slot<A> {
         self.last_ack == MOVED
     }
 
-    /// Returns whether the member has answered from the address that it claims.
+    /// Returns whether the member has acked from its claimed address.
     pub(crate) fn is_verified(&self) -> bool {
         !matches!(self.last_ack, NEVER | MOVED)
     }
 
-    /// Returns the time since the member last answered from the address that it claims.
+    /// Returns the time since the member last acked from its claimed address, with a resolution of 200 ms.
     pub(crate) fn since_last_ack(&self, now: Instant) -> Option<Duration> {
         let tenths = tenths(now).wrapping_sub(self.last_ack);
         self.is_verified().then_some(Duration::from_millis(100) * tenths)
@@ -163,7 +163,7 @@ fn tens_of_seconds(now: Instant) -> u16 {
     (now.as_micros() / 10_000_000) as u16
 }
 
-/// Returns an odd number of tenths of a second, modulo 2^32: the difference of two is right for 13 years.
+/// Returns the time in tenths of a second, made odd. It wraps, so differences are correct for up to 13 years.
 fn tenths(now: Instant) -> u32 {
     (now.as_micros() / 100_000) as u32 | 1
 }

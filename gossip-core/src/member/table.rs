@@ -19,8 +19,8 @@ use crate::{Address, Config, Incarnation, Instant, MAX_ADDRESS, NodeId};
 /// The slot of this node.
 pub(super) const LOCAL: u32 = 0;
 
-/// How long a table with room keeps the tombstone of a member after its retention. A node that was cut off or slept may
-/// bring it back as live until then, and learns of its end instead.
+/// How long a table with room keeps a tombstone after the retention. Until then, a node that was offline learns of the
+/// departure instead of resurrecting the member.
 const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
 
 /// All members that this node knows, including itself.
@@ -32,7 +32,7 @@ pub(crate) struct Table<A> {
     cached_slot: u32,
     /// All live members except this node, unordered.
     live: Vec<u32>,
-    /// How many of these are presumed dead.
+    /// Number of `live` members that are presumed dead.
     pub(super) presumed: usize,
     /// The members that are dead or have left, until the end of their retention, unordered.
     departed: Vec<u32>,
@@ -41,7 +41,7 @@ pub(crate) struct Table<A> {
     pub(crate) zones: Zones,
     annotations: Annotations,
     pub(super) groups: Groups,
-    /// The members after the end of their retention, the oldest first. Some may have come back.
+    /// The members whose retention has ended, oldest first. Some may have rejoined since.
     tombstones: VecDeque<NodeId>,
     /// When each departed member expires, and later when its tombstone does.
     pub(super) expiry: Deadlines<NodeId>,
@@ -50,7 +50,7 @@ pub(crate) struct Table<A> {
     /// Target tag of pings for this node.
     local_tag: u32,
     pub(super) retention: Duration,
-    /// The part of the retention that remains whatever age other nodes report.
+    /// The minimum remaining retention, whatever age peers report.
     pub(super) min_retention: Duration,
     /// The proofs of all records, if this node signs.
     pub(crate) proofs: Option<BoxedProofs>,
@@ -96,7 +96,6 @@ impl<A: Address> Table<A> {
         target_tag == self.local_tag
     }
 
-    /// Returns the short id of a node.
     pub(crate) fn short(&self, id: &NodeId) -> ShortId {
         self.cluster.short(id)
     }
@@ -111,8 +110,8 @@ impl<A: Address> Table<A> {
         self.cluster.target_tag(id, incarnation)
     }
 
-    /// Returns the nonce of a stateless ping. A node that answers with it has been reached at the address that it
-    /// claims.
+    /// Returns the nonce of a stateless ping. An ack with it proves that the member receives at its claimed address.
+    /// The `salt` is zero for ordinary pings, and separates other uses.
     pub(crate) fn cookie(&self, id: &NodeId, salt: u8) -> u32 {
         let mut bytes = [0; 96];
         let address = self.get(id).map(|slot| &slot.member.claim.address);
@@ -147,7 +146,7 @@ impl<A: Address> Table<A> {
         let member = &mut slot.member;
         let before = member.claim.incarnation;
         change(&mut member.claim);
-        debug_assert!(member.claim.incarnation >= before);
+        debug_assert!(member.claim.incarnation >= before, "incarnations never decrease");
         member.drop_stale_accusation();
         let id = member.id;
         let incarnation = member.incarnation();
@@ -173,7 +172,7 @@ impl<A: Address> Table<A> {
         self.find(id).map(|slot| self.slot(slot))
     }
 
-    /// Returns whether a member has answered a ping of this node at its address.
+    /// Returns whether a member has acked a ping to its claimed address.
     pub(crate) fn is_verified(&self, id: &NodeId) -> bool {
         self.get(id).is_some_and(Slot::is_verified)
     }
@@ -209,8 +208,12 @@ impl<A: Address> Table<A> {
         annotation: Annotation,
         value: Option<&[u8]>,
     ) -> bool {
-        let slot = self.find(id).filter(|&slot| self.annotations.get(slot, annotation) != value);
-        slot.map(|slot| self.annotations.set(slot, annotation, value)).is_some()
+        let Some(slot) = self.find(id) else { return false };
+        let changed = self.annotations.get(slot, annotation) != value;
+        if changed {
+            self.annotations.set(slot, annotation, value);
+        }
+        changed
     }
 
     /// Returns the other members that claim this address.
@@ -219,7 +222,7 @@ impl<A: Address> Table<A> {
         slots.filter(move |slot| slot.member.claim.address == *address)
     }
 
-    /// Returns the member with this short id: the one at this address, or the only one.
+    /// Resolves a sender's short id. If several members share it, the source address decides.
     pub(crate) fn sender(&self, short: ShortId, from: &A) -> Option<&Slot<A>> {
         let cached_slot = self.slot(self.cached_slot);
         if cached_slot.short == short
@@ -247,10 +250,12 @@ impl<A: Address> Table<A> {
     /// Returns whether the table already holds this claim, or a newer one, of another live member. A record with such a
     /// claim and no accusation changes nothing.
     pub(crate) fn knows<M: AsRef<[u8]>>(&self, id: &NodeId, claim: &Claim<A, M>) -> bool {
-        let other = self.find(id).filter(|slot| *slot != LOCAL).map(|slot| self.slot(slot));
-        other
-            .filter(|slot| !slot.expired)
-            .is_some_and(|slot| slot.status().is_live() && slot.member.claim.order(claim).is_ge())
+        let Some(index) = self.find(id) else { return false };
+        let slot = self.slot(index);
+        index != LOCAL
+            && !slot.expired
+            && slot.status().is_live()
+            && slot.member.claim.order(claim).is_ge()
     }
 
     /// Returns the live members except this node, in an arbitrary but reproducible order.
@@ -273,30 +278,31 @@ impl<A: Address> Table<A> {
         self.address_hash(&slot.member.claim.address).rotate_left(1) ^ self.address_hash(source)
     }
 
-    /// Handles an answer of a member from an address. Returns whether the member claims that
-    /// address, which is then verified.
+    /// Marks a member as verified if its ack came `from` its claimed address. Returns whether it did.
     pub(crate) fn verify(&mut self, now: Instant, id: &NodeId, from: &A) -> bool {
         let Some(slot) = self.find(id).map(|slot| self.slot_mut(slot)) else { return false };
-        let here = slot.member.claim.address == *from;
-        if here {
+        let is_claimed = slot.member.claim.address == *from;
+        if is_claimed {
             slot.verify(now);
         }
-        here
+        is_claimed
     }
 
-    /// Handles an answer of a member that may come from any address. Returns whether it has the cookie
-    /// that this node sends to the address that the member claims, which is then verified.
+    /// Marks a member as verified if its ack, from any address, echoes its [`cookie`](Self::cookie). Returns whether
+    /// the cookie matches.
     pub(crate) fn verify_by_cookie(&mut self, now: Instant, id: &NodeId, nonce: u32) -> bool {
         let is_reached = nonce == self.cookie(id, 0);
-        if let Some(slot) = self.find(id).filter(|_| is_reached) {
+        if is_reached && let Some(slot) = self.find(id) {
             self.slot_mut(slot).verify(now);
         }
         is_reached
     }
 
-    /// Evicts the least useful member of a sample, if any is dispensable: one whose retention has ended, else one that
-    /// never answered and has departed, the one that departed longest ago, or a suspect that never answered. The
-    /// newcomer `for_id` decides where to look. Returns the member's id, and whether the application saw it until now.
+    /// Evicts a member to make room for `for_id`, whose hash selects the sample to scan. Returns the evicted id, and
+    /// whether the application could see that member.
+    ///
+    /// The order of preference is tombstones, unverified departed members, other departed members, and unverified
+    /// suspects. Among departed members, the earliest departure goes first.
     pub(crate) fn evict_for(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
         const MAX_SCANNED: usize = 64;
         let slots = self.records.slots();
@@ -335,12 +341,11 @@ impl<A: Address> Table<A> {
 
     /// Queues the tombstone of an expired member. A member can expire repeatedly, so the list needs a bound.
     pub(super) fn add_tombstone(&mut self, id: NodeId) {
-        while self.tombstones.len() > 2 * self.records.len()
-            || self
-                .tombstones
-                .front()
-                .is_some_and(|id| self.get(id).is_none_or(|slot| !slot.expired))
-        {
+        while let Some(oldest) = self.tombstones.front() {
+            let is_tombstone = self.get(oldest).is_some_and(|slot| slot.expired);
+            if is_tombstone && self.tombstones.len() <= 2 * self.records.len() {
+                break;
+            }
             self.tombstones.pop_front();
         }
         self.tombstones.push_back(id);
@@ -381,7 +386,7 @@ impl<A: Address> Table<A> {
         self.cached_slot = self.find(id).unwrap_or(LOCAL);
     }
 
-    /// Does the same for the sender of a datagram or frame.
+    /// Caches the slot of the sender of a datagram or frame.
     pub(crate) fn cache_sender_slot(&mut self, short: ShortId) {
         self.cached_slot = self.records.slots_by_short(short).next().unwrap_or(LOCAL);
     }
@@ -392,6 +397,7 @@ impl<A: Address> Table<A> {
     }
 
     pub(super) fn remove(&mut self, slot: u32, live: bool) {
+        debug_assert!(slot != LOCAL, "this node is never removed");
         self.unlist(slot, live);
         self.cached_slot = LOCAL;
         let hash = self.address_hash(&self.slot(slot).member.claim.address);
@@ -407,6 +413,7 @@ impl<A: Address> Table<A> {
         }
     }
 
+    /// Adds a member to the `live` or `departed` list, according to its status.
     pub(super) fn list(&mut self, slot: u32) {
         let live = self.slot(slot).status().is_live();
         self.presumed += usize::from(self.slot(slot).is_presumed());
@@ -417,7 +424,7 @@ impl<A: Address> Table<A> {
         self.slot_mut(slot).position = position;
     }
 
-    /// Takes a member from its list. After the end of its retention it is in none.
+    /// Removes a member from the `live` or `departed` list. A tombstone is in neither.
     pub(super) fn unlist(&mut self, slot: u32, live: bool) {
         if self.slot(slot).expired {
             return;
@@ -425,6 +432,7 @@ impl<A: Address> Table<A> {
         self.presumed -= usize::from(live && self.slot(slot).member.presumption().is_some());
         let position = self.slot(slot).position;
         let list = if live { &mut self.live } else { &mut self.departed };
+        debug_assert!(list[position as usize] == slot, "a slot knows its position in its list");
         list.swap_remove(position as usize);
         if let Some(&moved) = list.get(position as usize) {
             self.slot_mut(moved).position = position;

@@ -94,7 +94,7 @@ impl<K: Into<String>, V: Into<String>> FromIterator<(K, V)> for Tags {
     }
 }
 
-/// Returns whether metadata holds tags, or nothing.
+/// Returns whether metadata is empty or a canonical encoding of tags.
 pub(crate) fn is_tags(meta: &[u8]) -> bool {
     let is_text = |string: &[u8]| string.is_ascii() || str::from_utf8(string).is_ok();
     let mut strings = strings(meta);
@@ -122,12 +122,12 @@ pub(crate) fn get<'a>(meta: &'a [u8], key: &str) -> Option<&'a str> {
         let known = strings.next()?;
         let value = strings.next()?;
         if known == key.as_bytes() {
-            return str::from_utf8(value).ok().filter(|_| is_tags(meta));
+            return if is_tags(meta) { str::from_utf8(value).ok() } else { None };
         }
     }
 }
 
-/// Iterates over the keys and values in metadata, in turn: none without the magic bytes.
+/// Iterates over alternating keys and values. Yields nothing if the magic bytes are missing.
 fn strings(meta: &[u8]) -> impl Iterator<Item = &[u8]> {
     let strings = meta.strip_prefix(MAGIC).and_then(|rest| rest.strip_prefix(&[SEPARATOR]));
     strings.into_iter().flat_map(|strings| strings.split(|byte| *byte == SEPARATOR))
@@ -163,7 +163,7 @@ mod tests {
         }
 
         #[test]
-        fn foreign_bytes_are_canonical_or_no_tags(
+        fn arbitrary_bytes_are_canonical_or_rejected(
             meta in prop_oneof![almost_tags(), any::<Vec<u8>>()],
         ) {
             match Tags::from_meta(&meta) {
@@ -177,13 +177,13 @@ mod tests {
         }
 
         #[test]
-        fn text_is_no_tags(text in ".+") {
+        fn plain_text_is_not_parsed_as_tags(text in ".+") {
             prop_assert_eq!(Tags::from_meta(text.as_bytes()), None);
         }
     }
 
     #[test]
-    fn metadata_without_canonical_form_is_no_tags() {
+    fn non_canonical_encodings_are_rejected() {
         let cases: [&[u8]; 9] = [
             b"zone=a",
             b"\xff",

@@ -1,4 +1,4 @@
-//! Laws of the member table.
+//! Property and unit tests of the member table.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -151,7 +151,7 @@ fn departed_member_is_forgotten_after_retention() {
     };
     let alone = table.records.fingerprint();
 
-    // By the oldest record the member left eighty seconds ago.
+    // The oldest reported age wins.
     assert!(matches!(merge_with_age(&mut table, NOW, 20), Merge::Changed(_)));
     assert_eq!(merge_with_age(&mut table, NOW, 80), Merge::Known);
     assert_eq!(merge_with_age(&mut table, NOW, 10), Merge::Known);
@@ -190,7 +190,8 @@ fn departed_member_is_forgotten_after_retention() {
 #[test]
 fn expired_member_counts_as_forgotten_while_a_peer_retains_it() {
     let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(100));
-    let (mut table, mut peer) = (table(&config), table(&config));
+    let mut peer = table(&config);
+    let mut table = table(&config);
     let id = NodeId::from_u128(3);
     let left = claim(1, 0, Phase::Left, 1);
     let seconds = Duration::from_secs;
@@ -213,7 +214,7 @@ fn expired_member_counts_as_forgotten_while_a_peer_retains_it() {
 }
 
 #[test]
-fn remembered_members_keep_nobody_out() {
+fn tombstones_do_not_block_newcomers() {
     let mut config = Config::lan().with(|config| config.members.retention = Duration::from_secs(1));
     config.members.max = 100;
     let mut table = table(&config);
@@ -228,7 +229,7 @@ fn remembered_members_keep_nobody_out() {
 }
 
 #[test]
-fn memory_of_forgotten_members_gives_way_to_others() {
+fn crowded_table_evicts_tombstones_and_shortens_their_ttl() {
     let mut config = Config::lan().with(|config| config.members.retention = Duration::from_secs(1));
     config.members.max = 8;
     let mut table = table(&config);
@@ -245,18 +246,19 @@ fn memory_of_forgotten_members_gives_way_to_others() {
     }
     assert!(table.records.is_full() && table.get(&NodeId::from_u128(1)).is_none());
     while table.expire(end).is_some() {}
-    assert!(after(&table) < Duration::from_secs(60), "half of the table is taken");
+    assert!(after(&table) < Duration::from_secs(60), "the table is more than half full");
 
     let newcomer = NodeId::from_u128(99);
     let (_, was_shown) = table.evict_for(&newcomer).unwrap();
-    assert!(!was_shown && !table.records.is_overflowing(), "no other node notices");
+    assert!(!was_shown && !table.records.is_overflowing(), "evicting a tombstone is invisible");
 }
 
-/// Accuses member 7 several times, each by incarnation, level and accuser. Returns for each whether it spreads, or
-/// `None` if it changes nothing. Own accusations and merged records must agree.
+/// Applies each `(incarnation, level, accuser)` to member 7. Returns whether each spreads, or `None` if it changes
+/// nothing. Also checks that `accuse` and `merge` agree.
 fn spread_flags(accusations: &[(u32, Level, u32)]) -> Vec<Option<bool>> {
     let config = Config::lan();
-    let [mut accused, mut merged] = [table(&config), table(&config)];
+    let mut accused = table(&config);
+    let mut merged = table(&config);
     let up = |number| claim(1, number, Phase::Up, 1);
     for table in [&mut accused, &mut merged] {
         learn(table, &(7, up(0), None));
@@ -302,7 +304,7 @@ fn full_table_refuses_newcomers_but_not_updates() {
 }
 
 #[test]
-fn samples_are_distinct_and_short_lists_searched_whole() {
+fn samples_are_distinct_and_exhaustive_for_short_lists() {
     let mut table = table(&Config::lan());
     for id in 0..200 {
         learn(&mut table, &(id, claim(1, 0, Phase::Up, 1), None));
@@ -314,7 +316,7 @@ fn samples_are_distinct_and_short_lists_searched_whole() {
     drawn.dedup();
     assert_eq!(drawn.len(), 8);
 
-    // The table searches a short list whole.
+    // Sampling finds the only eligible member of a short list.
     for id in 30..200 {
         learn(&mut table, &(id, claim(1, 0, Phase::Left, 1), None));
     }
@@ -388,7 +390,7 @@ fn refutation_expires_at_any_clock_origin() {
 }
 
 #[test]
-fn answer_ages_alike_at_any_clock_origin() {
+fn time_since_last_ack_survives_counter_wraparound() {
     let one = NodeId::from_u128(1);
     // A counter of tenths of a second in 32 bits wraps here.
     let wrap = Instant::from_micros((1 << 32) * 100_000);
@@ -404,7 +406,7 @@ fn answer_ages_alike_at_any_clock_origin() {
 }
 
 #[test]
-fn reported_age_ends_no_retention() {
+fn reported_age_neither_ends_nor_extends_the_retention() {
     let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(100));
     let id = NodeId::from_u128(1);
     let huge_age = Duration::from_secs(u64::from(u32::MAX));
@@ -418,7 +420,7 @@ fn reported_age_ends_no_retention() {
         }
         let age = if answered { Duration::from_secs(5) } else { Duration::from_millis(87_500) };
         assert_eq!(table.get(&id).unwrap().age(now), age);
-        // Nor does it prolong one.
+        // A younger age does not extend the retention.
         let later = now + Duration::from_secs(10);
         table.merge(later, id, &claim(1, 9, Phase::Left, 1), None, Duration::ZERO);
         assert_eq!(table.get(&id).unwrap().age(later), age + Duration::from_secs(10));
@@ -441,9 +443,9 @@ fn accusation_without_effect_leaves_advert_unchanged() {
     assert_ne!(advert(&table), before);
 }
 
-/// The signatures behind a record follow the order of the accusers.
+/// The order matters because a record's signatures follow it.
 #[test]
-fn accusers_ascend() {
+fn unsorted_or_duplicate_accusers_are_rejected() {
     let read = |ids: &[u32]| {
         let ids: Vec<_> = ids.iter().flat_map(|id| id.to_le_bytes()).collect();
         let bytes = [&[ids.len() as u8][..], &ids].concat();

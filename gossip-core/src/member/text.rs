@@ -1,4 +1,4 @@
-//! A member as text.
+//! `Display` and `Debug` for members.
 
 use core::fmt::{self, Debug, Display};
 
@@ -16,8 +16,7 @@ impl<A: Debug> Display for Member<A> {
 }
 
 impl<A: Debug> Member<A> {
-    /// Writes the line of this member, in which the text before its status says more: for instance
-    /// `joined and`.
+    /// Formats the member on one line, with `change` (such as ` joined and`) before its status.
     pub(crate) fn write_line(
         &self,
         f: &mut fmt::Formatter<'_>,
@@ -32,18 +31,19 @@ impl<A: Debug> Member<A> {
         if !is_tags(self.meta()) {
             return write!(f, ", meta {}", Bytes(self.meta()));
         }
-        self.tags().enumerate().try_for_each(|(index, (key, value))| {
-            let before = if index == 0 { "," } else { "" };
-            write!(f, "{before} {}={value:?}", key.escape_debug())
-        })
+        let mut separator = ",";
+        for (key, value) in self.tags() {
+            write!(f, "{separator} {}={value:?}", key.escape_debug())?;
+            separator = "";
+        }
+        Ok(())
     }
 }
 
 /// Shows the main fields, with the id truncated to eight digits and the metadata to 64 bytes.
 impl<A: Debug> Debug for Member<A> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut member = f.debug_struct("Member");
-        member
+        f.debug_struct("Member")
             .field("id", &format_args!("{:.8}..", self.id))
             .field("status", &self.status())
             .field("address", self.address())
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn member_takes_one_line() {
+    fn member_is_displayed_on_one_line() {
         for (meta, text) in [
             (b"".as_slice(), "2f02fd80 is up, at 7"),
             (b"zone\n", r#"2f02fd80 is up, at 7, meta b"zone\n""#),
@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn events_say_change_and_status() {
+    fn events_display_change_and_status() {
         let mut suspect = member(b"");
         let accusation = Accusation::new(suspect.incarnation(), Level::Suspect, ShortId(1));
         suspect.accuse(&accusation);

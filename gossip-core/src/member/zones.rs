@@ -25,7 +25,7 @@ impl<A: Address> Table<A> {
         self.zones.of(LOCAL)
     }
 
-    /// Draws a healthy member of the zone with this number, besides this node and perhaps another one.
+    /// Draws a healthy peer other than `besides` from the zone with index `number`.
     pub(crate) fn sample_in(
         &self,
         rng: &mut Rng,
@@ -68,12 +68,14 @@ impl<A: Address> Table<A> {
         };
         for slot in slots {
             let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
-            let place = match member.record_status().is_live() {
-                true if member.claim.supports_zones() => Placement::In(self.zone_from_tag(member)),
-                true => Placement::Unlisted,
-                false => Placement::Absent,
+            let placement = if !member.record_status().is_live() {
+                Placement::Absent
+            } else if member.claim.supports_zones() {
+                Placement::In(self.zone_from_tag(member))
+            } else {
+                Placement::Unlisted
             };
-            self.zones.set(slot, *short, place);
+            self.zones.set(slot, *short, placement);
         }
     }
 }

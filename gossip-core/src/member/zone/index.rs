@@ -7,15 +7,15 @@ use super::label::{Region, Zone};
 use crate::id::ShortId;
 use crate::replica::{Trie, grow, no_share};
 
-/// Number of zones that a node distinguishes.
+/// Maximum number of zones in the index.
 const MAX_ZONES: usize = 1_024;
 
 /// The placement of a member in the index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Placement {
-    /// It is not live.
+    /// The member is not live.
     Absent,
-    /// It is of a version without zones, or its zone was one too many when its record last changed.
+    /// The member's release predates zones, or its zone exceeded [`MAX_ZONES`] when its record last changed.
     Unlisted,
     In(Zone),
 }
@@ -42,7 +42,7 @@ impl Zones {
         self.unlisted == 0
     }
 
-    /// Returns whether messages go by zones.
+    /// Returns whether messages are routed by zone.
     pub(crate) fn is_multi_zone(&self) -> bool {
         self.zones.len() > 1 && self.is_complete()
     }
@@ -52,14 +52,16 @@ impl Zones {
         &self.zones
     }
 
-    /// Returns the number of zones before one.
+    /// Returns the number of zones that sort before `zone`.
     pub(crate) fn before(&self, zone: Zone) -> usize {
         self.zones.partition_point(|(other, _)| *other < zone)
     }
 
-    /// Returns the number of a zone in their order, if it has members.
+    /// Returns a zone's index in [`all`](Self::all), if it has members.
     pub(crate) fn number(&self, zone: Zone) -> Option<usize> {
-        Some(self.before(zone)).filter(|&at| self.zones.get(at).is_some_and(|(it, _)| *it == zone))
+        let index = self.before(zone);
+        let (found, _) = self.zones.get(index)?;
+        (*found == zone).then_some(index)
     }
 
     /// Returns the number of members of a zone.
@@ -67,18 +69,18 @@ impl Zones {
         self.number(zone).map_or(0, |number| self.zones[number].1.len())
     }
 
-    /// Returns the numbers of the zones from `first` to `last`.
+    /// Returns the indexes of the zones in `first..=last`.
     pub(crate) fn between(&self, first: Zone, last: Zone) -> Range<usize> {
         self.before(first)..self.zones.partition_point(|(zone, _)| *zone <= last)
     }
 
-    /// Returns the numbers of the zones of a region.
+    /// Returns the indexes of a region's zones.
     pub(crate) fn in_region(&self, region: Region) -> Range<usize> {
         let first = u32::from(region) << 16;
         self.between(Zone(first), Zone(first | 0xffff))
     }
 
-    /// Returns the zone of the member in a slot, if it is listed, and else none.
+    /// Returns the zone of the member in a slot, or [`Zone::NONE`] if it is not listed.
     pub(crate) fn of(&self, slot: u32) -> Zone {
         match self.placements.get(slot as usize) {
             Some(Placement::In(zone)) => *zone,
@@ -86,7 +88,6 @@ impl Zones {
         }
     }
 
-    /// Moves the member in a slot.
     pub(crate) fn set(&mut self, slot: u32, short: ShortId, placement: Placement) {
         while self.placements.len() <= slot as usize {
             grow(&mut self.placements);
@@ -103,6 +104,7 @@ impl Zones {
         self.unlisted -= u32::from(placement == Placement::Unlisted);
         let Placement::In(zone) = placement else { return };
         let number = self.before(zone);
+        debug_assert!(self.zones[number].0 == zone, "a listed member's zone is in the index");
         let (_, members) = &mut self.zones[number];
         members.remove(short, slot, &no_share);
         if members.len() == 0 {
@@ -110,7 +112,7 @@ impl Zones {
         }
     }
 
-    /// Returns the placement that the member got.
+    /// Returns the actual placement, which is `Unlisted` if there are too many zones.
     fn insert(&mut self, slot: u32, short: ShortId, mut placement: Placement) -> Placement {
         if let Placement::In(zone) = placement {
             if self.number(zone).is_none() && self.zones.len() < MAX_ZONES {

@@ -14,8 +14,7 @@ use crate::wire::Reader;
 /// The destination that stands for members of the same zone.
 pub(crate) const OWN_ZONE: Region = 0;
 
-/// Returns the surveyor of a region: the first member with keys in its zones with several members, or else in the
-/// others.
+/// Returns a region's surveyor: its first member that runs the key-value store, preferring zones with several members.
 pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&Slot<A>> {
     let zones = &table.zones.all()[table.zones.in_region(region)];
     [true, false].into_iter().find_map(|has_several| {
@@ -26,7 +25,7 @@ pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&
     })
 }
 
-/// Returns the microseconds to a destination in such an annotation.
+/// Returns the RTT to a destination in an annotation value, in microseconds.
 pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
     let mut reader = Reader(value);
     loop {
@@ -38,10 +37,11 @@ pub(crate) fn read(value: &[u8], destination: Region) -> Option<u32> {
     }
 }
 
-/// Returns the RTT between members of two zones, which is the same in both directions. Until one surveyor has published
-/// it, the other's value counts.
+/// Returns the RTT between two zones. For symmetry, it prefers the lower region's measurement, and falls back to the
+/// other's.
 pub(crate) fn between<A: Address>(table: &Table<A>, zones: [Zone; 2]) -> Option<Duration> {
-    let [one, other] = [zones[0].min(zones[1]), zones[0].max(zones[1])];
+    let one = zones[0].min(zones[1]);
+    let other = zones[0].max(zones[1]);
     let published = |region, destination| {
         let surveyor = surveyor(table, region)?.member.id;
         read(table.annotation(&surveyor, Annotation::ZoneRtts)?, destination)

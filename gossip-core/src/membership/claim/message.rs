@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::Incarnation;
-use crate::member::{Claim, Level, Member, Phase};
+use crate::member::{Level, Member, Phase};
 use crate::wire::kind::STANDING;
 use crate::wire::{ReadError, Reader};
 
@@ -35,13 +35,10 @@ pub(crate) struct Standing {
 
 impl Standing {
     pub(crate) fn of<A>(member: &Member<A>) -> Self {
-        let Claim { incarnation, phase, .. } = member.claim;
-        let accusation = member.accusation();
-        let current = accusation.filter(|accusation| accusation.incarnation == incarnation);
         Self {
-            incarnation,
-            left: phase == Phase::Left,
-            accused: current.map(|accusation| accusation.level),
+            incarnation: member.incarnation(),
+            left: member.claim.phase == Phase::Left,
+            accused: member.current_accusation().map(|accusation| accusation.level),
         }
     }
 
