@@ -261,8 +261,10 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     pub(crate) fn on_acks(
         &mut self,
         now: Instant,
-        (peer, load): (P, Load),
-        (ids, mut rtt): (impl Iterator<Item = PacketId>, Option<Duration>),
+        peer: P,
+        load: Load,
+        ids: impl Iterator<Item = PacketId>,
+        mut rtt: Option<Duration>,
         mut on_acked: impl FnMut(&Packet<T>),
     ) -> Option<Duration> {
         let index = self.find(peer).ok()?;
@@ -470,7 +472,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         &mut self,
         now: Instant,
         peer: P,
-        (packet, rate): (Packet<T>, u32),
+        packet: Packet<T>,
+        rate: u32,
         estimate: impl FnOnce() -> Estimate,
     ) -> bool {
         let index = self.path_or_insert(now, peer);

@@ -75,7 +75,7 @@ impl Bench {
 
     fn ack(&mut self, peer: u8, load: Load, latest_first: &[u32]) -> Option<Duration> {
         let ids = latest_first.iter().copied().map(id);
-        self.sender.on_acks(self.now, (peer, load), (ids, None), |_| ())
+        self.sender.on_acks(self.now, peer, load, ids, None, |_| ())
     }
 
     fn wait(&mut self, millis: u64) {

@@ -86,11 +86,11 @@ pub(super) fn heads(fields: &mut Fields<'_>, message: HeadsMessage<'_>, origin: 
             fields.id("id of the origin", &author.id);
             fields.varint("epoch", author.epoch);
             credentials(fields, author);
-            for (name, AgedSequence { sequence, surplus, age }) in
+            for (name, AgedSequence { sequence, continuation_count, age }) in
                 [("last number", last), ("old number", old)]
             {
                 fields.varint(name, sequence);
-                fields.varint("surplus", surplus);
+                fields.varint("surplus", continuation_count);
                 fields.varint("age in ms", age);
             }
             fields.flag("old number is dropped", is_dropped);
@@ -144,8 +144,8 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeO
         fields.fixed("signature", SIGNATURE, "of the message");
     }
     if !fields.rest().is_empty() {
-        fields.varint("surplus", copy.surplus.total);
-        fields.varint("surplus of the recent ones", copy.surplus.recent);
+        fields.varint("surplus", copy.continuation_count.total);
+        fields.varint("surplus of the recent ones", copy.continuation_count.recent);
     }
 }
 

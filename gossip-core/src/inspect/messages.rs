@@ -183,7 +183,7 @@ fn digest_of_keys(fields: &mut Fields<'_>, keys: u32) {
 }
 
 fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is_wide: bool) {
-    let member::Record { round, age, id, claim, accusation, behind } = record;
+    let member::Record { round, age, id, claim, accusation, trailer } = record;
     let Claim { incarnation, phase, versions: [min, max], address, meta } = claim;
     fields.fixed("round", 1, round);
     fields.varint("age in ms", age);
@@ -203,7 +203,7 @@ fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is
         fields.variant("level", level);
         fields.shorts("accuser", accusers.as_slice().iter().copied());
     }
-    if let Some(proof) = RecordProof::read(behind) {
+    if let Some(proof) = RecordProof::read(trailer) {
         fields.fixed("signature", SIGNATURE, "of the claim");
         fields.choice(
             "form of the proof",
@@ -342,7 +342,7 @@ fn key(fields: &mut Fields<'_>, record: store::KeyRecord<'_>, version: Option<[u
         "counted",
     ]);
     match writer {
-        KeyWriter::Last { short, .. } => {
+        KeyWriter::Shared { short, .. } => {
             fields.short("last writer", short);
             fields.fixed("counter of the stamp", 2, stamp & 0xffff);
             fields.fixed("ms since 1970", 6, stamp >> 16);

@@ -54,7 +54,11 @@ impl<P: Copy + Eq> Journal<P> {
         let now = host.now();
         let MessageCopy { origin: name, sequence, .. } = *copy;
         let published = published_at(now, copy.age.into());
-        let upto = DatedSequence { sequence, surplus: copy.surplus.total, published };
+        let upto = DatedSequence {
+            sequence,
+            continuation_count: copy.continuation_count.total,
+            published,
+        };
         let is_deliverable = self.is_deliverable(name, upto);
         let Some(origin) = self.window.get_mut(&name) else { return false };
         if is_deliverable || origin.seen.contains(sequence) {
@@ -113,7 +117,7 @@ impl<P: Copy + Eq> Journal<P> {
         origin.last_evicted.raise(upto);
         let skipped = upto.sequence.min(origin.deliver_from - 1);
         if predates_start {
-            self.skip_history(host, name, skipped, upto.surplus);
+            self.skip_history(host, name, skipped, upto.continuation_count);
         }
         if !predates_start || self.window.has_expired(host.now(), upto.published) {
             self.give_up_through(host, name, upto);

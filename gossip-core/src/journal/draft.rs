@@ -10,7 +10,7 @@ use crate::Instant;
 use crate::wire::{Bytes, Writer};
 
 /// Maximum size of the response to one request or comparison.
-pub(crate) const ANSWER_BYTES: usize = 64 << 10;
+pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 10;
 
 /// An outgoing message that is not yet encoded. The requester needs only messages younger than `max_age` milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl JournalDraft {
             Self::Answer { spans, .. } => spans.iter().map(|span| span.len() as usize).sum(),
             _ => 1,
         };
-        items.clamp(1, ANSWER_BYTES >> 10)
+        items.clamp(1, MAX_RESPONSE_BYTES >> 10)
     }
 }
 

@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::age_report::AgeReport;
-use super::draft::{ANSWER_BYTES, JournalDraft};
+use super::draft::{JournalDraft, MAX_RESPONSE_BYTES};
 use super::kept::{DatedSequence, age_of, published_at};
 use super::message::OriginName as Name;
 use super::message::heads::{Head, HeadsMessage, MAX_BUCKETS};
@@ -194,7 +194,7 @@ impl<P: Copy + Eq> Journal<P> {
         // Heapsort needs far less flash than `sort`.
         let rank = |origin: &Origin| (origin.kept.is_empty(), position(origin), origin.name);
         let ranked = BinaryHeap::from(differing.map(rank).collect::<Vec<_>>()).into_sorted_vec();
-        let origins = ranked.iter().take(ANSWER_BYTES / size).rev().map(|(.., name)| *name);
+        let origins = ranked.iter().take(MAX_RESPONSE_BYTES / size).rev().map(|(.., name)| *name);
         Some(JournalDraft::Heads { origins: origins.collect(), max_age })
     }
 

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 
 use super::message::heads::AgedSequence;
-use super::message::{Fragment, Have, MessageCopy, OriginName, Part, Surplus};
+use super::message::{ContinuationCount, Fragment, Have, MessageCopy, OriginName, Part};
 use super::payload::{Shared, recycle};
 use super::seen::SequenceInfo;
 use super::topic::{Order, Topic};
@@ -51,7 +51,7 @@ pub(crate) struct KeptMessage {
     pub(crate) predecessor: u64,
     /// See [`MessageCopy::recent`].
     pub(crate) recent: u64,
-    pub(crate) surplus: Surplus,
+    pub(crate) continuation_count: ContinuationCount,
     /// The publication time in microseconds on this member's clock. It is negative before the clock's origin.
     pub(crate) published: i64,
     pub(crate) received: Instant,
@@ -71,7 +71,7 @@ impl KeptMessage {
             sequence: copy.sequence,
             predecessor: if copy.predecessor == 0 { 0 } else { copy.sequence - copy.predecessor },
             recent: copy.recent,
-            surplus: copy.surplus,
+            continuation_count: copy.continuation_count,
             published: published_at(now, copy.age.into()),
             received: now,
             topic: copy.topic,
@@ -101,7 +101,7 @@ impl KeptMessage {
             fragment: self.fragment,
             part,
             payload: &self.payload,
-            surplus: self.surplus,
+            continuation_count: self.continuation_count,
         }
     }
 
@@ -113,7 +113,7 @@ impl KeptMessage {
         part: Part,
     ) -> impl Serialize {
         let signature = self.signature.as_deref().map_or(&[][..], |signature| signature);
-        (self.copy(origin, now, part), Rest(signature), self.surplus)
+        (self.copy(origin, now, part), Rest(signature), self.continuation_count)
     }
 
     /// Returns the packet that represents a copy in congestion control.
@@ -127,7 +127,8 @@ impl KeptMessage {
         let Some(signature) = self.signature.as_deref() else { return Vec::new() };
         let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
         let copy = MessageCopy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
-        postcard::to_extend(&(copy, Rest(signature), self.surplus), Vec::new()).unwrap_or_default()
+        postcard::to_extend(&(copy, Rest(signature), self.continuation_count), Vec::new())
+            .unwrap_or_default()
     }
 
     pub(crate) fn age(&self, now: Instant) -> u32 {
@@ -137,7 +138,7 @@ impl KeptMessage {
     pub(crate) fn dated(&self) -> DatedSequence {
         DatedSequence {
             sequence: self.sequence,
-            surplus: self.surplus.total,
+            continuation_count: self.continuation_count.total,
             published: self.published,
         }
     }
@@ -158,7 +159,11 @@ impl KeptMessage {
 
     pub(crate) fn info(&self) -> SequenceInfo {
         let continues = self.fragment.is_some_and(Fragment::continues);
-        SequenceInfo { sequence: self.sequence, surplus: self.surplus.total, continues }
+        SequenceInfo {
+            sequence: self.sequence,
+            continuation_count: self.continuation_count.total,
+            continues,
+        }
     }
 
     /// Returns the message number that the application sees, which counts payloads instead of fragments.
@@ -167,7 +172,7 @@ impl KeptMessage {
     pub(crate) fn number(&self) -> u64 {
         let continued = self.fragment.map_or(0, |fragment| fragment.index.into());
         let base = self.base();
-        base - self.surplus.total.saturating_sub(continued).min(base - 1)
+        base - self.continuation_count.total.saturating_sub(continued).min(base - 1)
     }
 
     /// Returns the [base](Self::base) of a fragment, and its position in the payload.
@@ -185,21 +190,21 @@ impl KeptMessage {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DatedSequence {
     pub(crate) sequence: u64,
-    pub(crate) surplus: u64,
+    pub(crate) continuation_count: u64,
     pub(crate) published: i64,
 }
 
 impl DatedSequence {
     pub(crate) fn read(now: Instant, aged: AgedSequence) -> Self {
-        let AgedSequence { sequence, surplus, age } = aged;
-        Self { sequence, surplus, published: published_at(now, age) }
+        let AgedSequence { sequence, continuation_count, age } = aged;
+        Self { sequence, continuation_count, published: published_at(now, age) }
     }
 
     pub(crate) fn aged(self, now: Instant) -> AgedSequence {
-        let Self { sequence, surplus, published } = self;
+        let Self { sequence, continuation_count, published } = self;
         AgedSequence {
             sequence,
-            surplus,
+            continuation_count,
             age: if sequence == 0 { 0 } else { age_of(now, published) },
         }
     }

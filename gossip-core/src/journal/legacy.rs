@@ -155,8 +155,9 @@ impl<P: Copy + Eq> Journal<P> {
         let Some(first) = origin.and_then(|origin| origin.kept.front()) else { return };
         let dropped = first.sequence - first.recent - 1;
         if dropped > 0 && is_legacy_cluster() {
-            let surplus = first.surplus.total.saturating_sub(first.surplus.recent);
-            self.skip_history(host, name, dropped, surplus);
+            let continuation_count =
+                first.continuation_count.total.saturating_sub(first.continuation_count.recent);
+            self.skip_history(host, name, dropped, continuation_count);
             self.on_response(host, name);
             self.on_arrival(host, name, None);
         }

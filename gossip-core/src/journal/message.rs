@@ -174,14 +174,14 @@ impl Fragment {
 /// The number of an origin's *continuations*: all fragments but the first of each payload. A sequence number minus this
 /// count is the message number. The wire specification calls it the *surplus*.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Surplus {
+pub(crate) struct ContinuationCount {
     /// The continuations up to and including this sequence number.
     pub(crate) total: u64,
     /// The continuations among the [recent](MessageCopy::recent) messages and this one.
     pub(crate) recent: u64,
 }
 
-impl Surplus {
+impl ContinuationCount {
     /// Reads the bytes after a copy's payload, skipping any signature. The count is absent if it is zero, or if a
     /// legacy member relayed the copy.
     fn read(trailer: &[u8]) -> Self {
@@ -192,7 +192,7 @@ impl Surplus {
     }
 }
 
-impl Serialize for Surplus {
+impl Serialize for ContinuationCount {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self { total, recent } = self;
         if *total == 0 {
@@ -220,7 +220,7 @@ pub(crate) struct MessageCopy<'a> {
     pub(crate) fragment: Option<Fragment>,
     pub(crate) part: Part,
     pub(crate) payload: &'a [u8],
-    pub(crate) surplus: Surplus,
+    pub(crate) continuation_count: ContinuationCount,
 }
 
 impl<'a> MessageCopy<'a> {
@@ -266,7 +266,7 @@ impl<'a> MessageCopy<'a> {
         let len = usize::try_from(reader.varint()?).ok()?;
         let payload = reader.slice(len)?;
         let order = if has(FIFO) { Order::Fifo } else { Order::None };
-        let surplus = Surplus::read(reader.0);
+        let continuation_count = ContinuationCount::read(reader.0);
         Some(Self {
             origin,
             sequence,
@@ -279,7 +279,7 @@ impl<'a> MessageCopy<'a> {
             fragment,
             part,
             payload,
-            surplus,
+            continuation_count,
         })
     }
 

@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 
 use super::kept::ForwardState;
 use super::message::heads::{AgedSequence, Head};
-use super::message::{Part, Surplus};
+use super::message::{ContinuationCount, Part};
 use super::topic::Order;
 use super::*;
 use crate::id::ShortId;
@@ -106,7 +106,7 @@ impl Member {
     fn receive_head(&mut self, last: MessageCopy<'_>, old: MessageCopy<'_>) {
         let aged = |copy: MessageCopy<'_>| AgedSequence {
             sequence: copy.sequence,
-            surplus: copy.surplus.total,
+            continuation_count: copy.continuation_count.total,
             age: if copy.sequence == old.sequence { EXPIRED } else { 0 },
         };
         let author = author();
@@ -164,7 +164,7 @@ fn message(sequence: u64) -> MessageCopy<'static> {
         fragment: None,
         part: Part::Leaf,
         payload: b"payload",
-        surplus: Surplus::default(),
+        continuation_count: ContinuationCount::default(),
     }
 }
 
@@ -172,8 +172,8 @@ fn message(sequence: u64) -> MessageCopy<'static> {
 fn fragment(sequence: u64) -> MessageCopy<'static> {
     let distance = sequence - 3;
     let fragment = Some(Fragment { distance, index: distance as u32, count: 5 });
-    let surplus = Surplus { total: distance, recent: distance };
-    MessageCopy { fragment, predecessor: distance + 1, surplus, ..message(sequence) }
+    let continuation_count = ContinuationCount { total: distance, recent: distance };
+    MessageCopy { fragment, predecessor: distance + 1, continuation_count, ..message(sequence) }
 }
 
 #[test]
@@ -231,7 +231,10 @@ fn refused_message_without_a_signature_does_not_advance_the_head() {
 }
 
 fn with_continuations(sequence: u64, total: u64) -> MessageCopy<'static> {
-    MessageCopy { surplus: Surplus { total, recent: total }, ..message(sequence) }
+    MessageCopy {
+        continuation_count: ContinuationCount { total, recent: total },
+        ..message(sequence)
+    }
 }
 
 #[test]
@@ -295,7 +298,8 @@ fn message_between_the_fragments_of_a_lost_payload_is_not_reported_as_lost() {
     let mut member = Member::subscribed();
     member.journal.window.get_mut(&ORIGIN).unwrap().author.credentials = [].into();
     // Message 2 has the sequence numbers 2, 4 and 5.
-    let after = MessageCopy { surplus: Surplus { total: 2, recent: 2 }, ..message(6) };
+    let after =
+        MessageCopy { continuation_count: ContinuationCount { total: 2, recent: 2 }, ..message(6) };
     for copy in [message(3), after] {
         member.receive_pending(copy);
         member.validate(copy.sequence, true);

@@ -90,7 +90,7 @@ impl ReplicatedKeys {
                 refused.push(record);
                 continue;
             }
-            let writer_id = WriterId::Last(record.writer.short());
+            let writer_id = WriterId::Shared(record.writer.short());
             match self.store.merge(base.state.now, writer_id, &with_added_age(record, downtime)) {
                 KeyMerge::Changed(change) => {
                     restored += 1;

@@ -76,7 +76,7 @@ impl ReplicatedKeys {
         let drift = base.state.config.keys.max_clock_drift;
         self.store.clock.observe(now, stamp);
         if self.sync.state.take_needs_restamp() {
-            for slot in 0..self.store.records.slots() as u32 {
+            for slot in 0..self.store.records.slot_count() as u32 {
                 if let Some(change) = self.store.restamp_write(now, slot, stamp, drift) {
                     self.on_local_change(base, change);
                 }
@@ -99,7 +99,7 @@ impl ReplicatedKeys {
             return;
         }
         let writer_id = match record.writer {
-            KeyWriter::Last { short, .. } => WriterId::Last(short),
+            KeyWriter::Shared { short, .. } => WriterId::Shared(short),
             KeyWriter::Owner { short, generation_tag } => {
                 let Some(id) = resolve_owner(base, short, generation_tag) else {
                     base.state.stats.keys.ownerless += 1;

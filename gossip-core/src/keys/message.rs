@@ -204,7 +204,7 @@ impl<'a> KeyRecord<'a> {
         let has = |flag: u8| flags & flag != 0;
         let short = ShortId(reader.fixed32()?);
         let (writer, stamp) = if has(SHARED) {
-            (KeyWriter::Last { short, counts: has(COUNTED) }, u64::from_le_bytes(reader.array()?))
+            (KeyWriter::Shared { short, counts: has(COUNTED) }, u64::from_le_bytes(reader.array()?))
         } else {
             (KeyWriter::Owner { short, generation_tag: reader.fixed32()? }, reader.varint()?)
         };
@@ -264,7 +264,7 @@ impl Serialize for KeyRecord<'_> {
                 tuple.serialize_element(&generation_tag.to_le_bytes())?;
                 tuple.serialize_element(&self.stamp)?;
             }
-            KeyWriter::Last { .. } => tuple.serialize_element(&self.stamp.to_le_bytes())?,
+            KeyWriter::Shared { .. } => tuple.serialize_element(&self.stamp.to_le_bytes())?,
         }
         if let Some(ttl) = self.ttl {
             tuple.serialize_element(&ttl)?;

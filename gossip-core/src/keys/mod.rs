@@ -86,9 +86,9 @@ use values::upload::Uploads;
 use crate::id::ShortId;
 use crate::member::{Change, Group};
 use crate::membership::Membership;
+use crate::membership::cached_timer::CachedTimer;
 use crate::membership::context::{Context, State};
 use crate::membership::detector::message::Ack;
-use crate::membership::dormant::Dormant;
 use crate::membership::join::encode::KeysStatus;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::membership::repair::message::RepairMessage;
@@ -108,8 +108,8 @@ use crate::{Address, Instant, NodeId, Status, time};
 pub(crate) struct ReplicatedKeys {
     store: Store,
     replication: Replication,
-    sync: Dormant<Synchronizer>,
-    downloads: Dormant<Downloads>,
+    sync: CachedTimer<Synchronizer>,
+    downloads: CachedTimer<Downloads>,
     uploads: Uploads,
     transfer: Box<Transfer>,
     clocks: PeerClocks,
@@ -138,8 +138,8 @@ impl ReplicatedKeys {
         Self {
             store: Store::new(config, writer, table.cluster, table.secret),
             replication: Replication::new(entropy, Set::Keys),
-            sync: Dormant::new(Synchronizer::new(now, entropy)),
-            downloads: Dormant::new(Downloads::new(entropy)),
+            sync: CachedTimer::new(Synchronizer::new(now, entropy)),
+            downloads: CachedTimer::new(Downloads::new(entropy)),
             uploads: Uploads::default(),
             transfer: Box::new(Transfer::new(now, entropy)),
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),

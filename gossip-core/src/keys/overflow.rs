@@ -201,7 +201,7 @@ impl ReplicatedKeys {
         self.overflow = None;
         self.reported_causes.clear();
         self.store.is_paused = false;
-        self.store.records.make_room();
+        self.store.records.clear_overflowing();
     }
 }
 

@@ -72,7 +72,7 @@ impl ReplicatedKeys {
     /// Re-signs this node's keys for a new generation.
     pub(crate) fn sign_keys<A: Address>(&mut self, base: &mut Membership<A>) {
         let own = Some(base.local_id());
-        for slot in 0..self.store.records.slots() as u32 {
+        for slot in 0..self.store.records.slot_count() as u32 {
             let store = &self.store;
             if store.records.get(slot).is_some_and(|stored| store.owner(stored) == own) {
                 self.store_signature(base, slot);

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use crate::Config;
-use crate::topics::query::max_question;
+use crate::topics::query::max_query_payload;
 use crate::util::hash::HashKey;
 
 /// The name of a lease, as a hash. Two names with one hash would exclude each other, which is safe.
@@ -111,7 +111,7 @@ pub(super) fn batches<'a>(items: &'a [Item], config: &Config) -> Chunks<'a, Item
     let enqueues = items.iter().any(|(_, action)| matches!(action, Action::Enqueue { .. }));
     let item_len = if enqueues { MAX_ENQUEUE } else { MAX_ITEM };
     // Only a node without topics has no room for an item, and its queries fail anyway.
-    items.chunks((max_question(config).saturating_sub(MAX_HEADER) / item_len).max(1))
+    items.chunks((max_query_payload(config).saturating_sub(MAX_HEADER) / item_len).max(1))
 }
 
 pub(super) fn encode<T: Serialize>(header: &impl Serialize, items: &[T]) -> Vec<u8> {

@@ -27,7 +27,7 @@ impl Addresses {
     /// Returns the slots with this hash. Different addresses may share one.
     pub(super) fn slots(&self, hash: u64) -> impl Iterator<Item = u32> {
         let range = self.0.between(trie_key(hash, 0), trie_key(hash, SLOT_MASK));
-        self.0.numbers(range.start).take(range.len())
+        self.0.slots_from(range.start).take(range.len())
     }
 }
 

@@ -201,7 +201,7 @@ impl<A: Address> Table<A> {
         let full = self.records.is_full();
         if full || self.records.count_by_short(short) >= MAX_SAME_SHORT {
             if full {
-                self.records.overflow();
+                self.records.set_overflowing();
             }
             return Merge::Refused { full };
         }

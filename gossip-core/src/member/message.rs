@@ -40,7 +40,7 @@ pub(crate) struct Record<A, M> {
     pub(crate) claim: Claim<A, M>,
     pub(crate) accusation: Option<Accusation>,
     /// The trailing bytes: the proof of a signed member.
-    pub(crate) behind: M,
+    pub(crate) trailer: M,
 }
 
 impl<A, M> Record<A, M> {
@@ -84,7 +84,7 @@ impl<'a, A: Address> Record<A, &'a [u8]> {
             id: NodeId(reader.array()?),
             claim: read_claim(reader, read_address)?,
             accusation: if reader.flag()? { Some(reader.value()?) } else { None },
-            behind: reader.0,
+            trailer: reader.0,
         })
     }
 }

@@ -26,7 +26,7 @@ impl<A: Address> Table<A> {
     }
 
     fn peer(&self, group: Group, index: usize) -> &Slot<A> {
-        let indexed = self.groups.get(group).and_then(|slots| slots.numbers(index).next());
+        let indexed = self.groups.get(group).and_then(|slots| slots.slots_from(index).next());
         self.slot(indexed.unwrap_or_else(|| self.live_slots()[index]))
     }
 
@@ -130,7 +130,7 @@ impl<A: Address> Table<A> {
             let slots = if self.groups.get(group).is_some() {
                 slot..slot + 1
             } else if !is_in(slot) && is_in(LOCAL) {
-                0..self.records.slots() as u32
+                0..self.records.slot_count() as u32
             } else {
                 continue;
             };

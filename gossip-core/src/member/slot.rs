@@ -154,7 +154,7 @@ impl<A> Entry for Slot<A> {
         self.share = share;
     }
 
-    fn is_expired(&self) -> bool {
+    fn is_hidden_from_peers(&self) -> bool {
         self.expired
     }
 }

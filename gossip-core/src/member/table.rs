@@ -305,7 +305,7 @@ impl<A: Address> Table<A> {
     /// suspects. Among departed members, the earliest departure goes first.
     pub(crate) fn evict_for(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
         const MAX_SCANNED: usize = 64;
-        let slots = self.records.slots();
+        let slots = self.records.slot_count();
         let start = self.secret.table_hash(self.cluster.short(for_id)) as usize % slots;
         let order = (0..slots.min(MAX_SCANNED)).map(|step| (start + step) % slots);
         let keep_priority = |slot: &Slot<A>| match (slot.status(), slot.is_verified()) {
@@ -329,7 +329,7 @@ impl<A: Address> Table<A> {
         self.expiry.remove(&id);
         self.remove(slot, live);
         if !expired {
-            self.records.overflow();
+            self.records.set_overflowing();
         }
         Some((id, was_shown))
     }

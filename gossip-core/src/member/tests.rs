@@ -117,11 +117,11 @@ let mut other = table(&config);
             prop_assert!(late < 1 || slot.member.status().is_live() || slot.member.id == local);
         }
         for address in 0..4 {
-            let others = (1..table.records.slots() as u32).filter_map(|slot| table.records.get(slot));
+            let others = (1..table.records.slot_count() as u32).filter_map(|slot| table.records.get(slot));
             let there = others.filter(|slot| slot.member.claim.address == address);
             prop_assert!(there.map(|slot| slot.short).eq(table.at_address(&address).map(|slot| slot.short)));
         }
-        let adverts = (0..table.records.slots() as u32).filter_map(|slot| table.records.advert(slot));
+        let adverts = (0..table.records.slot_count() as u32).filter_map(|slot| table.records.advert(slot));
         prop_assert_eq!(adverts.count(), visible.len());
         let walked: Vec<_> = in_order(&table.records).map(|slot| slot.short).collect();
         prop_assert!(walked.is_sorted());

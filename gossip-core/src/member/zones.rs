@@ -35,7 +35,7 @@ impl<A: Address> Table<A> {
         let (_, members) = self.zones.all().get(number)?;
         let first = rng.below(members.len());
         (first..first + members.len().min(MAX_SCANNED)).find_map(|place| {
-            let slot = members.numbers(place % members.len()).next()?;
+            let slot = members.slots_from(place % members.len()).next()?;
             let Slot { member, .. } = self.slot(slot);
             (slot != LOCAL && member.record_status().is_healthy() && Some(member.id) != besides)
                 .then_some(member.id)
@@ -46,7 +46,7 @@ impl<A: Address> Table<A> {
     /// All nodes derive the same order from the member list, so there is no election.
     pub(crate) fn gateways(&self, zone: Zone, group: Group) -> impl Iterator<Item = &Member<A>> {
         let members = self.zones.number(zone).map(|number| &self.zones.all()[number].1);
-        let slots = members.into_iter().flat_map(|members| members.numbers(0));
+        let slots = members.into_iter().flat_map(|members| members.slots_from(0));
         slots
             .map(|slot| &self.slot(slot).member)
             .filter(move |member| member.claim.is_in(group) && member.claim.phase == Phase::Up)
@@ -62,7 +62,7 @@ impl<A: Address> Table<A> {
         let slots = if self.zones.is_used() {
             slot..slot + 1
         } else if self.zone_from_tag(&self.slot(slot).member) != Zone::NONE {
-            0..self.records.slots() as u32
+            0..self.records.slot_count() as u32
         } else {
             return;
         };

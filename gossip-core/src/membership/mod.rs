@@ -13,7 +13,7 @@
 //!
 //! A *component*, such as the failure detector, has its own timers and mutates only itself. It sees shared state
 //! through a [`Context`] and queues whatever it needs from others as an [`Effect`], so a unit test can assert the
-//! complete list of effects. Components that pings do not touch are `Dormant`: they are boxed, and only their deadlines
+//! complete list of effects. Components that pings do not touch are in a `CachedTimer`: they are boxed, and only their deadlines
 //! stay with the hot fields.
 //!
 //! Each folder that has wire messages uses the same files: `message.rs` parses them, `handle.rs` acts on them, and
@@ -60,12 +60,12 @@
 //! - use up a member's last epochs in many steps, so that nodes that miss more than 16 of them ignore the member until
 //!   it restarts.
 
+pub(crate) mod cached_timer;
 pub(crate) mod claim;
 pub(crate) mod command;
 pub(crate) mod context;
 pub(crate) mod detector;
 pub(crate) mod direct;
-pub(crate) mod dormant;
 pub(crate) mod effect;
 pub(crate) mod gateway;
 pub(crate) mod join;

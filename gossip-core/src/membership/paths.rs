@@ -37,13 +37,13 @@ impl PathStats {
     };
 
     /// Records the RTT of a packet that was not retransmitted.
-    pub(crate) fn on_answer(&mut self, rtt: Duration) {
+    pub(crate) fn on_rtt_sample(&mut self, rtt: Duration) {
         self.rtt.sample(rtt);
         self.timeouts = 0;
     }
 
-    /// Like [`on_answer`](Self::on_answer), for a broadcast packet within a zone.
-    pub(crate) fn on_zone_answer(&mut self, rtt: Duration) {
+    /// Like [`on_rtt_sample`](Self::on_answer), for a broadcast packet within a zone.
+    pub(crate) fn on_zone_rtt_sample(&mut self, rtt: Duration) {
         self.zone_rtt.sample(rtt);
         self.timeouts = 0;
     }
@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn timeout_doubles_from_the_second_expiry_on() {
         let mut paths = PathStats::UNKNOWN;
-        paths.on_answer(Duration::from_millis(10));
+        paths.on_rtt_sample(Duration::from_millis(10));
         let usual = paths.timeout().unwrap();
         let mut now = Instant::ORIGIN;
         let mut timeout = || {
@@ -118,14 +118,14 @@ mod tests {
             paths.timeout().unwrap()
         };
         assert_eq!([timeout(), timeout(), timeout()], [usual, 2 * usual, 4 * usual]);
-        paths.on_answer(Duration::from_millis(10));
+        paths.on_rtt_sample(Duration::from_millis(10));
         assert!(paths.timeout().unwrap() <= usual);
     }
 
     #[test]
     fn timeout_is_at_least_two_rtts() {
         let mut paths = PathStats::UNKNOWN;
-        (0..100).for_each(|_| paths.on_answer(Duration::from_millis(10)));
+        (0..100).for_each(|_| paths.on_rtt_sample(Duration::from_millis(10)));
         assert_eq!(paths.timeout(), Some(Duration::from_millis(20)));
     }
 

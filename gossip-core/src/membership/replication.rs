@@ -244,7 +244,8 @@ pub(crate) fn on_want<A: Address>(
 /// exchange is in flight, because its connection is evidently slow.
 pub(crate) fn begin_exchange<A: Address>(
     cx: &mut Context<'_, A>,
-    (set, len): (Set, usize),
+    set: Set,
+    len: usize,
     with: NodeId,
     prefer_request: bool,
     request: impl FnOnce(&mut Context<'_, A>) -> bool,

@@ -58,9 +58,9 @@ impl<A: Address> Membership<A> {
             }
             Effect::RequestFailed(request) => self.on_request_failed(protocols, &request),
             Effect::Exchange { set: Set::Members, with, prefer_request } => {
-                let records = (Set::Members, self.state.table.records.len());
+                let len = self.state.table.records.len();
                 let sync = RequestKind::sync(Set::Members, ShortId(0), MAX_RETRIES);
-                begin_exchange(&mut self.cx(), records, with, prefer_request, |cx| {
+                begin_exchange(&mut self.cx(), Set::Members, len, with, prefer_request, |cx| {
                     cx.request(with, sync)
                 });
             }

@@ -43,7 +43,7 @@ impl<A: Address> Membership<A> {
             // `apply_record` rejects and counts it.
             return Some(record);
         }
-        let Some(proof) = RecordProof::read(record.behind) else {
+        let Some(proof) = RecordProof::read(record.trailer) else {
             self.state.stats.proofs.missing += 1;
             return None;
         };

@@ -126,5 +126,9 @@ impl World {
 
 /// Iterates over the visible records of a set, in the order of their short ids.
 pub(crate) fn in_order<E: Entry>(records: &Records<E>) -> impl Iterator<Item = &E> {
-    records.order().numbers(0).map(|slot| records.slot(slot)).filter(|entry| !entry.is_expired())
+    records
+        .order()
+        .slots_from(0)
+        .map(|slot| records.slot(slot))
+        .filter(|entry| !entry.is_hidden_from_peers())
 }

@@ -119,7 +119,8 @@ impl<A: Address> Node<A> {
         let channel = Channel::Reply(opened.content.tag);
         self.write_frame(
             reply,
-            (&from, source.member),
+            &from,
+            source.member,
             Some(source.protection),
             channel,
             &mut drafts,

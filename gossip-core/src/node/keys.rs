@@ -62,9 +62,9 @@ impl<'a, A: Address> Keys<'a, A> {
     /// Returns an iterator over the keys owned by `owner`. The order is the same on all nodes.
     pub fn of(self, owner: &NodeId) -> impl Iterator<Item = Value<'a>> + use<'a, A> {
         let owner = *owner;
-        self.store()
-            .into_iter()
-            .flat_map(move |store| store.shown_of(owner).map(move |held| self.value(store, held)))
+        self.store().into_iter().flat_map(move |store| {
+            store.visible_keys_of(owner).map(move |held| self.value(store, held))
+        })
     }
 
     /// Returns an iterator over all node-owned and shared keys, sorted by key and then by owner. A shared key comes
@@ -205,7 +205,7 @@ impl<'a, A: Address> Keys<'a, A> {
             owner,
             key: held.key(),
             value: held.value(),
-            version: held.stamp(),
+            version: held.stamp,
             owner_status: member.map(crate::Member::status),
         }
     }

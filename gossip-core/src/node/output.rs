@@ -57,7 +57,7 @@ impl<A: Address> Node<A> {
             state.transport.requests.take_next(&state.table, frame_number, is_encrypted)?;
         let drafts = core::slice::from_mut(&mut draft);
         let (tag, has_rest) =
-            self.write_frame(buf, (&request.to, Some(to)), None, Channel::Request, drafts);
+            self.write_frame(buf, &request.to, Some(to), None, Channel::Request, drafts);
         let state = &mut self.membership.state;
         state.stats.traffic.requests_sent += 1;
         state.transport.requests.on_sent(request.id, tag, has_rest.then_some(draft));
@@ -103,7 +103,7 @@ impl<A: Address> Node<A> {
         let own = state.table.local();
         let envelopes = self.attached.envelopes();
         let envelope =
-            envelopes.begin(state, (&own.member.claim.address, None), None, Channel::Request);
+            envelopes.begin(state, &own.member.claim.address, None, None, Channel::Request);
         Writer::frame(&mut frame, state.config.requests.max_frame, envelope, own.short).finish();
         envelopes.finish(state, &mut frame, Channel::Request);
         frame
@@ -119,7 +119,8 @@ impl<A: Address> Node<A> {
             let is_bulk = out.draft.is_bulk(own);
             let envelope = self.attached.envelopes().begin(
                 state,
-                (&out.to, out.member),
+                &out.to,
+                out.member,
                 out.answered,
                 Channel::Datagram,
             );
@@ -159,20 +160,21 @@ impl<A: Address> Node<A> {
     pub(super) fn write_frame(
         &mut self,
         buf: &mut Vec<u8>,
-        to: (&A, Option<NodeId>),
+        address: &A,
+        to: Option<NodeId>,
         answered: Option<Protection>,
         channel: Channel,
         drafts: &mut [Draft],
     ) -> (SealTag, bool) {
         let state = &self.membership.state;
-        let envelope = self.attached.envelopes().begin(state, to, answered, channel);
+        let envelope = self.attached.envelopes().begin(state, address, to, answered, channel);
         let requests = &state.config.requests;
         let is_query = matches!(drafts, [Draft::Query(_)]);
         let limit = if is_query { requests.frame_limit() } else { requests.max_frame };
         let mut writer = Writer::frame(buf, limit, envelope, state.table.local().short);
         let mut has_rest = false;
         for draft in drafts {
-            has_rest |= self.encode(to.1, draft, &mut writer);
+            has_rest |= self.encode(to, draft, &mut writer);
         }
         let (len, sent) = writer.finish();
         let state = &mut self.membership.state;

@@ -65,7 +65,7 @@ impl Node<u32> {
     ) -> Envelope {
         let state = &self.membership.state;
         let slot = to.and_then(|id| state.table.get(&id)).unwrap_or(state.table.local());
-        self.attached.envelopes().begin(state, (&slot.member.claim.address, to), answered, channel)
+        self.attached.envelopes().begin(state, &slot.member.claim.address, to, answered, channel)
     }
 
     #[cfg(feature = "signed")]

@@ -6,7 +6,7 @@ use crate::journal::Host;
 use crate::membership::context::Context;
 use crate::topics::Topics;
 use crate::topics::query::call::max_call;
-use crate::topics::query::max_question;
+use crate::topics::query::max_query_payload;
 use crate::{
     Address, Bottleneck, CommandError, Instant, Node, NodeId, Order, QueryId, QuestionId, Targets,
     Topic,
@@ -125,7 +125,7 @@ impl<A: Address> Node<A> {
         timeout: Duration,
     ) -> Result<QueryId, CommandError> {
         self.command_topics(now, |topics, cx| {
-            topics.queries.ask(cx, topic, payload, targets, (timeout, cx.timeout()))
+            topics.queries.ask(cx, topic, payload, targets, timeout, cx.timeout())
         })
     }
 
@@ -159,7 +159,7 @@ impl<A: Address> Node<A> {
         timeout: Duration,
     ) -> Result<QueryId, CommandError> {
         self.command_topics(now, |topics, cx| {
-            topics.queries.call(cx, to, topic, payload, (timeout, cx.timeout()))
+            topics.queries.call(cx, to, topic, payload, timeout, cx.timeout())
         })
     }
 
@@ -175,8 +175,8 @@ impl<A: Address> Node<A> {
     /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
     #[must_use]
     pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
-        let state = (self.config(), &self.membership.state.transport.requests);
-        self.attached.topics.get()?.queries.free_slot(state, (to, topic), len).err()
+        let requests = &self.membership.state.transport.requests;
+        self.attached.topics.get()?.queries.free_slot(self.config(), requests, to, topic, len).err()
     }
 
     /// Returns the maximum payload size of a [query](Self::query), and of a call that is sent as a datagram.
@@ -185,7 +185,7 @@ impl<A: Address> Node<A> {
     /// [`datagram_budget`](crate::Config::datagram_budget).
     #[must_use]
     pub fn max_question(&self) -> usize {
-        max_question(self.config())
+        max_query_payload(self.config())
     }
 
     /// Returns the maximum payload size of a [call](Self::call).

@@ -19,7 +19,7 @@ pub(crate) trait Entry {
     fn set_share(&mut self, share: u64);
 
     /// Returns whether the record is hidden from peers. All other records are *visible*.
-    fn is_expired(&self) -> bool;
+    fn is_hidden_from_peers(&self) -> bool;
 
     /// Returns the sync version, a hash that anti-entropy compares for equality.
     fn version(&self) -> u32 {
@@ -74,7 +74,7 @@ impl<E: Entry> Records<E> {
     }
 
     /// Marks the set as overflowing.
-    pub(crate) fn overflow(&mut self) {
+    pub(crate) fn set_overflowing(&mut self) {
         self.overflowing = true;
     }
 
@@ -95,7 +95,7 @@ impl<E: Entry> Records<E> {
     }
 
     /// Returns the number of slots, free ones included.
-    pub(crate) fn slots(&self) -> usize {
+    pub(crate) fn slot_count(&self) -> usize {
         self.slots.len()
     }
 
@@ -130,12 +130,12 @@ impl<E: Entry> Records<E> {
 
     /// Returns the slots of the visible records with this short id.
     pub(crate) fn slots_by_short(&self, short: ShortId) -> impl Iterator<Item = u32> {
-        self.trie.find(short).filter(|&slot| !self.slot(slot).is_expired())
+        self.trie.find(short).filter(|&slot| !self.slot(slot).is_hidden_from_peers())
     }
 
     /// Returns all visible records, in an arbitrary but reproducible order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &E> {
-        self.all().filter(|entry| !entry.is_expired())
+        self.all().filter(|entry| !entry.is_hidden_from_peers())
     }
 
     /// Returns all records, expired ones included.
@@ -150,7 +150,7 @@ impl<E: Entry> Records<E> {
 
     /// Returns short id and version of the record in a slot, if it is visible.
     pub(crate) fn version(&self, slot: u32) -> Option<(ShortId, u32)> {
-        let entry = self.get(slot).filter(|entry| !entry.is_expired())?;
+        let entry = self.get(slot).filter(|entry| !entry.is_hidden_from_peers())?;
         Some((entry.short(), entry.version()))
     }
 
@@ -176,7 +176,7 @@ impl<E: Entry> Records<E> {
     }
 
     /// Clears the overflow flag, for example after a record has shrunk.
-    pub(crate) fn make_room(&mut self) {
+    pub(crate) fn clear_overflowing(&mut self) {
         self.overflowing = false;
     }
 

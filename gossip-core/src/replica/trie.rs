@@ -107,7 +107,7 @@ impl Trie {
     }
 
     /// Iterates over the slots in short id order, starting at rank `from`.
-    pub(crate) fn numbers(&self, from: usize) -> impl Iterator<Item = u32> {
+    pub(crate) fn slots_from(&self, from: usize) -> impl Iterator<Item = u32> {
         self.root.entries(from).map(|entry| entry.1)
     }
 
@@ -309,7 +309,7 @@ mod tests {
             for trie in [&one, &other] {
                 prop_assert_eq!((trie.total(), trie.len()), (total, left.clone().count()));
                 let from = trie.between(ShortId(first), ShortId(u32::MAX));
-                let walked: Vec<_> = trie.numbers(from.start).collect();
+                let walked: Vec<_> = trie.slots_from(from.start).collect();
                 let shorts: Vec<_> = walked.iter().map(|&slot| records[slot as usize].0).collect();
                 prop_assert!(shorts.is_sorted() && shorts.iter().all(|short| short.0 >= first));
                 prop_assert_eq!(walked.len(), from.len());

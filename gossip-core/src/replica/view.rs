@@ -86,6 +86,6 @@ impl dyn Replica + '_ {
     pub(crate) fn versions(&self, first: ShortId) -> impl Iterator<Item = (ShortId, u32)> {
         let order = self.order();
         let from = order.between(first, ShortId(u32::MAX)).start;
-        order.numbers(from).filter_map(|slot| self.version(slot))
+        order.slots_from(from).filter_map(|slot| self.version(slot))
     }
 }

@@ -21,7 +21,8 @@ pub(crate) trait Envelopes<A> {
     fn begin(
         &mut self,
         state: &State<A>,
-        to: (&A, Option<NodeId>),
+        address: &A,
+        to: Option<NodeId>,
         answered: Option<Protection>,
         channel: Channel,
     ) -> Envelope;
@@ -54,7 +55,8 @@ impl<A> Envelopes<A> for Plain {
     fn begin(
         &mut self,
         state: &State<A>,
-        _: (&A, Option<NodeId>),
+        _: &A,
+        _: Option<NodeId>,
         _: Option<Protection>,
         _: Channel,
     ) -> Envelope {
@@ -87,7 +89,8 @@ impl<A: Address> Envelopes<A> for Seal {
     fn begin(
         &mut self,
         state: &State<A>,
-        (address, to): (&A, Option<NodeId>),
+        address: &A,
+        to: Option<NodeId>,
         answered: Option<Protection>,
         channel: Channel,
     ) -> Envelope {

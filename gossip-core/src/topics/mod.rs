@@ -20,8 +20,8 @@ use query::message::QueryMessage;
 use crate::journal::message::{BroadcastMessage, CopyAcks, OriginName};
 use crate::member::Group;
 use crate::membership::Membership;
+use crate::membership::cached_timer::CachedTimer;
 use crate::membership::context::State;
-use crate::membership::dormant::Dormant;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::transport::draft::{BroadcastDraft, Draft};
 use crate::transport::source::{Reply, Source};
@@ -35,8 +35,8 @@ const MAX_CLOCK_JITTER: i64 = 10;
 /// The topics of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct Topics {
-    pub(crate) broadcast: Dormant<Broadcast>,
-    pub(crate) queries: Dormant<Queries>,
+    pub(crate) broadcast: CachedTimer<Broadcast>,
+    pub(crate) queries: CachedTimer<Queries>,
     /// The acks for the copies in the current datagram.
     copy_acks: CopyAcks,
 }
@@ -46,8 +46,13 @@ impl Topics {
         let table = &state.table;
         let own = OriginName { short: table.local().short, generation_tag: table.local_tag() };
         Self {
-            broadcast: Dormant::new(Broadcast::new(state.now, own, &state.config, table.secret)),
-            queries: Dormant::new(Queries::new(
+            broadcast: CachedTimer::new(Broadcast::new(
+                state.now,
+                own,
+                &state.config,
+                table.secret,
+            )),
+            queries: CachedTimer::new(Queries::new(
                 entropy,
                 state.config.queues.max_pending,
                 table.secret,

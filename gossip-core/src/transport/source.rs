@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::draft::Draft;
 use crate::id::{ShortId, ShortIds};
-use crate::journal::draft::ANSWER_BYTES;
+use crate::journal::draft::MAX_RESPONSE_BYTES;
 use crate::member::message::Record;
 use crate::member::{Phase, Slot, Table};
 use crate::wire::{AMPLIFICATION, Protection, Unsealed};
@@ -14,7 +14,7 @@ use crate::{Address, Incarnation, NodeId};
 const MAX_ITEMS: usize = 4_096;
 
 /// Bytes of messages or heads that count as one record.
-const ITEM_BYTES: usize = ANSWER_BYTES / MAX_ITEMS;
+const ITEM_BYTES: usize = MAX_RESPONSE_BYTES / MAX_ITEMS;
 
 /// Number of *questions* (messages that demand a reply) answered per datagram or frame. Nodes send two at most.
 const MAX_QUESTIONS: usize = 4;

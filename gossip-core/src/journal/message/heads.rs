@@ -95,6 +95,6 @@ impl<'a> Head<'a> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct AgedSequence {
     pub(crate) sequence: u64,
-    pub(crate) surplus: u64,
+    pub(crate) continuation_count: u64,
     pub(crate) age: u64,
 }

@@ -38,7 +38,7 @@ pub(crate) struct Offer<'a> {
     pub(crate) order: Order,
     pub(crate) payload: &'a [u8],
     pub(crate) fragment_size: usize,
-    /// Whether all members forward the [continuation count](Numbering::surplus).
+    /// Whether all members forward the [continuation count](Numbering::continuation_count).
     pub(crate) counts_continuations: bool,
     /// A lower capacity of the buffer in bytes, if a rate limit would drain it too slowly.
     pub(crate) max_buffered: Option<u32>,

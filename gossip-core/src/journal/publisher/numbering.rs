@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use super::Piece;
 use crate::Instant;
 use crate::journal::kept::{ForwardState, KeptMessage, published_at};
-use crate::journal::message::{Fragment, Surplus};
+use crate::journal::message::{ContinuationCount, Fragment};
 use crate::journal::origin::Origin;
 use crate::journal::seen::SequenceInfo;
 use crate::journal::topic::Topic;
@@ -18,7 +18,7 @@ const MAX_TOPICS: usize = 1_024;
 pub(crate) struct Numbering {
     pub(crate) last: u64,
     /// The number of continuations up to `last`.
-    pub(crate) surplus: u64,
+    pub(crate) continuation_count: u64,
     /// Whether continuations are counted. That starts with the first payload for which all members forward the count.
     pub(super) counts_continuations: bool,
     /// The last sequence number on each topic, in ascending order.
@@ -30,7 +30,7 @@ pub(crate) struct Numbering {
 impl Numbering {
     /// Returns the message number that the application sees for the next message.
     pub(super) fn next_message(&self) -> u64 {
-        self.last + 1 - self.surplus
+        self.last + 1 - self.continuation_count
     }
 
     /// Assigns the next sequence number to a piece, and records it in this member's own origin. Receivers will request
@@ -46,12 +46,12 @@ impl Numbering {
         origin.last_active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
-        self.surplus += u64::from(self.counts_continuations && continues);
+        self.continuation_count += u64::from(self.counts_continuations && continues);
         self.record_last_on(topic);
         let sequence = self.last;
-        let total = self.surplus;
+        let total = self.continuation_count;
         debug_assert!(total < sequence, "message numbers start at 1");
-        let info = SequenceInfo { sequence, surplus: total, continues };
+        let info = SequenceInfo { sequence, continuation_count: total, continues };
         origin.seen.insert(now, info);
         let old = origin
             .kept
@@ -62,7 +62,10 @@ impl Numbering {
             sequence,
             predecessor,
             recent: sequence - first.sequence,
-            surplus: Surplus { total, recent: total - first.continuations_before() },
+            continuation_count: ContinuationCount {
+                total,
+                recent: total - first.continuations_before(),
+            },
             published: published_at(now, 0),
             received: now,
             topic,

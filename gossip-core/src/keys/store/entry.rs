@@ -93,10 +93,6 @@ impl StoredKey {
         self.writer = (self.writer & FLAGS) | writer;
     }
 
-    pub(crate) fn stamp(&self) -> u64 {
-        self.stamp
-    }
-
     /// Returns the combined length of the key and value.
     pub(super) fn len(&self) -> usize {
         let signature = if self.writer & SIGNED == 0 { 0 } else { size_of::<Signature>() };
@@ -177,7 +173,7 @@ impl Entry for StoredKey {
         self.share = share;
     }
 
-    fn is_expired(&self) -> bool {
+    fn is_hidden_from_peers(&self) -> bool {
         self.is_quarantined()
     }
 }

@@ -97,7 +97,7 @@ impl Store {
         let stored = self.records.remove(slot);
         if is_overflowing && stored.is_deleted() {
             // `Records::remove` has cleared the flag, but a tombstone frees no quota.
-            self.records.overflow();
+            self.records.set_overflowing();
         }
         if stored.is_shared() {
             self.shared_fingerprint =

@@ -401,7 +401,7 @@ mod tests {
     fn writer(tag: u32) -> KeyWriter {
         let short = ShortId(tag);
         match tag.is_multiple_of(2) {
-            true => KeyWriter::Last { short, counts: true },
+            true => KeyWriter::Shared { short, counts: true },
             false => KeyWriter::Owner { short, generation_tag: tag },
         }
     }

@@ -263,12 +263,12 @@ impl Store {
                 let usage = self.writers.usage(writer_id) - before + after;
                 self.check_owner_quota(writer_id, short, usage)?
             }
-            WriterId::Last(_) => None,
+            WriterId::Shared(_) => None,
         };
         let usage = self.usage - before + after;
         let max = self.replica_limits.store;
         if victim.is_none() && !usage.fits(max) {
-            self.records.overflow();
+            self.records.set_overflowing();
             let limit = if usage.keys > max.keys { Limit::Keys } else { Limit::Bytes };
             return Err(Refusal::Exceeds(limit));
         }
@@ -354,7 +354,7 @@ impl Store {
         }
         let has_shrunk = !before.fits(self.usage);
         if has_shrunk {
-            self.records.make_room();
+            self.records.clear_overflowing();
         }
         self.set_expiry(now, slot, record);
         self.rehash(slot);
@@ -409,7 +409,7 @@ impl Store {
         let ttl = self.timing(slot).and_then(|timing| timing.ttl);
         let writer_id = match self.writers.get(stored.writer()).writer_id {
             WriterId::Owner(id) => id.0,
-            WriterId::Last(short) => u128::from(short.0).to_le_bytes(),
+            WriterId::Shared(short) => u128::from(short.0).to_le_bytes(),
         };
         let key = self.cluster.hash(stored.key());
         let value = self.cluster.hash(stored.value());

@@ -205,7 +205,7 @@ impl Store {
                 WriterId::Owner(_) => {
                     !stored.is_shared() && self.writers.get(stored.writer()).writer_id == writer_id
                 }
-                WriterId::Last(_) => stored.is_shared(),
+                WriterId::Shared(_) => stored.is_shared(),
             };
             is_same_owner && stored.key() == key
         };
@@ -225,7 +225,7 @@ impl Store {
     }
 
     /// Returns the visible keys of an owner, in the order of their short ids.
-    pub(crate) fn shown_of(&self, owner: NodeId) -> impl Iterator<Item = &StoredKey> {
+    pub(crate) fn visible_keys_of(&self, owner: NodeId) -> impl Iterator<Item = &StoredKey> {
         let writer = self.writers.find(WriterId::Owner(owner));
         let slots = writer.into_iter().flat_map(|writer| self.writers.keys(writer));
         slots.map(|slot| self.records.slot(slot)).filter(|stored| stored.is_visible())
@@ -249,7 +249,7 @@ impl Store {
                 WriterId::Owner(_) => {
                     KeyWriter::Owner { short: writer.short, generation_tag: writer.generation_tag }
                 }
-                WriterId::Last(short) => KeyWriter::Last { short, counts: writer.counts },
+                WriterId::Shared(short) => KeyWriter::Shared { short, counts: writer.counts },
             },
             stamp: stored.stamp,
             deleted: stored.is_deleted(),

@@ -54,7 +54,7 @@ impl Store {
 
     /// Hides a key from peers. Returns `false` for a tombstone, or if the store does not have this version.
     pub(crate) fn put_in_quarantine(&mut self, now: Instant, record: &KeyRecord<'_>) -> bool {
-        let Some(slot) = self.find(WriterId::Last(record.writer.short()), record.key) else {
+        let Some(slot) = self.find(WriterId::Shared(record.writer.short()), record.key) else {
             return false;
         };
         if record.deleted || self.order(slot, record).is_ne() {
@@ -76,7 +76,7 @@ impl Store {
     }
 
     pub(crate) fn quarantined_slots(&self) -> Vec<u32> {
-        let slots = 0..self.records.slots() as u32;
+        let slots = 0..self.records.slot_count() as u32;
         slots
             .filter(|&slot| self.records.get(slot).is_some_and(StoredKey::is_quarantined))
             .collect()

@@ -39,7 +39,7 @@ impl Store {
         position: usize,
         bytes: &mut Vec<u8>,
     ) -> Option<usize> {
-        let slots = self.records.slots();
+        let slots = self.records.slot_count();
         let Some(first) = position.checked_sub(1) else {
             self.save_history(bytes);
             return (slots > 0).then_some(1);
@@ -143,7 +143,7 @@ mod tests {
         KeyRecord {
             round: NOT_A_RUMOR,
             age: u32::MAX - 5_000,
-            writer: KeyWriter::Last { short: ShortId(u32::MAX), counts: true },
+            writer: KeyWriter::Shared { short: ShortId(u32::MAX), counts: true },
             stamp: u64::MAX,
             deleted: false,
             ttl: Some(u32::MAX),

@@ -10,30 +10,30 @@ pub(crate) enum KeyWriter {
     Owner { short: ShortId, generation_tag: u32 },
     /// The last writer of a shared key. `short` is its writer name, and `counts` is whether the low bits of its stamps
     /// count its writes, as they do since minor version 1.
-    Last { short: ShortId, counts: bool },
+    Shared { short: ShortId, counts: bool },
 }
 
 impl KeyWriter {
     pub(crate) fn short(self) -> ShortId {
         match self {
-            Self::Owner { short, .. } | Self::Last { short, .. } => short,
+            Self::Owner { short, .. } | Self::Shared { short, .. } => short,
         }
     }
 
     pub(crate) fn is_shared(self) -> bool {
-        matches!(self, Self::Last { .. })
+        matches!(self, Self::Shared { .. })
     }
 
     /// Returns whether its stamps count its writes.
     pub(crate) fn counts(self) -> bool {
-        matches!(self, Self::Last { counts: true, .. })
+        matches!(self, Self::Shared { counts: true, .. })
     }
 
     /// Returns an owner's generation tag, or 0 for a shared key.
     pub(crate) fn generation(self) -> u32 {
         match self {
             Self::Owner { generation_tag, .. } => generation_tag,
-            Self::Last { .. } => 0,
+            Self::Shared { .. } => 0,
         }
     }
 

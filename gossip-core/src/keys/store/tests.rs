@@ -40,7 +40,7 @@ impl Update {
     fn writer_id(&self) -> WriterId {
         match self.owner {
             Some(owner) => WriterId::Owner(NodeId::from_u128(owner)),
-            None => WriterId::Last(CLUSTER.short(&NodeId::from_u128(self.writer))),
+            None => WriterId::Shared(CLUSTER.short(&NodeId::from_u128(self.writer))),
         }
     }
 
@@ -50,7 +50,7 @@ impl Update {
                 short: CLUSTER.short(&NodeId::from_u128(owner)),
                 generation_tag: 1,
             },
-            None => KeyWriter::Last {
+            None => KeyWriter::Shared {
                 short: CLUSTER.short(&NodeId::from_u128(self.writer)),
                 counts: false,
             },
@@ -115,7 +115,7 @@ fn check_index(store: &Store) {
 /// Checks that the sums and the index of the store match its records.
 fn check_sums(store: &Store) {
     check_index(store);
-    let slots = (0..store.records.slots() as u32).filter_map(|slot| store.records.get(slot));
+    let slots = (0..store.records.slot_count() as u32).filter_map(|slot| store.records.get(slot));
     let all: Vec<&StoredKey> = slots.collect();
     assert_eq!(store.bytes, all.iter().map(|stored| stored.len()).sum::<usize>());
     let shares = all.iter().fold(0u64, |sum, stored| sum.wrapping_add(stored.fingerprint_share()));
@@ -203,7 +203,7 @@ proptest! {
             store.remove_keys_of(NodeId::from_u128(owner), None);
             check_sums(&store);
         }
-        for slot in 0..store.records.slots() as u32 {
+        for slot in 0..store.records.slot_count() as u32 {
             if store.records.get(slot).is_some() {
                 store.remove(slot);
             }
@@ -354,7 +354,7 @@ fn nearly_expired_tombstone_is_kept_long_enough_to_spread() {
     let record = KeyRecord {
         round: NOT_A_RUMOR,
         age: 3_599_999,
-        writer: KeyWriter::Last { short: ShortId(1), counts: true },
+        writer: KeyWriter::Shared { short: ShortId(1), counts: true },
         stamp: 1,
         deleted: true,
         ttl: None,
@@ -362,7 +362,10 @@ fn nearly_expired_tombstone_is_kept_long_enough_to_spread() {
         key: b"a",
         value: Value::Whole(&[]),
     };
-    assert!(matches!(store.merge(NOW, WriterId::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
+    assert!(matches!(
+        store.merge(NOW, WriterId::Shared(ShortId(1)), &record),
+        KeyMerge::Changed(_)
+    ));
     assert_eq!(store.next_expiry(), Some(NOW + Duration::from_secs(60)));
 }
 
@@ -419,7 +422,7 @@ fn written(store: &mut Store, key: &[u8], value: &[u8]) -> u32 {
 fn replicate(from: &Store, to: &mut Store, slots: &[u32]) -> Vec<bool> {
     let merge = |&slot: &u32| {
         let record = from.record(slot, NOT_A_RUMOR, NOW).unwrap();
-        let writer_id = WriterId::Last(record.writer.short());
+        let writer_id = WriterId::Shared(record.writer.short());
         matches!(to.merge(NOW, writer_id, &record), KeyMerge::Changed(_))
     };
     slots.iter().map(merge).collect()
@@ -444,7 +447,7 @@ fn write_above_the_maximum_stamp_does_not_hide_later_writes() {
     let record = KeyRecord {
         round: NOT_A_RUMOR,
         age: 0,
-        writer: KeyWriter::Last { short: ShortId(1), counts: false },
+        writer: KeyWriter::Shared { short: ShortId(1), counts: false },
         stamp: (1 << 63) - (1 << 30),
         deleted: false,
         ttl: None,
@@ -452,7 +455,7 @@ fn write_above_the_maximum_stamp_does_not_hide_later_writes() {
         key: b"a",
         value: Value::Whole(b"forged"),
     };
-    assert!(matches!(here.merge(NOW, WriterId::Last(ShortId(1)), &record), KeyMerge::Changed(_)));
+    assert!(matches!(here.merge(NOW, WriterId::Shared(ShortId(1)), &record), KeyMerge::Changed(_)));
     let slots = [b"a", b"b", b"c"].map(|key| written(&mut here, key, b"1"));
     assert_eq!(replicate(&here, &mut there, &slots), [true; 3]);
 }
@@ -464,7 +467,7 @@ fn reordered_writes_of_minor_version_0_are_all_accepted() {
     // The last two were written within one millisecond, and the counter of the clock tells them apart.
     let writes = [(b"x", millis(0, 0)), (b"y", millis(9, 0)), (b"z", millis(9, 1))];
     for (key, stamp) in writes.into_iter().rev() {
-        let writer = KeyWriter::Last { short: ShortId(1), counts: false };
+        let writer = KeyWriter::Shared { short: ShortId(1), counts: false };
         let value = Value::Whole(b"1");
         let record = KeyRecord {
             round: NOT_A_RUMOR,
@@ -477,7 +480,7 @@ fn reordered_writes_of_minor_version_0_are_all_accepted() {
             key,
             value,
         };
-        let merged = store.merge(NOW, WriterId::Last(ShortId(1)), &record);
+        let merged = store.merge(NOW, WriterId::Shared(ShortId(1)), &record);
         assert!(matches!(merged, KeyMerge::Changed(_)), "{merged:?}");
     }
 }

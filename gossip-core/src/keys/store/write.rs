@@ -23,7 +23,7 @@ impl Store {
     pub(crate) fn writer_id(&self, scope: Scope) -> WriterId {
         match scope {
             Scope::Own => WriterId::Owner(self.own.id),
-            Scope::Shared => WriterId::Last(self.own.name),
+            Scope::Shared => WriterId::Shared(self.own.name),
         }
     }
 
@@ -52,7 +52,7 @@ impl Store {
         let OwnWriter { short, generation_tag, name, .. } = self.own;
         match scope {
             Scope::Own => KeyWriter::Owner { short, generation_tag },
-            Scope::Shared => KeyWriter::Last { short: name, counts: true },
+            Scope::Shared => KeyWriter::Shared { short: name, counts: true },
         }
     }
 

@@ -16,7 +16,7 @@ use crate::util::sorted_map::SortedMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum WriterId {
     Owner(NodeId),
-    Last(ShortId),
+    Shared(ShortId),
 }
 
 impl WriterId {
@@ -24,7 +24,7 @@ impl WriterId {
     pub(crate) fn owner(self) -> Option<NodeId> {
         match self {
             Self::Owner(id) => Some(id),
-            Self::Last(_) => None,
+            Self::Shared(_) => None,
         }
     }
 }
@@ -79,13 +79,13 @@ impl Writers {
 
     /// Returns the slots of the keys of an owner, in the order of their short ids.
     pub(super) fn keys(&self, owner: u32) -> impl Iterator<Item = u32> {
-        self.get(owner).keys.numbers(0)
+        self.get(owner).keys.slots_from(0)
     }
 
     /// Returns the slot of an owner's key with the greatest short id.
     pub(super) fn last_key(&self, owner: u32) -> Option<u32> {
         let keys = &self.get(owner).keys;
-        keys.numbers(keys.len().checked_sub(1)?).next()
+        keys.slots_from(keys.len().checked_sub(1)?).next()
     }
 
     /// Returns the slots of an owner's tombstones.

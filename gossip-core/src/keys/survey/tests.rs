@@ -95,7 +95,7 @@ proptest! {
             }
             let table = &world.table;
             let listed = table.zones.all().iter().flat_map(|(zone, members)| {
-                members.numbers(0).map(|slot| (*zone, table.records.slot(slot).short))
+                members.slots_from(0).map(|slot| (*zone, table.records.slot(slot).short))
             });
             let live = table.live().chain([table.local()]);
             let mut live: Vec<_> = live.map(|slot| (table.zone_from_tag(&slot.member), slot.short)).collect();

@@ -47,8 +47,8 @@ use sweep::Sweep;
 
 use super::context::StoreContext;
 use crate::member::Group;
+use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
-use crate::membership::dormant::Timer;
 use crate::membership::gateway::Gateway;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Instant, NodeId, time};

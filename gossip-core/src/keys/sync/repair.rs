@@ -122,8 +122,8 @@ impl ReplicatedKeys {
         with: NodeId,
         prefer_request: bool,
     ) {
-        let records = (Set::Keys, self.store.records.len());
-        begin_exchange(&mut base.cx(), records, with, prefer_request, |cx| {
+        let len = self.store.records.len();
+        begin_exchange(&mut base.cx(), Set::Keys, len, with, prefer_request, |cx| {
             self.transfer.pull(cx, with, !prefer_request)
         });
     }

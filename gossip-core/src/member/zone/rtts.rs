@@ -19,8 +19,9 @@ pub(crate) fn surveyor<A: Address>(table: &Table<A>, region: Region) -> Option<&
     let zones = &table.zones.all()[table.zones.in_region(region)];
     [true, false].into_iter().find_map(|has_several| {
         let zones = zones.iter().filter(|(_, members)| (members.len() > 1) == has_several);
-        let mut slots =
-            zones.flat_map(|(_, members)| members.numbers(0)).map(|slot| table.records.slot(slot));
+        let mut slots = zones
+            .flat_map(|(_, members)| members.slots_from(0))
+            .map(|slot| table.records.slot(slot));
         slots.find(|slot| slot.member.has_keys())
     })
 }

@@ -337,7 +337,7 @@ impl FailureDetector {
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.started_at));
         self.check_delay(cx, &probe);
         if let Some(rtt) = rtt {
-            cx.paths.on_answer(rtt);
+            cx.paths.on_rtt_sample(rtt);
         }
         if self.schedule.on_ack(cx, probe.target, rtt, appointment, via_stream) {
             cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));

@@ -256,7 +256,7 @@ fn relays_are_limited() {
 /// Returns a detector that monitors its peers in eight rings, the target of its first probe, and the
 /// nonce.
 fn monitor(world: &mut World) -> (FailureDetector, NodeId, u32) {
-    world.paths.on_answer(Duration::from_millis(2));
+    world.paths.on_rtt_sample(Duration::from_millis(2));
     let mut detector = detector(world);
     let peers: Vec<_> = world.table.live().map(|slot| slot.member.id).collect();
     for peer in peers {

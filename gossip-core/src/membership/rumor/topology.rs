@@ -84,7 +84,7 @@ impl<'a, A: Address> Topology<'a, A> {
             return self.gateway(*zone, 0);
         }
         let (_, slots) = &zones.all()[zones.number(own)?];
-        let member = &self.table.records.slot(slots.numbers(index).next()?).member;
+        let member = &self.table.records.slot(slots.slots_from(index).next()?).member;
         let is_peer = member.is_live_in(self.group) && member.id != self.table.local().member.id;
         is_peer.then_some(member)
     }

@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn lan_preset_has_the_documented_times() {
         let mut world = World::new(Config::lan(), 99);
-        world.paths.on_answer(Duration::from_millis(2));
+        world.paths.on_rtt_sample(Duration::from_millis(2));
         let cx = world.cx();
         let timeouts = [1, 2, 3, 4].map(|accusers| suspicion_timeout(&cx, accusers).as_millis());
         assert_eq!(timeouts, [9_000, 5_250, 3_375, 1_500]);

@@ -14,8 +14,8 @@ use crate::journal::author::Author;
 use crate::journal::heads::hash;
 use crate::journal::message::heads::{AgedSequence, Head, HeadsMessage};
 use crate::journal::message::{
-    Ask, Asks, BroadcastMessage, CopyAck, Fragment, Have, MessageCopy, OriginName, Part, Range,
-    Span, StabilityAnswer, StabilityCheck, Surplus,
+    Ask, Asks, BroadcastMessage, ContinuationCount, CopyAck, Fragment, Have, MessageCopy,
+    OriginName, Part, Range, Span, StabilityAnswer, StabilityCheck,
 };
 use crate::keys::message::{
     ExtraTtl, HistoryPage, KeyRecord, KeysMessage, Piece, Value, WallClock,
@@ -80,7 +80,7 @@ fn alice() -> Record<SocketAddr, &'static [u8]> {
     let address = "192.0.2.1:7946".parse().unwrap();
     let incarnation = incarnation(0);
     let claim = Claim { incarnation, phase: Phase::Up, versions: [0, 0], address, meta: &[][..] };
-    Record { round: 0, age: 0, id: ALICE, claim, accusation: None, behind: &[] }
+    Record { round: 0, age: 0, id: ALICE, claim, accusation: None, trailer: &[] }
 }
 
 /// Returns the record of Bob: on IPv6, with all optional parts.
@@ -92,7 +92,7 @@ fn bob() -> Record<SocketAddr, &'static [u8]> {
     let meta = &b"zone=b"[..];
     let claim = Claim { incarnation, phase, versions, address, meta };
     let accusation = accused(incarnation, Level::Dead, &[4, 3, 2, 1]);
-    Record { round: 255, age: 90_000, id: BOB, claim, accusation, behind: &[] }
+    Record { round: 255, age: 90_000, id: BOB, claim, accusation, trailer: &[] }
 }
 
 /// Returns the member list of a node with this claim that knows no other member.
@@ -374,12 +374,12 @@ fn copy() -> MessageCopy<'static> {
         fragment: None,
         part: Part::Span(Span::All(part)),
         payload: b"v1.2",
-        surplus: Surplus::default(),
+        continuation_count: ContinuationCount::default(),
     }
 }
 
 fn check_copy(vector: &str, copy: MessageCopy<'static>) {
-    let body = (copy, copy.surplus);
+    let body = (copy, copy.continuation_count);
     check_put(vector, COPY, &body, Message::Broadcast(BroadcastMessage::Copy(copy)));
 }
 
@@ -392,9 +392,14 @@ fn vector_copy() {
 fn vector_copy_of_fragment() {
     let fragment = Fragment { distance: 8, index: 7, count: 900 };
     let part = Part::Pulled;
-    let surplus = Surplus { total: 10, recent: 8 };
-    let copy =
-        MessageCopy { fragment: Some(fragment), part, order: Order::None, surplus, ..copy() };
+    let continuation_count = ContinuationCount { total: 10, recent: 8 };
+    let copy = MessageCopy {
+        fragment: Some(fragment),
+        part,
+        order: Order::None,
+        continuation_count,
+        ..copy()
+    };
     check_copy(include_str!("../../../tests/vectors/copy_of_fragment.hex"), copy);
 }
 
@@ -439,8 +444,8 @@ fn vectors_of_heads() {
     check(include_str!("../../../tests/vectors/heads_buckets.hex"), buckets);
     let Incarnation { epoch, nonce, .. } = incarnation(0);
     let author = Author { id: BOB, epoch: epoch.get(), nonce, credentials: &[][..] };
-    let last = AgedSequence { sequence: 300, surplus: 0, age: 1_500 };
-    let old = AgedSequence { sequence: 259, surplus: 0, age: 31_000 };
+    let last = AgedSequence { sequence: 300, continuation_count: 0, age: 1_500 };
+    let old = AgedSequence { sequence: 259, continuation_count: 0, age: 31_000 };
     let head = HeadsMessage::Head(Head { author, last, old, is_dropped: true, proof: &[] });
     check(include_str!("../../../tests/vectors/heads.hex"), head);
     let next = HeadsMessage::Next { origin, sequence: 300 };
@@ -621,7 +626,9 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Store(KeysMessage::Piece(body)) => writer.put(PIECE, body),
         Message::Store(KeysMessage::Import(body)) => writer.put(IMPORT, body),
         Message::Store(KeysMessage::ImportStatus(body)) => writer.put(IMPORT_STATUS, body),
-        Message::Broadcast(BroadcastMessage::Copy(copy)) => writer.put(COPY, &(copy, copy.surplus)),
+        Message::Broadcast(BroadcastMessage::Copy(copy)) => {
+            writer.put(COPY, &(copy, copy.continuation_count))
+        }
         Message::Broadcast(BroadcastMessage::Received(body, load)) => {
             writer.put(RECEIVED, &(body, load))
         }
@@ -674,7 +681,7 @@ fn every_message<'a>(
         value: if flag { Value::Whole(&[]) } else { Value::Absent(digest) },
     };
     let shared = KeyRecord {
-        writer: KeyWriter::Last { short, counts: flag },
+        writer: KeyWriter::Shared { short, counts: flag },
         deleted: false,
         ttl: flag.then_some(digest),
         value: Value::Whole(bytes),
@@ -699,7 +706,7 @@ fn every_message<'a>(
             Part::Span(Span::All(Range { first: short, last: short }))
         },
         payload: bytes,
-        surplus: Surplus::default(),
+        continuation_count: ContinuationCount::default(),
     };
     let fragment = Fragment { distance: sequence - 1, index: 0, count: 2 };
     let fragment = MessageCopy { fragment: Some(fragment), part: Part::Pulled, ..whole };
@@ -801,7 +808,11 @@ fn every_message<'a>(
         })),
         Message::Broadcast(BroadcastMessage::Heads(HeadsMessage::Head(Head {
             author: Author { id, epoch: sequence, nonce, credentials: &[] },
-            last: AgedSequence { sequence, surplus: digest.into(), age: target_tag.into() },
+            last: AgedSequence {
+                sequence,
+                continuation_count: digest.into(),
+                age: target_tag.into(),
+            },
             old: AgedSequence::default(),
             is_dropped: flag,
             proof: &[],

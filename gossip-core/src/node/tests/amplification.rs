@@ -18,7 +18,8 @@ fn announcements(node: &Node<u32>) -> [Vec<u8>; 4] {
     let Incarnation { epoch, nonce, .. } = claim(1, 0).incarnation;
     let author = AuthorRef { id: id(1), epoch: epoch.get(), nonce, credentials: &[] };
     let origin = name_of(&node.membership.state.table, author).unwrap();
-    let [last, old] = [9, 0].map(|sequence| AgedSequence { sequence, surplus: 0, age: 1_000 });
+    let [last, old] =
+        [9, 0].map(|sequence| AgedSequence { sequence, continuation_count: 0, age: 1_000 });
     let head = Head { author, last, old, is_dropped: false, proof: &[] };
     let have = Have { origin, high: 20, count: 20, age: 10_000 }.to_bytes();
     let heads = |message| forge(node, 1, |writer| assert!(writer.put(HEADS, &message)));

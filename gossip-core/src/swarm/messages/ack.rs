@@ -55,7 +55,7 @@ impl<A: Address> Swarm<A> {
         sequences.clone().for_each(|sequence| self.mark_acked(origin, sequence));
         let ids = sequences.map(|sequence| packet_id(origin, sequence, level));
         let mut done = SmallVec::<[Delegation; 1 + RecentAcks::<Name>::REPEATED]>::new();
-        self.sender.on_acks(self.state.now, (from, feedback.load), (ids, Some(rtt)), |packet| {
+        self.sender.on_acks(self.state.now, from, feedback.load, ids, Some(rtt), |packet| {
             done.extend(packet.has_duty.then_some(packet.route.delegation));
         });
         for delegation in done {

@@ -6,7 +6,7 @@ use core::net::SocketAddr;
 use super::*;
 use crate::journal::author::Author;
 use crate::journal::kept::KeptMessage;
-use crate::journal::message::{Ask, Part, Surplus};
+use crate::journal::message::{Ask, ContinuationCount, Part};
 use crate::swarm::author::name;
 use crate::util::hash::HashKey;
 use crate::wire::vector::{check_written, hex, parse};
@@ -114,7 +114,7 @@ fn copy(author: &Author) -> MessageCopy<'static> {
         fragment: None,
         part: Part::Leaf,
         payload: b"v1.2",
-        surplus: Surplus::default(),
+        continuation_count: ContinuationCount::default(),
     }
 }
 
@@ -165,7 +165,7 @@ fn vectors_of_signed_copy_and_head() {
         predecessor: 8,
         fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
         part: Part::Pulled,
-        surplus: Surplus { total: 10, recent: 8 },
+        continuation_count: ContinuationCount { total: 10, recent: 8 },
         ..copy(&origin)
     };
     let signature = author::sign(&proofs, &copy);
@@ -180,8 +180,8 @@ fn vectors_of_signed_copy_and_head() {
         signature: signature.copied().map(Into::into),
         ..KeptMessage::of(&copy, Instant::ORIGIN, None)
     };
-    let last = AgedSequence { sequence: 300, surplus: 10, age: 1_500 };
-    let old = AgedSequence { sequence: 259, surplus: 2, age: 31_000 };
+    let last = AgedSequence { sequence: 300, continuation_count: 10, age: 1_500 };
+    let old = AgedSequence { sequence: 259, continuation_count: 2, age: 31_000 };
     let head = Head { author, last, old, is_dropped: true, proof: &kept.proof(copy.origin) };
     let message = HeadsMessage::Head(head);
     check(vector!("heads"), HEADS, &message, Message::Heads(message));

@@ -55,8 +55,8 @@ use crate::journal::publisher::Publisher;
 use crate::journal::topic::Topic;
 use crate::journal::{Arrival, Format, Host, Journal};
 use crate::member::Table;
+use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
-use crate::membership::dormant::Timer;
 use crate::membership::effect::Effect;
 use crate::stats::broadcast::BroadcastStats;
 use crate::util::hash::HashKey;
@@ -209,7 +209,7 @@ impl Broadcast {
         let on_acked = |packet: &Packet<Route>| {
             is_draining |= packet.is_own && packet.route.sequence <= self.retention.drains_through;
         };
-        if let Some(rtt) = self.sender.on_acks(cx.now, (from, load), (ids, None), on_acked) {
+        if let Some(rtt) = self.sender.on_acks(cx.now, from, load, ids, None, on_acked) {
             timeout::on_rtt(cx, &from, rtt);
         }
         self.retention.on_response(from);

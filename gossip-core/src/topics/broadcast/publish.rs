@@ -135,13 +135,13 @@ impl Broadcast {
         }
         self.publisher.skip_to(sequence);
         let own = self.journal.window.own;
-        let surplus = self.publisher.numbering.surplus;
+        let continuation_count = self.publisher.numbering.continuation_count;
         self.origin_or_insert(cx, own);
         if let Some(origin) = self.journal.window.get_mut(&own) {
             // Mark the skipped numbers as expired, so that no member waits for them.
             let published = published_at(cx.now, cx.config.broadcast.window.as_millis() as u64);
-            origin.seen = Seen::above(sequence, surplus);
-            origin.last_evicted = DatedSequence { sequence, surplus, published };
+            origin.seen = Seen::above(sequence, continuation_count);
+            origin.last_evicted = DatedSequence { sequence, continuation_count, published };
         }
         Outcome::Accepted
     }

@@ -131,7 +131,7 @@ impl Broadcast {
         let answer = self.journal.answer(cx.now, asks, budget, overhead, |kept| {
             let Some(to) = queue_for else { return Disposition::Inline };
             let packet = packet(cx.now, id, name, kept, Part::Answer);
-            let is_queued = sender.answer(cx.now, to, (packet, rate), || estimate(cx, &to));
+            let is_queued = sender.answer(cx.now, to, packet, rate, || estimate(cx, &to));
             if is_silent {
                 queue_for = None;
                 return Disposition::Inline;

@@ -165,7 +165,7 @@ impl Segment {
         let members = self.list.members(table);
         let offset = self.first + offset;
         let len = members.len();
-        let slot = members.numbers(if offset < len { offset } else { offset - len }).next()?;
+        let slot = members.slots_from(if offset < len { offset } else { offset - len }).next()?;
         table.records.get(slot).map(|slot| (slot.short, &slot.member))
     }
 

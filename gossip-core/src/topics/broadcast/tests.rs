@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use super::*;
 use crate::journal::draft::JournalDraft;
 use crate::journal::message::heads::{AgedSequence, Head};
-use crate::journal::message::{Fragment, Have, Span, Surplus};
+use crate::journal::message::{ContinuationCount, Fragment, Have, Span};
 use crate::journal::topic::Order;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, claim, id};
@@ -79,7 +79,7 @@ impl Bench {
             fragment: None,
             part: Part::Leaf,
             payload: PAYLOADS.get(sequence as usize).copied().unwrap_or_default(),
-            surplus: Surplus::default(),
+            continuation_count: ContinuationCount::default(),
         }
     }
 
@@ -120,8 +120,11 @@ impl Bench {
         last: (u64, u64),
         old: (u64, u64),
     ) {
-        let [last, old] =
-            [last, old].map(|(sequence, age)| AgedSequence { sequence, surplus: 0, age });
+        let [last, old] = [last, old].map(|(sequence, age)| AgedSequence {
+            sequence,
+            continuation_count: 0,
+            age,
+        });
         let name = name_of(&self.world.table, author).unwrap();
         let head = Head { author, last, old, is_dropped: true, proof: &[] };
         let (_, request) =

@@ -36,8 +36,8 @@ pub(super) fn for_member<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Durati
 /// Records the RTT of a copy.
 pub(super) fn on_rtt<A: Address>(cx: &mut Context<'_, A>, from: &NodeId, rtt: Duration) {
     match zone_pair(cx, from) {
-        Some([own, other]) if own == other => cx.paths.on_zone_answer(rtt),
-        _ => cx.paths.on_answer(rtt),
+        Some([own, other]) if own == other => cx.paths.on_zone_rtt_sample(rtt),
+        _ => cx.paths.on_rtt_sample(rtt),
     }
 }
 

@@ -15,7 +15,7 @@ use core::time::Duration;
 
 use super::message::Call;
 use super::open::{OpenCall, Plan};
-use super::{MAX_TIMEOUT, Queries, max_question};
+use super::{MAX_TIMEOUT, Queries, max_query_payload};
 use crate::events::query::QueryId;
 use crate::journal::topic::Topic;
 use crate::membership::context::Context;
@@ -40,18 +40,19 @@ pub(super) struct PendingAck {
 
 /// Returns the largest payload of a call, and of its response if that travels over a stream.
 pub(crate) fn max_call(config: &Config) -> usize {
-    if config.requests.enabled { config.requests.max_frame } else { max_question(config) }
+    if config.requests.enabled { config.requests.max_frame } else { max_query_payload(config) }
 }
 
 impl Queries {
-    /// Calls a member. `times` are the timeouts of the call and of a single response.
+    /// Calls a member. `response_timeout` is the time to wait before a retransmission.
     pub(crate) fn call<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         to: NodeId,
         topic: Topic,
         payload: &[u8],
-        times: (Duration, Duration),
+        timeout: Duration,
+        response_timeout: Duration,
     ) -> Result<QueryId, CommandError> {
         let limit = max_call(cx.config);
         if payload.len() > limit {
@@ -63,7 +64,7 @@ impl Queries {
         }
         let target_tag = cx.table.target_tag(&to, member.incarnation());
         let slot = self
-            .free_slot((cx.config, &cx.transport.requests), (to, topic), payload.len())
+            .free_slot(cx.config, &cx.transport.requests, to, topic, payload.len())
             .or(Err(CommandError::Busy))?;
         self.acks.retain(|ack| (ack.to, ack.slot) != (to, slot));
         // A call to this node itself is never retried, so its payload need not be stored.
@@ -72,9 +73,9 @@ impl Queries {
             topic,
             payload: if is_local { &[] } else { payload }.into(),
             is_broadcast: false,
-            timeout: times.0.min(MAX_TIMEOUT),
+            timeout: timeout.min(MAX_TIMEOUT),
             spread: Duration::ZERO,
-            response_timeout: times.1,
+            response_timeout,
             call: Some(OpenCall {
                 to,
                 topic,
@@ -88,11 +89,13 @@ impl Queries {
     /// Returns the lowest free slot for a call of `len` bytes, or the limit that blocks the call.
     pub(crate) fn free_slot(
         &self,
-        (config, requests): (&Config, &Requests),
-        (to, topic): (NodeId, Topic),
+        config: &Config,
+        requests: &Requests,
+        to: NodeId,
+        topic: Topic,
         len: usize,
     ) -> Result<u8, Bottleneck> {
-        let is_large = |len| len > max_question(config);
+        let is_large = |len| len > max_query_payload(config);
         if is_large(len) {
             requests.slots.find(to)?;
         }

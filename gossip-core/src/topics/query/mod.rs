@@ -36,8 +36,8 @@ use open::{OpenQuery, Plan};
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::topic::Topic;
 use crate::member::Group;
+use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
-use crate::membership::dormant::Timer;
 use crate::transport::requests::RequestKind;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
@@ -91,7 +91,7 @@ pub(crate) struct Queries {
 ///
 /// Applications rely on this limit, so it does not follow the overhead of a broadcast. A query to all members that
 /// exceeds one copy travels in fragments.
-pub(crate) fn max_question(config: &Config) -> usize {
+pub(crate) fn max_query_payload(config: &Config) -> usize {
     const RESERVED: usize = 72;
     max_body(config.datagram_budget) - RESERVED - Question::OVERHEAD
 }
@@ -125,16 +125,17 @@ impl Queries {
         }
     }
 
-    /// Starts a query. `times` are the timeouts of the whole query and of a single response.
+    /// Starts a query. `response_timeout` is the time to wait before a retransmission.
     pub(crate) fn ask<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         topic: Topic,
         payload: &[u8],
         targets: &Targets,
-        times: (Duration, Duration),
+        timeout: Duration,
+        response_timeout: Duration,
     ) -> Result<QueryId, CommandError> {
-        let limit = max_question(cx.config);
+        let limit = max_query_payload(cx.config);
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
         }
@@ -151,8 +152,7 @@ impl Queries {
         }
         let members = self.members(cx, targets);
         let count = members.iter().filter(|id| !cx.table.is_outside(id, Group::Topics)).count();
-        let timeout = times.0.min(MAX_TIMEOUT);
-        let response_timeout = times.1;
+        let timeout = timeout.min(MAX_TIMEOUT);
         let is_large = count > MAX_UNICAST_TARGETS;
         let per_member = if is_large { SPREAD_PER_MEMBER } else { Duration::ZERO };
         let spread = per_member * u32::try_from(count).unwrap_or(u32::MAX);

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::message::{Call, Question};
-use super::{MAX_UNICAST_TARGETS, max_question};
+use super::{MAX_UNICAST_TARGETS, max_query_payload};
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::topic::Topic;
 use crate::member::Slot;
@@ -178,7 +178,7 @@ impl OpenQuery {
         for &(to, progress) in &self.members {
             if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
             {
-                if self.plan.payload.len() > max_question(cx.config) {
+                if self.plan.payload.len() > max_query_payload(cx.config) {
                     cx.request_once(to, RequestKind::Question(self.id), self.deadline());
                 } else {
                     cx.send(to, QueryDraft::Question { id: self.id });

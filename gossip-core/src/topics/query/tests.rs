@@ -54,8 +54,7 @@ fn silent_members_are_retried_while_they_remember_the_query() {
     let mut queries = queries();
     let targets = Targets::Members([id(2), id(3)].into());
     let limit = 3_600 * SECOND;
-    let times = (limit, Duration::from_millis(10));
-    queries.ask(&mut world.cx(), topic(), b"?", &targets, times).unwrap();
+    queries.ask(&mut world.cx(), topic(), b"?", &targets, limit, SECOND / 100).unwrap();
     let mut new = Vec::new();
     let mut old = Vec::new();
     while queries.next_timeout().is_some() {
@@ -170,8 +169,9 @@ fn cancellation_is_not_sent_to_legacy_members() {
             let now = world.now;
             world.table.merge(now, id(71), &old, None, Duration::ZERO);
         }
-        let times = (SECOND, Duration::from_millis(10));
-        let query = queries.ask(&mut world.cx(), topic(), b"?", &Targets::All, times).unwrap();
+        let query = queries
+            .ask(&mut world.cx(), topic(), b"?", &Targets::All, SECOND, SECOND / 100)
+            .unwrap();
         world.effects();
         assert_eq!(core::mem::take(&mut queries.unpublished), [query.0]);
         queries.cancel(&mut world.cx(), query);
@@ -372,15 +372,15 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     let mut world = World::new(Config::lan(), 2);
     let mut caller = queries();
     let mut callee = queries();
-    let times = (60 * SECOND, SECOND);
-    let handled = caller.call(&mut world.cx(), id(2), topic(), b"?", times).unwrap();
+    let timeout = 60 * SECOND;
+    let handled = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, SECOND).unwrap();
     for number in [handled.0].into_iter().chain(0..4_100) {
         let question = call(&mut world, &mut callee, 1, number, 0, b"?");
         callee.answer(&mut world.cx(), question, None).unwrap();
         assert_eq!(delivered_queries(&mut world), 1);
         world.wait(1);
     }
-    let new = caller.call(&mut world.cx(), id(2), topic(), b"?", times).unwrap();
+    let new = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, SECOND).unwrap();
     let now = world.now;
     world.table.claim(now, |claim| claim.phase = Phase::Leaving);
     for query in [handled, new] {

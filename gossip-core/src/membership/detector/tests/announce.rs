@@ -6,7 +6,7 @@ use super::*;
 fn announce_delay_leaves_time_to_confirm() {
     let delay = |config, peers, rtt| {
         let mut world = World::new(config, peers);
-        world.paths.on_answer(Duration::from_millis(rtt));
+        world.paths.on_rtt_sample(Duration::from_millis(rtt));
         announce_delay(&mut world).as_millis()
     };
     // The minimum timeout is three probes, or nearly 0.75 s times log10(n).

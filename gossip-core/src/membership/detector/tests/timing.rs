@@ -55,7 +55,7 @@ fn member_never_misses_two_probes_in_a_row() {
 fn far_accuser_notifies_the_other_monitors() {
     let notified = |millis| {
         let mut world = World::new(Config::lan(), 200);
-        world.paths.on_answer(Duration::from_millis(millis));
+        world.paths.on_rtt_sample(Duration::from_millis(millis));
         let incarnation = world.table.get(&id(7)).unwrap().member.incarnation();
         suspicion::announce_suspicion(&mut world.cx(), id(7), incarnation);
         let notified = world.effects().into_iter().filter_map(|effect| match effect {

@@ -22,7 +22,7 @@ fn key_without_value() -> KeyRecord<'static> {
     KeyRecord {
         round: 255,
         age: 5_000,
-        writer: KeyWriter::Last { short: key().short(&BOB), counts: false },
+        writer: KeyWriter::Shared { short: key().short(&BOB), counts: false },
         stamp: 1_700_000_000_000 << 16 | 7,
         ttl: Some(60_000),
         key: b"config",
@@ -80,7 +80,7 @@ fn vector_key_want() {
 fn vector_key_history() {
     let vector = include_str!("../../../../tests/vectors/key_history.hex");
     let mut history = History::new(key(), 10);
-    let writer = KeyWriter::Last { short: key().short(&BOB), counts: true };
+    let writer = KeyWriter::Shared { short: key().short(&BOB), counts: true };
     for (write, millis) in [(1, 0), (2, 5), (4, 9)] {
         history.add(Instant::ORIGIN, writer, (1_700_000_000_000 + millis) << 16 | write);
     }
@@ -194,7 +194,7 @@ fn vector_key_hashes() {
         (WriterId::Owner(BOB), owned_key()),
         (WriterId::Owner(BOB), KeyRecord { stamp: 301, ..tombstone() }),
     ];
-    for (writer_id, record) in records.into_iter().chain([(WriterId::Last(bob), shared)]) {
+    for (writer_id, record) in records.into_iter().chain([(WriterId::Shared(bob), shared)]) {
         let merged = store.merge(Instant::ORIGIN, writer_id, &record);
         let KeyMerge::Changed(change) = merged else { panic!("{merged:?}") };
         let held = store.records.slot(change.slot);

@@ -33,7 +33,7 @@ fn any_record() -> impl Strategy<Value = Record<SocketAddr, &'static [u8]>> {
     (any::<u8>(), any::<u32>(), any_id(), claim, any_accusation()).prop_map(
         |(round, age, id, (incarnation, phase, versions, address), accusation)| {
             let claim = Claim { incarnation, phase, versions, address, meta: &[][..] };
-            Record { round, age, id, claim, accusation, behind: &[] }
+            Record { round, age, id, claim, accusation, trailer: &[] }
         },
     )
 }
@@ -291,7 +291,7 @@ fn largest_record_fits_its_reserve() {
         address: SocketAddr::new([u16::MAX; 8].into(), u16::MAX),
         meta: &[7; MAX_META][..],
     };
-    let record = Record { round: 255, age: u32::MAX, id: BOB, claim, accusation, behind: &[] };
+    let record = Record { round: 255, age: u32::MAX, id: BOB, claim, accusation, trailer: &[] };
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, STAMP, SENDER);
     assert!(put(&mut writer, &Message::Member(MemberMessage::Record(record))));

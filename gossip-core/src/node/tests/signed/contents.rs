@@ -114,7 +114,7 @@ fn head_takes_the_signature_of_its_origin() {
     let victim = own(VICTIM);
     let mut forged = own(LIAR).get(1).unwrap().clone();
     forged.sequence = 100;
-    let last = AgedSequence { sequence: 100, surplus: 0, age: 0 };
+    let last = AgedSequence { sequence: 100, continuation_count: 0, age: 0 };
     for proof in [&[][..], &victim.head_proof(), &forged.proof(victim.name)] {
         let head = Head {
             author: victim.author.to_ref(),

@@ -69,7 +69,7 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             let Ok(HeadsMessage::Head(head)) = HeadsMessage::read(body) else { return None };
             let last = AgedSequence { age: age(rng).into(), ..head.last };
             let sequence = rng.next_u64() % (last.sequence + 1);
-            let old = AgedSequence { sequence, surplus: 0, age: age(rng).into() };
+            let old = AgedSequence { sequence, continuation_count: 0, age: age(rng).into() };
             let head = Head { last, old, is_dropped: true, ..head };
             postcard::to_extend(&HeadsMessage::Head(head), Vec::new()).ok()
         }

@@ -13,9 +13,12 @@ fn fragment<'a>(copy: MessageCopy<'a>, distance: u64, index: u32, count: u32) ->
 }
 
 /// Sets the continuation count of a copy.
-fn with_continuations(copy: MessageCopy<'_>, surplus: u64) -> MessageCopy<'_> {
-    let recent = surplus;
-    MessageCopy { surplus: Surplus { total: surplus, recent }, ..copy }
+fn with_continuations(copy: MessageCopy<'_>, continuation_count: u64) -> MessageCopy<'_> {
+    let recent = continuation_count;
+    MessageCopy {
+        continuation_count: ContinuationCount { total: continuation_count, recent },
+        ..copy
+    }
 }
 
 #[test]
@@ -108,13 +111,17 @@ fn forged_fragment_does_not_extend_a_complete_message() {
 fn payload_that_left_the_window_is_one_gap() {
     let mut bench = Bench::new(3);
     let window = bench.world.config.broadcast.window;
-    let surplus = |total| Surplus { total, recent: 0 };
+    let continuation_count = |total| ContinuationCount { total, recent: 0 };
     assert_eq!(bench.reports([fragment(bench.copy(1), 0, 0, 3)]), []);
     bench.advance(window);
-    let late = MessageCopy { surplus: surplus(1), ..fragment(bench.copy(2), 1, 1, 3) };
+    let late = MessageCopy {
+        continuation_count: continuation_count(1),
+        ..fragment(bench.copy(2), 1, 1, 3)
+    };
     assert_eq!(bench.reports([late]), [Gap(1, 1)]);
     bench.advance(window);
-    let next = MessageCopy { recent: 0, surplus: surplus(2), ..bench.copy(4) };
+    let next =
+        MessageCopy { recent: 0, continuation_count: continuation_count(2), ..bench.copy(4) };
     assert_eq!(bench.reports([next]), [Delivered(2, b"4".to_vec())]);
 }
 

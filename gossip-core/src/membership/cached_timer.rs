@@ -14,13 +14,13 @@ pub(crate) trait Timer {
 ///
 /// The node polls all deadlines after each input, and would otherwise read cold cache lines for each component.
 #[derive(Clone, Debug)]
-pub(crate) struct Dormant<M> {
+pub(crate) struct CachedTimer<M> {
     inner: Box<M>,
     /// `None` if the component may have changed.
     deadline: Option<Option<Instant>>,
 }
 
-impl<M: Timer> Dormant<M> {
+impl<M: Timer> CachedTimer<M> {
     pub(crate) fn new(inner: M) -> Self {
         Self { inner: Box::new(inner), deadline: None }
     }
@@ -49,7 +49,7 @@ impl<M: Timer> Dormant<M> {
     }
 }
 
-impl<M> Deref for Dormant<M> {
+impl<M> Deref for CachedTimer<M> {
     type Target = M;
 
     fn deref(&self) -> &M {
@@ -57,7 +57,7 @@ impl<M> Deref for Dormant<M> {
     }
 }
 
-impl<M> DerefMut for Dormant<M> {
+impl<M> DerefMut for CachedTimer<M> {
     fn deref_mut(&mut self) -> &mut M {
         self.deadline = None;
         &mut self.inner
