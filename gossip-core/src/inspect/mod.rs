@@ -1,6 +1,6 @@
 //! Decodes datagrams and frames into named fields, for `gossip decode`.
 //!
-//! This module reuses the node's parsers and decryption, so it defines no encoding of its own. Its API is not stable.
+//! This module reuses the node's parsers and decryption, so it defines no encoding of its own.
 
 mod broadcast;
 mod fields;

@@ -1,4 +1,6 @@
 //! XChaCha20-Poly1305 as HChaCha20 followed by the ChaCha20-Poly1305 of `ring`.
+//!
+//! The default implementation is slower because the `poly1305` crate calls AVX2 intrinsics that are not inlined.
 
 use chacha20::{R20, hchacha};
 use chacha20poly1305::aead::inout::InOutBuf;

@@ -7,6 +7,9 @@
 //! resets the backoff, which spares most members a ping. That packet may be spoofed, so there is also a quota that only
 //! the ack to a ping restores.
 //!
+//! Query responses skip the backoff, and a query in the member's name resets it. Once the quota is spent, a reset
+//! allows only one ping. The joins, queries and direct messages that this node originates are exempt.
+//!
 //! The same table remembers source addresses that no member claims but that have answered a ping, which belong to
 //! members behind NAT. Replies to them have no amplification limit, and copies from them are acked.
 

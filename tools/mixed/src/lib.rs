@@ -91,7 +91,7 @@ fn releases_pass_on_which_protocols_a_member_lacks() {
 fn large_values_cross_between_releases() {
     let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
     let ttl = Some(Duration::from_secs(60 * 86_400));
-    // The first release has no fallback to datagrams.
+    // Release 0.1.0 has no fallback to datagrams.
     let setups = RELEASES.map(|old| (old, Streams::Open)).into_iter();
     for (old, streams) in setups.chain(RELEASES[1..].iter().map(|&old| (old, Streams::Rejected))) {
         for (writer, reader) in [(old, PRESENT), (PRESENT, old)] {

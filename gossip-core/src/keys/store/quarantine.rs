@@ -1,6 +1,6 @@
 //! The quarantine of keys from an old keys file that has no history.
 //!
-//! Such a file comes from the first release, whose members forget a removal when its tombstone expires. If the file is
+//! Such a file comes from release 0.1.0, whose members forget a removal when its tombstone expires. If the file is
 //! older than `keys.grace`, it may contain removed keys that no member can recognise as removed.
 //!
 //! The application sees the file's keys, but peers do not. This node therefore receives all of the cluster's keys, and

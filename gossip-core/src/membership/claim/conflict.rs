@@ -8,6 +8,8 @@
 //! | this node's address, or phase left | an earlier run, or a forgery | supersede it |
 //! | same generation, foreign address | a copy of this process's memory | supersede it, and ping the address |
 //! | other generation, other address | a process with the same id | ping the address, then supersede it or stop |
+//!
+//! The node pings only if the claim names another address, and its phase is not left.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -4,6 +4,24 @@
 //! respond becomes suspect, and is marked as dead unless it refutes the suspicion in time.
 //! [`timing`](super::timing) has a timeline from the crash to the verdict.
 //!
+//! A node sees each other member in one of these states:
+//!
+//! ```text
+//!       own probe fails       +-----------+  still silent  +---------+   final probe fails, and   +------+
+//! +----+ -------------------> |  private  | -------------> |         |   a second member agrees   |      |
+//! |    | <------- ack ------- | suspicion |                |         | -------------------------> |      |
+//! |    |                      +-----------+                | suspect |                            |      |
+//! | up | ---- another node's suspicion or verdict -------> |         | -------------------------> | dead |
+//! |    | <---------------- refutation -------------------- |         |   another node's verdict,  |      |
+//! |    |                                                   +---------+   expected or verified     |      |
+//! |    | <---------------------------------- refutation or restart ------------------------------ |      |
+//! |    |                                                                                          |      |
+//! |    | ---- isolated: refusal, timeout or `forget` ----> +----------+   reconnected: as for     |      |
+//! +----+ <-------------------- ack ----------------------- | presumed | ---- any suspect -------> +------+
+//!                                                          |   dead   |
+//!                                                          +----------+
+//! ```
+//!
 //! # Structure
 //!
 //! 1. `schedule` and `rings` choose the next target. The nodes that regularly probe a member are its *monitors*.
