@@ -82,8 +82,9 @@ impl Seen {
         }
     }
 
+    /// Removes a version. Versions start at 1, so that every gap has a predecessor.
     pub(crate) fn remove(&mut self, version: u64) {
-        if self.has(version) {
+        if version > 0 && self.has(version) {
             self.missing.insert(version, version);
         }
     }
@@ -228,6 +229,13 @@ mod tests {
         let mut seen = Seen::default();
         seen.add(version(2) & !0xffff | 1, false);
         assert!(!seen.has(version(1)) && !seen.has(1));
+    }
+
+    #[test]
+    fn version_zero_is_never_a_gap() {
+        let mut seen = seen(&[1]);
+        seen.remove(0);
+        assert_eq!(seen.gaps(), 0);
     }
 
     #[test]
