@@ -45,18 +45,35 @@ impl Rng {
 
     /// Returns a number below `bound`, or 0 if `bound` is 0. The bias of `bound` / 2^64 is negligible.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
-        ((u128::from(self.next_u64()) * bound as u128) >> 64) as usize
+        self.below_u64(bound as u64) as usize
+    }
+
+    fn below_u64(&mut self, bound: u64) -> u64 {
+        ((u128::from(self.next_u64()) * u128::from(bound)) >> 64) as u64
+    }
+
+    /// Returns a time below `bound`, in whole microseconds.
+    pub(crate) fn jitter(&mut self, bound: Duration) -> Duration {
+        Duration::from_micros(self.below_u64(bound.as_micros() as u64))
     }
 
     /// Returns a time of at least a microsecond and at most `bound`, in whole microseconds.
     pub(crate) fn within(&mut self, bound: Duration) -> Duration {
-        Duration::from_micros(self.below(bound.as_micros() as usize) as u64 + 1)
+        Duration::from_micros(self.below_u64(bound.as_micros() as u64) + 1)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn times_are_not_truncated_to_32_bits() {
+        let mut rng = Rng::new(&[1; 32], "test");
+        let day = Duration::from_secs(86_400);
+        assert!((0..20).any(|_| rng.jitter(day) > day / 2));
+        assert!((0..20).any(|_| rng.within(day) > day / 2));
+    }
 
     #[test]
     fn unique_nonces_never_repeat() {

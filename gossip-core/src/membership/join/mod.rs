@@ -97,8 +97,7 @@ impl<A: Address> Seeds<A> {
     pub(crate) fn new(now: Instant, config: &Config, entropy: &[u8; 32]) -> Self {
         let mut rng = Rng::new(entropy, "seeds");
         let nonce = rng.next_u32();
-        let phase = rng.below(config.join.reconnect_interval.as_micros() as usize) as u64;
-        let next_reconnect = now + Duration::from_micros(phase);
+        let next_reconnect = now + rng.jitter(config.join.reconnect_interval);
         Self {
             rng,
             joins: Vec::new(),

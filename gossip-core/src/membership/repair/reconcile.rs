@@ -132,8 +132,7 @@ impl Reconciler {
     pub(crate) fn catch_up<A: Address>(&mut self, cx: &Context<'_, A>) {
         self.agreed.clear();
         if self.next_catch_up.is_none() {
-            let spread = cx.timing.repair_interval().as_micros() as usize;
-            let delay = Duration::from_micros(self.rng.below(spread) as u64);
+            let delay = self.rng.jitter(cx.timing.repair_interval());
             self.next_catch_up = Some(cx.now + delay);
         }
     }
