@@ -139,8 +139,8 @@ impl CongestionWindow {
             self.size = MAX_WINDOW_BYTES.min(self.size + growth);
         }
         let round = &mut self.round;
-        round.samples = round.samples + 1;
-        round.rtt_sum = round.rtt_sum + rtt;
+        round.samples += 1;
+        round.rtt_sum += rtt;
         let least = queueing_delay.min(round.min_delay.unwrap_or(Micros::MAX));
         round.min_delay = Some(least);
         if number >= round.last && round.samples >= MIN_SAMPLES {
