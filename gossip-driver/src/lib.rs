@@ -39,14 +39,20 @@
 //!
 //! # Source layout
 //!
-//! `node` and `swarm` each contain a builder, a handle and an engine, and `shared` contains the lock that both use.
-//! Every other feature has a directory with its queues, and with its part of the node's engine in `engine.rs`.
+//! The modules form layers around `engine`, which holds the core's node behind a lock and has one file per feature.
+//!
+//! - **Above it are the handles**, which call the engine: `node`, `keys`, `topics` and so on for applications, and
+//!   `adapter` and `streams` for runtimes. `swarm` has both its own engine and its handles.
+//! - **Below it is the state** that the engine owns, and that never calls back: subscription buffers in `queues`,
+//!   connection pools and limits in `connections`, and `direct`, `seeds`, `files` and `warnings`.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
 pub mod adapter;
 mod clock;
+mod connections;
 pub mod direct;
+mod engine;
 mod entropy;
 pub mod error;
 pub mod events;
@@ -59,7 +65,8 @@ mod node;
 #[doc(hidden)]
 pub mod prelude;
 pub mod queries;
-mod requests;
+mod queues;
+mod resolver;
 pub mod seal;
 pub mod seeds;
 mod shared;
@@ -70,7 +77,9 @@ pub mod swarm;
 mod testing;
 pub mod topics;
 mod trace;
+mod types;
 mod wait;
+mod warnings;
 
 pub use gossip_core::Delivery;
 pub use node::builder::Builder;
@@ -88,7 +97,7 @@ pub mod members {
     };
 
     pub use crate::node::owners::Owners;
-    pub use crate::node::{Member, Node};
+    pub use crate::types::{Member, Node};
 }
 
 /// The protocol's configuration. Start with [`Config`], which contains the other types.

@@ -9,7 +9,7 @@ use gossip_core::{Epoch, KeyEvent, KeyLimit, NodeId, Reject, Topic};
 use tracing::field::display;
 use tracing::{debug, error, info, trace, warn};
 
-use crate::lease::LeaseLoss;
+use crate::queues::lease_status::LeaseLoss;
 use crate::{
     Closed, DetectorEvent, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node, Report,
     SnapshotError, Update, Warning,

@@ -73,19 +73,23 @@
 //! closures passed to `read`, `until` and `watch` are the exception. They run under a shared lock, so they may read any
 //! node but modify none.
 
-pub(crate) mod driven;
-pub(crate) mod link;
+mod backoff;
+pub(crate) mod connection;
+mod datagrams;
+mod dialer;
+mod served;
 
-pub use crate::adapter::driven::{Driven, DriverGuard};
-pub use crate::adapter::link::Link;
-pub use crate::node::engine::Engine;
+pub use self::backoff::Backoff;
+pub use self::connection::Connection;
+pub use self::datagrams::Datagrams;
+pub use self::dialer::{Dial, Dialer};
+pub use self::served::Served;
+pub use crate::connections::admission::Closed;
+pub use crate::connections::frame;
+pub use crate::engine::Engine;
+pub use crate::engine::driven::{Driven, DriverGuard};
 pub use crate::node::options::Options;
 pub use crate::node::prepare::{Prepared, PreparedStreams};
 pub use crate::node::start::StartOver;
-pub use crate::requests::admission::Closed;
-pub use crate::requests::client::{Dial, Dialer};
-pub use crate::requests::io::Connection;
-pub use crate::requests::{Served, frame};
-pub use crate::sockets::backoff::Backoff;
-pub use crate::sockets::datagrams::Datagrams;
+pub use crate::shared::link::Link;
 pub use crate::swarm::engine::SwarmEngine;

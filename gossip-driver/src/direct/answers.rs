@@ -10,26 +10,26 @@ const MAX_BYTES: usize = 16 << 20;
 
 /// The queued responses by recipient. They need no deadline, because the core rejects a response to an expired query.
 #[derive(Debug, Default)]
-pub(super) struct WaitingAnswers {
+pub(crate) struct WaitingAnswers {
     waiting: Backlog<NodeId, (QuestionId, Vec<u8>)>,
     bytes: usize,
 }
 
 impl WaitingAnswers {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    pub(super) fn is_full(&self) -> bool {
+    pub(crate) fn is_full(&self) -> bool {
         self.bytes >= MAX_BYTES
     }
 
-    pub(super) fn holds_back(&self, asker: NodeId) -> bool {
+    pub(crate) fn holds_back(&self, asker: NodeId) -> bool {
         self.is_full() && self.waiting.has_waiting(asker)
     }
 
     /// Sends a response, or queues it until there is capacity.
-    pub(super) fn answer(
+    pub(crate) fn answer(
         &mut self,
         (node, now): (&mut Node, Instant),
         (asker, question): (NodeId, QuestionId),
@@ -50,7 +50,7 @@ impl WaitingAnswers {
     }
 
     /// Sends the next answer that need not wait any longer, or drops it. Returns whether there was one.
-    pub(super) fn start_next(&mut self, node: &mut Node, now: Instant) -> bool {
+    pub(crate) fn start_next(&mut self, node: &mut Node, now: Instant) -> bool {
         let next = self.waiting.start_next(|asker, _, (question, answer)| {
             Blocked::check_requests(node, asker)?;
             match node.answer(now, *question, answer) {

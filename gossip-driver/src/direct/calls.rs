@@ -12,16 +12,16 @@ use crate::wait::backlog::{Backlog, Blocked, Started, Ticket};
 use crate::wait::notifier::Notifiers;
 use crate::wait::outcome::Outcome;
 
-pub(super) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
+pub(crate) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
 
 /// A member and a topic. `None` only stands for the end of a member's lanes, so it sorts last.
 type Lane = (NodeId, Reverse<Option<Topic>>);
 
 /// The place of a waiting call: whether it needs a stream, and its ticket.
-pub(super) type Place = (bool, Ticket<Lane>);
+pub(crate) type Place = (bool, Ticket<Lane>);
 
 #[derive(Debug, Default)]
-pub(super) struct Calls {
+pub(crate) struct Calls {
     /// Those that fit into a datagram, and those that need a stream and so have more to wait for.
     waiting: [Backlog<Lane, Waiting>; 2],
     open: BTreeMap<QueryId, Open>,
@@ -42,16 +42,16 @@ struct Open {
 }
 
 impl Calls {
-    pub(super) fn has_waiting(&self) -> bool {
+    pub(crate) fn has_waiting(&self) -> bool {
         self.waiting.iter().any(|backlog| !backlog.is_empty())
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         self.waiting.iter().filter_map(Backlog::deadline).min()
     }
 
     /// Makes a call. Returns its place if it has to wait.
-    pub(super) fn call(
+    pub(crate) fn call(
         &mut self,
         (node, now): (&mut Node, Instant),
         (to, topic, deadline): (NodeId, Topic, Instant),
@@ -72,12 +72,12 @@ impl Calls {
         Ok(None)
     }
 
-    pub(super) fn withdraw(&mut self, (is_large, ticket): Place) {
+    pub(crate) fn withdraw(&mut self, (is_large, ticket): Place) {
         self.waiting[usize::from(is_large)].remove(ticket);
     }
 
     /// Makes the next call of each size that need not wait any longer. Returns whether there was one.
-    pub(super) fn start_next(
+    pub(crate) fn start_next(
         &mut self,
         node: &mut Node,
         now: Instant,
@@ -114,7 +114,7 @@ impl Calls {
     }
 
     /// Handles an event of queries. Returns it if it belongs to no call.
-    pub(super) fn on_event(
+    pub(crate) fn on_event(
         &mut self,
         (node, now): (&Node, Instant),
         event: QueryEvent,
@@ -143,7 +143,7 @@ impl Calls {
     }
 
     /// Ends the waiting calls whose deadline is `now` or earlier.
-    pub(super) fn end_waiting(&mut self, now: Instant, error: CallError, due: &mut Notifiers) {
+    pub(crate) fn end_waiting(&mut self, now: Instant, error: CallError, due: &mut Notifiers) {
         for waiting in &mut self.waiting {
             while let Some((_, call)) = waiting.pop_expired(now) {
                 call.outcome.set(Err(error), due);
@@ -151,7 +151,7 @@ impl Calls {
         }
     }
 
-    pub(super) fn end_open(&mut self, node: &mut Node, error: CallError, due: &mut Notifiers) {
+    pub(crate) fn end_open(&mut self, node: &mut Node, error: CallError, due: &mut Notifiers) {
         for (id, Open { answer, outcome, .. }) in take(&mut self.open) {
             node.cancel_query(id);
             outcome.set(answer.ok_or(error), due);

@@ -17,7 +17,6 @@
 
 mod answers;
 mod calls;
-mod engine;
 pub(crate) mod queues;
 mod sends;
 

@@ -11,13 +11,13 @@ use crate::wait::notifier::Notifiers;
 /// Everything that this node has for single members, and has not finished.
 #[derive(Debug, Default)]
 pub(crate) struct Direct {
-    pub(super) calls: Calls,
-    pub(super) answers: WaitingAnswers,
-    pub(super) sends: Sends,
+    pub(crate) calls: Calls,
+    pub(crate) answers: WaitingAnswers,
+    pub(crate) sends: Sends,
     /// Whether a call, a request or a pause has ended since the backlogs were last served.
     pub(crate) may_have_room: bool,
     /// What the node was last told about the backlogs.
-    pub(super) has_backlog: bool,
+    pub(crate) has_backlog: bool,
     /// The callers to wake.
     pub(crate) due: Notifiers,
 }

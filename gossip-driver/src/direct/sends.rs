@@ -19,10 +19,10 @@ const MAX_BYTES_PER_MEMBER: usize = 1 << 20;
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
 const MAX_BACKOFF: Duration = Duration::from_millis(320);
 
-pub(super) type SendOutcome = Outcome<Result<(), SendError>>;
+pub(crate) type SendOutcome = Outcome<Result<(), SendError>>;
 
 #[derive(Debug, Default)]
-pub(super) struct Sends {
+pub(crate) struct Sends {
     waiting: Backlog<NodeId, (Vec<u8>, SendOutcome)>,
     in_flight: BTreeMap<SendId, InFlight>,
     /// The members that have refused their last payload.
@@ -47,18 +47,18 @@ struct Backoff {
 }
 
 impl Sends {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty() && self.in_flight.is_empty()
     }
 
-    pub(super) fn deadline(&self) -> Option<Instant> {
+    pub(crate) fn deadline(&self) -> Option<Instant> {
         let pauses = self.backoffs.values().filter_map(|backoff| backoff.until);
         let in_flight =
             self.in_flight.values().filter(|it| it.outcome.is_some()).map(|it| it.deadline);
         pauses.chain(in_flight).chain(self.waiting.deadline()).min()
     }
 
-    pub(super) fn push(
+    pub(crate) fn push(
         &mut self,
         to: NodeId,
         deadline: Instant,
@@ -69,7 +69,7 @@ impl Sends {
     }
 
     /// Drops a payload that waits, and makes the present attempt of one that is in flight its last.
-    pub(super) fn withdraw(&mut self, ticket: Ticket<NodeId>) {
+    pub(crate) fn withdraw(&mut self, ticket: Ticket<NodeId>) {
         self.waiting.remove(ticket);
         self.in_flight
             .values_mut()
@@ -78,7 +78,7 @@ impl Sends {
     }
 
     /// Sends the next payload that need not wait any longer. Returns whether there was one.
-    pub(super) fn start_next(
+    pub(crate) fn start_next(
         &mut self,
         node: &mut Node,
         now: Instant,
@@ -118,7 +118,7 @@ impl Sends {
     }
 
     /// Handles the outcome of a request. Returns whether it belongs to one of these payloads.
-    pub(super) fn on_event(
+    pub(crate) fn on_event(
         &mut self,
         now: Instant,
         event: &MessageEvent,
@@ -162,13 +162,13 @@ impl Sends {
     }
 
     /// Ends the sends in flight, because their events are lost or will not come.
-    pub(super) fn end_in_flight(&mut self, due: &mut Notifiers) {
+    pub(crate) fn end_in_flight(&mut self, due: &mut Notifiers) {
         let outcomes = take(&mut self.in_flight).into_values().filter_map(|send| send.outcome);
         outcomes.for_each(|outcome| outcome.set(Err(SendError::Unconfirmed), due));
     }
 
     /// Ends all sends, because the node has stopped.
-    pub(super) fn end(&mut self, due: &mut Notifiers) {
+    pub(crate) fn end(&mut self, due: &mut Notifiers) {
         self.end_in_flight(due);
         while let Some((_, (_, outcome))) = self.waiting.pop_expired(Instant::from_micros(u64::MAX))
         {
@@ -177,7 +177,7 @@ impl Sends {
     }
 
     /// Ends the pauses and the sends whose time has come.
-    pub(super) fn expire(&mut self, now: Instant, due: &mut Notifiers) {
+    pub(crate) fn expire(&mut self, now: Instant, due: &mut Notifiers) {
         while let Some((to, (_, outcome))) = self.waiting.pop_expired(now) {
             let is_refused = self.backoffs.contains_key(&to);
             outcome

@@ -18,7 +18,6 @@
 //! snapshot. A node that cannot store this epoch refuses to start, because the next start would reuse it. A clock that
 //! is set back after a start on a full disk can still produce an earlier epoch, as it can without a snapshot.
 
-mod engine;
 pub(crate) mod keys_file;
 pub(crate) mod keys_writer;
 pub(crate) mod snapshot;

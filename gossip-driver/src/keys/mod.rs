@@ -3,22 +3,20 @@
 //! See [`Keys`].
 
 pub(crate) mod watch;
-pub(crate) mod watchers;
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{CommandError, NodeId, Status, Value};
+use gossip_core::{CommandError, NodeId, Value};
 
-use crate::node::engine::State;
+use crate::engine::State;
 use crate::trace::Entry;
 use crate::{Engine, KeysFileError, Pending};
 
 pub use gossip_core::{KeyLimit, MAX_KEY, Scope};
 
 pub use self::watch::KeyWatch;
-pub use self::watchers::KeyChange;
+pub use crate::queues::keys::{KeyChange, KeyValue};
 
 /// An eventually consistent key-value store, returned by [`Gossip::keys`](crate::Gossip::keys).
 ///
@@ -319,53 +317,5 @@ impl<'a> Keys<'a> {
     #[must_use]
     pub fn file_error(self) -> Option<Arc<KeysFileError>> {
         self.0.shared.view(|state| state.keys_writer.as_ref()?.error.clone())
-    }
-}
-
-/// A copy of an entry in the key-value store.
-#[derive(Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct KeyValue {
-    /// The owner, or `None` for a shared key.
-    pub owner: Option<NodeId>,
-    /// The key.
-    pub key: Vec<u8>,
-    /// The value.
-    pub value: Vec<u8>,
-    /// The version, which increases with each write. For a node-owned key, versions are comparable only within one
-    /// generation of the owner.
-    pub version: u64,
-    /// The owner's status, or `None` for a shared key. A dead owner's keys remain until it is forgotten.
-    pub owner_status: Option<Status>,
-}
-
-impl fmt::Debug for KeyValue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("KeyValue")
-            .field("owner", &self.owner)
-            .field("key", &format_args!("b\"{}\"", self.key.escape_ascii()))
-            .field("value", &format_args!("b\"{}\"", self.value.escape_ascii()))
-            .field("version", &self.version)
-            .field("owner_status", &self.owner_status)
-            .finish()
-    }
-}
-
-impl From<Value<'_>> for KeyValue {
-    fn from(value: Value<'_>) -> Self {
-        let Value { owner, key, value, version, owner_status, .. } = value;
-        Self { owner, key: key.to_vec(), value: value.to_vec(), version, owner_status }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn entry_is_debugged_as_byte_strings() {
-        let (key, value) = (b"mode".to_vec(), b"on\xff".to_vec());
-        let entry = KeyValue { owner: None, key, value, version: 1, owner_status: None };
-        assert!(format!("{entry:?}").contains(r#"key: b"mode", value: b"on\xff","#));
     }
 }

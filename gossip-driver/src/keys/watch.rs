@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::KeyChange;
-use crate::node::engine::{Engine, State};
+use crate::engine::{Engine, State};
 use crate::wait::notifier::Notifier;
 use crate::wait::reader::{Queue, Reader, reader_methods};
 
@@ -20,7 +20,7 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
 #[derive(Debug)]
-pub struct KeyWatch(Reader<Watcher>);
+pub struct KeyWatch(Reader<Watcher, Engine>);
 
 reader_methods! { KeyWatch, KeyChange, "change", "the node has stopped" }
 
@@ -36,7 +36,7 @@ impl KeyWatch {
 #[derive(Debug)]
 struct Watcher(u64);
 
-impl Queue for Watcher {
+impl Queue<Engine> for Watcher {
     type Item = KeyChange;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {

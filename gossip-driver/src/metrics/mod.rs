@@ -51,7 +51,6 @@
 //! The names differ in two ways. `gossip_members` is the total, and `gossip_members_by_status` is the breakdown. Byte
 //! counters are also published under their older names, such as `gossip_traffic_datagram_bytes_sent_total`.
 
-mod engine;
 #[cfg(feature = "metrics")]
 pub(crate) mod exporter;
 mod metric;
@@ -61,10 +60,10 @@ use gossip_core::{MessageStats, Status};
 
 pub use self::metric::{Kind, Metric, Sample};
 use crate::Node;
-use crate::lease::LeaseStatus;
-pub use crate::requests::admission::ConnectionStats;
+pub use crate::connections::admission::ConnectionStats;
+use crate::connections::streams::stats::StreamStats;
+use crate::queues::lease_status::LeaseStatus;
 use crate::sockets::SocketStats;
-use crate::streams::stats::StreamStats;
 
 /// The values of all metrics at one time. It is taken while the node is locked, and listed after it.
 #[derive(Debug)]

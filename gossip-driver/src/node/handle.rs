@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Topic, Verdict};
 
+use crate::engine::{State, members};
 use crate::metrics::Metric;
-use crate::node::address::advertisable;
-use crate::node::engine::{State, members};
+use crate::sockets::address::advertisable;
 use crate::{
     CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, LeaseStatus, Member,
     Node, Owners, Pending, Query, Questions, Seal, SeedOutcome, SendError, SetAddressError,
@@ -282,7 +282,7 @@ impl Gossip {
 /// **Changes**: subscribing to events, and waiting for a condition or a value.
 impl Gossip {
     /// The number of updates that a subscription from [`events`](Self::events) buffers.
-    pub const EVENTS: usize = crate::events::subscribers::DEFAULT_CAPACITY;
+    pub const EVENTS: usize = crate::queues::events::DEFAULT_CAPACITY;
 
     /// Subscribes to the node's events, starting with a snapshot of the member list.
     ///
@@ -772,7 +772,7 @@ impl Gossip {
     /// install a handler later, for example with `tokio::signal::ctrl_c`.
     #[cfg(feature = "signal")]
     pub fn set_exit_on_signal(exits: bool) {
-        crate::node::engine::signals::set_exit_on_signal(exits);
+        crate::engine::signals::set_exit_on_signal(exits);
     }
 }
 

@@ -9,19 +9,19 @@ use std::time::SystemTime;
 use gossip_core::lease::{Clocks, Leases, Seat};
 use gossip_core::{Epoch, Local, NodeId, Tags};
 
-use crate::adapter::driven::{Driven, DriverGuard};
 use crate::clock::Clock;
+use crate::engine::State;
+use crate::engine::driven::{Driven, DriverGuard};
 use crate::entropy::Randomness;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
-use crate::node::address::LocalAddress;
-use crate::node::address::advertisable;
-use crate::node::engine::State;
 use crate::node::options::UdpMode;
-use crate::seeds::resolve::{
+use crate::resolver::{
     DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seed, resolve, spawn_thread,
     with_default_port,
 };
+use crate::sockets::address::LocalAddress;
+use crate::sockets::address::advertisable;
 use crate::wait::notifier::Notifier;
 use crate::{
     AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::Node;
-use crate::node::engine::Engine;
+use crate::engine::Engine;
 use crate::shared::DriverState;
 use crate::wait::notifier::Notifier;
 use crate::wait::{Until, until};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use gossip_core::{NodeId, QueryId};
 
-use super::queues::{Answer, QueryEnd};
-use crate::node::engine::{Engine, State};
+use crate::engine::{Engine, State};
+use crate::queues::queries::{Answer, QueryEnd};
 use crate::shared::DriverState;
 use crate::wait::notifier::Notifier;
 use crate::wait::reader::{Queue, Reader, reader_methods};
@@ -24,7 +24,7 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
 #[must_use = "dropping this cancels the query"]
-pub struct Answers(Reader<AnswerQueue>);
+pub struct Answers(Reader<AnswerQueue, Engine>);
 
 reader_methods! { Answers, (NodeId, Vec<u8>), "response", "the query has ended" }
 
@@ -53,7 +53,7 @@ impl fmt::Debug for Answers {
 /// A query that was asked.
 struct AnswerQueue(QueryId);
 
-impl Queue for AnswerQueue {
+impl Queue<Engine> for AnswerQueue {
     type Item = Answer;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {

@@ -5,9 +5,7 @@
 //! are [`Answers`].
 
 pub(crate) mod answers;
-mod engine;
 pub(crate) mod questions;
-pub(crate) mod queues;
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,11 +14,11 @@ use std::time::Duration;
 use gossip_core::{CommandError, NodeId, Targets, Topic};
 
 use crate::Member;
-use crate::node::engine::Engine;
+use crate::engine::Engine;
 
 pub use self::answers::Answers;
 pub use self::questions::{Question, Questions};
-pub use self::queues::QueryEnd;
+pub use crate::queues::queries::QueryEnd;
 
 /// A builder for a query, returned by [`Gossip::query`](crate::Gossip::query).
 ///

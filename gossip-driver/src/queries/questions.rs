@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use gossip_core::{CommandError, NodeId, QuestionId, Topic};
 
-use super::queues::{MAX_QUESTIONS, QueuedQuestion};
-use crate::node::engine::{Engine, State};
+use crate::engine::{Engine, State};
+use crate::queues::queries::{MAX_QUESTIONS, QueuedQuestion};
 use crate::wait::notifier::Notifier;
 use crate::wait::reader::{Queue, Reader, reader_methods};
 
@@ -42,7 +42,7 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 /// ```
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
-pub struct Questions(Reader<QuestionQueue>);
+pub struct Questions(Reader<QuestionQueue, Engine>);
 
 reader_methods! { Questions, Question, "query or call", "the node has stopped" }
 
@@ -67,7 +67,7 @@ impl fmt::Debug for Questions {
 /// The topic of the incoming queries.
 struct QuestionQueue(Topic);
 
-impl Queue for QuestionQueue {
+impl Queue<Engine> for QuestionQueue {
     type Item = Question;
 
     fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {

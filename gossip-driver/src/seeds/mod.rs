@@ -3,18 +3,10 @@
 //! See [`Builder::seeds`](crate::Builder::seeds) and [`Gossip::join`](crate::Gossip::join). The members in a snapshot
 //! also act as seeds after a restart.
 
-pub(crate) mod engine;
 pub(crate) mod family;
-#[cfg(feature = "srv")]
-mod hosts;
 pub(crate) mod joins;
 mod own;
 pub(crate) mod probes;
-#[cfg(feature = "srv")]
-mod resolv_conf;
-pub(crate) mod resolve;
-#[cfg(feature = "srv")]
-mod srv;
 #[cfg(test)]
 mod tests;
 
@@ -27,7 +19,7 @@ use std::time::Duration;
 use gossip_core::{Address, Config, Instant};
 
 use crate::Node;
-use crate::seeds::resolve::parse_literal;
+use crate::resolver::parse_literal;
 
 #[doc(hidden)]
 pub use gossip_core::JoinError;
@@ -246,7 +238,7 @@ impl Seeds {
 }
 
 /// Drops the addresses of this node and of its live peers.
-fn without_members(node: &Node, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+pub(crate) fn without_members(node: &Node, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let (own, live) = (*node.local().address(), live_peers(node));
     addresses.retain(|address| *address != own && !live.contains(address));
     addresses

@@ -1,5 +1,6 @@
 //! The state of a node or a swarm member behind its lock, shared by the driver, the handles and the readers.
 
+pub(crate) mod link;
 mod lock;
 mod log;
 pub(crate) mod publish;
@@ -9,11 +10,11 @@ use std::sync::Arc;
 
 use gossip_core::{CommandError, Instant};
 
+use self::link::Link;
 use self::lock::{Lock, Locked};
 use self::log::LogQueue;
-use crate::adapter::link::Link;
 use crate::clock::Clock;
-use crate::seeds::resolve::Resolver;
+use crate::resolver::Resolver;
 use crate::wait::Pending;
 use crate::wait::notifier::{Notifier, Notifiers};
 

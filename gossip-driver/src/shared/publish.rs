@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gossip_core::{Instant, Order};
 
 use super::{Protocol, Shared};
-use crate::topics::publishers::{Published, Publishers, Retryable};
+use crate::queues::publishers::{Published, Publishers, Retryable};
 use crate::wait::Pending;
 use crate::wait::notifier::Notifiers;
 

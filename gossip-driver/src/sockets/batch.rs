@@ -3,7 +3,12 @@
 use std::net::SocketAddr;
 
 use super::sources::Source;
-use crate::Engine;
+
+/// Maximum number of datagrams in a batch.
+pub(crate) const MAX_BATCH: usize = 64;
+
+/// Number of GRO segments that share a lock and a clock reading. More would delay acks where signatures are verified.
+pub(crate) const SEGMENTS_PER_LOCK: usize = 8;
 
 /// Maximum size of one GSO send, which passes the kernel as one IP packet. Linux takes 64 datagrams in one, which is a
 /// whole batch.
@@ -33,21 +38,21 @@ struct Slot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segments<'b> {
     /// The source address, unless the system chooses it.
-    pub(super) from: Option<Source>,
-    pub(super) to: SocketAddr,
-    pub(super) bytes: &'b [u8],
-    pub(super) size: usize,
-    pub(super) count: usize,
+    pub(crate) from: Option<Source>,
+    pub(crate) to: SocketAddr,
+    pub(crate) bytes: &'b [u8],
+    pub(crate) size: usize,
+    pub(crate) count: usize,
 }
 
 impl Batch {
-    pub(super) fn new(budget: usize) -> Self {
+    pub(crate) fn new(budget: usize) -> Self {
         Self { bytes: vec![0; MAX_GSO_BYTES + budget], budget, datagrams: Vec::new(), sent: 0 }
     }
 
     /// Replaces the content by up to `limit` datagrams, which `poll` writes, each with the `source` for its receiver.
     /// Returns whether `poll` may have more.
-    pub(super) fn fill(
+    pub(crate) fn fill(
         &mut self,
         limit: usize,
         mut poll: impl FnMut(&mut [u8]) -> Option<(usize, SocketAddr)>,
@@ -56,7 +61,7 @@ impl Batch {
         self.datagrams.clear();
         self.sent = 0;
         let mut start = 0;
-        while self.datagrams.len() < limit.min(Engine::BATCH) && start <= MAX_GSO_BYTES {
+        while self.datagrams.len() < limit.min(MAX_BATCH) && start <= MAX_GSO_BYTES {
             let Some((len, to)) = poll(&mut self.bytes[start..][..self.budget]) else {
                 return false;
             };
@@ -67,17 +72,17 @@ impl Batch {
     }
 
     /// Returns the number of datagrams that wait.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.datagrams.len() - self.sent
     }
 
     /// Notes that the first datagrams wait no longer.
-    pub(super) fn advance(&mut self, count: usize) {
+    pub(crate) fn advance(&mut self, count: usize) {
         self.sent += count;
     }
 
     /// Iterates over the datagrams that wait, in groups of at most `max_segments`.
-    pub(super) fn segments(&self, max_segments: usize) -> impl Iterator<Item = Segments<'_>> {
+    pub(crate) fn segments(&self, max_segments: usize) -> impl Iterator<Item = Segments<'_>> {
         let mut rest = &self.datagrams[self.sent..];
         std::iter::from_fn(move || {
             let Slot { from, to, start, len: size } = *rest.first()?;
@@ -101,18 +106,19 @@ impl Batch {
 }
 
 #[cfg(test)]
-pub(super) mod tests {
+pub(crate) mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::Engine;
 
     /// Returns a batch of datagrams with these receivers and sizes. Each consists of its number.
-    pub(in crate::sockets) fn batch(datagrams: &[(SocketAddr, usize)]) -> Batch {
+    pub(crate) fn batch(datagrams: &[(SocketAddr, usize)]) -> Batch {
         batch_from(datagrams, |_| None)
     }
 
     /// Does as [`batch`], with the `source` for each receiver.
-    pub(in crate::sockets) fn batch_from(
+    pub(crate) fn batch_from(
         datagrams: &[(SocketAddr, usize)],
         source: impl FnMut(SocketAddr) -> Option<Source>,
     ) -> Batch {
@@ -122,7 +128,7 @@ pub(super) mod tests {
             buf[..len].fill(number);
             Some((len, to))
         };
-        batch.fill(Engine::BATCH, poll, source);
+        batch.fill(MAX_BATCH, poll, source);
         batch
     }
 
@@ -150,7 +156,7 @@ pub(super) mod tests {
             let expected: Vec<_> = taken.map(|(number, &(to, len))| (to, vec![number; len])).collect();
             batch.advance(sent);
             let mut cut = Vec::new();
-            for Segments { to, bytes, size, count, .. } in batch.segments(Engine::BATCH) {
+            for Segments { to, bytes, size, count, .. } in batch.segments(MAX_BATCH) {
                 prop_assert!(bytes.len() <= MAX_GSO_BYTES && bytes.len().div_ceil(size) == count);
                 cut.extend(bytes.chunks(size).map(|datagram| (to, datagram.to_vec())));
             }

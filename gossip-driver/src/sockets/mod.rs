@@ -1,14 +1,13 @@
-//! The sockets of a node.
+//! System sockets: binding, dialing, batched sends, and the choice of local addresses.
 
-pub(crate) mod backoff;
-mod batch;
-pub(crate) mod datagrams;
+pub(crate) mod address;
+pub(crate) mod batch;
 pub(crate) mod dial;
 #[cfg(target_os = "linux")]
 mod interfaces;
-mod offload;
+pub(crate) mod offload;
 pub(crate) mod route;
-mod sources;
+pub(crate) mod sources;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
@@ -76,7 +75,7 @@ fn first_available<T>(
 
 /// Binds UDP and TCP to one port. With port 0, UDP may get a port that is taken in TCP; then it tries
 /// another.
-fn bind(
+pub(crate) fn bind(
     address: SocketAddr,
     requests: bool,
 ) -> Result<(UdpSocket, Option<TcpListener>), (&'static str, io::Error)> {

@@ -25,16 +25,16 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(120);
 /// An address of this host, as the source of datagrams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
-    pub(super) ip: IpAddr,
+    pub(crate) ip: IpAddr,
     /// The interface index of a link-local IPv6 address. Otherwise it is 0, which leaves the interface to the route.
-    pub(super) interface: u32,
+    pub(crate) interface: u32,
 }
 
 /// The local address that each remote address last sent to.
 ///
 /// A sender becomes a peer when the core first sends to it, so a flood that the core ignores cannot displace peers.
 #[derive(Debug)]
-pub(super) struct Sources {
+pub(crate) struct Sources {
     peers: HashMap<SocketAddr, Peer>,
     /// The arrivals from senders that are not peers.
     arrivals: Arrivals,
@@ -52,7 +52,7 @@ pub(super) struct Sources {
 type DefaultSource = fn(SocketAddr) -> Option<IpAddr>;
 
 impl Sources {
-    pub(super) fn new(now: Instant, default_source: DefaultSource) -> Self {
+    pub(crate) fn new(now: Instant, default_source: DefaultSource) -> Self {
         Self {
             peers: HashMap::new(),
             arrivals: Arrivals::default(),
@@ -65,7 +65,7 @@ impl Sources {
     }
 
     /// Notes that a datagram of `remote` has arrived at `local`.
-    pub(super) fn arrived(&mut self, remote: SocketAddr, local: Source) {
+    pub(crate) fn arrived(&mut self, remote: SocketAddr, local: Source) {
         let remote = remote.canonical();
         if self.advertised.is_some_and(|advertised| advertised != local.ip) {
             self.unadvertised.push(remote, local);
@@ -77,7 +77,7 @@ impl Sources {
     }
 
     /// Returns the source of a datagram for `remote`, or `None` to let the system choose.
-    pub(super) fn choose(&mut self, remote: SocketAddr) -> Option<Source> {
+    pub(crate) fn choose(&mut self, remote: SocketAddr) -> Option<Source> {
         let remote = remote.canonical();
         if let Some(peer) = self.peers.get(&remote) {
             return peer.source();
@@ -104,12 +104,12 @@ impl Sources {
     }
 
     /// Notes that the core has nothing more to send, so all arrivals have their replies.
-    pub(super) fn drained(&mut self) {
+    pub(crate) fn drained(&mut self) {
         self.unadvertised.0.clear();
     }
 
     /// Forgets the source for `remote`, which the system has refused.
-    pub(super) fn forget(&mut self, remote: SocketAddr) {
+    pub(crate) fn forget(&mut self, remote: SocketAddr) {
         let remote = remote.canonical();
         self.peers.remove(&remote);
         self.routes.remove(&remote.ip());
@@ -117,7 +117,7 @@ impl Sources {
     }
 
     /// Notes the address that a node advertises. Its peers will expect no earlier one.
-    pub(super) fn advertise(&mut self, ip: IpAddr) {
+    pub(crate) fn advertise(&mut self, ip: IpAddr) {
         if self.advertised.replace(ip) != Some(ip) {
             self.peers.clear();
             self.routes.clear();
@@ -126,7 +126,7 @@ impl Sources {
     }
 
     /// Forgets the remote addresses that have been silent for long.
-    pub(super) fn expire(&mut self, now: Instant) {
+    pub(crate) fn expire(&mut self, now: Instant) {
         if now >= self.next_sweep {
             self.next_sweep = now + SWEEP_INTERVAL;
             self.routes.clear();
@@ -191,4 +191,4 @@ impl Arrivals {
 }
 
 #[cfg(test)]
-pub(super) mod tests;
+pub(crate) mod tests;

@@ -35,42 +35,17 @@
 //! | Idle time | 10 minutes |
 //! | Lifetime | 50 to 60 minutes, chosen at random |
 
-mod engine;
-mod inbound;
-mod outbound;
-pub(crate) mod pools;
-mod queue;
 mod reader;
-mod socket;
-pub(crate) mod stats;
-mod wire;
+mod seed_probe;
+mod sender;
 mod writer;
 
-use std::time::Duration;
-
-pub use self::engine::Streams;
 pub use self::reader::Reader;
-pub use self::wire::{ACK, Decoder, HELLO, WireError, write_datagram, write_hello};
+pub use self::seed_probe::SeedProbe;
+pub use self::sender::Streams;
 pub use self::writer::Writer;
-pub use crate::requests::admission::Peers;
-pub use crate::seeds::engine::SeedProbe;
-
-/// The timeout for a dial, a stalled write or the ack of a keepalive.
-///
-/// Without it, TCP's retransmissions would back off for minutes after a partition.
-pub const STALL_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// How long a datagram may stay queued, and how long a stopping node waits for its queues to drain.
-///
-/// By then the protocol has retransmitted the datagram or given up on it.
-pub const QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Number of streams in each direction.
-const MAX_STREAMS: usize = 512;
-
-/// Time without a datagram after which a node closes a stream that it has dialed.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
-
-/// Age at which a node closes a stream that it has dialed, at the latest. The next handshake checks the certificates
-/// again.
-const MAX_AGE: Duration = Duration::from_secs(3_600);
+pub use crate::connections::admission::Peers;
+pub use crate::connections::streams::wire::{
+    ACK, Decoder, HELLO, WireError, write_datagram, write_hello,
+};
+pub use crate::connections::streams::{QUEUE_TIMEOUT, STALL_TIMEOUT};

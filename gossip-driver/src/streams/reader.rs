@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use gossip_core::SealMode;
 
-use super::wire::Decoder;
+use crate::connections::streams::wire::Decoder;
 use crate::wait::notifier::Notifier;
 use crate::wait::until_with_timer;
 use crate::{Engine, Served};

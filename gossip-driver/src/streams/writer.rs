@@ -5,12 +5,12 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::outbound::{Action, Outbound, StreamId};
-use super::wire::ACK;
 use crate::Engine;
-use crate::events::warning_filter::Side;
+use crate::connections::streams::outbound::{Action, Outbound, StreamId};
+use crate::connections::streams::wire::ACK;
 use crate::wait::notifier::Notifier;
 use crate::wait::{until, until_with_timer};
+use crate::warnings::filter::Side;
 
 /// The outgoing stream to one address, driven by a task that reconnects as needed.
 ///

@@ -13,8 +13,8 @@ use super::Core;
 use super::builder::{Blocked, Settings};
 use super::state::State;
 use crate::entropy::entropy;
+use crate::resolver::parse_seed;
 use crate::seeds::family::in_family;
-use crate::seeds::resolve::parse_seed;
 use crate::shared::Shared;
 use crate::{Error, Link, trace};
 

@@ -8,7 +8,7 @@ use super::engine::SwarmEngine;
 use super::handle::Swarm;
 use crate::clock::Clock;
 use crate::node::prepare::{prepare_on_thread, resolve_named};
-use crate::seeds::resolve::{DEFAULT_PORT, parse_literal};
+use crate::resolver::{DEFAULT_PORT, parse_literal};
 use crate::{DriverGuard, Error, Link, Pending, Prepared, sockets};
 
 impl Options {

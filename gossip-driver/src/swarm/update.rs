@@ -8,7 +8,7 @@ use tracing::{debug, info, warn};
 
 use super::Event;
 use crate::Warning;
-use crate::events::subscribers::HasPayload;
+use crate::queues::events::HasPayload;
 
 /// An item yielded by [`Events`](super::Events).
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -2,9 +2,6 @@
 //!
 //! See [`TopicHandle`].
 
-mod engine;
-pub(crate) mod publishers;
-pub(crate) mod subscribers;
 pub(crate) mod subscription;
 #[cfg(feature = "typed")]
 pub(crate) mod typed;
@@ -20,10 +17,10 @@ use crate::{Engine, Pending};
 
 pub use gossip_core::Order;
 
-pub use self::subscribers::{Message, TopicUpdate};
 pub use self::subscription::Subscription;
 #[cfg(feature = "typed")]
 pub use self::typed::{DecodeError, EncodeError, PublishError, TypedTopic};
+pub use crate::queues::topics::{Message, TopicUpdate};
 
 /// A handle for publishing and subscribing to a topic, returned by [`Gossip::topic`](crate::Gossip::topic).
 ///

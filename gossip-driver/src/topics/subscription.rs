@@ -6,8 +6,8 @@ use std::sync::Arc;
 use gossip_core::Topic;
 
 use crate::TopicUpdate;
-use crate::node::engine::{Engine, State};
-use crate::topics::subscribers::SubscriberKey;
+use crate::engine::{Engine, State};
+use crate::queues::topics::SubscriberKey;
 use crate::wait::notifier::Notifier;
 use crate::wait::reader::{Queue, Reader, reader_methods};
 
@@ -24,7 +24,7 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 /// one [`TopicUpdate::Gap`] for each affected publisher. A slow subscriber does not slow down publishers.
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
-pub struct Subscription<P = Arc<[u8]>>(Reader<Subscriber<P>>);
+pub struct Subscription<P = Arc<[u8]>>(Reader<Subscriber<P>, Engine>);
 
 reader_methods! { Subscription<P>, TopicUpdate<P>, "update", "the node has stopped" }
 
@@ -57,7 +57,7 @@ struct Subscriber<P> {
     decode: fn(Arc<[u8]>) -> P,
 }
 
-impl<P> Queue for Subscriber<P> {
+impl<P> Queue<Engine> for Subscriber<P> {
     type Item = TopicUpdate<P>;
 
     fn changed(&self, _: &Engine) -> &Notifier {

@@ -4,7 +4,6 @@ use std::sync::Arc;
 #[cfg(feature = "stream")]
 use std::task::{Context, Poll};
 
-use crate::node::engine::Engine;
 #[cfg(feature = "stream")]
 use crate::wait::notifier::Listener;
 use crate::wait::notifier::Notifier;
@@ -13,7 +12,7 @@ use crate::wait::poll_until;
 use crate::wait::{Until, until};
 
 /// The place of a reader among the queues of the engine.
-pub(crate) trait Queue<E = Engine> {
+pub(crate) trait Queue<E> {
     type Item;
 
     /// Returns the notifier that is called after each new item, and at the end.
@@ -28,7 +27,7 @@ pub(crate) trait Queue<E = Engine> {
 
 /// A reader of a queue. Dropping it ends the reading.
 #[derive(Debug)]
-pub(crate) struct Reader<Q: Queue<E>, E = Engine> {
+pub(crate) struct Reader<Q: Queue<E>, E> {
     pub(crate) engine: Arc<E>,
     pub(crate) queue: Q,
     #[cfg(feature = "stream")]

@@ -18,8 +18,7 @@ use socket2::Socket;
 
 use super::RecvMeta;
 use super::pktinfo::{self, PacketInfo};
-use crate::Engine;
-use crate::sockets::batch::{Batch, Segments};
+use crate::sockets::batch::{Batch, MAX_BATCH, Segments};
 
 /// Number of groups of segments that one `sendmmsg` takes.
 const MAX_MESSAGES: usize = 16;
@@ -65,7 +64,7 @@ impl Offload {
 
     /// Sends the first datagrams of a batch with one call. Returns their number.
     pub(crate) fn send(self, socket: &Socket, batch: &Batch) -> io::Result<usize> {
-        send(socket, batch.segments(if self.has_gso { Engine::BATCH } else { 1 }))
+        send(socket, batch.segments(if self.has_gso { MAX_BATCH } else { 1 }))
     }
 
     /// Sends one datagram, with a call that works where batches are refused. Returns 1.

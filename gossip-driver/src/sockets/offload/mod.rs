@@ -10,19 +10,19 @@ mod pktinfo;
 use std::net::SocketAddr;
 
 #[cfg(not(target_os = "linux"))]
-pub(super) use fallback::Offload;
+pub(crate) use fallback::Offload;
 #[cfg(target_os = "linux")]
-pub(super) use linux::Offload;
+pub(crate) use linux::Offload;
 
 use super::sources::Source;
 
 /// What one call has read: a datagram, or several [segments](super::batch::Segments).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecvMeta {
-    pub(super) from: SocketAddr,
+    pub(crate) from: SocketAddr,
     /// The local address, if the socket has several and the system reports it.
-    pub(super) to: Option<Source>,
-    pub(super) len: usize,
+    pub(crate) to: Option<Source>,
+    pub(crate) len: usize,
     /// Bytes of each datagram but the last.
-    pub(super) size: usize,
+    pub(crate) size: usize,
 }

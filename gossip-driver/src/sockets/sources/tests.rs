@@ -3,7 +3,7 @@ use std::net::Ipv4Addr;
 
 use super::*;
 
-pub(in crate::sockets) const fn source(ip: [u8; 4]) -> Source {
+pub(crate) const fn source(ip: [u8; 4]) -> Source {
     let [a, b, c, d] = ip;
     Source { ip: IpAddr::V4(Ipv4Addr::new(a, b, c, d)), interface: 0 }
 }

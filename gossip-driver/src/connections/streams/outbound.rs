@@ -1,0 +1,243 @@
+//! The pool of the streams that a node dials: when to dial, what to write, and when to close. It knows no sockets.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::ops::ControlFlow::{self, Break, Continue};
+use std::time::{Duration, Instant};
+
+use super::queue::Queue;
+use super::stats::StreamStats;
+use super::wire::{write_hello, write_keepalive};
+use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, STALL_TIMEOUT};
+use crate::entropy::repeatable_hash;
+use crate::wait::notifier::{Notifier, Notifiers};
+
+/// Least time between two dials to one address.
+const DIAL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Least time between two keepalives. They travel only with datagrams, so an idle stream has none.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time by which a stream may end before [`MAX_AGE`], so that the streams of a cluster do not end together.
+const AGE_JITTER: Duration = Duration::from_secs(600);
+
+/// An entry of the pool. A later entry for the same address has another number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StreamId {
+    pub(crate) to: SocketAddr,
+    number: u64,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Outbound {
+    /// Ordered, so that evictions and wake-ups are repeatable.
+    streams: BTreeMap<SocketAddr, Stream>,
+    next_number: u64,
+    /// The address of this node in each hello.
+    sender: Option<SocketAddr>,
+    /// Whether the node has stopped, so that no datagram will follow.
+    is_closing: bool,
+    counters: StreamStats,
+    /// The writers to wake once the pool is unlocked.
+    due: Notifiers,
+}
+
+/// The way to one address. It outlives its connections, and has at most one at a time.
+#[derive(Debug)]
+struct Stream {
+    number: u64,
+    queue: Queue,
+    last_used: Instant,
+    next_dial: Instant,
+    connection: Option<Connection>,
+    /// Notified when its writer may have something to do.
+    changed: Notifier,
+}
+
+#[derive(Debug)]
+struct Connection {
+    /// The address in its hello, once that is written.
+    sender: Option<SocketAddr>,
+    ends: Instant,
+    next_keepalive: Instant,
+    /// When the connection counts as stalled, while a keepalive awaits its ack.
+    ack_due: Option<Instant>,
+}
+
+/// What the writer of a connection does next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Action {
+    Write,
+    Close,
+    /// It gives up a connection that takes bytes and does not deliver them.
+    Abort,
+}
+
+impl Outbound {
+    /// Queues a datagram from this node's present address. Returns the stream if it is new, and needs a writer.
+    pub(crate) fn push(
+        &mut self,
+        now: Instant,
+        (from, to): (SocketAddr, SocketAddr),
+        datagram: &[u8],
+    ) -> Option<(StreamId, Notifier)> {
+        self.sender = Some(from);
+        let new = (!self.streams.contains_key(&to)).then(|| self.insert(now, to));
+        let stream = self.streams.get_mut(&to).expect("it was there, or is inserted");
+        if stream.queue.is_empty() {
+            self.due.push(stream.changed.clone());
+        }
+        stream.last_used = now;
+        self.counters.datagrams_dropped +=
+            stream.queue.expire(now, 0) + stream.queue.push(now, datagram);
+        new
+    }
+
+    fn insert(&mut self, now: Instant, to: SocketAddr) -> (StreamId, Notifier) {
+        if self.streams.len() >= MAX_STREAMS
+            && let Some((&oldest, _)) = self.streams.iter().min_by_key(|(_, it)| it.last_used)
+        {
+            self.counters.evicted += 1;
+            self.remove(oldest);
+        }
+        let (number, changed) = (self.next_number, Notifier::default());
+        self.next_number += 1;
+        let stream = Stream {
+            number,
+            queue: Queue::default(),
+            last_used: now,
+            next_dial: now,
+            connection: None,
+            changed: changed.clone(),
+        };
+        self.streams.insert(to, stream);
+        (StreamId { to, number }, changed)
+    }
+
+    fn remove(&mut self, to: SocketAddr) {
+        if let Some(stream) = self.streams.remove(&to) {
+            self.counters.datagrams_dropped += stream.queue.count();
+            self.due.push(stream.changed);
+        }
+    }
+
+    pub(crate) fn contains(&self, id: StreamId) -> bool {
+        self.streams.get(&id.to).is_some_and(|stream| stream.number == id.number)
+    }
+
+    /// Returns a stream that is still in the pool, without its expired datagrams.
+    fn stream(&mut self, now: Instant, id: StreamId) -> Option<&mut Stream> {
+        let stream = self.streams.get_mut(&id.to).filter(|stream| stream.number == id.number)?;
+        // The peer closes a stream without a datagram, so one must outlast a slow dial.
+        let is_dialing = stream.connection.as_ref().is_some_and(|it| it.sender.is_none());
+        self.counters.datagrams_dropped += stream.queue.expire(now, is_dialing.into());
+        Some(stream)
+    }
+
+    /// Returns whether the writer of a stream without a connection dials now or ends, or else when to ask again.
+    pub(crate) fn poll_dial(&mut self, now: Instant, id: StreamId) -> ControlFlow<bool, Instant> {
+        let jitter =
+            repeatable_hash((self.sender, id.to, self.counters.dialed)) % AGE_JITTER.as_secs();
+        let is_closing = self.is_closing;
+        let Some(stream) = self.stream(now, id) else { return Break(false) };
+        let is_early = now < stream.next_dial;
+        if is_early && !is_closing {
+            return Continue(stream.next_dial);
+        }
+        if is_early || stream.queue.is_empty() {
+            self.remove(id.to);
+            return Break(false);
+        }
+        stream.next_dial = now + DIAL_INTERVAL;
+        let ends = now + MAX_AGE - Duration::from_secs(jitter);
+        stream.connection =
+            Some(Connection { sender: None, ends, next_keepalive: now, ack_due: None });
+        self.counters.dialed += 1;
+        Break(true)
+    }
+
+    /// Returns what the writer of a connection does now, or else when to ask again. It fills `chunk` for a write.
+    pub(crate) fn poll_write(
+        &mut self,
+        now: Instant,
+        id: StreamId,
+        chunk: &mut Vec<u8>,
+    ) -> ControlFlow<Action, Instant> {
+        let (Some(sender), is_closing) = (self.sender, self.is_closing) else {
+            return Break(Action::Close);
+        };
+        let Some(Stream { queue, last_used, connection: Some(connection), .. }) =
+            self.stream(now, id)
+        else {
+            return Break(Action::Close);
+        };
+        if connection.ack_due.is_some_and(|due| now >= due) {
+            return Break(Action::Abort);
+        }
+        let ends = connection.ends.min(*last_used + IDLE_TIMEOUT);
+        let has_moved = connection.sender.is_some_and(|before| before != sender);
+        if now >= ends || has_moved || (is_closing && queue.is_empty()) {
+            return Break(Action::Close);
+        }
+        if queue.is_empty() {
+            return Continue(connection.ack_due.map_or(ends, |due| due.min(ends)));
+        }
+        chunk.clear();
+        if connection.sender.replace(sender).is_none() {
+            write_hello(chunk, sender);
+        }
+        queue.take(chunk);
+        if connection.ack_due.is_none() && now >= connection.next_keepalive {
+            write_keepalive(chunk);
+            (connection.next_keepalive, connection.ack_due) =
+                (now + KEEPALIVE_INTERVAL, Some(now + STALL_TIMEOUT));
+        }
+        Break(Action::Write)
+    }
+
+    /// Notes the ack of a keepalive.
+    pub(crate) fn acknowledged(&mut self, now: Instant, id: StreamId) {
+        if let Some(Stream { connection: Some(connection), .. }) = self.stream(now, id) {
+            connection.ack_due = None;
+        }
+    }
+
+    /// Notes the end of a connection, or of its dial.
+    pub(crate) fn disconnected(&mut self, now: Instant, id: StreamId, has_failed: bool) {
+        self.counters.failed += u64::from(has_failed);
+        if let Some(stream) = self.stream(now, id) {
+            stream.connection = None;
+        }
+    }
+
+    /// Notes that a node at this address has dialed this one. It may just have restarted, and waits for answers.
+    pub(crate) fn allow_dial(&mut self, now: Instant, to: SocketAddr) {
+        if let Some(stream) = self.streams.get_mut(&to) {
+            stream.next_dial = now;
+            self.due.push(stream.changed.clone());
+        }
+    }
+
+    /// Ends each stream once its queue is empty.
+    pub(crate) fn close(&mut self) {
+        self.is_closing = true;
+        self.due.extend(self.streams.values().map(|stream| stream.changed.clone()));
+    }
+
+    /// Takes the writers to wake.
+    pub(crate) fn take_due(&mut self) -> Notifiers {
+        std::mem::take(&mut self.due)
+    }
+
+    pub(crate) fn stats(&self) -> StreamStats {
+        let connections = self.streams.values().filter_map(|stream| stream.connection.as_ref());
+        StreamStats {
+            outgoing: connections.filter(|connection| connection.sender.is_some()).count(),
+            queued_bytes: self.streams.values().map(|stream| stream.queue.len()).sum(),
+            ..self.counters
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,159 @@
+//! Access to the incoming connections and the stream pools, and sockets for outgoing connections.
+
+use std::io::{self, ErrorKind};
+use std::net::{IpAddr, SocketAddr, TcpStream};
+use std::ops::ControlFlow::{Break, Continue};
+use std::sync::{MutexGuard, PoisonError};
+use std::time::Instant;
+
+use gossip_core::{Address, Status};
+
+use super::{Engine, State};
+use crate::Member;
+use crate::connections::admission::{Closed, ConnectionStats, Peers};
+use crate::connections::incoming::Connections;
+use crate::connections::streams::outbound::Outbound;
+use crate::connections::streams::socket::limit_delay;
+use crate::sockets::dial;
+use crate::sockets::route::prefers_advertised;
+use crate::wait::notifier::Notifier;
+use crate::wait::until_with_timer;
+use crate::warnings::filter::Side;
+
+impl Engine {
+    /// Returns how long new connections should stay in the listen backlog, or `None` if the adapter may accept one now.
+    ///
+    /// Call this again when a served connection ends.
+    #[must_use]
+    pub fn waiting_until(&self) -> Option<Instant> {
+        self.connections().waiting_until(self.instant())
+    }
+
+    /// Waits until the adapter may accept a connection.
+    ///
+    /// `sleep` is the runtime's function for sleeping until an instant.
+    pub async fn accepting<S: Future>(&self, sleep: impl Fn(Instant) -> S) {
+        let slot_freed = self.connections().slot_freed.clone();
+        until_with_timer(&slot_freed, sleep, || self.waiting_until().map_or(Break(()), Continue))
+            .await;
+    }
+
+    /// Describes the transport's peers. Call this before accepting connections.
+    pub fn set_peers(&self, peers: Peers) {
+        self.connections().admission.peers = peers;
+    }
+
+    pub(crate) fn peers(&self) -> Peers {
+        self.connections().admission.peers
+    }
+
+    pub(crate) fn connection_stats(&self) -> ConnectionStats {
+        self.connections().admission.stats()
+    }
+
+    /// Frees the sockets and memory of dead members, whose hosts may never close their connections.
+    pub(crate) fn close_connections_of_dead_members(&self) {
+        let is_dead =
+            |member: &Member| member.status() == Status::Dead && !member.is_presumed_dead();
+        let mut dead: Vec<_> = self.connections().members.iter().collect();
+        self.read(|node| dead.retain(|(_, member)| node.member(member).is_none_or(is_dead)));
+        for (id, _) in dead {
+            self.with_connections(|connections, _| connections.close(id, Closed::MemberDead));
+        }
+    }
+
+    /// Returns the number of peers that advertise an address.
+    pub(crate) fn members_at(&self, ip: IpAddr) -> usize {
+        let State { node, addresses, .. } = &mut *self.shared.lock();
+        addresses.members_at(self.instant(), ip, node)
+    }
+
+    /// Changes the incoming connections. Once they are unlocked, wakes the affected tasks.
+    pub(crate) fn with_connections<R>(
+        &self,
+        change: impl FnOnce(&mut Connections, Instant) -> R,
+    ) -> R {
+        let mut connections = self.connections();
+        let result = change(&mut connections, self.instant());
+        let due = connections.take_due();
+        drop(connections);
+        due.iter().for_each(Notifier::notify);
+        result
+    }
+
+    pub(crate) fn connections(&self) -> MutexGuard<'_, Connections> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns an unconnected, non-blocking TCP socket that is tuned for a datagram stream to `to`.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the socket cannot be created or configured.
+    pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
+        let socket = dial::open(&[self.advertised().ip(), self.local_addr().ip()], to)?;
+        limit_delay(&socket);
+        Ok(socket.into())
+    }
+
+    /// Returns an unconnected, non-blocking TCP socket with `TCP_NODELAY`, for requests to `to`.
+    ///
+    /// Peers recognise a member by its source address, so the socket is bound to the advertised address if the host has
+    /// it. On UDP, it has the same source as [datagrams](crate::Datagrams#source-addresses).
+    ///
+    /// # Errors
+    ///
+    /// Returns an error if the socket cannot be created or configured.
+    pub fn request_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
+        let advertised = self.advertised().ip();
+        let bound = self.local_addr().ip();
+        let sends_udp = self.shared.lock().local_address.sends_udp;
+        let sources: &[_] = if !sends_udp {
+            &[advertised, bound]
+        } else if !bound.is_unspecified() {
+            &[bound]
+        } else if prefers_advertised(advertised, to) {
+            &[advertised]
+        } else {
+            &[]
+        };
+        Ok(dial::open(sources, to)?.into())
+    }
+
+    /// Logs an error on an incoming connection.
+    ///
+    /// An [`InvalidData`](ErrorKind::InvalidData) error also emits a [`Warning`](crate::Warning), because it indicates
+    /// a bad certificate or hello, which retrying will not fix.
+    pub fn connection_failed(&self, peer: SocketAddr, error: &io::Error) {
+        self.stream_failed(Side::Accepted, peer, error);
+    }
+
+    pub(crate) fn stream_failed(&self, side: Side, peer: SocketAddr, error: &io::Error) {
+        self.socket_error("stream", &format_args!("{peer}: {error}"));
+        if error.kind() == ErrorKind::InvalidData {
+            self.warn_of_connection(side, peer, error.to_string());
+        }
+    }
+
+    pub(crate) fn warn_of_connection(&self, side: Side, peer: SocketAddr, reason: String) {
+        self.shared.update(|state, now| {
+            let warning =
+                state.warning_filter.on_connection_refused(now, side, peer.canonical(), reason);
+            state.warnings.extend(warning);
+        });
+    }
+
+    pub(crate) fn advertised(&self) -> SocketAddr {
+        self.read(|node| *node.local().address())
+    }
+
+    /// Changes the pool of outgoing streams. Once that is unlocked, wakes their writers.
+    pub(crate) fn with_outbound<R>(&self, f: impl FnOnce(&mut Outbound, Instant) -> R) -> R {
+        let now = self.instant();
+        let mut pool = self.streams.outbound();
+        let (result, due) = (f(&mut pool, now), pool.take_due());
+        drop(pool);
+        due.iter().for_each(Notifier::notify);
+        result
+    }
+}

@@ -1,0 +1,137 @@
+//! The events of the node: on their way to subscribers and to all that follows them.
+
+use std::sync::Arc;
+
+use gossip_core::{Instant, NodeId, Topic, TopicEvent, TopicMessage};
+
+use super::State;
+use crate::queues::lease_status::LeaseLoss;
+use crate::trace::Entry;
+use crate::{
+    DetectorEvent, Event, JoinEvent, LocalEvent, MemberEvent, Message, TopicUpdate, Update,
+};
+
+impl State {
+    /// Publishes the events of the node, and the warnings.
+    pub(crate) fn drain_events(&mut self, now: Instant) {
+        while let Some(event) = self.next_event() {
+            if self.deliver_to_leases(&event, now) {
+                continue;
+            }
+            self.track_event(&event, now);
+            match event {
+                Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
+                    self.log.push(Entry::Missing { topic, origin, first, last });
+                    let gap = TopicUpdate::Gap { origin, first, last };
+                    self.deliver(topic, if last == 0 { TopicUpdate::Lagged } else { gap });
+                }
+                Event::Topic(_) => {}
+                Event::Query(event) => self.deliver_query(event, now),
+                Event::Message(event) if self.direct.on_message_event(now, &event) => {}
+                Event::Lagged { lost } => {
+                    self.has_delivered = true;
+                    self.topic_subscribers.lost();
+                    self.end_queries();
+                    self.end_lagged_direct();
+                    self.subscribers.lost(lost);
+                    self.has_published = true;
+                    self.log.push(Entry::Update(Arc::new(Update::Lagged { lost }), None));
+                }
+                event => {
+                    let name = member_id_of(&event).and_then(|id| self.node.member(id)?.name());
+                    let name = name.map(str::to_owned);
+                    self.publish_update(Update::Event(event), name);
+                }
+            }
+        }
+        for warning in std::mem::take(&mut self.warnings) {
+            self.startup_warnings.record(now, &warning);
+            self.publish_update(Update::Warning(warning), None);
+        }
+    }
+
+    /// Passes an update to the subscribers and to the log, with the name of its member if it has the id alone.
+    fn publish_update(&mut self, update: Update, name: Option<String>) {
+        let update = Arc::new(update);
+        self.subscribers.publish(&update);
+        // Payloads may be large, and a log may stand still.
+        if !matches!(*update, Update::Event(Event::Message(_))) {
+            self.log.push(Entry::Update(update, name));
+        }
+        self.has_published = true;
+    }
+
+    /// Returns the next event that is no message on a topic. Those before it go to their subscribers.
+    fn next_event(&mut self) -> Option<Event> {
+        while let Some(message) = self.node.poll_message() {
+            let TopicMessage { topic, origin, sequence, hops, payload, .. } = message;
+            self.deliver(topic, TopicUpdate::Message(Message { origin, sequence, hops, payload }));
+        }
+        self.node.poll_event()
+    }
+
+    fn deliver(&mut self, topic: Topic, update: TopicUpdate) {
+        let lagging = self.topic_subscribers.deliver(topic, &update);
+        if lagging > 0 {
+            self.log.push(Entry::SubscribersLag(lagging));
+        }
+    }
+
+    /// Notes what concerns the watches, the joins, the warnings and the addresses of members.
+    fn track_event(&mut self, event: &Event, now: Instant) {
+        self.revisions.on_event(event);
+        if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
+            self.addresses.changed();
+            // A death ends the requests to that member.
+            self.direct.may_have_room = true;
+        }
+        match event {
+            Event::Key(event) => self.key_watchers.handle_event(&self.node, event),
+            Event::Lagged { .. } => self.key_watchers.lost(&self.node),
+            Event::Member(MemberEvent::Up { .. }) => {
+                self.warning_filter.on_peer_up();
+                // The first one may come by another route than the one that the node has assumed.
+                let is_local = self.node.local().address().ip().is_loopback();
+                if is_local || self.node.live_peer_count() == 1 {
+                    self.update_address(now, true, &[]);
+                }
+            }
+            Event::Join(JoinEvent::Finished { id, outcomes }) => {
+                self.seed_probes.finished(*id);
+                self.joins.finished(*id, outcomes);
+                self.warn_of_failed_join(outcomes);
+            }
+            Event::Local(LocalEvent::Accused { dead }) => {
+                if *dead {
+                    self.reseed();
+                }
+                let is_new = self.warning_filter.on_accused(now, *dead);
+                let advertised = *self.node.local().address();
+                self.log.push(Entry::Accused { advertised, dead: *dead, is_new });
+                self.update_address(now, true, &[]);
+            }
+            // The memory of this process may have been copied or restored. Others then refuse its old
+            // nonces.
+            Event::Detector(DetectorEvent::Isolated) => self.reseed(),
+            Event::Local(LocalEvent::Conflict { .. }) => {
+                self.reseed();
+                self.reseed_leases(now, LeaseLoss::IdConflict);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Returns the member of an event that has its id alone.
+fn member_id_of(event: &Event) -> Option<&NodeId> {
+    match event {
+        Event::Detector(
+            DetectorEvent::DatagramsBlocked { id }
+            | DetectorEvent::LargeDatagramsLost { id }
+            | DetectorEvent::ClockDiffers { id, .. }
+            | DetectorEvent::ZoneDiffers { id, .. }
+            | DetectorEvent::ClockAgrees { id },
+        ) => Some(id),
+        _ => None,
+    }
+}

@@ -1,0 +1,135 @@
+//! The part of the engine for files: they are written off the driver's thread.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use super::{Engine, State};
+use crate::files::keys_writer::KeysWriter;
+use crate::files::snapshot_writer::SnapshotWriter;
+use crate::resolver::spawn_thread;
+use crate::trace::{self, Entry};
+use crate::{Report, Snapshot, Warning};
+
+/// Time between two pages of keys, for the driver.
+const PAGE_PAUSE: Duration = Duration::from_micros(100);
+
+impl Engine {
+    /// Writes files on a thread of its own, since a disk may take long. A paused clock would not wait for it.
+    pub(crate) fn spawn_file_write(self: &Arc<Self>, write: fn(&Self)) {
+        let engine = Arc::clone(self);
+        if self.link.clock.is_paused()
+            || spawn_thread("gossip-files", move || write(&engine)).is_err()
+        {
+            write(self);
+        }
+    }
+
+    /// Returns what to write, and where.
+    fn next_snapshot(&self) -> Option<(PathBuf, Snapshot)> {
+        let state = self.shared.lock();
+        let snapshot_writer = state.snapshot_writer.as_ref().filter(|_| state.owns_files())?;
+        Some((
+            snapshot_writer.path.clone(),
+            snapshot_writer.next(&state.node, state.seeds.restored()),
+        ))
+    }
+
+    /// Writes the snapshot, if there is a file for it.
+    pub(crate) fn save_snapshot(&self) {
+        // Writers take turns. Each writes the state at its turn.
+        let _turn = self.lock_files();
+        let Some((path, snapshot)) = self.next_snapshot() else { return };
+        let result = snapshot.save(&path);
+        // The command wakes the driver, which otherwise does not know of the next period.
+        self.shared.command(|state, now| {
+            state.report_write(&path, result.as_ref().err());
+            if let Some(snapshot_writer) = &mut state.snapshot_writer {
+                snapshot_writer.finish_write(now, snapshot, result);
+            }
+        });
+    }
+
+    /// Writes the shared keys, if there is a file for them.
+    pub(crate) fn save_keys(&self) {
+        // Writers take turns. Each writes the state at its turn.
+        let _turn = self.lock_files();
+        let begin = self.instant();
+        let (file, mut export) = {
+            let state = self.shared.lock();
+            let Some(writer) = state.keys_writer.as_ref().filter(|_| state.owns_files()) else {
+                return;
+            };
+            let export = writer.export(&state.node, self.link.clock.now(), self.link.clock.wall());
+            (writer.file.clone(), export)
+        };
+        while export.read(&self.shared.lock().node, self.link.clock.now()) {
+            // Locking again immediately would starve the driver.
+            thread::sleep(PAGE_PAUSE);
+        }
+        let result = export.save(&file);
+        // The command wakes the driver, which otherwise does not know of the next period.
+        self.shared.command(|state, now| {
+            state.report_write(file.path(), result.as_ref().err());
+            if let Some(writer) = &mut state.keys_writer {
+                writer.finish_write(now, self.instant() - begin, result);
+            }
+        });
+    }
+}
+
+impl State {
+    /// Takes over the writers after their first write. The start has already logged their warnings.
+    pub(crate) fn attach_files(
+        &mut self,
+        now: gossip_core::Instant,
+        snapshot: Option<SnapshotWriter>,
+        keys: Option<KeysWriter>,
+    ) {
+        let mut warnings = Vec::new();
+        if let Some(writer) = &snapshot {
+            warnings.extend(self.warn_at_start(
+                &writer.path,
+                writer.was_damaged,
+                writer.write_error(),
+            ));
+        }
+        if let Some(writer) = &keys {
+            warnings.extend(self.warn_at_start(
+                writer.file.path(),
+                writer.was_damaged,
+                writer.write_error(),
+            ));
+        }
+        warnings.iter().for_each(|warning| self.startup_warnings.record(now, warning));
+        (self.snapshot_writer, self.keys_writer) = (snapshot, keys);
+    }
+
+    /// Logs a failed first write, and returns the warnings about a file.
+    fn warn_at_start(
+        &mut self,
+        path: &Path,
+        was_damaged: bool,
+        error: Option<&(impl Error + 'static)>,
+    ) -> impl Iterator<Item = Warning> {
+        let failure = error.map(|error| Report(error).to_string());
+        let not_written = self.warning_filter.on_file_write(path, failure);
+        if let Some(warning) = &not_written {
+            trace::warning(self.node.local().id(), warning);
+        }
+        let damaged = was_damaged.then(|| Warning::FileDamaged { path: path.to_owned() });
+        damaged.into_iter().chain(not_written)
+    }
+
+    /// Warns of a file that cannot be written, once for each reason, and logs its recovery.
+    fn report_write(&mut self, path: &Path, error: Option<&(impl Error + 'static)>) {
+        if error.is_none() && self.warning_filter.write_failures().any(|(failed, _)| failed == path)
+        {
+            self.log.push(Entry::FileWritten(path.to_owned()));
+        }
+        let failure = error.map(|error| Report(error).to_string());
+        self.warnings.extend(self.warning_filter.on_file_write(path, failure));
+    }
+}

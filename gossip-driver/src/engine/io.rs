@@ -1,0 +1,267 @@
+//! The methods with which an adapter drives the engine.
+
+use std::fmt::Display;
+use std::io::{self, ErrorKind};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit};
+
+use super::{Engine, State};
+use crate::files::keys_writer::KeysWriter;
+use crate::files::snapshot_writer::SnapshotWriter;
+use crate::shared::DriverState;
+use crate::sockets::batch::{MAX_BATCH, SEGMENTS_PER_LOCK};
+use crate::trace;
+
+impl Engine {
+    /// The number of datagrams to process before yielding to other work.
+    pub const BATCH: usize = MAX_BATCH;
+
+    /// The buffer size that fits any datagram, in bytes.
+    pub const MAX_DATAGRAM: usize = 65_535;
+
+    /// Returns the node's configuration.
+    #[must_use]
+    pub fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Handles a received datagram.
+    pub fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
+        self.accept_datagram(from, datagram);
+    }
+
+    /// Handles a datagram that arrived. Returns whether the node accepts it.
+    pub(crate) fn accept_datagram(&self, from: SocketAddr, datagram: &mut [u8]) -> bool {
+        let from = from.canonical();
+        let result = self.shared.update(|state, now| state.handle_datagram(now, from, datagram));
+        trace::received(self.link.id, from, datagram.len(), result);
+        result.is_ok()
+    }
+
+    /// Handles up to [`SEGMENTS_PER_LOCK`] datagrams of `size` bytes, of which the last may be shorter.
+    pub(crate) fn handle_segments(&self, from: SocketAddr, bytes: &mut [u8], size: usize) {
+        let from = from.canonical();
+        let mut results = [Ok(()); SEGMENTS_PER_LOCK];
+        self.shared.update(|state, now| {
+            for (datagram, result) in bytes.chunks_mut(size).zip(&mut results) {
+                *result = state.handle_datagram(now, from, datagram);
+                state.drain_events(now);
+            }
+        });
+        for (datagram, result) in bytes.chunks(size).zip(results) {
+            trace::received(self.link.id, from, datagram.len(), result);
+        }
+    }
+
+    /// Encodes the next outgoing datagram into `buf`, which must hold at least [`Config::datagram_budget`] bytes.
+    #[must_use = "the datagram is lost unless it is sent"]
+    pub fn poll_transmit<'b>(&self, buf: &'b mut [u8]) -> Option<Transmit<'b, SocketAddr>> {
+        self.poll_transmit_at(self.link.clock.now(), buf)
+    }
+
+    /// Does the same for a batch, which reads the clock only once.
+    pub(crate) fn poll_transmit_at<'b>(
+        &self,
+        now: gossip_core::Instant,
+        buf: &'b mut [u8],
+    ) -> Option<Transmit<'b, SocketAddr>> {
+        let mut transmit = self.shared.lock().node.poll_transmit(now, buf)?;
+        trace::sent(self.link.id, transmit.to, transmit.bytes.len());
+        transmit.to = self.link.reachable(transmit.to);
+        Some(transmit)
+    }
+
+    /// Returns the next outgoing request, and writes its frame to `frame`.
+    #[must_use = "the request fails unless it is made"]
+    pub fn poll_request(&self, frame: &mut Vec<u8>) -> Option<Request<SocketAddr>> {
+        let request = self.shared.lock().node.poll_request(self.link.clock.now(), frame)?;
+        trace::request(self.link.id, request.to, frame.len());
+        Some(request)
+    }
+
+    /// Returns the time left until the `deadline` of a [`Request`].
+    #[must_use]
+    pub fn time_left(&self, deadline: gossip_core::Instant) -> Duration {
+        deadline.saturating_duration_since(self.link.clock.now())
+    }
+
+    /// Handles the result of opening a new connection for an outgoing request.
+    ///
+    /// Call this as soon as TCP's `connect` returns, before any handshake. Then keep the connection open until the
+    /// request's deadline, or follow an error with [`handle_request_failed`](Self::handle_request_failed). An adapter
+    /// that never calls this provides no [connection evidence](gossip_core::DetectorConfig::connection_evidence).
+    pub fn handle_connection<S>(&self, request: &Request<SocketAddr>, result: &io::Result<S>) {
+        let outcome = match result {
+            Ok(_) => ConnectionOutcome::Accepted,
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                ConnectionOutcome::Refused
+            }
+            // Other errors come from this host or a router, and say nothing about the peer's process.
+            Err(_) => return,
+        };
+        // An acceptance causes no output, and the failure that follows a refusal wakes the driver.
+        let is_due_sooner = self.shared.update(|state, now| {
+            let deadline = state.node.poll_timeout();
+            state.node.handle_connection(now, request.id, outcome);
+            state.node.poll_timeout() < deadline
+        });
+        if is_due_sooner {
+            self.link.wake_driver();
+        }
+    }
+
+    /// Handles the reply to an outgoing request, and wakes the driver.
+    pub fn handle_reply(&self, request: &Request<SocketAddr>, frame: &mut [u8]) {
+        let result = self.shared.command(|state, now| {
+            state.direct.may_have_room = true;
+            state.node.handle_reply(now, request.id, frame)
+        });
+        if let Err(reject) = result {
+            self.handle_request_failed(request, &reject);
+        }
+    }
+
+    /// Handles the failure of an outgoing request, and wakes the driver.
+    pub fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
+        trace::request_failed(self.link.id, request.to, error);
+        self.shared.command(|state, now| {
+            state.direct.may_have_room = true;
+            state.node.handle_request_failed(now, request.id);
+        });
+    }
+
+    /// Handles the request of another node. Returns the reply, if there is one. Wakes the driver.
+    ///
+    /// The reply is empty if the other node is of another cluster or version, or has other keys. A damaged frame is
+    /// refused in the same way, so the answer does not tell which tag this cluster has.
+    pub(crate) fn handle_request(&self, from: SocketAddr, frame: &mut [u8]) -> Option<Vec<u8>> {
+        let mut reply = Vec::new();
+        let result = self.shared.command(|state, now| {
+            let read_since = now.saturating_sub(self.config.requests.timeout);
+            state.node.refuse_payloads(!state.subscribers.reserve(frame.len(), read_since));
+            let result = state.node.handle_request(now, &from, frame, &mut reply);
+            state.drain_events(now);
+            state.subscribers.cancel_reservation();
+            result
+        });
+        trace::served(self.link.id, from, frame.len(), result);
+        match result {
+            Ok(()) => Some(reply),
+            Err(
+                Reject::Version(_)
+                | Reject::Flags(_)
+                | Reject::Cluster
+                | Reject::Damaged
+                | Reject::Unsealed
+                | Reject::UnknownKey(_)
+                | Reject::Forged(_),
+            ) => Some(Vec::new()),
+            Err(_) => None,
+        }
+    }
+
+    /// Logs and counts a socket error. `what` names the operation that failed.
+    pub fn socket_error(&self, what: &'static str, error: &dyn Display) {
+        self.link.socket_error(what, error);
+    }
+
+    /// Returns when to call [`handle_timeout`](Self::handle_timeout), at most a day ahead.
+    #[must_use]
+    pub fn poll_timeout(&self) -> Instant {
+        let state = self.shared.lock();
+        let deadlines = [
+            state.node.poll_timeout(),
+            state.leases.machine.poll_timeout(),
+            state.leases.release_at(),
+            state.direct.deadline(),
+            state.joins.deadline(),
+            state.readiness.deadline(),
+            state.revisions.deadline(),
+            state.seeds.deadline(),
+            state.seed_probes.deadline(),
+            state.snapshot_writer.as_ref().and_then(SnapshotWriter::deadline),
+            state.keys_writer.as_ref().and_then(KeysWriter::deadline),
+            #[cfg(feature = "metrics")]
+            Some(self.exporter.due()),
+        ];
+        let never = gossip_core::Instant::from_micros(u64::MAX);
+        self.link.clock.to_runtime_instant(
+            deadlines.iter().fold(never, |next, it| next.min(it.unwrap_or(never))),
+        )
+    }
+
+    /// Handles all deadlines that have passed.
+    pub fn handle_timeout(self: &Arc<Self>) {
+        let (names, (snapshot, keys), seed_probes) = self.shared.update(|state, now| {
+            state.refresh_address(now);
+            state.node.handle_timeout(now);
+            state.handle_lease_timeout(now);
+            state.direct.expire(now);
+            state.joins.expire(now);
+            if state.seeds.expire(now, state.node.live_peer_count() == 0) {
+                state.apply_seeds(now, Vec::new());
+            }
+            let seed_probes = state.take_seed_probes(now);
+            let State { node, seeds, snapshot_writer, keys_writer, .. } = state;
+            let restored = seeds.restored();
+            let snapshot = snapshot_writer.as_mut();
+            let snapshot = snapshot.is_some_and(|writer| writer.is_stale(now, node, restored));
+            let keys = keys_writer.as_mut().is_some_and(|writer| writer.is_stale(now, node));
+            (seeds.take_names(now, node), (snapshot, keys), seed_probes)
+        });
+        #[cfg(feature = "metrics")]
+        if self.exporter.due() <= self.now() {
+            self.export_metrics();
+        }
+        self.probe_seeds(seed_probes);
+        if !names.is_empty() {
+            self.resolve_seeds(names);
+        }
+        if snapshot {
+            self.spawn_file_write(Self::save_snapshot);
+        }
+        if keys {
+            self.spawn_file_write(Self::save_keys);
+        }
+    }
+
+    /// Waits until there may be something to send, or the driver should stop.
+    pub fn woken(&self) -> impl Future<Output = ()> + Unpin {
+        self.link.woken()
+    }
+
+    /// Registers the driver's thread, so that waiting for shutdown also joins it.
+    pub fn set_thread(&self, thread: JoinHandle<()>) {
+        self.link.set_thread(thread);
+    }
+
+    /// Returns `true` if the driver should stop after sending all queued datagrams.
+    ///
+    /// Poll for datagrams once more after this call, because another thread may just have stopped the node and queued
+    /// its final messages.
+    #[must_use]
+    pub fn is_ending(&self) -> bool {
+        let state = self.shared.lock();
+        matches!(state.driver, DriverState::Stopping | DriverState::Stopped)
+            || state.node.is_stopped()
+    }
+}
+
+impl State {
+    fn handle_datagram(
+        &mut self,
+        now: gossip_core::Instant,
+        from: SocketAddr,
+        datagram: &mut [u8],
+    ) -> Result<(), Reject> {
+        let result = self.node.handle_datagram(now, &from, datagram);
+        if let Err(reject) = result {
+            self.warnings.extend(self.warning_filter.on_rejected(now, from, reject));
+        }
+        result
+    }
+}

@@ -1,0 +1,209 @@
+//! The engine: the core's node and the driver's queues behind one lock.
+//!
+//! [`State`] is the data behind the lock, and [`io`] has the methods that an adapter's loop calls. Each feature has a
+//! file that connects its queues to the core.
+
+mod connections;
+mod direct;
+pub(crate) mod driven;
+mod events;
+mod files;
+mod io;
+mod leases;
+mod metrics;
+mod queries;
+mod readiness;
+mod ready;
+mod revisions;
+mod seeds;
+#[cfg(feature = "signal")]
+pub(crate) mod signals;
+mod state;
+#[cfg(test)]
+mod tests;
+mod topics;
+
+use std::fmt;
+use std::net::SocketAddr;
+use std::panic::{AssertUnwindSafe, RefUnwindSafe, UnwindSafe, catch_unwind};
+#[cfg(feature = "signal")]
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+
+use gossip_core::{CommandError, Config, NodeId};
+
+pub(crate) use self::state::{State, members};
+use crate::clock::Clock;
+use crate::connections::incoming::Connections;
+use crate::connections::streams::Pools;
+#[cfg(feature = "metrics")]
+use crate::metrics::exporter::Exporter;
+use crate::shared::link::Link;
+use crate::shared::{DriverState, Shared};
+use crate::wait::notifier::Notifier;
+use crate::{Node, Pending};
+
+/// A node behind a lock, shared by the application's handles and the adapter's driver.
+///
+/// The adapter passes its input to [`handle_datagram`](Self::handle_datagram),
+/// [`Served::handle_request`](crate::adapter::Served::handle_request) and [`handle_reply`](Self::handle_reply). After
+/// each input, and when [`woken`](Self::woken) resolves, it drains [`poll_transmit`](Self::poll_transmit) and
+/// [`poll_request`](Self::poll_request). At the time returned by [`poll_timeout`](Self::poll_timeout), it calls
+/// [`handle_timeout`](Self::handle_timeout).
+///
+/// Each method takes the lock separately. The [`adapter`](crate::adapter) module describes the full loop.
+pub struct Engine {
+    pub(crate) shared: Arc<Shared<State>>,
+    pub(crate) link: Arc<Link>,
+    /// Notified after each event of a query. The subscribers of topics have a notifier each.
+    pub(crate) delivered: Notifier,
+    /// Locked after the state, if both are.
+    pub(crate) connections: Mutex<Connections>,
+    pub(crate) streams: Pools,
+    #[cfg(feature = "metrics")]
+    pub(crate) exporter: Exporter,
+    /// Held while a file is being written.
+    file_lock: Mutex<()>,
+    /// Whether a signal has asked the node to leave.
+    #[cfg(feature = "signal")]
+    is_signalled: AtomicBool,
+    pub(crate) config: Config,
+}
+
+// A closure that panics can only read the node, and all else is intact after a panic.
+impl UnwindSafe for Engine {}
+impl RefUnwindSafe for Engine {}
+
+impl fmt::Debug for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Engine").field("id", &self.link.id).finish_non_exhaustive()
+    }
+}
+
+impl Engine {
+    pub(crate) fn new(clock: Clock, state: State) -> Self {
+        let (id, config) = (state.node.local().id(), state.node.config().clone());
+        let link = Link::new(id, state.local_address.bound, clock);
+        #[cfg(feature = "metrics")]
+        let exporter = Exporter::new(&state.node);
+        let engine = Self {
+            delivered: state.delivered.clone(),
+            shared: Shared::new(&link, state, move |entry| entry.log(id)),
+            link,
+            connections: Mutex::new(Connections::new(&config.requests)),
+            streams: Pools::default(),
+            #[cfg(feature = "metrics")]
+            exporter,
+            file_lock: Mutex::default(),
+            #[cfg(feature = "signal")]
+            is_signalled: AtomicBool::new(false),
+            config,
+        };
+        engine.shared.command(|state, now| {
+            let known: Vec<_> = state.seeds.addresses().collect();
+            state.apply_seeds(now, known);
+        });
+        engine
+    }
+
+    pub(crate) fn id(&self) -> NodeId {
+        self.link.id
+    }
+
+    pub(crate) fn local_addr(&self) -> SocketAddr {
+        self.link.local_addr
+    }
+
+    /// Returns the runtime's current time, which may differ from the system's in tests.
+    #[must_use]
+    pub fn instant(&self) -> Instant {
+        self.link.clock.instant()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn clock(&self) -> &Clock {
+        &self.link.clock
+    }
+
+    /// Returns the node's time.
+    pub(crate) fn now(&self) -> gossip_core::Instant {
+        self.link.clock.now()
+    }
+
+    /// Waits for the turn to write a file.
+    pub(crate) fn lock_files(&self) -> MutexGuard<'_, ()> {
+        self.file_lock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls a closure of the application with the node, which does not change meanwhile.
+    pub(crate) fn read<R>(&self, f: impl FnOnce(&Node) -> R) -> R {
+        self.shared.view(|state| f(&state.node))
+    }
+
+    /// Runs a command of the node, unless the driver has stopped.
+    pub(crate) fn command_node<R>(
+        &self,
+        f: impl FnOnce(&mut Node, gossip_core::Instant) -> Result<R, CommandError>,
+    ) -> Result<R, CommandError> {
+        self.shared.command(|State { node, driver, .. }, now| {
+            driver.ensure_running()?;
+            f(node, now)
+        })
+    }
+
+    /// Waits until the driver has stopped.
+    pub(crate) fn stopped(&self) -> Pending<()> {
+        self.shared.after_stop(|shared| shared.link.join_thread())
+    }
+
+    /// Tells the node to leave, which also ends the waiting for joins, and its leases.
+    pub(crate) fn leave(&self) {
+        self.shared.command(|state, now| {
+            if state.driver == DriverState::Running {
+                state.driver = DriverState::Leaving;
+                state.joins.stop();
+                let clocks = state.clocks(now);
+                state.leases.leave(&mut state.node, clocks);
+                state.report_backlog(now);
+            }
+            state.node.leave(now);
+        });
+    }
+
+    /// Ends all waiting once the files are written. The driver has stopped, and its sockets are
+    /// closed.
+    pub(crate) fn finish(self: &Arc<Self>) {
+        self.shared.stop();
+        let has_files = {
+            let mut state = self.shared.lock();
+            state.shut_down_node();
+            state.snapshot_writer.is_some() || state.keys_writer.is_some()
+        };
+        if has_files {
+            self.spawn_file_write(|engine| {
+                let save = || {
+                    engine.save_keys();
+                    engine.save_snapshot();
+                };
+                // A log that fails may panic, and others wait for the end.
+                let _ = catch_unwind(AssertUnwindSafe(save));
+                engine.end();
+            });
+        } else {
+            self.end();
+        }
+    }
+
+    fn end(&self) {
+        self.shared.end(|state| {
+            state.joins.stop();
+            state.topic_subscribers.end();
+            state.end_direct();
+            state.revisions.on_stop();
+            state.has_delivered = true;
+        });
+        #[cfg(feature = "metrics")]
+        self.export_metrics();
+    }
+}

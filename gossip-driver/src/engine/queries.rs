@@ -1,0 +1,54 @@
+//! The engine's part of outgoing and incoming queries.
+
+use std::time::Duration;
+
+use gossip_core::{CommandError, Instant, QueryEvent, QueryId, Targets, Topic};
+
+use super::{Engine, State};
+use crate::queues::queries::QueuedQuestion;
+use crate::trace::Entry;
+
+impl State {
+    /// Passes an event of queries on to its reader.
+    pub(crate) fn deliver_query(&mut self, event: QueryEvent, now: Instant) {
+        let Some(event) = self.deliver_to_calls(event, now) else { return };
+        self.has_delivered = true;
+        match event {
+            QueryEvent::Asked { question: id, topic, from, payload } => {
+                self.queries.drop_ended(topic, |id| self.node.is_question_open(now, id));
+                if let Some(id) = self.queries.asked(topic, QueuedQuestion { id, from, payload }) {
+                    self.log.push(Entry::QuestionDeclined(topic));
+                    // The sender may have stopped waiting.
+                    let _ = self.node.decline(now, id);
+                }
+            }
+            QueryEvent::Answered { id, from, payload } => self.queries.answered(id, from, payload),
+            QueryEvent::Finished { id, answered, declined, silent } => {
+                self.queries.finished(id, answered, declined, silent);
+            }
+            _ => {}
+        }
+    }
+
+    /// Ends all queries, since the node has lost events: answers may be missing.
+    pub(crate) fn end_queries(&mut self) {
+        for id in self.queries.lost() {
+            self.node.cancel_query(id);
+        }
+    }
+}
+
+impl Engine {
+    pub(crate) fn ask(
+        &self,
+        topic: Topic,
+        payload: &[u8],
+        targets: &Targets,
+        timeout: Duration,
+    ) -> Result<QueryId, CommandError> {
+        self.shared.command(|State { node, driver, queries, .. }, now| {
+            driver.ensure_running()?;
+            node.query(now, topic, payload, targets, timeout).inspect(|id| queries.open(*id))
+        })
+    }
+}

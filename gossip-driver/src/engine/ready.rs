@@ -1,0 +1,44 @@
+//! Derives the inputs of [`Readiness`](super::readiness::Readiness) from the seeds, joins and leases.
+
+use gossip_core::Instant;
+
+use super::State;
+use super::readiness::JoinProgress;
+use crate::shared::DriverState;
+
+impl State {
+    /// Updates the readiness after an input. Returns whether the node has something new to send.
+    pub(crate) fn advance_readiness(&mut self, now: Instant) -> bool {
+        let progress = self.join_progress();
+        if !self.readiness.is_ready() || self.node.live_peer_count() == 0 {
+            self.node.expect_seeds(self.has_other_seeds());
+        }
+        if self.readiness.follows_vote() {
+            let is_awaited = self.leases.is_abstaining(&self.node, now) && self.has_other_seeds();
+            self.readiness.set_vote(is_awaited, self.leases.machine.votes_from(&self.node));
+        }
+        self.readiness.advance(now, &mut self.node, progress, &mut self.log)
+    }
+
+    fn join_progress(&self) -> JoinProgress {
+        if self.driver != DriverState::Running || self.node.is_stopped() {
+            return JoinProgress::Stopped;
+        }
+        match self.node.live_peer_count() {
+            0 if !self.has_other_seeds() && !self.node.is_isolated() => JoinProgress::Standalone,
+            0 if self.joins.is_resolving() || self.joins.own_seeds.is_asking() => {
+                JoinProgress::Joining
+            }
+            0 => JoinProgress::Searching,
+            _ if self.is_joining_or_stopped() => JoinProgress::Resolving,
+            _ => JoinProgress::Joined,
+        }
+    }
+
+    /// Returns whether any seed, configured or of a join, may be another node.
+    fn has_other_seeds(&self) -> bool {
+        let (own_seeds, advertised) = (&self.joins.own_seeds, *self.node.local().address());
+        own_seeds.has_joined_others()
+            || self.seeds.address_lists().any(|seed| !own_seeds.is_own(seed, advertised))
+    }
+}

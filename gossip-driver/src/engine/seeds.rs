@@ -1,0 +1,261 @@
+//! The part of the engine for seeds: joins, the resolution of names, and probes of silent seeds.
+
+use std::fmt::Display;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gossip_core::{Address, Instant, JoinError, JoinId};
+
+use super::{Engine, State};
+use crate::resolver::{parse_literal, parse_seed, resolve_seed};
+use crate::seeds::family::check_family;
+use crate::seeds::joins::SeedSlot;
+use crate::seeds::probes::is_other_cluster;
+use crate::seeds::{live_peers, without_members};
+use crate::shared::DriverState;
+use crate::trace::Entry;
+use crate::{AmbiguousHost, Error, Pending, SeedError, SeedOutcome};
+
+impl State {
+    /// Joins through some addresses of a seed, unless the node is about to stop.
+    fn join_through(&mut self, now: Instant, slot: SeedSlot, addresses: &[SocketAddr]) {
+        if self.driver != DriverState::Running || addresses.is_empty() {
+            return;
+        }
+        self.update_address(now, true, addresses);
+        let id = self.begin_join(now, addresses.to_vec());
+        self.joins.asked(now, slot, id);
+    }
+
+    /// Joins through the addresses of a seed, of which the first `asked` have their joins already.
+    fn join_resolved(
+        &mut self,
+        now: Instant,
+        slot: SeedSlot,
+        seed: &str,
+        result: io::Result<Vec<SocketAddr>>,
+        asked: usize,
+    ) {
+        match self.check_resolution(seed, result) {
+            Ok(addresses) => {
+                self.join_through(now, slot, &addresses[asked..]);
+                self.joins.resolved(slot);
+            }
+            Err(error) => self.joins.failed(slot, error),
+        }
+    }
+
+    /// Returns the addresses of a seed if the node can send to one of them, and warns otherwise.
+    fn check_resolution(
+        &mut self,
+        seed: &str,
+        result: io::Result<Vec<SocketAddr>>,
+    ) -> Result<Vec<SocketAddr>, SeedError> {
+        let addresses = result.inspect_err(|error| self.warn_of_seed(seed, error));
+        let addresses = addresses.map_err(SeedError::Resolve)?;
+        if self.local_address.sends_udp {
+            let checked = check_family(self.local_address.bound, &addresses);
+            checked.inspect_err(|error| self.warn_of_seed(seed, error))?;
+        }
+        self.warning_filter.on_resolved(seed);
+        Ok(addresses)
+    }
+
+    /// Warns of a seed without a usable address, once for each reason.
+    fn warn_of_seed(&mut self, seed: &str, reason: &dyn Display) {
+        self.log.push(Entry::Unresolved(seed.to_owned(), reason.to_string()));
+        self.warnings.extend(self.warning_filter.on_unresolved(seed, reason.to_string()));
+    }
+}
+
+impl Engine {
+    /// Joins through each seed separately. Threads resolve the names, each of which counts as soon as
+    /// it is resolved.
+    pub(crate) fn join(self: &Arc<Self>, seeds: Vec<String>) -> Pending<Vec<SeedOutcome>> {
+        let (ticket, running) = self.shared.command(|state, now| {
+            let ticket = state.joins.begin(now, seeds.iter().cloned());
+            let running = state.driver == DriverState::Running;
+            if !running {
+                state.joins.stop();
+            }
+            (ticket, running)
+        });
+        let seeds = if running { seeds } else { Vec::new() };
+        for (index, seed) in seeds.into_iter().enumerate() {
+            let slot = SeedSlot { ticket, index };
+            let Ok(seed) = parse_seed(&seed) else {
+                let error = AmbiguousHost::check(&seed).err().map_or(SeedError::NoPort, Into::into);
+                self.shared.update(|state, _| {
+                    state.warn_of_seed(&seed, &error);
+                    state.joins.failed(slot, error);
+                });
+                continue;
+            };
+            match parse_literal(&seed) {
+                Some(address) => {
+                    self.shared.command(|state, now| {
+                        state.join_resolved(now, slot, &seed, Ok(vec![address]), 0);
+                    });
+                }
+                None => self.resolve_and_join(slot, seed),
+            }
+        }
+        let waiting = JoinGuard { engine: Arc::clone(self), ticket };
+        Pending::new(&self.shared.changed, move || {
+            waiting.engine.shared.lock().joins.take(waiting.ticket)
+        })
+    }
+
+    fn resolve_and_join(self: &Arc<Self>, slot: SeedSlot, seed: String) {
+        let engine = Arc::clone(self);
+        let deadline = self.link.clock.now() + self.config.join.timeout;
+        let resolving = self.shared.resolver.look_up(&self.link.clock, move || {
+            // No caller waits for a name that waited too long.
+            if engine.link.clock.now() >= deadline {
+                return;
+            }
+            let mut asked = 0;
+            let result = resolve_seed(&seed, |early| {
+                asked += early.len();
+                engine.shared.command(|state, now| state.join_through(now, slot, early));
+            });
+            engine
+                .shared
+                .command(|state, now| state.join_resolved(now, slot, &seed, result, asked));
+        });
+        if let Err(error) = resolving {
+            self.shared.update(|state, _| state.joins.failed(slot, SeedError::Resolve(error)));
+        }
+    }
+}
+
+/// A caller that waits for a join. Dropping it drops the join's entry.
+struct JoinGuard {
+    engine: Arc<Engine>,
+    ticket: u64,
+}
+
+impl Drop for JoinGuard {
+    fn drop(&mut self) {
+        self.engine.shared.lock().joins.forget(self.ticket);
+    }
+}
+
+impl State {
+    /// Joins through `fresh` addresses immediately and gives the core all seeds, unless the node is stopping.
+    pub(crate) fn apply_seeds(&mut self, now: Instant, fresh: Vec<SocketAddr>) {
+        self.update_address(now, true, &[]);
+        if self.driver != DriverState::Running {
+            return;
+        }
+        let literals =
+            self.seeds.literals().filter(|(_, address)| fresh.contains(&address.canonical()));
+        for (seed, address) in Vec::from_iter(literals.map(|(seed, to)| (seed.to_owned(), to))) {
+            // The warning is all that a configured seed needs.
+            let _ = self.check_resolution(&seed, Ok(vec![address]));
+        }
+        // The join comes first, so that the node does not contact its seeds twice.
+        if !fresh.is_empty() {
+            self.begin_join(now, fresh);
+        }
+        self.node.set_seeds(now, self.seeds.addresses());
+    }
+}
+
+impl Engine {
+    /// Replaces the configured seeds.
+    pub(crate) fn set_seeds(&self, seeds: Vec<String>) -> Result<(), Error> {
+        let seeds = seeds.iter().map(|text| parse_seed(text)).collect::<Result<_, _>>()?;
+        self.shared.command(|state, now| {
+            let fresh = state.seeds.replace(now, seeds);
+            state.apply_seeds(now, fresh);
+        });
+        Ok(())
+    }
+
+    /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
+    pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
+        let (early, engine) = (Arc::clone(self), Arc::clone(self));
+        self.shared.resolver.resolve_seeds(
+            &self.link.clock,
+            names,
+            move |name, addresses| early.seed_found(name, addresses),
+            move |name, result| engine.seed_resolved(name, result),
+        );
+    }
+
+    /// Joins through the early addresses of a name.
+    fn seed_found(&self, name: &str, addresses: &[SocketAddr]) {
+        self.shared.command(|state, now| {
+            let fresh = state.seeds.add_addresses(name, addresses);
+            state.apply_seeds(now, without_members(&state.node, fresh));
+        });
+    }
+
+    pub(crate) fn seed_resolved(&self, name: &str, result: io::Result<Vec<SocketAddr>>) {
+        self.shared.command(|state, now| {
+            let result = state.check_resolution(name, result).map_err(io::Error::other);
+            let fresh = state.seeds.resolved(now, &state.node, name, result);
+            state.apply_seeds(now, fresh);
+        });
+    }
+}
+
+impl State {
+    /// Joins through these addresses.
+    pub(crate) fn begin_join(&mut self, now: Instant, addresses: Vec<SocketAddr>) -> JoinId {
+        let id = self.node.join(now, addresses.iter().copied());
+        // A join through its own address may be over already.
+        self.seed_probes.begin(now, id, addresses);
+        id
+    }
+
+    /// Takes the seeds that threads must probe now, each with the frame to send.
+    pub(crate) fn take_seed_probes(&mut self, now: Instant) -> Vec<(SocketAddr, Vec<u8>)> {
+        let Self { node, seed_probes, seeds, .. } = self;
+        if seed_probes.deadline().is_none_or(|deadline| deadline > now) {
+            return Vec::new();
+        }
+        let (own, live) = (*node.local().address(), live_peers(node));
+        let configured = seeds.addresses().filter(|_| live.is_empty());
+        let due =
+            seed_probes.take_due(now, configured, |seed| *seed != own && !live.contains(seed));
+        let frame = node.empty_frame();
+        seed_probes.keep_delegated(due.into_iter().map(|seed| (seed, frame.clone())).collect())
+    }
+}
+
+impl Engine {
+    /// Probes these seeds on other threads.
+    pub(crate) fn probe_seeds(self: &Arc<Self>, probes: Vec<(SocketAddr, Vec<u8>)>) {
+        for (seed, frame) in probes {
+            let (engine, limit) = (Arc::clone(self), self.seed_probe_timeout());
+            let asking = self.shared.resolver.run(move || {
+                let socket = engine.request_socket(seed);
+                let refused =
+                    socket.and_then(|socket| is_other_cluster(socket, seed, frame, limit));
+                engine.finish_seed_probe(refused.is_ok_and(|refused| refused).then_some(seed));
+            });
+            if asking.is_err() {
+                self.finish_seed_probe(None);
+            }
+        }
+    }
+
+    pub(crate) fn seed_probe_timeout(&self) -> Duration {
+        self.config.join.timeout / 4
+    }
+
+    /// Notes the end of a probe of a seed, which is of another cluster if it is given.
+    pub(crate) fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
+        self.shared.update(|state, _| {
+            state.seed_probes.probe_finished();
+            if let Some(seed) = foreign {
+                state.node.handle_foreign(&seed);
+                state.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
+            }
+        });
+    }
+}

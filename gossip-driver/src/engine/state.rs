@@ -1,0 +1,236 @@
+//! What a node has behind its lock.
+
+use std::mem::take;
+use std::net::SocketAddr;
+
+use gossip_core::lease::Leases;
+use gossip_core::{Instant, JoinError, NodeId, Status};
+
+use super::readiness::Readiness;
+use super::revisions::Revisions;
+use crate::clock::{Clock, WallClockMonitor};
+use crate::connections::member_addresses::{MemberAddresses, possibly_live_members};
+use crate::direct::queues::Direct;
+use crate::entropy::Randomness;
+use crate::files::keys_writer::KeysWriter;
+use crate::files::snapshot_writer::SnapshotWriter;
+use crate::queues::events::Subscribers;
+use crate::queues::keys::KeyWatchers;
+use crate::queues::lease_status::LeaseLoss;
+use crate::queues::leases::LeaseWaiters;
+use crate::queues::publishers::Publishers;
+use crate::queues::queries::QueryQueues;
+use crate::queues::topics::TopicSubscribers;
+use crate::seeds::Seeds;
+use crate::seeds::joins::Joins;
+use crate::seeds::probes::SeedProbes;
+use crate::shared::publish::Publish;
+use crate::shared::{DriverState, Effects, Protocol};
+use crate::sockets::address::LocalAddress;
+use crate::trace::Entry;
+use crate::wait::notifier::Notifier;
+use crate::warnings::filter::WarningFilter;
+use crate::warnings::startup::StartupWarnings;
+use crate::{Member, Node, Warning};
+
+#[derive(Debug)]
+pub(crate) struct State {
+    pub(crate) node: Node,
+    pub(crate) driver: DriverState,
+    /// Whether the driver stopped the node, which had neither left nor lost a conflict.
+    was_shut_down: bool,
+    pub(crate) randomness: Randomness,
+    pub(crate) joins: Joins,
+    pub(crate) seeds: Seeds,
+    pub(crate) readiness: Readiness,
+    pub(crate) revisions: Revisions,
+    pub(crate) snapshot_writer: Option<SnapshotWriter>,
+    pub(crate) keys_writer: Option<KeysWriter>,
+    pub(crate) wall_clock_monitor: WallClockMonitor,
+    pub(crate) subscribers: Subscribers,
+    pub(crate) key_watchers: KeyWatchers,
+    pub(crate) topic_subscribers: TopicSubscribers,
+    pub(crate) publishers: Publishers,
+    pub(crate) queries: QueryQueues,
+    pub(crate) direct: Direct,
+    pub(crate) leases: LeaseWaiters,
+    pub(crate) seed_probes: SeedProbes,
+    pub(crate) warning_filter: WarningFilter,
+    /// Warnings that the subscribers have not received yet.
+    pub(crate) warnings: Vec<Warning>,
+    pub(crate) startup_warnings: StartupWarnings,
+    /// The log lines to write once the state is unlocked.
+    pub(crate) log: Vec<Entry>,
+    /// Whether subscribers to events have something new to read, and the readers of queries.
+    pub(crate) has_published: bool,
+    pub(crate) has_delivered: bool,
+    /// Notified after each event of a query.
+    pub(super) delivered: Notifier,
+    pub(crate) addresses: MemberAddresses,
+    pub(crate) local_address: LocalAddress,
+}
+
+impl State {
+    /// Creates the state of a node without files.
+    pub(crate) fn new(
+        clock: &Clock,
+        node: Node,
+        leases: Leases,
+        randomness: Randomness,
+        local_address: LocalAddress,
+        seeds: Vec<String>,
+        restored: Vec<SocketAddr>,
+    ) -> Self {
+        let (id, config) = (node.local().id(), node.config().clone());
+        Self {
+            revisions: Revisions::new(node.local()),
+            node,
+            driver: DriverState::Running,
+            was_shut_down: false,
+            randomness,
+            joins: Joins::new(id, config.join.timeout),
+            readiness: Readiness::default(),
+            subscribers: Subscribers::default(),
+            key_watchers: KeyWatchers::default(),
+            topic_subscribers: TopicSubscribers::default(),
+            publishers: Publishers::default(),
+            queries: QueryQueues::default(),
+            direct: Direct::default(),
+            leases: LeaseWaiters::new(leases),
+            wall_clock_monitor: WallClockMonitor::new(clock),
+            seed_probes: SeedProbes::new(
+                clock.now(),
+                config.requests.enabled.then_some(config.join.timeout / 2),
+            ),
+            warning_filter: WarningFilter::default(),
+            warnings: Vec::new(),
+            startup_warnings: StartupWarnings::new(clock.now()),
+            log: Vec::new(),
+            has_published: false,
+            has_delivered: false,
+            delivered: Notifier::default(),
+            addresses: MemberAddresses::new(),
+            local_address,
+            seeds: Seeds::new(clock.now(), seeds, restored, &config),
+            snapshot_writer: None,
+            keys_writer: None,
+        }
+    }
+
+    /// Returns whether the member list has converged, the driver is running, and no seed is still being resolved.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.node.is_settled() && !self.is_joining_or_stopped()
+    }
+
+    /// Returns whether the keys have converged.
+    pub(crate) fn keys_are_settled(&self) -> bool {
+        self.node.keys().is_settled() && !self.is_joining_or_stopped()
+    }
+
+    /// Returns whether the node has stopped, or still looks for its seeds.
+    pub(crate) fn is_joining_or_stopped(&self) -> bool {
+        self.driver == DriverState::Stopped || self.seeds.is_joining() || self.joins.is_resolving()
+    }
+
+    /// Gives the node new nonces. Without entropy it keeps the present ones.
+    pub(crate) fn reseed(&mut self) {
+        let _ = self.randomness.reseed(&mut self.node);
+    }
+
+    /// Checks again from which address this node reaches others, if it is time.
+    pub(crate) fn refresh_address(&mut self, now: Instant) {
+        if self.local_address.is_due(now, *self.node.local().address()) {
+            self.update_address(now, false, &[]);
+        }
+    }
+
+    /// Advertises the address from which this node reaches its members, these `others` or its seeds.
+    pub(crate) fn update_address(&mut self, now: Instant, recheck: bool, others: &[SocketAddr]) {
+        let present = *self.node.local().address();
+        let members = possibly_live_members(&self.node).map(|member| *member.address());
+        let others = members.chain(others.iter().copied()).chain(self.seeds.addresses());
+        let Some(address) = self.local_address.better_address(present, recheck, others) else {
+            return;
+        };
+        if self.node.set_address(now, address).is_ok() {
+            self.log.push(Entry::Address { before: present, advertised: address });
+        }
+    }
+
+    /// Stops the node once its sockets are closed, so that it owns nothing for the handles that remain.
+    pub(crate) fn shut_down_node(&mut self) {
+        if !self.node.is_stopped() {
+            self.was_shut_down = true;
+            self.node.shutdown();
+            // The node ends its joins and queries as if they had timed out. The driver reports them as stopped.
+            while self.node.poll_event().is_some() {}
+        }
+    }
+
+    /// Returns whether the files are this process's to write. A node that lost a conflict leaves them
+    /// to the process that has the better claim to its id.
+    pub(crate) fn owns_files(&self) -> bool {
+        !self.node.is_stopped() || self.was_shut_down || self.node.local().status() == Status::Left
+    }
+
+    /// Warns if these outcomes leave the node without a cluster. A node that stops ends its joins
+    /// early.
+    pub(crate) fn warn_of_failed_join(
+        &mut self,
+        outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
+    ) {
+        let runs = self.driver == DriverState::Running && !self.node.is_stopped();
+        if runs && self.node.live_peer_count() == 0 {
+            self.warnings.extend(self.warning_filter.on_join_failed(outcomes));
+        }
+    }
+}
+
+impl Protocol for State {
+    type LogEntry = Entry;
+
+    fn driver(&self) -> DriverState {
+        self.driver
+    }
+
+    fn driver_mut(&mut self) -> &mut DriverState {
+        &mut self.driver
+    }
+
+    /// Gives the core the wall clock periodically, and immediately after a step: the machine slept, the clock was set,
+    /// or the process was restored from an image.
+    fn sync_wall_clock(&mut self, now: Instant, clock: &Clock) {
+        let Some((wall, has_jumped)) = self.wall_clock_monitor.poll_change(now, clock) else {
+            return;
+        };
+        self.node.set_wall_clock(now, wall);
+        if has_jumped {
+            self.log.push(Entry::ClockStep);
+            self.reseed();
+            self.reseed_leases(now, LeaseLoss::ClockStep);
+        }
+    }
+
+    fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
+        self.drain_events(now);
+        let served = self.serve_publishers(now, Self::drain_events);
+        let mut wakes_driver =
+            self.serve_direct(now) | self.advance_readiness(now) | !served.is_empty();
+        let mut notifiers = self.topic_subscribers.take_due();
+        notifiers.extend(served);
+        notifiers.append(&mut self.direct.due);
+        notifiers.extend(self.take_lease_notifier());
+        if take(&mut self.has_delivered) {
+            notifiers.push(self.delivered.clone());
+        }
+        wakes_driver |= self.revisions.on_input(now, self.node.local(), &mut notifiers);
+        let has_published = take(&mut self.has_published);
+        let log = take(&mut self.log);
+        Effects { has_published, wakes_driver, notifiers, log }
+    }
+}
+
+/// Returns all known members.
+pub(crate) fn members(node: &Node) -> Vec<Member> {
+    node.members().cloned().collect()
+}

@@ -1,0 +1,146 @@
+//! Warnings about a node's environment.
+
+pub(crate) mod filter;
+pub(crate) mod startup;
+
+use std::fmt::{self, Display};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+
+use gossip_core::lease::LeaseWarning;
+use gossip_core::{JoinError, Reject};
+
+/// A problem with the node's network, configuration or files that an operator should fix.
+///
+/// The node keeps running, and also logs the warning at `WARN` level. A warning is not repeated on every retry. It is
+/// emitted again if the reason changes, or if the problem returns after being resolved.
+///
+/// If you call [`Gossip::events`](crate::Gossip::events) within five seconds of the start, you also receive the first
+/// 64 warnings raised before you subscribed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Warning {
+    /// A join failed at every seed, and the node has no live peer.
+    NoSeed {
+        /// Each seed's address and the reason it failed.
+        seeds: Vec<(SocketAddr, JoinError)>,
+    },
+    /// A seed's host name does not resolve, or has no usable address.
+    Unresolved {
+        /// The seed, as given.
+        seed: String,
+        /// The reason.
+        reason: String,
+    },
+    /// Packets are arriving from a node in another cluster. Its cluster name or seeds may be wrong.
+    OtherCluster {
+        /// The sender's address.
+        from: SocketAddr,
+    },
+    /// Packets are arriving with an unsupported protocol version.
+    OtherVersion {
+        /// The sender's address.
+        from: SocketAddr,
+        /// The version in the packet.
+        version: u8,
+    },
+    /// Packets are arriving that this node cannot decrypt, usually because the keyrings differ.
+    Unreadable {
+        /// The sender's address.
+        from: SocketAddr,
+        /// [`Reject::Unsealed`], [`Reject::UnknownKey`] or [`Reject::Forged`].
+        reason: Reject,
+    },
+    /// This swarm member is behind a symmetric NAT, and all public members that it can reach are at their
+    /// [`max_leaves`](crate::swarm::Config::max_leaves) limit.
+    ///
+    /// It keeps retrying, backing off to once every few minutes.
+    NoRoom {
+        /// The addresses of the public members.
+        hubs: Vec<SocketAddr>,
+    },
+    /// The [snapshot](crate::Builder::snapshot) or [keys file](crate::Builder::keys_file) cannot be written, for
+    /// example because the disk is full.
+    ///
+    /// The node retries every few seconds, and a restart in the meantime loads the previous contents.
+    /// [`Gossip::write_failures`](crate::Gossip::write_failures) lists the warning until a write succeeds.
+    FileNotWritten {
+        /// The path, as configured.
+        path: PathBuf,
+        /// The operation that failed and the OS error.
+        reason: String,
+    },
+    /// The snapshot or keys file was moved aside at startup, because it was damaged or belonged to another cluster.
+    FileDamaged {
+        /// The path, as configured.
+        path: PathBuf,
+    },
+    /// Leases cannot be granted, because voters are missing or their seats conflict.
+    Lease(LeaseWarning),
+    /// This node or its peer rejected a [transport](crate::Builder::over) connection, for example because a certificate
+    /// is invalid or has expired.
+    ConnectionRefused {
+        /// The dialed address, or the source address of an incoming connection.
+        peer: SocketAddr,
+        /// The transport's error message.
+        reason: String,
+    },
+    /// A seed responds over the [transport](crate::Builder::over) but does not connect back, so this node cannot join.
+    NotDialed {
+        /// The seed's address.
+        seed: SocketAddr,
+        /// This node's advertised address, which the seed would dial.
+        advertised: SocketAddr,
+    },
+}
+
+impl Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NoSeed { seeds } => {
+                f.write_str("cannot join through any seed")?;
+                seeds.iter().enumerate().try_for_each(|(index, (address, error))| {
+                    let before = if index == 0 { ": " } else { "; " };
+                    write!(f, "{before}{address} ({error})")
+                })
+            }
+            Self::Unresolved { seed, reason } => {
+                write!(f, "cannot resolve seed `{seed}`: {reason}")
+            }
+            Self::OtherCluster { from } => {
+                write!(f, "ignoring packets from {from}: it belongs to another cluster")
+            }
+            Self::OtherVersion { from, version } => {
+                write!(f, "ignoring packets from {from}: unsupported protocol version {version}")
+            }
+            Self::Unreadable { from, reason } => {
+                let advice = match reason {
+                    Reject::Unsealed => "give that node the cluster's keyring",
+                    Reject::Forged(_) => "they were forged or corrupted in transit",
+                    _ => "compare the keyrings of both nodes",
+                };
+                write!(f, "rejecting packets from {from}: {reason}; {advice}")
+            }
+            Self::NoRoom { hubs } => write!(
+                f,
+                "this member is behind a symmetric NAT, and the public members at {hubs:?} are full; \
+                 add a public member, or raise `max_leaves` on them"
+            ),
+            Self::Lease(warning) => Display::fmt(warning, f),
+            Self::ConnectionRefused { peer, reason } => {
+                write!(f, "connection with {peer} rejected: {reason}")
+            }
+            Self::NotDialed { seed, advertised } => write!(
+                f,
+                "seed {seed} responds but does not connect back: it cannot dial the advertised \
+                 address {advertised}, or its `udp` mode is still `send`"
+            ),
+            Self::FileNotWritten { reason, .. } => f.write_str(reason),
+            Self::FileDamaged { path } => write!(
+                f,
+                "the file {} was moved aside at startup: it is damaged or belongs to another cluster",
+                path.display()
+            ),
+        }
+    }
+}
