@@ -1,4 +1,4 @@
-//! Makes this node's requests on pooled connections.
+//! Makes this node's requests on pooled connections. [`crate::connections::pool`] makes the decisions.
 
 use std::io::{self, ErrorKind};
 use std::mem::take;
@@ -47,26 +47,12 @@ impl Dialer {
     ///
     /// Call this until it returns `None` in each iteration of the driver loop.
     pub fn poll_dial(&mut self) -> Option<Dial> {
-        let Client { engine, pool } = &*self.client;
-        let members_version = loop {
-            let mut state = engine.shared.lock();
-            let now = engine.now();
-            let Some((key, unsent)) = poll_request(&mut state.node, now) else {
-                break state.addresses.version();
-            };
-            drop(state);
-            trace::request(engine.id(), key.to, unsent.frame.len());
-            pool.lock().push(now, key, unsent);
-        };
+        let members_version = self.client.queue_requests();
         if self.members_version != members_version {
             self.members_version = members_version;
-            engine.close_connections_of_dead_members();
-            engine.read(|node| {
-                let is_in_flight = |request: &Request<_>| node.request_info(request.id).is_some();
-                let is_current = |key: &PoolKey| live_epoch(node, key.member) == key.epoch;
-                pool.lock().retain(engine.now(), is_in_flight, is_current);
-            });
+            self.client.close_outdated_connections();
         }
+        // This also wakes the tasks that the steps above have affected.
         let NewConnection { id, changed, first } =
             self.client.update(|pool| pool.dials.pop_front())?;
         Some(Dial { entry: Entry { client: Arc::clone(&self.client), id, changed }, first })
@@ -137,7 +123,7 @@ impl Dial {
         let Self { entry, first } = self;
         let requests =
             async { entry.make_requests(Buffered::new(connecting.await?, &[]), first).await };
-        // A reply that has arrived comes before its deadline.
+        // `or` polls the requests first, so a reply that has arrived wins over its deadline.
         if let Err(error) = or(requests, entry.expired(sleep)).await
             && let Some(request) = entry.remove()
         {
@@ -146,6 +132,7 @@ impl Dial {
     }
 }
 
+/// The state that the dialer shares with the connection tasks.
 #[derive(Debug)]
 struct Client {
     engine: Arc<Engine>,
@@ -154,6 +141,30 @@ struct Client {
 }
 
 impl Client {
+    /// Moves the node's new requests to the pool. Returns the version of the member list, which saves a second lock.
+    fn queue_requests(&self) -> u64 {
+        loop {
+            let mut state = self.engine.shared.lock();
+            let now = self.engine.now();
+            let Some((key, unsent)) = poll_request(&mut state.node, now) else {
+                return state.addresses.version();
+            };
+            drop(state);
+            trace::request(self.engine.id(), key.to, unsent.frame.len());
+            self.pool.lock().push(now, key, unsent);
+        }
+    }
+
+    /// Closes the incoming and outgoing connections that a change of the member list has made useless.
+    fn close_outdated_connections(&self) {
+        self.engine.close_connections_of_dead_members();
+        self.engine.read(|node| {
+            let is_in_flight = |request: &Request<_>| node.request_info(request.id).is_some();
+            let is_current = |key: &PoolKey| live_epoch(node, key.member) == key.epoch;
+            self.pool.lock().retain(self.engine.now(), is_in_flight, is_current);
+        });
+    }
+
     /// Changes the pool. Once that is unlocked, wakes the affected tasks, and the driver if it must dial.
     fn update<R>(&self, change: impl FnOnce(&mut Pool) -> R) -> R {
         let mut pool = self.pool.lock();
@@ -179,6 +190,7 @@ struct Entry {
 }
 
 impl Entry {
+    /// Exchanges one request after another, until the pool or the server closes the connection.
     async fn make_requests(
         &self,
         mut io: Buffered<impl Connection>,

@@ -15,7 +15,7 @@ use crate::wait::until_with_timer;
 use crate::{Engine, trace};
 
 /// Number of bytes that a connection may send before its frame must look readable. A shorter frame is
-/// complete, and gets an answer.
+/// read completely, and gets a reply.
 const HEADER_CHECK_BYTES: usize = 64;
 
 /// An admitted incoming connection. Dropping it frees its slot.
@@ -69,9 +69,9 @@ impl Served {
     ///
     /// Returns the reason if the adapter must close the connection.
     pub fn received(&self, bytes: usize, frame: &[u8]) -> Result<(), Closed> {
-        let is_long = frame.len() > HEADER_CHECK_BYTES
+        let passes_header = frame.len() > HEADER_CHECK_BYTES
             && frame.len().saturating_sub(bytes) <= HEADER_CHECK_BYTES;
-        let is_refused = is_long && self.engine.read(|node| node.check_frame(frame).is_err());
+        let is_refused = passes_header && self.engine.read(|node| node.check_frame(frame).is_err());
         self.engine.with_connections(|connections, now| {
             if is_refused {
                 connections.admission.close(self.id, Closed::Unreadable);

@@ -1,4 +1,4 @@
-//! The policy for incoming connections until they [name a member](super::members). It knows no sockets.
+//! The policy for incoming connections until they [name a member](super::members). It does no I/O.
 //!
 //! Each connection has a *source*. The source is a *member's* if a live peer advertises its IP address or is connected
 //! from it. Otherwise it is a *non-member*: an IPv4 address, or an IPv6 /64 prefix. No address is exempt, loopback
@@ -176,8 +176,8 @@ impl Admission {
         if self.free_slots() > 0 {
             return None;
         }
-        let silences = self.connections.values().map(|connection| connection.progress);
-        silences
+        let activity = self.connections.values().map(|connection| connection.last_active);
+        activity
             .chain(self.last_admitted)
             .min()
             .map(|since| since + BACKLOG_WAIT + self.handshake_time())
@@ -214,7 +214,7 @@ impl Admission {
         }
         let displaced_at = now + BACKLOG_WAIT + self.handshake_time();
         let share = self.connections.iter_mut().filter(|(_, it)| is_in_share(it));
-        let (&id, surplus) = share.min_by_key(|(_, it)| it.progress)?;
+        let (&id, surplus) = share.min_by_key(|(_, it)| it.last_active)?;
         surplus.displaced_at = Some(displaced_at);
         Some(id)
     }
@@ -222,9 +222,8 @@ impl Admission {
     /// Protected connections take at most the members' half of the slots.
     pub(crate) fn free_slots(&self) -> usize {
         let protected = self.connections.values().filter(|it| it.protected_until.is_some()).count();
-        SLOTS.saturating_sub(
-            self.connections.len() - protected.saturating_sub(SLOTS - MAX_NON_MEMBERS),
-        )
+        let without_slot = protected.saturating_sub(SLOTS - MAX_NON_MEMBERS);
+        SLOTS.saturating_sub(self.connections.len() - without_slot)
     }
 
     pub(crate) fn is_full_for_non_members(&self) -> bool {
@@ -287,8 +286,8 @@ impl Admission {
         let mut closed = Vec::new();
         let Some(connection) = self.connections.get_mut(&id) else { return closed };
         connection.record_progress(now, bytes);
-        connection.held += bytes;
-        while self.held() > self.budget {
+        connection.buffered += bytes;
+        while self.buffered() > self.budget {
             let Some(victim) = self.holder_to_close(id) else { break };
             self.close(victim, Closed::OverBudget);
             closed.push(victim);
@@ -313,12 +312,12 @@ impl Admission {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.began = now;
             connection.transferred = 0;
-            connection.held = 0;
-            connection.progress = now;
+            connection.buffered = 0;
+            connection.last_active = now;
         }
     }
 
-    /// Notes bytes of a reply that the peer's side took.
+    /// Records written bytes of a reply.
     pub(crate) fn sent(&mut self, now: Instant, id: ConnectionId, bytes: usize) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.record_progress(now, bytes);
@@ -345,8 +344,8 @@ impl Admission {
         self.connections.remove(&id);
     }
 
-    fn held(&self) -> usize {
-        self.connections.values().map(|connection| connection.held).sum()
+    fn buffered(&self) -> usize {
+        self.connections.values().map(|connection| connection.buffered).sum()
     }
 
     fn count(&self, source: Source) -> usize {
@@ -361,7 +360,7 @@ impl Admission {
     fn victim(&self, newcomer: Source) -> Option<ConnectionId> {
         if !newcomer.is_member() && self.count(newcomer) >= MAX_PER_SOURCE {
             let own = self.connections.iter().filter(|(_, it)| it.source == newcomer);
-            return own.min_by_key(|(_, it)| it.progress).map(|(&id, _)| id);
+            return own.min_by_key(|(_, it)| it.last_active).map(|(&id, _)| id);
         }
         let mut counts = BTreeMap::<Source, usize>::new();
         for connection in self.connections.values() {
@@ -372,25 +371,26 @@ impl Admission {
             let class = connection.class(count);
             let eligible = connection.protected_until.is_none()
                 && (newcomer.is_member() || class > Class::WithinShare);
-            let rank = (class, count.div_ceil(connection.members), Reverse(connection.progress));
+            let rank = (class, count.div_ceil(connection.members), Reverse(connection.last_active));
             eligible.then_some((rank, id))
         });
         ranked.max().map(|(_, id)| id)
     }
 
-    /// Returns the connection to close because bytes arrived on this one.
+    /// Returns the connection to close after bytes on `arrived` have exceeded the memory budget.
     fn holder_to_close(&self, arrived: ConnectionId) -> Option<ConnectionId> {
         let by_member = self.connections.get(&arrived)?.source.is_member();
         let ranked = self.connections.iter().filter_map(|(&id, connection)| {
             let is_non_member = !connection.source.is_member();
-            let eligible = connection.held > 0 && (by_member || is_non_member);
-            eligible.then_some(((id != arrived, is_non_member, Reverse(connection.progress)), id))
+            let eligible = connection.buffered > 0 && (by_member || is_non_member);
+            eligible
+                .then_some(((id != arrived, is_non_member, Reverse(connection.last_active)), id))
         });
         ranked.max().map(|(_, id)| id)
     }
 }
 
-/// The place from which a connection comes.
+/// The unit by which connections are limited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Source {
     /// An address of members.
@@ -416,7 +416,7 @@ impl Source {
     }
 }
 
-/// The classes of connections, in the order in which they stay.
+/// The classes of connections, where the greatest is displaced first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     WithinShare,
@@ -433,12 +433,13 @@ struct Connection {
     admitted: Instant,
     /// The time at which the request or the reply began.
     began: Instant,
-    /// Number of its bytes so far.
+    /// Bytes of that request or reply so far.
     transferred: usize,
     /// Number of bytes of the request in memory.
-    held: usize,
-    /// The time since which the connection is silent.
-    progress: Instant,
+    buffered: usize,
+    /// When it last transferred bytes.
+    last_active: Instant,
+    /// The only deadline of a protected connection, or `None` if it is not protected.
     protected_until: Option<Instant>,
     /// When it closes for exceeding its source's share.
     displaced_at: Option<Instant>,
@@ -453,8 +454,8 @@ impl Connection {
             admitted: now,
             began: now,
             transferred: 0,
-            held: 0,
-            progress: now,
+            buffered: 0,
+            last_active: now,
             protected_until: None,
             displaced_at: None,
         }
@@ -462,7 +463,7 @@ impl Connection {
 
     fn record_progress(&mut self, now: Instant, bytes: usize) {
         self.transferred += bytes;
-        self.progress = now;
+        self.last_active = now;
     }
 
     fn deadline(&self, handshake: Duration, timeout: Duration) -> Instant {

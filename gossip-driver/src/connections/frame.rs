@@ -14,7 +14,7 @@ pub const REFUSAL: [u8; PREFIX] = [0; PREFIX];
 /// Number of bytes by which the buffer of an incoming frame grows before a read.
 const STEP: usize = 16 << 10;
 
-/// The byte after a reply. A server that sends none closes the connection.
+/// The byte after a reply. A server that sends none, such as an older release, closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trailer {
     /// The server accepts another request on this connection.
@@ -83,7 +83,7 @@ impl Outgoing {
 pub struct Incoming {
     max: usize,
     prefix: [u8; PREFIX],
-    /// Number of bytes that arrived, those of the length included.
+    /// Number of bytes that arrived, including the length prefix.
     arrived: usize,
     /// The frame so far, and the space for the next read.
     buffer: Vec<u8>,

@@ -1,4 +1,8 @@
-//! All incoming connections: those in admission, and those of members.
+//! All incoming connections, and when the listener pauses.
+//!
+//! A connection starts in [`Admission`], which limits it by source address and lets it make one request. If its first
+//! frame names a live member, [`Connections::promote`] moves it to [`MemberConnections`], which limits it by member and
+//! can keep it alive.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -33,6 +37,7 @@ pub(crate) struct Connections {
     pub(crate) members: MemberConnections,
     /// The signals of the connections that are not closing.
     signals: BTreeMap<ConnectionId, Arc<Signal>>,
+    /// Number of connections that were told to close, and still hold a socket.
     closing: usize,
     max_timeout: Duration,
     /// When non-members last filled their slots. The listener then pauses, in case they are behind a sidecar.
@@ -67,7 +72,7 @@ impl Connections {
         self.admission.waiting_until().max(burst_until).filter(|&until| until > now)
     }
 
-    /// Admits a connection from an address that `listed` of the node's `peers` advertise.
+    /// Admits a connection. The node has `peers` live peers, and `listed` members advertise `ip`.
     pub(crate) fn admit(
         &mut self,
         now: Instant,
@@ -77,6 +82,7 @@ impl Connections {
     ) -> Option<(ConnectionId, Arc<Signal>)> {
         let counts_unlisted = self.signals.len() < MAX_UNTRUSTED || self.members.has_served(ip);
         let known = if counts_unlisted { listed.max(self.members.members_at(ip)) } else { listed };
+        // A proxy may carry the connections of any member.
         let members = if self.admission.peers.are_proxied { peers.max(1) } else { known };
         let protected = self.admission.admit_protected(now, ip, known, now + self.max_timeout);
         let admitted = protected.or_else(|| self.admission.admit(now, ip, members))?;
@@ -95,7 +101,7 @@ impl Connections {
         Some((admitted.id, signal))
     }
 
-    /// Moves a connection from admission to the members' connections. Returns `false` if it stays.
+    /// Moves a connection from admission to the members' connections. Returns `false` if a limit prevents that.
     pub(crate) fn promote(
         &mut self,
         now: Instant,

@@ -1,4 +1,4 @@
-//! The policy for incoming connections whose first frame names a live member. It knows no sockets.
+//! The policy for incoming connections whose first frame names a live member. It does no I/O.
 //!
 //! Such a connection leaves [admission](super::admission), and is never closed for lack of room. Instead, a request is
 //! not read until there is memory for it, and new connections stay in the listen backlog. Each limit applies per member
@@ -23,7 +23,7 @@ const BUSY_THRESHOLD: usize = 320;
 /// Number of connections per member. Further ones stay in admission.
 const MAX_PER_MEMBER: usize = 64;
 
-/// Number of connections that are kept alive.
+/// Number of keep-alive slots for all members together.
 const MAX_KEPT: usize = 256;
 
 /// Number of keep-alive slots that a member leaves free for each one that it has.
@@ -54,6 +54,7 @@ pub(crate) struct Sender {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Usage {
     connections: usize,
+    /// Number of connections that hold a keep-alive slot.
     kept: usize,
     bytes: usize,
 }
@@ -67,6 +68,7 @@ struct Connection {
     /// When the request or the idle period began.
     since: Instant,
     is_idle: bool,
+    /// Whether it holds a keep-alive slot.
     is_kept: bool,
     /// The memory of its request or reply.
     bytes: usize,
@@ -182,6 +184,9 @@ impl MemberConnections {
     }
 
     /// Replaces a request with its reply of `len` bytes, and returns the reply's trailer.
+    ///
+    /// The connection competes for a keep-alive slot again with each reply, so a busy member gives up slots when other
+    /// members need them. Without a trailer the connection closes, but the client's window does not shrink.
     pub(crate) fn begin_reply(
         &mut self,
         now: Instant,
@@ -189,9 +194,10 @@ impl MemberConnections {
         len: usize,
     ) -> Option<Trailer> {
         self.set_bytes(id, len);
-        let &Connection { sender, opened, is_kept, .. } = self.connections.get(&id)?;
-        self.account(sender, |usage| usage.kept -= usize::from(is_kept));
-        let is_kept = KEPT_HEADROOM * self.usage(sender).kept < MAX_KEPT - self.total.kept;
+        let &Connection { sender, opened, is_kept: was_kept, .. } = self.connections.get(&id)?;
+        self.account(sender, |usage| usage.kept -= usize::from(was_kept));
+        let free_slots = MAX_KEPT - self.total.kept;
+        let is_kept = KEPT_HEADROOM * self.usage(sender).kept < free_slots;
         self.account(sender, |usage| usage.kept += usize::from(is_kept));
         self.connections.get_mut(&id)?.is_kept = is_kept;
         if is_kept {

@@ -1,13 +1,29 @@
-//! The policy for outgoing connections: when to reuse, dial and close them. It knows no sockets.
+//! The connection pool for outgoing requests: when to reuse, dial and close a connection.
 //!
-//! - **Reuse.** A connection carries one request at a time, and another only if the server offers keep-alive. The most
-//!   recently used connection is preferred, so that surplus ones reach [`IDLE_TIMEOUT`].
-//! - **At most once.** A frame moves to another connection only if none of it was written, because receivers do not
-//!   deduplicate reliable sends.
-//! - **Slow start.** A peer's *window* limits its connections, and further requests queue. The window grows by one with
-//!   each reply while requests are queued, and shrinks when the server is busy or slow. A dead host thus takes few
-//!   sockets, and many senders do not open all their connections to one receiver at once.
-//! - **Probes** always dial, and never queue.
+//! The pool does no I/O. The [`Dialer`](crate::adapter::Dialer) feeds it, and runs one task per connection:
+//!
+//! 1. [`Pool::push`] queues a request for its peer, which is identified by a [`PoolKey`].
+//! 2. [`Pool::dispatch`] assigns the request to an idle connection, whose task fetches it with [`Pool::take_request`].
+//!    Without one, it dials if the peer's window allows. Otherwise the request stays queued.
+//! 3. [`Pool::on_reply`] adjusts the window, and makes the connection idle or closes it.
+//! 4. After an error or a timeout, [`Pool::remove`] drops the connection.
+//!
+//! # Rules
+//!
+//! - **Reuse.** A connection carries one request at a time, and another only if the reply ends with
+//!   [`Trailer::KeepAlive`]. The most recently used connection is preferred, so that surplus ones reach
+//!   [`IDLE_TIMEOUT`].
+//! - **At most once.** Receivers do not deduplicate reliable sends, so a request fails with its connection, even if
+//!   only the dial failed. It is queued again only if a reused connection closes before its task has taken the frame.
+//! - **Slow start.** A peer's *window* limits its connections. It starts at [`INITIAL_WINDOW`], grows by one with each
+//!   reply while requests are queued, and shrinks when the server is busy or slow. A dead host thus takes few sockets,
+//!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
+//!   peer has neither connections nor queued requests.
+//! - **Stalls.** A request that outlasts `requests.timeout` keeps its connection until its own deadline, but no longer
+//!   counts towards the window, so it cannot block the queue.
+//! - **Probes** of the failure detector always dial and never queue, because the result of `connect` is evidence.
+//!
+//! The queues need no limit here, because the core limits its requests in flight.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -21,19 +37,23 @@ use crate::wait::notifier::{Notifier, Notifiers};
 /// Time for which a client keeps an idle connection.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Number of connections at which a dial closes the least recently used idle one.
+/// A soft limit for all peers together. Above it, a dial closes the least recently used idle connections, if any.
 const MAX_CONNECTIONS: usize = 256;
 
-/// Even older releases admit this many connections from any source.
+/// The window of a new peer. Even older releases admit this many connections from any source.
 pub(crate) const INITIAL_WINDOW: usize = 4;
 
-/// Time for which a window does not grow after the server was busy.
+/// Time for which a window does not grow after it has shrunk.
 const BUSY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// A request that takes this fraction of `requests.timeout` indicates congestion, which more connections would worsen.
 const SLOW_DIVISOR: u32 = 5;
 
-/// What requests must have in common to share a connection.
+/// Number of connections that a peer keeps however slow its replies are.
+const MIN_CONNECTIONS_WHEN_SLOW: usize = 2;
+
+/// What requests must have in common to share a connection. The key changes when the member restarts, and
+/// when either side changes its address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct PoolKey {
     pub(crate) member: NodeId,
@@ -74,25 +94,50 @@ pub(crate) struct Pool {
     /// Time after which a request no longer counts towards its window.
     stall_timeout: Duration,
     next_number: u64,
+    /// The connections that the adapter has yet to open.
     pub(crate) dials: VecDeque<NewConnection>,
     /// The tasks to wake once the pool is unlocked.
     pub(crate) due: Notifiers,
 }
 
+/// The connections and queued requests for one [`PoolKey`].
 #[derive(Debug)]
 struct Peer {
     connections: Vec<Pooled>,
     queue: VecDeque<Unsent>,
+    /// Number of connections, excluding stalled ones, at which requests queue instead of dialing.
     window: usize,
+    /// The window does not grow before this time.
     busy_until: Instant,
 }
 
+impl Peer {
+    /// Returns the most recently used idle connection that has not timed out.
+    fn idle_connection(&mut self, now: Instant) -> Option<&mut Pooled> {
+        let idle = self.connections.iter_mut().filter(|it| it.is_idle() && now < it.deadline());
+        idle.max_by_key(|it| it.since)
+    }
+
+    fn may_dial(&self, now: Instant, stall_timeout: Duration) -> bool {
+        let not_stalled = self.connections.iter().filter(|it| now < it.since + stall_timeout);
+        not_stalled.count() < self.window
+    }
+
+    /// Shrinks the window below the part that is in use, so that the closing connection is not replaced.
+    fn shrink_window(&mut self, now: Instant) {
+        let in_use = self.window.min(self.connections.len());
+        self.window = in_use.saturating_sub(1).max(1);
+        self.busy_until = now + BUSY_BACKOFF;
+    }
+}
+
+/// A connection, from the start of its dial.
 #[derive(Debug)]
 struct Pooled {
     number: u64,
     /// The current request, or `None` while idle.
     request: Option<Request<SocketAddr>>,
-    /// The request's frame, until the connection's task takes it.
+    /// The frame for a reused connection, until its task takes it. The first frame travels in [`NewConnection`].
     frame: Option<Vec<u8>>,
     /// When the request or the idle period began.
     since: Instant,
@@ -100,6 +145,11 @@ struct Pooled {
 }
 
 impl Pooled {
+    fn is_idle(&self) -> bool {
+        self.request.is_none()
+    }
+
+    /// Returns when the request or the idle period times out.
     fn deadline(&self) -> Instant {
         self.request.as_ref().map_or(self.since + IDLE_TIMEOUT, |request| request.deadline)
     }
@@ -145,6 +195,7 @@ impl Pool {
         if now < stalls_at {
             return Some(deadline.min(stalls_at));
         }
+        // The connection has stalled, which frees its place in the window.
         self.dispatch(now, id.key);
         Some(deadline)
     }
@@ -154,25 +205,25 @@ impl Pool {
         &mut self,
         now: Instant,
         id: PooledId,
-        mut trailer: Option<Trailer>,
+        trailer: Option<Trailer>,
     ) -> bool {
         let Some(peer) = self.peers.get_mut(&id.key) else { return false };
-        let is_slow = |it: &Pooled| {
-            it.number == id.number && it.since + self.stall_timeout / SLOW_DIVISOR <= now
+        let slow_after = self.stall_timeout / SLOW_DIVISOR;
+        let is_slow = |it: &Pooled| it.number == id.number && it.since + slow_after <= now;
+        let is_overloaded = match trailer {
+            Some(Trailer::Busy) => true,
+            Some(Trailer::KeepAlive) => {
+                peer.connections.len() > MIN_CONNECTIONS_WHEN_SLOW
+                    && peer.connections.iter().any(is_slow)
+            }
+            None => false,
         };
-        if trailer == Some(Trailer::KeepAlive)
-            && peer.connections.len() > 2
-            && peer.connections.iter().any(is_slow)
-        {
-            trailer = Some(Trailer::Busy);
-        }
-        if trailer == Some(Trailer::Busy) && !id.key.is_probe {
-            peer.window = peer.window.min(peer.connections.len()).max(2) - 1;
-            peer.busy_until = now + BUSY_BACKOFF;
+        if is_overloaded && !id.key.is_probe {
+            peer.shrink_window(now);
         } else if !peer.queue.is_empty() && peer.busy_until <= now {
             peer.window += 1;
         }
-        if trailer != Some(Trailer::KeepAlive) || id.key.is_probe {
+        if trailer != Some(Trailer::KeepAlive) || is_overloaded || id.key.is_probe {
             self.remove(now, id);
             return false;
         }
@@ -183,7 +234,7 @@ impl Pool {
         true
     }
 
-    /// Removes a connection. Returns its request, unless that was still unsent and moves to another connection.
+    /// Removes a connection. Returns the request that fails with it. A frame that was not taken is queued again.
     pub(crate) fn remove(&mut self, now: Instant, id: PooledId) -> Option<Request<SocketAddr>> {
         let peer = self.peers.get_mut(&id.key)?;
         let index = peer.connections.iter().position(|it| it.number == id.number)?;
@@ -224,21 +275,16 @@ impl Pool {
         let Some(peer) = self.peers.get_mut(&key) else { return };
         // The node fails expired requests by itself.
         peer.queue.retain(|unsent| now < unsent.request.deadline);
-        let dials = self.dials.len();
+        let dials_before = self.dials.len();
         while let Some(unsent) = peer.queue.pop_front() {
-            let idle = peer
-                .connections
-                .iter_mut()
-                .filter(|it| it.request.is_none() && now < it.deadline());
-            if let Some(connection) = idle.max_by_key(|it| it.since) {
+            if let Some(connection) = peer.idle_connection(now) {
                 connection.request = Some(unsent.request);
                 connection.frame = Some(unsent.frame);
                 connection.since = now;
                 self.due.push(connection.changed.clone());
                 continue;
             }
-            let active = peer.connections.iter().filter(|it| now < it.since + self.stall_timeout);
-            if active.count() >= peer.window {
+            if !peer.may_dial(now, self.stall_timeout) {
                 peer.queue.push_front(unsent);
                 break;
             }
@@ -260,16 +306,17 @@ impl Pool {
             });
         }
         if peer.connections.is_empty() {
+            debug_assert!(peer.queue.is_empty(), "the window always allows one connection");
             self.peers.remove(&key);
         }
-        if self.dials.len() > dials {
+        if self.dials.len() > dials_before {
             self.evict_idle(now);
         }
     }
 
     fn evict_idle(&mut self, now: Instant) {
         while self.connections().count() > MAX_CONNECTIONS {
-            let idle = self.connections().filter(|(_, it)| it.request.is_none());
+            let idle = self.connections().filter(|(_, it)| it.is_idle());
             let Some((id, _)) = idle.min_by_key(|(_, it)| it.since) else { return };
             self.remove(now, id);
         }

@@ -39,7 +39,7 @@ impl Served {
             self.closed(sleep).await;
             Ok(())
         };
-        // Bytes that have arrived come before the deadline.
+        // `or` polls the server first, so bytes that have arrived win over the deadline.
         or(server.run(), closed).await
     }
 
@@ -71,6 +71,7 @@ impl Served {
 struct Server<'s, C> {
     served: &'s Served,
     io: Buffered<C>,
+    /// Whether the connection has left admission. Only then can it be kept alive.
     is_member: bool,
 }
 
@@ -121,6 +122,7 @@ impl<C: Connection> Server<'_, C> {
         let Served { engine, id, .. } = self.served;
         let len = reply.len();
         let mut outgoing = Outgoing::new(reply);
+        // An empty reply rejects the request.
         if !self.is_member || len == 0 {
             self.io.write(outgoing, |written| Ok(self.served.sent(written)?)).await?;
             return Ok(false);

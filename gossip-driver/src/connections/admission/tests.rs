@@ -296,7 +296,7 @@ fn limits_hold_for_any_sequence() {
         }
         let admission = &test.admission;
         assert!(admission.connections.len() <= SLOTS);
-        assert!(admission.held() <= MEMORY_BUDGET);
+        assert!(admission.buffered() <= MEMORY_BUDGET);
         let non_members = admission.connections.values().filter(|it| !it.source.is_member());
         let sources: Vec<_> = non_members.map(|connection| connection.source).collect();
         assert!(sources.len() <= MAX_NON_MEMBERS);
