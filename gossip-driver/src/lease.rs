@@ -208,7 +208,8 @@ impl Lease {
     ///
     /// This method is cancel safe, so you can race it against your work in `select!`.
     pub fn lost(&self) -> Pending<()> {
-        let (LeaseHandle { engine, name }, term) = (self.place.handle.clone(), self.term);
+        let LeaseHandle { engine, name } = self.place.handle.clone();
+        let term = self.term;
         let changed = engine.shared.view(|state| state.leases.changed.clone());
         Pending::new(&changed, move || engine.lease_remaining(&name, term).is_zero().then_some(()))
     }

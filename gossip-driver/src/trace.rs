@@ -86,9 +86,12 @@ impl Entry {
 /// Logs the start of a node.
 pub(crate) fn started(started: &Node, bound: SocketAddr, cluster: &str, seeds: &[String]) {
     let local = started.local();
-    let (node, epoch, advertised) = (local.id(), local.epoch().get(), local.address());
+    let node = local.id();
+    let epoch = local.epoch().get();
+    let advertised = local.address();
     let keys = started.seal_keys();
-    let (seal, key) = (started.seal_mode(), keys.first().map(|status| display(status.key.id())));
+    let seal = started.seal_mode();
+    let key = keys.first().map(|status| display(status.key.id()));
     info!(%node, epoch, %bound, %advertised, cluster, ?seeds, %seal, key, "started");
 }
 
@@ -204,7 +207,8 @@ fn key_changed(node: NodeId, owner: Option<NodeId>, key: &[u8], change: &'static
 }
 
 pub(crate) fn epoch_reduced(node: NodeId, stored: Epoch, to: Epoch) {
-    let (stored, to) = (stored.get(), to.get());
+    let stored = stored.get();
+    let to = to.get();
     warn!(%node, stored, to, "the epoch in the snapshot is years ahead of the wall clock");
 }
 

@@ -125,7 +125,8 @@ impl<E: Driven> Datagrams<E> {
             return true;
         }
         self.update_sources();
-        let (offload, socket) = (self.offload, socket.into());
+        let offload = self.offload;
+        let socket = socket.into();
         let read = |buf: &mut [u8]| {
             let single = |(len, from)| RecvMeta { from, to: None, len, size: len };
             offload.receive(&socket, buf).unwrap_or_else(|| recv_from(buf).map(single))
@@ -151,8 +152,8 @@ impl<E: Driven> Datagrams<E> {
                     let now = link.instant();
                     link.sockets.full.fetch_add(blocked.is_none().into(), Ordering::Relaxed);
                     let since = blocked.map_or(now, |blocked| blocked.since);
-                    (self.blocked, self.limit) =
-                        (Some(Blocked { since, next: now + RETRY_DELAY }), 1);
+                    self.blocked = Some(Blocked { since, next: now + RETRY_DELAY });
+                    self.limit = 1;
                     return false;
                 }
                 Err(error) => {
@@ -196,7 +197,8 @@ impl<E: Driven> Datagrams<E> {
         mut read: impl FnMut(&mut [u8]) -> io::Result<RecvMeta>,
         sender: impl Fn() -> S,
     ) -> bool {
-        let (mut count, mut due) = (0, self.engine.link().instant() + COALESCE_WINDOW);
+        let mut count = 0;
+        let mut due = self.engine.link().instant() + COALESCE_WINDOW;
         let has_more = loop {
             let RecvMeta { from, to, len, size } = match read(&mut self.received) {
                 Ok(arrival) => arrival,
@@ -212,7 +214,8 @@ impl<E: Driven> Datagrams<E> {
             }
             // An empty datagram counts, too.
             let size = size.max(1);
-            let step = size * self.engine.as_node().map_or(1, |_| SEGMENTS_PER_LOCK);
+            let step =
+                if self.engine.as_node().is_some() { size * SEGMENTS_PER_LOCK } else { size };
             for start in (0..len.max(1)).step_by(step) {
                 let bytes = &mut self.received[start..len.min(start + step)];
                 match self.engine.as_node() {

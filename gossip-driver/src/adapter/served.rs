@@ -91,7 +91,7 @@ impl Served {
     pub fn handle_request(&self, mut frame: Vec<u8>) -> Option<Vec<u8>> {
         let reply = self.engine.handle_request(self.from, &mut frame);
         drop(frame);
-        self.engine.connections().admission.request_complete(self.engine.instant(), self.id);
+        self.engine.connections.lock().admission.request_complete(self.engine.instant(), self.id);
         reply
     }
 
@@ -101,7 +101,7 @@ impl Served {
     ///
     /// Returns the reason if the adapter must close the connection.
     pub fn sent(&self, bytes: usize) -> Result<(), Closed> {
-        self.engine.connections().admission.sent(self.engine.instant(), self.id, bytes);
+        self.engine.connections.lock().admission.sent(self.engine.instant(), self.id, bytes);
         self.check_open()
     }
 

@@ -9,6 +9,9 @@ use gossip_core::Epoch;
 
 use self::suspend::{Suspend, boot_clock};
 
+/// A deadline that never passes.
+pub(crate) const NEVER: gossip_core::Instant = gossip_core::Instant::from_micros(u64::MAX);
+
 /// A clock that starts at its creation, and counts the time for which the machine sleeps.
 #[derive(Debug)]
 pub(crate) struct Clock {
@@ -91,7 +94,8 @@ impl Clock {
     /// Returns the system's wall clock, shifted by as much as the runtime's time differs from the system's.
     fn system_wall(&self) -> Option<u64> {
         let wall = millis_if_set(SystemTime::now())?;
-        let (runtime, system) = (self.instant(), Instant::now());
+        let runtime = self.instant();
+        let system = Instant::now();
         let ahead = runtime.saturating_duration_since(system).as_millis() as u64;
         let behind = system.saturating_duration_since(runtime).as_millis() as u64;
         Some((wall + ahead).saturating_sub(behind))
@@ -99,7 +103,9 @@ impl Clock {
 
     /// Returns whether the time of the runtime runs apart from the system's.
     pub(crate) fn is_simulated(&self) -> bool {
-        let (before, runtime, after) = (Instant::now(), (self.time)(), Instant::now());
+        let before = Instant::now();
+        let runtime = (self.time)();
+        let after = Instant::now();
         // A thread may pause between two reads.
         let apart =
             before.saturating_duration_since(runtime).max(runtime.saturating_duration_since(after));
@@ -158,7 +164,9 @@ pub(crate) struct WallClockMonitor {
 
 impl WallClockMonitor {
     pub(crate) fn new(clock: &Clock) -> Self {
-        let (now, wall, slept) = (clock.now(), clock.wall(), clock.suspend.suspended_micros());
+        let now = clock.now();
+        let wall = clock.wall();
+        let slept = clock.suspend.suspended_micros();
         let origin = wall.map(|wall| wall_origin(now, wall));
         Self { due: now + SYNC_INTERVAL, origin, slept, last_reading: wall.unwrap_or(0) }
     }
@@ -180,11 +188,13 @@ impl WallClockMonitor {
         let has_slept = slept - self.slept > JUMP_MILLIS * 1_000;
         let step = self.origin.map_or(u64::MAX, |known| known.abs_diff(origin));
         let has_jumped = has_slept || step > JUMP_MILLIS;
-        (has_jumped || step > STEP_MILLIS || self.due <= now).then(|| {
-            *self =
-                Self { due: now + SYNC_INTERVAL, origin: Some(origin), slept, last_reading: wall };
-            (wall, has_jumped)
-        })
+        if !has_jumped && step <= STEP_MILLIS && now < self.due {
+            return None;
+        }
+        self.due = now + SYNC_INTERVAL;
+        self.origin = Some(origin);
+        self.slept = slept;
+        Some((wall, has_jumped))
     }
 }
 

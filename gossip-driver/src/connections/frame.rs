@@ -122,7 +122,8 @@ impl Incoming {
         }
         self.arrived += read;
         if self.arrived >= PREFIX && self.length() > self.max {
-            let (length, max) = (self.length(), self.max);
+            let length = self.length();
+            let max = self.max;
             let error = format!("a frame of {length} bytes exceeds the limit of {max} bytes");
             return Err(io::Error::new(io::ErrorKind::InvalidData, error));
         }

@@ -3,6 +3,7 @@
 use gossip_core::{CommandError, Instant, NodeId, QuestionId};
 
 use crate::Node;
+use crate::clock::NEVER;
 use crate::wait::backlog::{Backlog, Blocked};
 
 /// Queued response bytes at which further queries from their recipients are held back from the application.
@@ -31,18 +32,16 @@ impl WaitingAnswers {
     /// Sends a response, or queues it until there is capacity.
     pub(crate) fn answer(
         &mut self,
-        (node, now): (&mut Node, Instant),
-        (asker, question): (NodeId, QuestionId),
+        node: &mut Node,
+        now: Instant,
+        asker: NodeId,
+        question: QuestionId,
         answer: &[u8],
     ) -> Result<(), CommandError> {
         match node.answer(now, question, answer) {
             Err(CommandError::Busy) => {
                 self.bytes += answer.len();
-                self.waiting.push(
-                    asker,
-                    Instant::from_micros(u64::MAX),
-                    (question, answer.to_vec()),
-                );
+                self.waiting.push(asker, NEVER, (question, answer.to_vec()));
                 Ok(())
             }
             answered => answered,
@@ -58,6 +57,8 @@ impl WaitingAnswers {
                 _ => Ok(answer.len()),
             }
         });
-        next.inspect(|started| self.bytes -= started.outcome).is_some()
+        let Some(started) = next else { return false };
+        self.bytes -= started.outcome;
+        true
     }
 }

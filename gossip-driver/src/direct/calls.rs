@@ -17,13 +17,37 @@ pub(crate) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
 /// A member and a topic. `None` only stands for the end of a member's lanes, so it sorts last.
 type Lane = (NodeId, Reverse<Option<Topic>>);
 
-/// The place of a waiting call: whether it needs a stream, and its ticket.
-pub(crate) type Place = (bool, Ticket<Lane>);
+/// The position of a queued call.
+pub(crate) struct Place {
+    is_large: bool,
+    ticket: Ticket<Lane>,
+}
+
+/// The arguments of a call.
+#[derive(Clone, Copy)]
+pub(crate) struct Call<'a> {
+    pub(crate) to: NodeId,
+    pub(crate) topic: Topic,
+    pub(crate) deadline: Instant,
+    pub(crate) payload: &'a [u8],
+}
+
+impl Call<'_> {
+    fn start(self, node: &mut Node, now: Instant) -> Result<QueryId, CallError> {
+        let timeout = self.deadline.saturating_duration_since(now);
+        node.call(now, self.to, self.topic, self.payload, timeout).map_err(|error| match error {
+            CommandError::Stopped => CallError::Stopped,
+            error => CallError::Command(error),
+        })
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Calls {
-    /// Those that fit into a datagram, and those that need a stream and so have more to wait for.
-    waiting: [Backlog<Lane, Waiting>; 2],
+    /// Queued calls that fit in a datagram.
+    small: Backlog<Lane, Waiting>,
+    /// Queued calls that need a connection, and so are subject to more limits.
+    large: Backlog<Lane, Waiting>,
     open: BTreeMap<QueryId, Open>,
 }
 
@@ -43,37 +67,43 @@ struct Open {
 
 impl Calls {
     pub(crate) fn has_waiting(&self) -> bool {
-        self.waiting.iter().any(|backlog| !backlog.is_empty())
+        !self.small.is_empty() || !self.large.is_empty()
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.waiting.iter().filter_map(Backlog::deadline).min()
+        self.small.deadline().into_iter().chain(self.large.deadline()).min()
     }
 
     /// Makes a call. Returns its place if it has to wait.
     pub(crate) fn call(
         &mut self,
-        (node, now): (&mut Node, Instant),
-        (to, topic, deadline): (NodeId, Topic, Instant),
-        payload: &[u8],
+        node: &mut Node,
+        now: Instant,
+        call: Call<'_>,
         outcome: CallOutcome,
     ) -> Result<Option<Place>, CallError> {
+        let Call { to, topic, deadline, payload } = call;
         if payload.len() > node.max_call() {
             return Err(CallError::Command(CommandError::TooLarge { limit: node.max_call() }));
         }
-        let (is_large, lane) = (payload.len() > node.max_question(), (to, Reverse(Some(topic))));
-        let waiting = &mut self.waiting[usize::from(is_large)];
+        let is_large = payload.len() > node.max_question();
+        let lane = (to, Reverse(Some(topic)));
+        let waiting = self.backlog(is_large);
         if waiting.has_waiting(lane) || node.call_bottleneck(to, topic, payload.len()).is_some() {
             let call = Waiting { topic, payload: payload.to_vec(), outcome };
-            return Ok(Some((is_large, waiting.push(lane, deadline, call))));
+            return Ok(Some(Place { is_large, ticket: waiting.push(lane, deadline, call) }));
         }
-        let id = start(node, now, (to, topic, deadline), payload)?;
+        let id = call.start(node, now)?;
         self.open.insert(id, Open { deadline, answer: None, outcome });
         Ok(None)
     }
 
-    pub(crate) fn withdraw(&mut self, (is_large, ticket): Place) {
-        self.waiting[usize::from(is_large)].remove(ticket);
+    pub(crate) fn withdraw(&mut self, place: Place) {
+        self.backlog(place.is_large).remove(place.ticket);
+    }
+
+    fn backlog(&mut self, is_large: bool) -> &mut Backlog<Lane, Waiting> {
+        if is_large { &mut self.large } else { &mut self.small }
     }
 
     /// Makes the next call of each size that need not wait any longer. Returns whether there was one.
@@ -85,25 +115,20 @@ impl Calls {
     ) -> bool {
         let mut has_started = false;
         // Large ones first: small ones have fewer limits, and would take each slot that becomes free.
-        for waiting in self.waiting.iter_mut().rev() {
+        for waiting in [&mut self.large, &mut self.small] {
             let next =
                 waiting.start_next(|lane @ (to, _), deadline, Waiting { topic, payload, .. }| {
                     match node.call_bottleneck(to, *topic, payload.len()) {
-                        None => Ok(start(node, now, (to, *topic, deadline), payload)),
+                        None => Ok(Call { to, topic: *topic, deadline, payload }.start(node, now)),
                         Some(Bottleneck::Topic) => Err(Blocked::UpTo(lane)),
                         Some(Bottleneck::Member) => Err(Blocked::UpTo((to, Reverse(None)))),
                         Some(Bottleneck::Node) => Err(Blocked::All),
                     }
                 });
-            let Some(Started {
-                deadline,
-                operation: Waiting { outcome, .. },
-                outcome: started,
-                ..
-            }) = next
-            else {
+            let Some(Started { deadline, operation, outcome: started, .. }) = next else {
                 continue;
             };
+            let outcome = operation.outcome;
             has_started = true;
             match started {
                 Ok(id) => drop(self.open.insert(id, Open { deadline, answer: None, outcome })),
@@ -116,7 +141,8 @@ impl Calls {
     /// Handles an event of queries. Returns it if it belongs to no call.
     pub(crate) fn on_event(
         &mut self,
-        (node, now): (&Node, Instant),
+        node: &Node,
+        now: Instant,
         event: QueryEvent,
         due: &mut Notifiers,
     ) -> Option<QueryEvent> {
@@ -129,11 +155,14 @@ impl Calls {
             }
             QueryEvent::Finished { id, declined, .. } if self.open.contains_key(&id) => {
                 let Open { deadline, answer, outcome } = self.open.remove(&id)?;
-                let error = match () {
-                    () if declined > 0 => CallError::Declined,
-                    () if node.is_stopped() => CallError::Stopped,
-                    () if deadline <= now => CallError::TimedOut,
-                    () => CallError::Gone,
+                let error = if declined > 0 {
+                    CallError::Declined
+                } else if node.is_stopped() {
+                    CallError::Stopped
+                } else if deadline <= now {
+                    CallError::TimedOut
+                } else {
+                    CallError::Gone
                 };
                 outcome.set(answer.ok_or(error), due);
             }
@@ -144,7 +173,7 @@ impl Calls {
 
     /// Ends the waiting calls whose deadline is `now` or earlier.
     pub(crate) fn end_waiting(&mut self, now: Instant, error: CallError, due: &mut Notifiers) {
-        for waiting in &mut self.waiting {
+        for waiting in [&mut self.small, &mut self.large] {
             while let Some((_, call)) = waiting.pop_expired(now) {
                 call.outcome.set(Err(error), due);
             }
@@ -157,17 +186,4 @@ impl Calls {
             outcome.set(answer.ok_or(error), due);
         }
     }
-}
-
-fn start(
-    node: &mut Node,
-    now: Instant,
-    (to, topic, deadline): (NodeId, Topic, Instant),
-    payload: &[u8],
-) -> Result<QueryId, CallError> {
-    let called = node.call(now, to, topic, payload, deadline.saturating_duration_since(now));
-    called.map_err(|error| match error {
-        CommandError::Stopped => CallError::Stopped,
-        error => CallError::Command(error),
-    })
 }

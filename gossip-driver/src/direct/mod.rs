@@ -16,7 +16,7 @@
 //! causing a duplicate.
 
 mod answers;
-mod calls;
+pub(crate) mod calls;
 pub(crate) mod queues;
 mod sends;
 

@@ -8,6 +8,7 @@ use gossip_core::{CommandError, Instant, MessageEvent, NodeId, SendId};
 
 use super::SendError;
 use crate::Node;
+use crate::clock::NEVER;
 use crate::wait::backlog::{Backlog, Blocked, Started, Ticket};
 use crate::wait::notifier::Notifiers;
 use crate::wait::outcome::Outcome;
@@ -71,10 +72,9 @@ impl Sends {
     /// Drops a payload that waits, and makes the present attempt of one that is in flight its last.
     pub(crate) fn withdraw(&mut self, ticket: Ticket<NodeId>) {
         self.waiting.remove(ticket);
-        self.in_flight
-            .values_mut()
-            .filter(|it| it.ticket == ticket)
-            .for_each(|it| it.outcome = None);
+        for send in self.in_flight.values_mut().filter(|it| it.ticket == ticket) {
+            send.outcome = None;
+        }
     }
 
     /// Sends the next payload that need not wait any longer. Returns whether there was one.
@@ -126,7 +126,9 @@ impl Sends {
     ) -> bool {
         match event {
             MessageEvent::Refused { id } => {
-                self.in_flight.get_mut(id).map(|send| send.is_refused = true).is_some()
+                let Some(send) = self.in_flight.get_mut(id) else { return false };
+                send.is_refused = true;
+                true
             }
             MessageEvent::Delivered { id } => {
                 let Some(send) = self.in_flight.remove(id) else { return false };
@@ -170,8 +172,7 @@ impl Sends {
     /// Ends all sends, because the node has stopped.
     pub(crate) fn end(&mut self, due: &mut Notifiers) {
         self.end_in_flight(due);
-        while let Some((_, (_, outcome))) = self.waiting.pop_expired(Instant::from_micros(u64::MAX))
-        {
+        while let Some((_, (_, outcome))) = self.waiting.pop_expired(NEVER) {
             outcome.set(Err(SendError::Command(CommandError::Stopped)), due);
         }
     }
@@ -180,8 +181,8 @@ impl Sends {
     pub(crate) fn expire(&mut self, now: Instant, due: &mut Notifiers) {
         while let Some((to, (_, outcome))) = self.waiting.pop_expired(now) {
             let is_refused = self.backoffs.contains_key(&to);
-            outcome
-                .set(Err(if is_refused { SendError::Refused } else { SendError::TimedOut }), due);
+            let error = if is_refused { SendError::Refused } else { SendError::TimedOut };
+            outcome.set(Err(error), due);
         }
         let late = self.in_flight.values_mut().filter(|send| send.deadline <= now);
         for outcome in late.filter_map(|send| send.outcome.take()) {

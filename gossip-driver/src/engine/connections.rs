@@ -3,7 +3,6 @@
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::ops::ControlFlow::{Break, Continue};
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Instant;
 
 use gossip_core::{Address, Status};
@@ -26,36 +25,36 @@ impl Engine {
     /// Call this again when a served connection ends.
     #[must_use]
     pub fn waiting_until(&self) -> Option<Instant> {
-        self.connections().waiting_until(self.instant())
+        self.connections.lock().waiting_until(self.instant())
     }
 
     /// Waits until the adapter may accept a connection.
     ///
     /// `sleep` is the runtime's function for sleeping until an instant.
     pub async fn accepting<S: Future>(&self, sleep: impl Fn(Instant) -> S) {
-        let slot_freed = self.connections().slot_freed.clone();
+        let slot_freed = self.connections.lock().slot_freed.clone();
         until_with_timer(&slot_freed, sleep, || self.waiting_until().map_or(Break(()), Continue))
             .await;
     }
 
     /// Describes the transport's peers. Call this before accepting connections.
     pub fn set_peers(&self, peers: Peers) {
-        self.connections().admission.peers = peers;
+        self.connections.lock().admission.peers = peers;
     }
 
     pub(crate) fn peers(&self) -> Peers {
-        self.connections().admission.peers
+        self.connections.lock().admission.peers
     }
 
     pub(crate) fn connection_stats(&self) -> ConnectionStats {
-        self.connections().admission.stats()
+        self.connections.lock().admission.stats()
     }
 
     /// Frees the sockets and memory of dead members, whose hosts may never close their connections.
     pub(crate) fn close_connections_of_dead_members(&self) {
         let is_dead =
             |member: &Member| member.status() == Status::Dead && !member.is_presumed_dead();
-        let mut dead: Vec<_> = self.connections().members.iter().collect();
+        let mut dead: Vec<_> = self.connections.lock().members.iter().collect();
         self.read(|node| dead.retain(|(_, member)| node.member(member).is_none_or(is_dead)));
         for (id, _) in dead {
             self.with_connections(|connections, _| connections.close(id, Closed::MemberDead));
@@ -73,16 +72,12 @@ impl Engine {
         &self,
         change: impl FnOnce(&mut Connections, Instant) -> R,
     ) -> R {
-        let mut connections = self.connections();
+        let mut connections = self.connections.lock();
         let result = change(&mut connections, self.instant());
         let due = connections.take_due();
         drop(connections);
         due.iter().for_each(Notifier::notify);
         result
-    }
-
-    pub(crate) fn connections(&self) -> MutexGuard<'_, Connections> {
-        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns an unconnected, non-blocking TCP socket that is tuned for a datagram stream to `to`.
@@ -150,8 +145,9 @@ impl Engine {
     /// Changes the pool of outgoing streams. Once that is unlocked, wakes their writers.
     pub(crate) fn with_outbound<R>(&self, f: impl FnOnce(&mut Outbound, Instant) -> R) -> R {
         let now = self.instant();
-        let mut pool = self.streams.outbound();
-        let (result, due) = (f(&mut pool, now), pool.take_due());
+        let mut pool = self.streams.outbound.lock();
+        let result = f(&mut pool, now);
+        let due = pool.take_due();
         drop(pool);
         due.iter().for_each(Notifier::notify);
         result

@@ -7,6 +7,8 @@ use std::time::Duration;
 use gossip_core::{CommandError, Delivery, Instant, NodeId, QueryEvent, QuestionId, Topic};
 
 use super::{Engine, State};
+use crate::clock::NEVER;
+use crate::direct::calls::Call;
 use crate::direct::queues::Direct;
 use crate::direct::{CallError, SendError};
 use crate::wait::Pending;
@@ -24,7 +26,7 @@ impl State {
     ) -> Option<QueryEvent> {
         let Direct { calls, may_have_room, due, .. } = &mut self.direct;
         *may_have_room |= matches!(event, QueryEvent::Finished { .. });
-        calls.on_event((&self.node, now), event, due)
+        calls.on_event(&self.node, now, event, due)
     }
 
     /// Ends the open calls and the sends in flight, since the node has lost events.
@@ -36,9 +38,8 @@ impl State {
 
     /// Ends all calls and sends, since the node has stopped.
     pub(crate) fn end_direct(&mut self) {
-        let (Direct { calls, sends, due, .. }, end) =
-            (&mut self.direct, Instant::from_micros(u64::MAX));
-        calls.end_waiting(end, CallError::Stopped, due);
+        let Direct { calls, sends, due, .. } = &mut self.direct;
+        calls.end_waiting(NEVER, CallError::Stopped, due);
         calls.end_open(&mut self.node, CallError::Stopped, due);
         sends.end(due);
     }
@@ -70,7 +71,8 @@ impl State {
     }
 
     fn start_next(&mut self, now: Instant) -> bool {
-        let (Direct { calls, answers, sends, due, .. }, node) = (&mut self.direct, &mut self.node);
+        let Direct { calls, answers, sends, due, .. } = &mut self.direct;
+        let node = &mut self.node;
         let was_full = answers.is_full();
         let has_answered = answers.start_next(node, now);
         self.has_delivered |= was_full && has_answered;
@@ -82,7 +84,8 @@ impl State {
 impl Engine {
     pub(crate) fn call(
         self: &Arc<Self>,
-        (to, topic): (NodeId, Topic),
+        to: NodeId,
+        topic: Topic,
         payload: &[u8],
         timeout: Duration,
     ) -> Pending<Result<Vec<u8>, CallError>> {
@@ -90,7 +93,7 @@ impl Engine {
         let called = self.shared.command(|State { node, driver, direct, .. }, now| {
             driver.ensure_running().or(Err(CallError::Stopped))?;
             let deadline = now + timeout.min(MAX_TIMEOUT);
-            direct.calls.call((node, now), (to, topic, deadline), payload, outcome.share())
+            direct.calls.call(node, now, Call { to, topic, deadline, payload }, outcome.share())
         });
         let pending = match called {
             Ok(None) => outcome.pending(|| ()),
@@ -130,12 +133,13 @@ impl Engine {
     /// Sends a response to a query, or queues it until there is capacity.
     pub(crate) fn answer(
         &self,
-        question: (NodeId, QuestionId),
+        asker: NodeId,
+        question: QuestionId,
         answer: &[u8],
     ) -> Result<(), CommandError> {
         self.shared.command(|State { node, driver, direct, .. }, now| {
             driver.ensure_running()?;
-            direct.answers.answer((node, now), question, answer)
+            direct.answers.answer(node, now, asker, question, answer)
         })
     }
 

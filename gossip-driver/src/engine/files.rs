@@ -30,17 +30,17 @@ impl Engine {
     /// Returns what to write, and where.
     fn next_snapshot(&self) -> Option<(PathBuf, Snapshot)> {
         let state = self.shared.lock();
-        let snapshot_writer = state.snapshot_writer.as_ref().filter(|_| state.owns_files())?;
-        Some((
-            snapshot_writer.path.clone(),
-            snapshot_writer.next(&state.node, state.seeds.restored()),
-        ))
+        if !state.owns_files() {
+            return None;
+        }
+        let writer = state.snapshot_writer.as_ref()?;
+        Some((writer.path.clone(), writer.next(&state.node, state.seeds.restored())))
     }
 
     /// Writes the snapshot, if there is a file for it.
     pub(crate) fn save_snapshot(&self) {
-        // Writers take turns. Each writes the state at its turn.
-        let _turn = self.lock_files();
+        // The state is read under the file lock, so an older state never overwrites a newer one.
+        let _file_lock = self.file_lock.lock();
         let Some((path, snapshot)) = self.next_snapshot() else { return };
         let result = snapshot.save(&path);
         // The command wakes the driver, which otherwise does not know of the next period.
@@ -54,14 +54,15 @@ impl Engine {
 
     /// Writes the shared keys, if there is a file for them.
     pub(crate) fn save_keys(&self) {
-        // Writers take turns. Each writes the state at its turn.
-        let _turn = self.lock_files();
+        // The state is read under the file lock, so an older state never overwrites a newer one.
+        let _file_lock = self.file_lock.lock();
         let begin = self.instant();
         let (file, mut export) = {
             let state = self.shared.lock();
-            let Some(writer) = state.keys_writer.as_ref().filter(|_| state.owns_files()) else {
+            if !state.owns_files() {
                 return;
-            };
+            }
+            let Some(writer) = &state.keys_writer else { return };
             let export = writer.export(&state.node, self.link.clock.now(), self.link.clock.wall());
             (writer.file.clone(), export)
         };
@@ -88,39 +89,32 @@ impl State {
         snapshot: Option<SnapshotWriter>,
         keys: Option<KeysWriter>,
     ) {
-        let mut warnings = Vec::new();
         if let Some(writer) = &snapshot {
-            warnings.extend(self.warn_at_start(
-                &writer.path,
-                writer.was_damaged,
-                writer.write_error(),
-            ));
+            self.warn_at_start(now, &writer.path, writer.was_damaged, writer.write_error());
         }
         if let Some(writer) = &keys {
-            warnings.extend(self.warn_at_start(
-                writer.file.path(),
-                writer.was_damaged,
-                writer.write_error(),
-            ));
+            self.warn_at_start(now, writer.file.path(), writer.was_damaged, writer.write_error());
         }
-        warnings.iter().for_each(|warning| self.startup_warnings.record(now, warning));
-        (self.snapshot_writer, self.keys_writer) = (snapshot, keys);
+        self.snapshot_writer = snapshot;
+        self.keys_writer = keys;
     }
 
-    /// Logs a failed first write, and returns the warnings about a file.
+    /// Logs a failed first write, and keeps a file's warnings for early subscribers.
     fn warn_at_start(
         &mut self,
+        now: gossip_core::Instant,
         path: &Path,
         was_damaged: bool,
         error: Option<&(impl Error + 'static)>,
-    ) -> impl Iterator<Item = Warning> {
-        let failure = error.map(|error| Report(error).to_string());
-        let not_written = self.warning_filter.on_file_write(path, failure);
-        if let Some(warning) = &not_written {
-            trace::warning(self.node.local().id(), warning);
+    ) {
+        if was_damaged {
+            self.startup_warnings.record(now, &Warning::FileDamaged { path: path.to_owned() });
         }
-        let damaged = was_damaged.then(|| Warning::FileDamaged { path: path.to_owned() });
-        damaged.into_iter().chain(not_written)
+        let failure = error.map(|error| Report(error).to_string());
+        if let Some(warning) = self.warning_filter.on_file_write(path, failure) {
+            trace::warning(self.node.local().id(), &warning);
+            self.startup_warnings.record(now, &warning);
+        }
     }
 
     /// Warns of a file that cannot be written, once for each reason, and logs its recovery.

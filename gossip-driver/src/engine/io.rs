@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit};
 
 use super::{Engine, State};
+use crate::clock::NEVER;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::shared::DriverState;
@@ -188,31 +189,30 @@ impl Engine {
             #[cfg(feature = "metrics")]
             Some(self.exporter.due()),
         ];
-        let never = gossip_core::Instant::from_micros(u64::MAX);
-        self.link.clock.to_runtime_instant(
-            deadlines.iter().fold(never, |next, it| next.min(it.unwrap_or(never))),
-        )
+        let next = deadlines.iter().fold(NEVER, |next, it| next.min(it.unwrap_or(NEVER)));
+        self.link.clock.to_runtime_instant(next)
     }
 
     /// Handles all deadlines that have passed.
     pub fn handle_timeout(self: &Arc<Self>) {
-        let (names, (snapshot, keys), seed_probes) = self.shared.update(|state, now| {
-            state.refresh_address(now);
-            state.node.handle_timeout(now);
-            state.handle_lease_timeout(now);
-            state.direct.expire(now);
-            state.joins.expire(now);
-            if state.seeds.expire(now, state.node.live_peer_count() == 0) {
-                state.apply_seeds(now, Vec::new());
-            }
-            let seed_probes = state.take_seed_probes(now);
-            let State { node, seeds, snapshot_writer, keys_writer, .. } = state;
-            let restored = seeds.restored();
-            let snapshot = snapshot_writer.as_mut();
-            let snapshot = snapshot.is_some_and(|writer| writer.is_stale(now, node, restored));
-            let keys = keys_writer.as_mut().is_some_and(|writer| writer.is_stale(now, node));
-            (seeds.take_names(now, node), (snapshot, keys), seed_probes)
-        });
+        let (names, is_snapshot_stale, are_keys_stale, seed_probes) =
+            self.shared.update(|state, now| {
+                state.refresh_address(now);
+                state.node.handle_timeout(now);
+                state.handle_lease_timeout(now);
+                state.direct.expire(now);
+                state.joins.expire(now);
+                if state.seeds.expire(now, state.node.live_peer_count() == 0) {
+                    state.apply_seeds(now, Vec::new());
+                }
+                let seed_probes = state.take_seed_probes(now);
+                let State { node, seeds, snapshot_writer, keys_writer, .. } = state;
+                let restored = seeds.restored();
+                let snapshot = snapshot_writer.as_mut();
+                let snapshot = snapshot.is_some_and(|writer| writer.is_stale(now, node, restored));
+                let keys = keys_writer.as_mut().is_some_and(|writer| writer.is_stale(now, node));
+                (seeds.take_names(now, node), snapshot, keys, seed_probes)
+            });
         #[cfg(feature = "metrics")]
         if self.exporter.due() <= self.now() {
             self.export_metrics();
@@ -221,10 +221,10 @@ impl Engine {
         if !names.is_empty() {
             self.resolve_seeds(names);
         }
-        if snapshot {
+        if is_snapshot_stale {
             self.spawn_file_write(Self::save_snapshot);
         }
-        if keys {
+        if are_keys_stale {
             self.spawn_file_write(Self::save_keys);
         }
     }

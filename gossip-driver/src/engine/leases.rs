@@ -108,10 +108,11 @@ impl Engine {
     }
 
     pub(crate) fn lease_remaining(&self, name: &str, term: u64) -> Duration {
-        self.shared.view(|state| {
-            let tenure = state.leases.machine.tenure(name).filter(|_| state.holds_leases());
-            let tenure = tenure.filter(|tenure| tenure.term() == term);
-            tenure.map_or(Duration::ZERO, |tenure| tenure.remaining(self.clocks()))
+        self.shared.view(|state| match state.leases.machine.tenure(name) {
+            Some(tenure) if state.holds_leases() && tenure.term() == term => {
+                tenure.remaining(self.clocks())
+            }
+            _ => Duration::ZERO,
         })
     }
 

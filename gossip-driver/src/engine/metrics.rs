@@ -1,16 +1,12 @@
-//! The part of the engine for metrics.
+//! Collects the metrics from all parts of the engine.
 
 use super::Engine;
-use crate::metrics::{Metric, MetricsSnapshot};
+use crate::metrics::MetricsSnapshot;
 
 impl Engine {
-    /// Returns all counters and gauges.
-    pub(crate) fn metrics(&self) -> Vec<Metric> {
-        self.metrics_snapshot().list()
-    }
-
-    fn metrics_snapshot(&self) -> MetricsSnapshot {
-        let (connections, streams) = (self.connection_stats(), self.streams.stats());
+    pub(crate) fn metrics_snapshot(&self) -> MetricsSnapshot {
+        let connections = self.connection_stats();
+        let streams = self.streams.stats();
         self.shared.view(|state| {
             MetricsSnapshot::new(
                 &state.node,
@@ -24,7 +20,6 @@ impl Engine {
         })
     }
 
-    /// Exports the metrics.
     #[cfg(feature = "metrics")]
     pub(crate) fn export_metrics(&self) {
         self.exporter.export(self.now(), &self.metrics_snapshot());

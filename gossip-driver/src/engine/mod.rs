@@ -26,12 +26,13 @@ mod topics;
 use std::fmt;
 use std::net::SocketAddr;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, UnwindSafe, catch_unwind};
+use std::sync::Arc;
 #[cfg(feature = "signal")]
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use gossip_core::{CommandError, Config, NodeId};
+use parking_lot::Mutex;
 
 pub(crate) use self::state::{State, members};
 use crate::clock::Clock;
@@ -83,7 +84,8 @@ impl fmt::Debug for Engine {
 
 impl Engine {
     pub(crate) fn new(clock: Clock, state: State) -> Self {
-        let (id, config) = (state.node.local().id(), state.node.config().clone());
+        let id = state.node.local().id();
+        let config = state.node.config().clone();
         let link = Link::new(id, state.local_address.bound, clock);
         #[cfg(feature = "metrics")]
         let exporter = Exporter::new(&state.node);
@@ -129,11 +131,6 @@ impl Engine {
     /// Returns the node's time.
     pub(crate) fn now(&self) -> gossip_core::Instant {
         self.link.clock.now()
-    }
-
-    /// Waits for the turn to write a file.
-    pub(crate) fn lock_files(&self) -> MutexGuard<'_, ()> {
-        self.file_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Calls a closure of the application with the node, which does not change meanwhile.

@@ -37,7 +37,8 @@ impl State {
 
     /// Returns whether any seed, configured or of a join, may be another node.
     fn has_other_seeds(&self) -> bool {
-        let (own_seeds, advertised) = (&self.joins.own_seeds, *self.node.local().address());
+        let own_seeds = &self.joins.own_seeds;
+        let advertised = *self.node.local().address();
         own_seeds.has_joined_others()
             || self.seeds.address_lists().any(|seed| !own_seeds.is_own(seed, advertised))
     }

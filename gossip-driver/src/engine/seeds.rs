@@ -9,7 +9,7 @@ use std::time::Duration;
 use gossip_core::{Address, Instant, JoinError, JoinId};
 
 use super::{Engine, State};
-use crate::resolver::{parse_literal, parse_seed, resolve_seed};
+use crate::resolver::{parse_literal, parse_seed, parse_seeds, resolve_seed};
 use crate::seeds::family::check_family;
 use crate::seeds::joins::SeedSlot;
 use crate::seeds::probes::is_other_cluster;
@@ -167,7 +167,7 @@ impl State {
 impl Engine {
     /// Replaces the configured seeds.
     pub(crate) fn set_seeds(&self, seeds: Vec<String>) -> Result<(), Error> {
-        let seeds = seeds.iter().map(|text| parse_seed(text)).collect::<Result<_, _>>()?;
+        let seeds = parse_seeds(seeds)?;
         self.shared.command(|state, now| {
             let fresh = state.seeds.replace(now, seeds);
             state.apply_seeds(now, fresh);
@@ -177,7 +177,8 @@ impl Engine {
 
     /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
-        let (early, engine) = (Arc::clone(self), Arc::clone(self));
+        let early = Arc::clone(self);
+        let engine = Arc::clone(self);
         self.shared.resolver.resolve_seeds(
             &self.link.clock,
             names,
@@ -218,8 +219,10 @@ impl State {
         if seed_probes.deadline().is_none_or(|deadline| deadline > now) {
             return Vec::new();
         }
-        let (own, live) = (*node.local().address(), live_peers(node));
-        let configured = seeds.addresses().filter(|_| live.is_empty());
+        let own = *node.local().address();
+        let live = live_peers(node);
+        // Only a node without peers probes its configured seeds.
+        let configured = live.is_empty().then(|| seeds.addresses()).into_iter().flatten();
         let due =
             seed_probes.take_due(now, configured, |seed| *seed != own && !live.contains(seed));
         let frame = node.empty_frame();
@@ -231,7 +234,8 @@ impl Engine {
     /// Probes these seeds on other threads.
     pub(crate) fn probe_seeds(self: &Arc<Self>, probes: Vec<(SocketAddr, Vec<u8>)>) {
         for (seed, frame) in probes {
-            let (engine, limit) = (Arc::clone(self), self.seed_probe_timeout());
+            let engine = Arc::clone(self);
+            let limit = self.seed_probe_timeout();
             let asking = self.shared.resolver.run(move || {
                 let socket = engine.request_socket(seed);
                 let refused =

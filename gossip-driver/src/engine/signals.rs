@@ -3,10 +3,11 @@
 use std::io;
 use std::os::raw::c_int;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::thread;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use signal_hook::low_level::emulate_default_handler;
 
 use super::Engine;
@@ -27,23 +28,24 @@ static NODES: Mutex<Option<Vec<Weak<Engine>>>> = Mutex::new(None);
 static EXITS: Mutex<Option<bool>> = Mutex::new(None);
 
 pub(crate) fn set_exit_on_signal(exits: bool) {
-    *EXITS.lock().unwrap_or_else(PoisonError::into_inner) = Some(exits);
+    *EXITS.lock() = Some(exits);
 }
 
 impl Engine {
     /// Leaves at the first signal, and stops at the second one. A second call changes nothing.
     pub(crate) fn leave_on_signal(self: &Arc<Self>) -> io::Result<()> {
-        let mut nodes = NODES.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut nodes = NODES.lock();
         if nodes.is_none() {
             // From the next line on, the process has handlers in any case.
             let handled = handled_signals().unwrap_or(u64::MAX);
             let signals = system::signals()?;
-            let was_default = move |signal: c_int| handled >> (signal - 1) & 1 == 0;
+            let was_default = move |signal: c_int| (handled >> (signal - 1)) & 1 == 0;
             spawn_thread(THREAD_NAME, move || {
                 signals.for_each(|signal| on_signal(signal, was_default(signal)));
             })?;
         }
-        let (nodes, node) = (nodes.get_or_insert_default(), Arc::downgrade(self));
+        let nodes = nodes.get_or_insert_default();
+        let node = Arc::downgrade(self);
         nodes.retain(|known| known.strong_count() > 0 && !known.ptr_eq(&node));
         nodes.push(node);
         Ok(())
@@ -51,21 +53,23 @@ impl Engine {
 
     /// Ends the node, unless it has stopped. Returns whether it ran.
     fn end_on_signal(&self) -> bool {
-        let runs = self.shared.view(|state| state.driver != DriverState::Stopped);
-        if runs && self.is_signalled.swap(true, Ordering::Relaxed) {
+        if self.shared.view(|state| state.driver == DriverState::Stopped) {
+            return false;
+        }
+        if self.is_signalled.swap(true, Ordering::Relaxed) {
             self.shared.stop();
-        } else if runs {
+        } else {
             self.leave();
         }
-        runs
+        true
     }
 }
 
 /// Ends the nodes. If none runs, the signal has the effect that it had before this module took it.
 fn on_signal(signal: c_int, was_default: bool) {
-    let nodes = NODES.lock().unwrap_or_else(PoisonError::into_inner).clone().unwrap_or_default();
+    let nodes = NODES.lock().clone().unwrap_or_default();
     let ended = nodes.iter().filter_map(Weak::upgrade).filter(|node| node.end_on_signal()).count();
-    let exits = || EXITS.lock().unwrap_or_else(PoisonError::into_inner).unwrap_or(was_default);
+    let exits = || EXITS.lock().unwrap_or(was_default);
     if ended == 0 && exits() {
         thread::sleep(EXIT_GRACE_PERIOD);
         // It knows these signals.

@@ -81,7 +81,8 @@ impl State {
         seeds: Vec<String>,
         restored: Vec<SocketAddr>,
     ) -> Self {
-        let (id, config) = (node.local().id(), node.config().clone());
+        let id = node.local().id();
+        let config = node.config().clone();
         Self {
             revisions: Revisions::new(node.local()),
             node,
@@ -214,8 +215,9 @@ impl Protocol for State {
     fn take_effects(&mut self, now: Instant) -> Effects<Entry> {
         self.drain_events(now);
         let served = self.serve_publishers(now, Self::drain_events);
-        let mut wakes_driver =
-            self.serve_direct(now) | self.advance_readiness(now) | !served.is_empty();
+        let mut wakes_driver = !served.is_empty();
+        wakes_driver |= self.serve_direct(now);
+        wakes_driver |= self.advance_readiness(now);
         let mut notifiers = self.topic_subscribers.take_due();
         notifiers.extend(served);
         notifiers.append(&mut self.direct.due);

@@ -51,7 +51,7 @@ impl AmbiguousHost {
 }
 
 fn decimal(text: &str) -> Option<u32> {
-    text.parse().ok().filter(|_| !text.starts_with('+'))
+    if text.starts_with('+') { None } else { text.parse().ok() }
 }
 
 #[cfg(test)]

@@ -71,8 +71,10 @@ impl SavedKeys {
 
     /// Returns the age of the file by the wall clock, unless that is earlier or either time is unknown.
     pub(crate) fn age(&self, wall: Option<u64>) -> Option<Duration> {
-        let wall = wall.filter(|_| self.written_at > 0)?;
-        wall.checked_sub(self.written_at).map(Duration::from_millis)
+        if self.written_at == 0 {
+            return None;
+        }
+        wall?.checked_sub(self.written_at).map(Duration::from_millis)
     }
 }
 

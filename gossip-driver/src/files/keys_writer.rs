@@ -54,8 +54,8 @@ pub(crate) struct Export {
 impl Export {
     /// Reads some more keys, for less than a millisecond. Returns whether there are more.
     pub(crate) fn read(&mut self, node: &Node, now: Instant) -> bool {
-        let place = self.next.take();
-        self.next = place.and_then(|at| node.export_shared_page(now, at, &mut self.saved.bytes));
+        self.next =
+            self.next.and_then(|at| node.export_shared_page(now, at, &mut self.saved.bytes));
         self.next.is_some()
     }
 
@@ -98,7 +98,8 @@ impl KeysWriter {
             Err(error) => {
                 trace::keys_file(node.local().id(), &error);
                 trace::keys_moved_aside(node.local().id(), &writer.file.move_aside()?);
-                (writer.was_damaged, writer.error) = (true, Some(Arc::new(error)));
+                writer.was_damaged = true;
+                writer.error = Some(Arc::new(error));
                 if writer.file.restore_moved()? {
                     match writer.restore(clock, node, &file) {
                         Ok(restored) => trace::keys_restored(node.local().id(), restored),
@@ -118,7 +119,9 @@ impl KeysWriter {
         }
         if writer.written.is_some() {
             // A file that remains is merged again at the next start.
-            merged.iter().for_each(|file| drop(std::fs::remove_file(file.path())));
+            for file in merged {
+                let _ = std::fs::remove_file(file.path());
+            }
         }
         Ok(writer)
     }
@@ -176,7 +179,8 @@ impl KeysWriter {
         node: &mut Node,
         saved: SavedKeys,
     ) -> Result<(), KeysFileError> {
-        let (copy, id) = (self.file.quarantined(), node.local().id());
+        let copy = self.file.quarantined();
+        let id = node.local().id();
         let is_fresh = saved.age(clock.wall()).is_some_and(|age| age <= node.config().keys.grace);
         let mut begin =
             |old: &SavedKeys| node.quarantine_shared_keys(clock.now(), &old.bytes, old.written_at);
@@ -227,7 +231,7 @@ impl KeysWriter {
 
     /// Returns the error of the last write, if it failed.
     pub(crate) fn write_error(&self) -> Option<&KeysFileError> {
-        self.error.as_deref().filter(|_| self.written.is_none())
+        if self.written.is_none() { self.error.as_deref() } else { None }
     }
 
     /// Returns whether to write the file now.
@@ -259,7 +263,10 @@ impl KeysWriter {
                 self.has_quarantined_file &= !ends_quarantine;
                 self.unwritten_copy = None;
             }
-            Err(error) => (self.written, self.error) = (None, Some(Arc::new(error))),
+            Err(error) => {
+                self.written = None;
+                self.error = Some(Arc::new(error));
+            }
         }
     }
 }

@@ -108,7 +108,9 @@ impl Snapshot {
     /// fit. After an outage of the whole cluster, a dead member may be the only one that this node can find again.
     pub(crate) fn of(node: &Node, restored: &[SocketAddr]) -> Self {
         let local = node.local();
-        let (mut live, mut dead, mut left) = (Vec::new(), Vec::new(), HashSet::new());
+        let mut live = Vec::new();
+        let mut dead = Vec::new();
+        let mut left = HashSet::new();
         for member in node.members().filter(|member| member.id() != local.id()) {
             let address = *member.address();
             match member.status() {

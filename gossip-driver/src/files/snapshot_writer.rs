@@ -78,7 +78,7 @@ impl SnapshotWriter {
 
     /// Returns the error of the last write, if it failed.
     pub(crate) fn write_error(&self) -> Option<&SnapshotError> {
-        self.error.as_deref().filter(|_| self.has_failed)
+        if self.has_failed { self.error.as_deref() } else { None }
     }
 
     /// Returns whether to write the file now.
@@ -88,8 +88,8 @@ impl SnapshotWriter {
         }
         let state = Some((node.fingerprint(), restored.len()));
         let stale =
-            self.has_failed || self.checked != state && self.next(node, restored) != self.written;
-        self.checked = state.filter(|_| !stale);
+            self.has_failed || (self.checked != state && self.next(node, restored) != self.written);
+        self.checked = if stale { None } else { state };
         self.deadline = (!stale).then_some(now + Snapshot::PERIOD);
         stale
     }

@@ -211,9 +211,11 @@ impl<'a> Keys<'a> {
         let written = self.0.command_node(|node, now| node.set_key(now, scope, key, value, ttl));
         if written == Err(CommandError::StoreFull) {
             self.0.shared.update(|state, now| {
-                let limit = state.node.keys().exceeded_limit(scope, key, value);
-                let new = limit.filter(|limit| state.warning_filter.on_key_limit(now, *limit));
-                state.log.extend(new.map(Entry::KeyLimit));
+                if let Some(limit) = state.node.keys().exceeded_limit(scope, key, value)
+                    && state.warning_filter.on_key_limit(now, limit)
+                {
+                    state.log.push(Entry::KeyLimit(limit));
+                }
             });
         }
         written
@@ -244,7 +246,8 @@ impl<'a> Keys<'a> {
         key: impl AsRef<[u8]>,
         value: impl AsRef<[u8]>,
     ) -> Option<KeyLimit> {
-        let (key, value) = (key.as_ref(), value.as_ref());
+        let key = key.as_ref();
+        let value = value.as_ref();
         self.0.read(|node| node.keys().exceeded_limit(scope, key, value))
     }
 

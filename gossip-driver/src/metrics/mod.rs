@@ -220,8 +220,9 @@ fn members(node: &Node) -> [(Status, usize); 5] {
     let all = [Status::Up, Status::Leaving, Status::Suspect, Status::Dead, Status::Left];
     let mut counts = all.map(|status| (status, 0));
     for member in node.members() {
-        let count = counts.iter_mut().find(|(status, _)| *status == member.status());
-        count.into_iter().for_each(|(_, count)| *count += 1);
+        if let Some((_, count)) = counts.iter_mut().find(|(status, _)| *status == member.status()) {
+            *count += 1;
+        }
     }
     counts
 }
@@ -243,7 +244,8 @@ fn messages(way: &str, stats: &MessageStats) -> Metric {
         let labels = vec![("kind", format!("{module}_{kind}"))];
         samples.push(Sample { labels, value: value as f64 });
     });
-    let (name, help) = (format!("gossip_messages_{way}"), format!("Messages {way}, by kind."));
+    let name = format!("gossip_messages_{way}");
+    let help = format!("Messages {way}, by kind.");
     Metric { kind: Kind::Counter, name, help, samples }
 }
 

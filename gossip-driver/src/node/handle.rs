@@ -459,7 +459,7 @@ impl Gossip {
         payload: impl AsRef<[u8]>,
         timeout: Duration,
     ) -> Pending<Result<Vec<u8>, CallError>> {
-        self.engine().call((to, Topic::new(topic)), payload.as_ref(), timeout)
+        self.engine().call(to, Topic::new(topic), payload.as_ref(), timeout)
     }
 
     /// Subscribes to incoming [queries](Self::query) and [calls](Self::call) on the given topic.
@@ -650,7 +650,7 @@ impl Gossip {
     /// The [`metrics`](crate::metrics) module lists them and shows how to format them for Prometheus.
     #[must_use]
     pub fn metrics(&self) -> Vec<Metric> {
-        self.engine().metrics()
+        self.engine().metrics_snapshot().list()
     }
 
     /// Returns the protocol's counters, accumulated since the node started.

@@ -59,9 +59,13 @@ impl<'a> Owners<'a> {
         let Self { engine, key, mut filters, apart, weight } = self;
         engine.read(|node| {
             let fits = |member: &Member| filters.iter_mut().all(|fits| fits(member));
-            let owners = node.owners(key).among(fits);
-            let owners = apart.into_iter().fold(owners, gossip_core::Owners::apart);
-            let owners = weight.into_iter().fold(owners, gossip_core::Owners::weighted);
+            let mut owners = node.owners(key).among(fits);
+            if let Some(tag) = apart {
+                owners = owners.apart(tag);
+            }
+            if let Some(tag) = weight {
+                owners = owners.weighted(tag);
+            }
             owners.take(count).into_iter().cloned().collect()
         })
     }

@@ -3,11 +3,12 @@
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use gossip_core::lease::{Clocks, Leases, Seat};
 use gossip_core::{Epoch, Local, NodeId, Tags};
+use parking_lot::Mutex;
 
 use crate::clock::Clock;
 use crate::engine::State;
@@ -17,11 +18,10 @@ use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::node::options::UdpMode;
 use crate::resolver::{
-    DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seed, resolve, spawn_thread,
+    DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seeds, resolve, spawn_thread,
     with_default_port,
 };
-use crate::sockets::address::LocalAddress;
-use crate::sockets::address::advertisable;
+use crate::sockets::address::{LocalAddress, advertisable};
 use crate::wait::notifier::Notifier;
 use crate::{
     AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot,
@@ -116,7 +116,7 @@ impl Options {
 
     /// Resolves the names of the options, and completes the seeds.
     fn resolve(&self) -> Result<Addresses, Error> {
-        let seeds = self.seeds.iter().map(|text| parse_seed(text)).collect::<Result<_, _>>()?;
+        let seeds = parse_seeds(&self.seeds)?;
         let bind = resolve_named(&self.bind, DEFAULT_PORT)?;
         // Port 0 means the bound port.
         let advertise = self.advertise.as_ref().map(|name| resolve_named(name, 0)).transpose()?;
@@ -178,7 +178,8 @@ impl Options {
     }
 
     fn prepare_streams_at(self, addresses: Addresses) -> Result<PreparedStreams, Error> {
-        let (mode, bind) = (self.udp.unwrap_or_default(), &addresses.bind);
+        let mode = self.udp.unwrap_or_default();
+        let bind = &addresses.bind;
         let (udp, tcp) = match (self.is_bound, mode) {
             (false, UdpMode::Off) => (None, None),
             (false, _) => return Err(TransportError::UnboundUdp.into()),
@@ -271,8 +272,10 @@ pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static
     resolve: fn(&O) -> Result<A, Error>,
     prepare_at: fn(O, A) -> Result<P, Error>,
 ) -> Pending<Result<P, Error>> {
-    let (prepared, changed) = (Arc::new(Mutex::new(None)), Notifier::default());
-    let (slot, done) = (Arc::downgrade(&prepared), changed.clone());
+    let prepared = Arc::new(Mutex::new(None));
+    let changed = Notifier::default();
+    let slot = Arc::downgrade(&prepared);
+    let done = changed.clone();
     let preparing = spawn_thread(RESOLVER_THREAD, move || {
         let addresses = resolve(&options);
         // A caller that cancelled may need the port for its next attempt.
@@ -280,13 +283,13 @@ pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static
         let prepare = || addresses.and_then(|addresses| prepare_at(options, addresses));
         let panicked = |_| Err(Error::System(io::Error::other("the node panicked during startup")));
         let result = catch_unwind(AssertUnwindSafe(prepare)).unwrap_or_else(panicked);
-        *slot.lock().unwrap_or_else(PoisonError::into_inner) = Some(result);
+        *slot.lock() = Some(result);
         done.notify();
     });
     if let Err(error) = preparing {
         return Pending::ready(Err(Error::System(error)));
     }
-    Pending::new(&changed, move || prepared.lock().unwrap_or_else(PoisonError::into_inner).take())
+    Pending::new(&changed, move || prepared.lock().take())
 }
 
 /// Returns the epoch of the generation after `before`, the epoch in the snapshot.
@@ -324,8 +327,8 @@ fn choose_advertised(addresses: &[SocketAddr], bound: SocketAddr) -> SocketAddr 
 pub(crate) fn random_id(randomness: &mut Randomness) -> Result<NodeId, Error> {
     let mut id = [0; 16];
     id.copy_from_slice(&randomness.draw().map_err(Error::System)?[..16]);
-    id[6] = id[6] & 0x0f | 0x40;
-    id[8] = id[8] & 0x3f | 0x80;
+    id[6] = (id[6] & 0x0f) | 0x40; // version
+    id[8] = (id[8] & 0x3f) | 0x80; // variant
     Ok(NodeId(id))
 }
 

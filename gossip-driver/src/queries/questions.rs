@@ -134,7 +134,7 @@ impl Question {
     ///
     /// After an error, the node declines the query.
     pub fn answer(mut self, answer: impl AsRef<[u8]>) -> Result<(), CommandError> {
-        let answered = self.engine.answer((self.asker, self.id), answer.as_ref());
+        let answered = self.engine.answer(self.asker, self.id, answer.as_ref());
         self.answered = answered.is_ok();
         answered
     }

@@ -107,8 +107,8 @@ struct Watcher {
 
 impl Watcher {
     fn new(node: &Node, prefix: Vec<u8>) -> Self {
-        let (seen, dirty) = Default::default();
-        let mut watcher = Self { prefix, seen, dirty, next: 0, ready: None };
+        let mut watcher =
+            Self { prefix, seen: BTreeMap::new(), dirty: BTreeMap::new(), next: 0, ready: None };
         watcher.mark_present(node);
         watcher.ready = Some(watcher.next);
         watcher
@@ -165,7 +165,8 @@ impl Watcher {
                 return Some(KeyChange::Ready);
             }
             let (_, name) = self.dirty.pop_first()?;
-            let (owner, key) = (name.0, &name.1);
+            let owner = name.0;
+            let key = &name.1;
             if let Some(value) = find(node, owner, key) {
                 let change = KeyChange::Set(value.into());
                 self.seen.insert(name, KeyState { ticket: None, is_known: true });

@@ -106,12 +106,14 @@ impl LeaseWaiters {
 
     /// Returns until when leaving waits for holders, if it does.
     pub(crate) fn release_at(&self) -> Option<Instant> {
-        self.release_at.filter(|_| !self.queues.is_empty())
+        if self.queues.is_empty() { None } else { self.release_at }
     }
 
     pub(crate) fn handle_timeout(&mut self, node: &mut Node, now: Clocks) {
         if self.release_at().is_some_and(|at| at <= now.monotonic) {
-            take(&mut self.queues).keys().for_each(|name| self.machine.release(node, now, name));
+            for name in take(&mut self.queues).keys() {
+                self.machine.release(node, now, name);
+            }
         }
         self.machine.handle_timeout(node, now);
     }

@@ -1,7 +1,8 @@
 //! Messages that wait for capacity to be published.
 
-use gossip_core::{CommandError, Instant, Order, Topic};
+use gossip_core::{CommandError, Order, Topic};
 
+use crate::clock::NEVER;
 use crate::wait::backlog::{Backlog, Blocked, Ticket};
 use crate::wait::notifier::Notifiers;
 use crate::wait::outcome::Outcome;
@@ -42,7 +43,7 @@ impl<T: Copy + Ord, E: Retryable + Send + 'static> Publishers<T, E> {
     ) -> (Ticket<T>, Outcome<Published<E>>) {
         let outcome = Outcome::new();
         let message = QueuedMessage { order, payload: payload.into(), outcome: outcome.share() };
-        (self.push(topic, Instant::from_micros(u64::MAX), message), outcome)
+        (self.push(topic, NEVER, message), outcome)
     }
 
     /// Publishes messages until every topic is empty or blocked. Returns the callers to wake.

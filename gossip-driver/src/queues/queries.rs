@@ -111,12 +111,14 @@ impl QueryQueues {
 
     /// Ends all queries, since the node has lost events. Returns those that were open.
     pub(crate) fn lost(&mut self) -> Vec<QueryId> {
-        let open = self.answers.iter_mut().filter(|(_, queue)| queue.end.is_none());
-        let end = |(id, queue): (&QueryId, &mut Answers)| {
-            queue.end = Some(QueryEnd::Lagged);
-            *id
-        };
-        open.map(end).collect()
+        let mut ended = Vec::new();
+        for (&id, queue) in &mut self.answers {
+            if queue.end.is_none() {
+                queue.end = Some(QueryEnd::Lagged);
+                ended.push(id);
+            }
+        }
+        ended
     }
 
     /// Takes the next answer to a query.
@@ -163,11 +165,8 @@ impl QueryQueues {
 
     /// Drops expired queries if the queue is full or many bytes have arrived. The core bounds only the open ones.
     pub(crate) fn drop_ended(&mut self, topic: Topic, is_open: impl Fn(&QuestionId) -> bool) {
-        if let Some(questions) = self
-            .questions
-            .get_mut(&topic)
-            .filter(|it| it.new_bytes > MAX_BYTES || it.waiting.len() >= MAX_QUESTIONS)
-        {
+        let Some(questions) = self.questions.get_mut(&topic) else { return };
+        if questions.new_bytes > MAX_BYTES || questions.waiting.len() >= MAX_QUESTIONS {
             questions.waiting.retain(|question| is_open(&question.id));
             questions.new_bytes = 0;
         }
@@ -181,8 +180,13 @@ impl QueryQueues {
         is_held_back: impl Fn(NodeId) -> bool,
     ) -> Option<QueuedQuestion> {
         let waiting = &mut self.questions.get_mut(&topic)?.waiting;
-        let next = || waiting.remove(waiting.iter().position(|it| !is_held_back(it.from))?);
-        std::iter::from_fn(next).find(|question| is_open(&question.id))
+        loop {
+            let index = waiting.iter().position(|it| !is_held_back(it.from))?;
+            let question = waiting.remove(index)?;
+            if is_open(&question.id) {
+                return Some(question);
+            }
+        }
     }
 }
 

@@ -36,8 +36,14 @@ struct Queue {
 
 impl Queue {
     fn new(capacity: usize, filled: Notifier) -> Self {
-        let (updates, missed) = Default::default();
-        Self { updates, bytes: 0, capacity, missed, may_miss_any: false, filled }
+        Self {
+            updates: VecDeque::new(),
+            bytes: 0,
+            capacity,
+            missed: BTreeMap::new(),
+            may_miss_any: false,
+            filled,
+        }
     }
 
     /// Returns whether the subscriber misses updates.
@@ -47,7 +53,9 @@ impl Queue {
 
     /// Takes an update. Returns whether the subscriber begins to miss updates.
     fn push(&mut self, update: TopicUpdate, due: &mut Notifiers) -> bool {
-        due.extend(self.updates.is_empty().then(|| self.filled.clone()));
+        if self.updates.is_empty() {
+            due.push(self.filled.clone());
+        }
         let has_room =
             self.updates.is_empty() || self.bytes + size_in_queue(&update) <= self.capacity;
         if has_room && !self.lags() {

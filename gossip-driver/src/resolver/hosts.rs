@@ -23,7 +23,8 @@ pub(super) fn resolve_all(
     resolve: impl Fn(&str) -> Resolved + Sync,
     found: impl FnMut(&[SocketAddr]),
 ) -> Resolved {
-    let (next, resolve) = (&AtomicUsize::new(0), &resolve);
+    let next = &AtomicUsize::new(0);
+    let resolve = &resolve;
     let (sender, results) = channel();
     thread::scope(|scope| {
         for _ in 0..hosts.len().min(MAX_THREADS) {
@@ -45,7 +46,9 @@ pub(super) fn resolve_all(
 }
 
 fn collect(results: &Receiver<Resolved>, mut found: impl FnMut(&[SocketAddr])) -> Resolved {
-    let (mut addresses, mut passed_on, mut failure) = (Vec::new(), 0, None);
+    let mut addresses = Vec::new();
+    let mut passed_on = 0;
+    let mut failure = None;
     let mut due = Instant::now() + BATCH_INTERVAL;
     loop {
         match results.recv_timeout(due.saturating_duration_since(Instant::now())) {
@@ -58,10 +61,14 @@ fn collect(results: &Receiver<Resolved>, mut found: impl FnMut(&[SocketAddr])) -
                 if passed_on < addresses.len() {
                     found(&addresses[passed_on..]);
                 }
-                (passed_on, due) = (addresses.len(), Instant::now() + BATCH_INTERVAL);
+                passed_on = addresses.len();
+                due = Instant::now() + BATCH_INTERVAL;
             }
             Err(RecvTimeoutError::Disconnected) => {
-                return failure.filter(|_| addresses.is_empty()).map_or(Ok(addresses), Err);
+                return match failure {
+                    Some(error) if addresses.is_empty() => Err(error),
+                    _ => Ok(addresses),
+                };
             }
         }
     }

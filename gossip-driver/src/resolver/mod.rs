@@ -12,8 +12,10 @@ use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
+
+use parking_lot::Mutex;
 
 use crate::clock::Clock;
 use crate::{AmbiguousHost, Error};
@@ -71,6 +73,11 @@ pub(crate) fn parse_seed(text: &str) -> Result<String, Error> {
     }
     let seed = with_default_port(text, DEFAULT_PORT)?;
     if seed.ends_with(":0") { Err(Error::NoPort { name: text.to_owned() }) } else { Ok(seed) }
+}
+
+/// Applies [`parse_seed`] to each seed, and fails at the first invalid one.
+pub(crate) fn parse_seeds(seeds: impl IntoIterator<Item: ToString>) -> Result<Vec<String>, Error> {
+    seeds.into_iter().map(|seed| parse_seed(&seed.to_string())).collect()
 }
 
 /// Returns whether a seed is the name of a service, as `_gossip._udp.example.org`. It has no port.
@@ -143,7 +150,7 @@ impl Resolver {
     ///
     /// The system refuses the only thread.
     pub(crate) fn run(&self, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
-        let mut pool = self.lock();
+        let mut pool = self.0.lock();
         if pool.threads < Self::MAX_THREADS {
             let resolver = self.clone();
             match spawn_thread(RESOLVER_THREAD, move || resolver.work()) {
@@ -180,7 +187,9 @@ impl Resolver {
         resolved: impl Fn(&str, io::Result<Vec<SocketAddr>>) + Clone + Send + 'static,
     ) {
         for name in names {
-            let (found, report, seed) = (found.clone(), resolved.clone(), name.clone());
+            let found = found.clone();
+            let report = resolved.clone();
+            let seed = name.clone();
             let job = move || report(&seed, resolve_seed(&seed, |early| found(&seed, early)));
             if let Err(error) = self.look_up(clock, job) {
                 resolved(&name, Err(error));
@@ -190,7 +199,7 @@ impl Resolver {
 
     /// Drops all jobs that have not begun.
     pub(crate) fn clear(&self) {
-        let dropped = std::mem::take(&mut self.lock().waiting);
+        let dropped = std::mem::take(&mut self.0.lock().waiting);
         drop(dropped);
     }
 
@@ -203,14 +212,10 @@ impl Resolver {
 
     /// Takes the next job. Without one, this thread no longer counts.
     fn next(&self) -> Option<Job> {
-        let mut pool = self.lock();
+        let mut pool = self.0.lock();
         let job = pool.waiting.pop_front();
         pool.threads -= usize::from(job.is_none());
         job
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Pool> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -316,7 +321,7 @@ mod tests {
             let (begin, released) = (begin.clone(), Arc::clone(&released));
             let job = move || {
                 begin.send(number).unwrap();
-                let _ = released.lock().unwrap().recv();
+                let _ = released.lock().recv();
             };
             resolver.run(job).unwrap();
         }
@@ -324,7 +329,7 @@ mod tests {
             (0..Resolver::MAX_THREADS).map(|_| begun.recv_timeout(LONG).unwrap()).collect();
         first.sort_unstable();
         assert_eq!(first, Vec::from_iter(0..Resolver::MAX_THREADS));
-        assert_eq!(resolver.lock().threads, Resolver::MAX_THREADS);
+        assert_eq!(resolver.0.lock().threads, Resolver::MAX_THREADS);
         assert!(begun.try_recv().is_err(), "all threads are busy");
 
         release.send(()).unwrap();

@@ -21,7 +21,8 @@ pub(super) fn read() -> ResolvConf {
 
 /// Parses a file and the options that override its own. Without a name server it is the one on this machine.
 fn parse(file: &[u8], overrides: &str) -> ResolvConf {
-    let (mut conf, mut servers) = (ResolvConf::new(), Vec::new());
+    let mut conf = ResolvConf::new();
+    let mut servers = Vec::new();
     for line in String::from_utf8_lossy(file).lines() {
         let mut words = line.split_ascii_whitespace();
         match words.next() {

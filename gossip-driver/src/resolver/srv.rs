@@ -19,7 +19,8 @@ pub(super) fn lookup_hosts(service: &str) -> io::Result<Vec<String>> {
 
 /// Asks one server after the other, because one that refuses says nothing about the service.
 fn query_servers(system: ResolvConf, service: &str) -> io::Result<Vec<String>> {
-    let (mut kind, mut failures) = (io::ErrorKind::Other, Vec::new());
+    let mut kind = io::ErrorKind::Other;
+    let mut failures = Vec::new();
     for server in &system.servers {
         let one = ResolvConf { servers: vec![server.clone()], ..system.clone() };
         let error = match outside_runtime(|| query_server(one, service)) {

@@ -101,20 +101,18 @@ impl Seeds {
             if self.seeds.iter().any(|seed| seed.name == name) {
                 continue;
             }
-            let known = before.iter().position(|seed| seed.name == name);
-            self.seeds.push(known.map_or_else(
-                || {
-                    let seed = Seed::new(now, name, self.timeout);
-                    fresh.extend(&seed.addresses);
-                    seed
-                },
-                |place| before.swap_remove(place),
-            ));
+            if let Some(index) = before.iter().position(|seed| seed.name == name) {
+                self.seeds.push(before.swap_remove(index));
+            } else {
+                let seed = Seed::new(now, name, self.timeout);
+                fresh.extend(&seed.addresses);
+                self.seeds.push(seed);
+            }
         }
         // A name that a thread resolves has no time yet, and the next check stays as it was.
         let has_names = self.seeds.iter().any(|seed| parse_literal(&seed.name).is_none());
         let times = self.seeds.iter().filter_map(|seed| seed.next).chain(self.deadline);
-        self.deadline = times.min().filter(|_| has_names);
+        self.deadline = if has_names { times.min() } else { None };
         fresh
     }
 
@@ -239,7 +237,8 @@ impl Seeds {
 
 /// Drops the addresses of this node and of its live peers.
 pub(crate) fn without_members(node: &Node, mut addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
-    let (own, live) = (*node.local().address(), live_peers(node));
+    let own = *node.local().address();
+    let live = live_peers(node);
     addresses.retain(|address| *address != own && !live.contains(address));
     addresses
 }

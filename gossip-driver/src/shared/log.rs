@@ -1,6 +1,6 @@
 //! The log entries that wait until the state is unlocked.
 
-use std::sync::{Mutex, MutexGuard, PoisonError, TryLockError};
+use parking_lot::Mutex;
 
 /// Number of entries that wait while the log is blocked. Further ones are dropped.
 const MAX_ENTRIES: usize = 1_024;
@@ -19,7 +19,7 @@ impl<E> LogQueue<E> {
     }
 
     pub(super) fn extend(&self, new: Vec<E>) {
-        let mut entries = self.entries();
+        let mut entries = self.entries.lock();
         let free = MAX_ENTRIES - entries.len();
         entries.extend(new.into_iter().take(free));
     }
@@ -27,18 +27,10 @@ impl<E> LogQueue<E> {
     /// Writes all entries, unless a call in progress will. That call may be on this thread: a `tracing` subscriber may
     /// command the engine.
     pub(super) fn flush(&self) {
-        while !self.entries().is_empty() {
-            let _writing = match self.writing.try_lock() {
-                Ok(guard) => guard,
-                Err(TryLockError::Poisoned(guard)) => guard.into_inner(),
-                Err(TryLockError::WouldBlock) => return,
-            };
-            let entries = std::mem::take(&mut *self.entries());
+        while !self.entries.lock().is_empty() {
+            let Some(_writing) = self.writing.try_lock() else { return };
+            let entries = std::mem::take(&mut *self.entries.lock());
             entries.into_iter().for_each(&self.write);
         }
-    }
-
-    fn entries(&self) -> MutexGuard<'_, Vec<E>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

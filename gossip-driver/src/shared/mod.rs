@@ -197,6 +197,6 @@ impl DriverState {
     /// Returns what a reader finds: the next item, `Some(None)` if no more will come, or `None` if it has not come
     /// yet.
     pub(crate) fn next_or_end<T>(self, item: Option<T>) -> Option<Option<T>> {
-        item.map(Some).or((self == Self::Stopped).then_some(None))
+        if item.is_some() || self == Self::Stopped { Some(item) } else { None }
     }
 }

@@ -87,7 +87,8 @@ impl Batch {
         std::iter::from_fn(move || {
             let Slot { from, to, start, len: size } = *rest.first()?;
             let follows = |pair: &&[Slot]| {
-                let (before, next) = (pair[0], pair[1]);
+                let before = pair[0];
+                let next = pair[1];
                 let fits = next.len <= size && next.start + next.len - start <= MAX_GSO_BYTES;
                 next.to == to && before.len == size && fits
             };

@@ -29,10 +29,8 @@ pub(crate) struct SocketStats {
 impl SocketStats {
     /// Calls `visit` with the name and value of each counter.
     pub(crate) fn each(&self, mut visit: impl FnMut(&'static str, u64)) {
-        let Self { full, errors } = self;
-        for (name, counter) in [("full", full), ("errors", errors)] {
-            visit(name, counter.load(Ordering::Relaxed));
-        }
+        visit("full", self.full.load(Ordering::Relaxed));
+        visit("errors", self.errors.load(Ordering::Relaxed));
     }
 }
 
@@ -65,12 +63,10 @@ fn first_available<T>(
     bind: impl Fn(SocketAddr) -> Result<T, (&'static str, io::Error)>,
 ) -> Result<T, Error> {
     let (&last, others) = addresses.split_last().expect("a name resolves to at least one address");
-    let bound = others.iter().find_map(|&address| bind(address).ok());
-    bound.map_or_else(|| bind(last), Ok).map_err(|(transport, source)| Error::Bind {
-        address: last,
-        transport,
-        source,
-    })
+    if let Some(bound) = others.iter().find_map(|&address| bind(address).ok()) {
+        return Ok(bound);
+    }
+    bind(last).map_err(|(transport, source)| Error::Bind { address: last, transport, source })
 }
 
 /// Binds UDP and TCP to one port. With port 0, UDP may get a port that is taken in TCP; then it tries

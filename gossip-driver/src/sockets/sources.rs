@@ -157,7 +157,8 @@ impl Peer {
         if local != self.destination && !self.defaults.contains(&Some(local.ip)) {
             self.defaults = [default(), self.defaults[0]];
         }
-        (self.destination, self.is_fresh) = (local, true);
+        self.destination = local;
+        self.is_fresh = true;
     }
 
     fn source(&self) -> Option<Source> {

@@ -26,7 +26,8 @@ impl Served {
     ///
     /// Returns an error if the adapter must close the connection.
     pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<Option<Reader>> {
-        let (engine, peer) = (&self.engine, self.from);
+        let engine = &self.engine;
+        let peer = self.from;
         while let Some((sender, datagram)) = decoder.next_datagram()? {
             if sender.ip() != peer.ip() && !trusts_hellos(engine) {
                 return Err(other_source(sender, peer));
@@ -70,9 +71,12 @@ pub struct Reader {
 
 impl Reader {
     fn new(engine: &Arc<Engine>) -> Self {
-        let (now, evicted) = (engine.instant(), Notifier::default());
-        let (number, victim) = engine.streams.inbound().insert(now, evicted.clone());
-        victim.iter().for_each(Notifier::notify);
+        let now = engine.instant();
+        let evicted = Notifier::default();
+        let (number, victim) = engine.streams.inbound.lock().insert(now, evicted.clone());
+        if let Some(victim) = victim {
+            victim.notify();
+        }
         Self { engine: Arc::clone(engine), number, evicted }
     }
 
@@ -84,7 +88,8 @@ impl Reader {
     ///
     /// Returns an error if the adapter must close the connection.
     pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<bool> {
-        let (mut is_used, mut owes_ack) = (false, false);
+        let mut is_used = false;
+        let mut owes_ack = false;
         while let Some((sender, datagram)) = decoder.next_datagram()? {
             if datagram.is_empty() {
                 owes_ack = true;
@@ -94,7 +99,7 @@ impl Reader {
         }
         if is_used {
             let now = self.engine.instant();
-            self.engine.streams.inbound().used(now, self.number);
+            self.engine.streams.inbound.lock().used(now, self.number);
         }
         self.engine.link.wake_driver();
         Ok(owes_ack)
@@ -106,7 +111,12 @@ impl Reader {
     pub async fn closed<S: Future>(&self, sleep: impl Fn(Instant) -> S) {
         let poll = || {
             let now = self.engine.instant();
-            self.engine.streams.inbound().deadline(now, self.number).map_or(Break(()), Continue)
+            self.engine
+                .streams
+                .inbound
+                .lock()
+                .deadline(now, self.number)
+                .map_or(Break(()), Continue)
         };
         until_with_timer(&self.evicted, sleep, poll).await;
     }
@@ -114,6 +124,6 @@ impl Reader {
 
 impl Drop for Reader {
     fn drop(&mut self) {
-        self.engine.streams.inbound().remove(self.number);
+        self.engine.streams.inbound.lock().remove(self.number);
     }
 }

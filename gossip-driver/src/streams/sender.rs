@@ -30,14 +30,16 @@ impl Streams {
     ///
     /// Returns `true` if there may be more, in which case the driver must call it again without waiting.
     pub fn send(&mut self, mut spawn: impl FnMut(Writer)) -> bool {
-        let (engine, mut bytes) = (&self.engine, 0);
+        let engine = &self.engine;
+        let mut bytes = 0;
         for _ in 0..Engine::BATCH {
             if bytes + self.datagram.len() > BATCH_BYTES {
                 break;
             }
             let Some(transmit) = engine.poll_transmit(&mut self.datagram) else { return false };
-            let (from, to, len) =
-                (engine.advertised(), transmit.to.canonical(), transmit.bytes.len());
+            let from = engine.advertised();
+            let to = transmit.to.canonical();
+            let len = transmit.bytes.len();
             let datagram = &mut self.datagram[..len];
             bytes += len;
             if to == from {
@@ -45,7 +47,7 @@ impl Streams {
                 engine.handle_datagram(from, datagram);
                 continue;
             }
-            let new = engine.with_outbound(|pool, now| pool.push(now, (from, to), datagram));
+            let new = engine.with_outbound(|pool, now| pool.push(now, from, to, datagram));
             if let Some((id, changed)) = new {
                 spawn(Writer { engine: Arc::clone(engine), id, changed });
             }

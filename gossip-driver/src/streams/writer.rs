@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use crate::Engine;
-use crate::connections::streams::outbound::{Action, Outbound, StreamId};
+use crate::connections::streams::outbound::{Action, StreamId};
 use crate::connections::streams::wire::ACK;
 use crate::wait::notifier::Notifier;
 use crate::wait::{until, until_with_timer};
@@ -34,7 +34,7 @@ impl Writer {
 
     /// Waits until it is time to dial. Returns `false` if there is nothing left to write.
     pub async fn dial<S: Future>(&self, sleep: impl Fn(Instant) -> S) -> bool {
-        let poll = || self.with_pool(|pool, now| pool.poll_dial(now, self.id));
+        let poll = || self.engine.with_outbound(|pool, now| pool.poll_dial(now, self.id));
         until_with_timer(&self.changed, sleep, poll).await
     }
 
@@ -55,7 +55,7 @@ impl Writer {
         chunk: &mut Vec<u8>,
         sleep: impl Fn(Instant) -> S,
     ) -> io::Result<bool> {
-        let poll = || self.with_pool(|pool, now| pool.poll_write(now, self.id, chunk));
+        let poll = || self.engine.with_outbound(|pool, now| pool.poll_write(now, self.id, chunk));
         match until_with_timer(&self.changed, sleep, poll).await {
             Action::Write => Ok(true),
             Action::Close => Ok(false),
@@ -74,7 +74,7 @@ impl Writer {
         if byte != ACK {
             return Err(io::Error::new(ErrorKind::InvalidData, "the peer speaks another protocol"));
         }
-        self.with_pool(|pool, now| pool.acknowledged(now, self.id));
+        self.engine.with_outbound(|pool, now| pool.acknowledged(now, self.id));
         Ok(())
     }
 
@@ -82,7 +82,7 @@ impl Writer {
     ///
     /// This does not make the member suspect, because proxies close connections at will.
     pub fn disconnected(&self, result: &io::Result<()>) {
-        self.with_pool(|pool, now| pool.disconnected(now, self.id, result.is_err()));
+        self.engine.with_outbound(|pool, now| pool.disconnected(now, self.id, result.is_err()));
         if let Err(error) = result {
             self.engine.stream_failed(Side::Dialed, self.to(), error);
         }
@@ -90,11 +90,7 @@ impl Writer {
 
     /// Waits until the stream is removed from the pool, for example by eviction.
     pub async fn removed(&self) {
-        let is_removed = || !self.engine.streams.outbound().contains(self.id);
+        let is_removed = || !self.engine.streams.outbound.lock().contains(self.id);
         until(&self.changed, || is_removed().then_some(())).await;
-    }
-
-    fn with_pool<R>(&self, f: impl FnOnce(&mut Outbound, Instant) -> R) -> R {
-        self.engine.with_outbound(f)
     }
 }

@@ -9,6 +9,7 @@ use gossip_core::Address;
 
 use super::member::Member;
 use super::state::State;
+use crate::clock::NEVER;
 use crate::{Driven, Engine, Error, Link};
 
 /// The engine for all swarm members that share one socket. It stops when the last member does.
@@ -126,9 +127,8 @@ impl Driven for SwarmEngine {
         let members = self.members();
         let deadlines = running(&members).filter_map(|member| member.shared.view(State::deadline));
         let at_once = (!self.is_ending()).then_some(gossip_core::Instant::ORIGIN);
-        let never = gossip_core::Instant::from_micros(u64::MAX);
         // Each running member has a deadline.
-        self.link.clock.to_runtime_instant(deadlines.min().or(at_once).unwrap_or(never))
+        self.link.clock.to_runtime_instant(deadlines.min().or(at_once).unwrap_or(NEVER))
     }
 
     fn handle_timeout(self: &Arc<Self>) {

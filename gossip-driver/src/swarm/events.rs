@@ -38,9 +38,8 @@ impl Queue<Member> for Subscriber {
     fn next(&self, member: &Arc<Member>) -> Option<Option<Update>> {
         let mut state = member.shared.lock();
         let next = state.subscribers.take(self.0);
-        state
-            .driver
-            .next_or_end(next.map(|next| next.unwrap_or_else(|lost| Update::Lagged { lost })))
+        let update = next.map(|next| next.unwrap_or_else(|lost| Update::Lagged { lost }));
+        state.driver.next_or_end(update)
     }
 
     fn close(&self, member: &Member) {

@@ -13,7 +13,7 @@ use super::Core;
 use super::builder::{Blocked, Settings};
 use super::state::State;
 use crate::entropy::entropy;
-use crate::resolver::parse_seed;
+use crate::resolver::parse_seeds;
 use crate::seeds::family::in_family;
 use crate::shared::Shared;
 use crate::{Error, Link, trace};
@@ -86,7 +86,8 @@ impl Member {
 
     pub(super) fn handle_timeout(&self) {
         let names = self.shared.update(State::handle_timeout);
-        let (early, shared) = (Arc::clone(&self.shared), Arc::clone(&self.shared));
+        let early = Arc::clone(&self.shared);
+        let shared = Arc::clone(&self.shared);
         let found = move |name: &str, addresses: &[SocketAddr]| {
             early.command(|state, now| state.seed_found(now, name, addresses));
         };
@@ -103,10 +104,7 @@ impl Member {
     }
 
     pub(super) fn set_seeds(&self, seeds: impl IntoIterator<Item: ToString>) -> Result<(), Error> {
-        let seeds = seeds
-            .into_iter()
-            .map(|text| parse_seed(&text.to_string()))
-            .collect::<Result<_, _>>()?;
+        let seeds = parse_seeds(seeds)?;
         self.shared.command(|state, now| {
             state.set_seeds(now, seeds);
             state.check_seed_families(self.shared.link.local_addr);

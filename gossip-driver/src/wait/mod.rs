@@ -48,18 +48,20 @@ pub(crate) async fn until_with_timer<T, S: Future>(
     sleep: impl Fn(Instant) -> S,
     mut ready: impl FnMut() -> ControlFlow<T, Instant>,
 ) -> T {
-    let (mut listener, mut timer, mut armed) = (None, pin!(None), None);
+    let mut listener = None;
+    let mut timer = pin!(None);
+    let mut armed = None;
     poll_fn(|cx| {
         loop {
             changed.listen(&mut listener, cx.waker());
             let due = match ready() {
                 ControlFlow::Break(value) => return Poll::Ready(value),
-                ControlFlow::Continue(due) => Some(due),
+                ControlFlow::Continue(due) => due,
             };
             // A timer that fires early only costs a call.
-            if armed.is_none() || due < armed {
-                timer.set(due.map(&sleep));
-                armed = due;
+            if armed.is_none_or(|armed| due < armed) {
+                timer.set(Some(sleep(due)));
+                armed = Some(due);
             }
             if timer.as_mut().as_pin_mut().is_none_or(|timer| timer.poll(cx).is_pending()) {
                 return Poll::Pending;

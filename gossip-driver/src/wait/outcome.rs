@@ -1,6 +1,8 @@
 //! The outcome of an operation, on its way to the caller.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::wait::Pending;
 use crate::wait::notifier::{Notifier, Notifiers};
@@ -24,13 +26,13 @@ impl<T: Send + 'static> Outcome<T> {
 
     /// Sets the outcome, and adds the caller to those that are woken once the node is unlocked.
     pub(crate) fn set(self, value: T, due: &mut Notifiers) {
-        *self.value.lock().unwrap_or_else(PoisonError::into_inner) = Some(value);
+        *self.value.lock() = Some(value);
         due.push(self.done);
     }
 
     /// Takes the outcome if it is set.
     pub(crate) fn take(&self) -> Option<T> {
-        self.value.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.value.lock().take()
     }
 
     /// Waits for the outcome. Calls `withdraw` if the caller stops waiting before it has come.

@@ -44,7 +44,8 @@ pub(crate) struct WarningFilter {
     /// The sources of foreign datagrams with the kind of the reason, and the time of the warning.
     foreign: BoundedMap<(SocketAddr, Discriminant<Reject>), Instant>,
     /// The hosts of refused connections with the reason, and the time of the warning, for each [`Side`].
-    refused: [BoundedMap<(IpAddr, String), Instant>; 2],
+    refused_dialed: BoundedMap<(IpAddr, String), Instant>,
+    refused_accepted: BoundedMap<(IpAddr, String), Instant>,
     /// Whether the node has warned that no seed dials it.
     has_warned_of_no_dial: bool,
     /// When this node was last suspected, and whether it was marked as dead.
@@ -135,11 +136,7 @@ impl WarningFilter {
             }
             _ => return None,
         };
-        let foreign = &mut self.foreign.0;
-        foreign.retain(|(_, at)| now.saturating_duration_since(*at) < FOREIGN_WARNING_INTERVAL);
-        let source = (from, discriminant(&reject));
-        let is_known = foreign.iter().any(|(known, _)| *known == source);
-        (!is_known && self.foreign.insert(source, now)).then_some(warning)
+        self.foreign.start_interval(now, (from, discriminant(&reject))).then_some(warning)
     }
 
     /// Returns the warning about a refused connection, if its host is new with this reason. Each connection has another
@@ -151,12 +148,12 @@ impl WarningFilter {
         peer: SocketAddr,
         reason: String,
     ) -> Option<Warning> {
-        let refused = &mut self.refused[side as usize];
-        refused.0.retain(|(_, at)| now.saturating_duration_since(*at) < FOREIGN_WARNING_INTERVAL);
+        let refused = match side {
+            Side::Dialed => &mut self.refused_dialed,
+            Side::Accepted => &mut self.refused_accepted,
+        };
         let source = (peer.ip(), reason.replace(char::is_numeric, ""));
-        let is_known = refused.0.iter().any(|(known, _)| *known == source);
-        (!is_known && refused.insert(source, now))
-            .then_some(Warning::ConnectionRefused { peer, reason })
+        refused.start_interval(now, source).then_some(Warning::ConnectionRefused { peer, reason })
     }
 
     /// Returns the warning about a seed that answers requests but opens no stream, once until the node has a peer.
@@ -171,20 +168,25 @@ impl WarningFilter {
 
     /// Notes that a limit has refused a write. Returns whether that is new.
     pub(crate) fn on_key_limit(&mut self, now: Instant, limit: KeyLimit) -> bool {
-        let recent = &mut self.key_limits.0;
-        recent.retain(|(_, at)| now.saturating_duration_since(*at) < KEY_LIMIT_WINDOW);
-        let is_new = recent.iter().all(|(known, _)| *known != limit);
+        let is_new = !self.key_limits.has_recent(now, &limit, KEY_LIMIT_WINDOW);
         self.key_limits.insert(limit, now);
         is_new
     }
 
     /// Notes that peers have marked this node as suspect or dead. Returns whether that is new or more severe.
     pub(crate) fn on_accused(&mut self, now: Instant, dead: bool) -> bool {
-        let recent =
-            self.accused.filter(|(at, _)| now.saturating_duration_since(*at) < ACCUSATION_WINDOW);
-        let gravest = recent.map(|(_, was_dead)| was_dead);
-        self.accused = Some((now, dead || gravest == Some(true)));
-        gravest < Some(dead)
+        match &mut self.accused {
+            Some((at, was_dead)) if now.saturating_duration_since(*at) < ACCUSATION_WINDOW => {
+                let is_more_severe = dead && !*was_dead;
+                *at = now;
+                *was_dead |= dead;
+                is_more_severe
+            }
+            _ => {
+                self.accused = Some((now, dead));
+                true
+            }
+        }
     }
 }
 
@@ -211,6 +213,19 @@ impl<K: PartialEq, V: PartialEq> BoundedMap<K, V> {
             self.0.push_back((key, value));
         }
         has_room
+    }
+}
+
+impl<K: PartialEq> BoundedMap<K, Instant> {
+    /// Drops the entries that are older than `window`, and returns whether `key` remains.
+    fn has_recent(&mut self, now: Instant, key: &K, window: Duration) -> bool {
+        self.0.retain(|(_, at)| now.saturating_duration_since(*at) < window);
+        self.0.iter().any(|(known, _)| known == key)
+    }
+
+    /// Starts a [`FOREIGN_WARNING_INTERVAL`] for `key`. Returns `false` if one is running or the map is full.
+    fn start_interval(&mut self, now: Instant, key: K) -> bool {
+        !self.has_recent(now, &key, FOREIGN_WARNING_INTERVAL) && self.insert(key, now)
     }
 }
 

@@ -63,7 +63,7 @@ impl Served {
         engine.with_connections(|connections, now| {
             connections.members.begin_request(now, self.id, len);
         });
-        let has_memory = || engine.connections().members.has_memory(self.id).then_some(());
+        let has_memory = || engine.connections.lock().members.has_memory(self.id).then_some(());
         until(&self.signal.changed, has_memory).await;
     }
 }

@@ -7,8 +7,9 @@ pub(crate) mod socket;
 pub(crate) mod stats;
 pub(crate) mod wire;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+
+use parking_lot::Mutex;
 
 use self::inbound::Inbound;
 use self::outbound::Outbound;
@@ -37,22 +38,14 @@ const MAX_AGE: Duration = Duration::from_secs(3_600);
 /// The streams of a node. No other lock is taken while a pool is locked.
 #[derive(Debug, Default)]
 pub(crate) struct Pools {
-    outbound: Mutex<Outbound>,
-    inbound: Mutex<Inbound>,
+    pub(crate) outbound: Mutex<Outbound>,
+    pub(crate) inbound: Mutex<Inbound>,
 }
 
 impl Pools {
-    pub(crate) fn outbound(&self) -> MutexGuard<'_, Outbound> {
-        self.outbound.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn inbound(&self) -> MutexGuard<'_, Inbound> {
-        self.inbound.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(crate) fn stats(&self) -> StreamStats {
-        let mut stats = self.outbound().stats();
-        self.inbound().add_to(&mut stats);
+        let mut stats = self.outbound.lock().stats();
+        self.inbound.lock().add_to(&mut stats);
         stats
     }
 }

@@ -78,7 +78,8 @@ impl Outbound {
     pub(crate) fn push(
         &mut self,
         now: Instant,
-        (from, to): (SocketAddr, SocketAddr),
+        from: SocketAddr,
+        to: SocketAddr,
         datagram: &[u8],
     ) -> Option<(StreamId, Notifier)> {
         self.sender = Some(from);
@@ -100,7 +101,8 @@ impl Outbound {
             self.counters.evicted += 1;
             self.remove(oldest);
         }
-        let (number, changed) = (self.next_number, Notifier::default());
+        let number = self.next_number;
+        let changed = Notifier::default();
         self.next_number += 1;
         let stream = Stream {
             number,
@@ -163,9 +165,8 @@ impl Outbound {
         id: StreamId,
         chunk: &mut Vec<u8>,
     ) -> ControlFlow<Action, Instant> {
-        let (Some(sender), is_closing) = (self.sender, self.is_closing) else {
-            return Break(Action::Close);
-        };
+        let Some(sender) = self.sender else { return Break(Action::Close) };
+        let is_closing = self.is_closing;
         let Some(Stream { queue, last_used, connection: Some(connection), .. }) =
             self.stream(now, id)
         else {
@@ -189,8 +190,8 @@ impl Outbound {
         queue.take(chunk);
         if connection.ack_due.is_none() && now >= connection.next_keepalive {
             write_keepalive(chunk);
-            (connection.next_keepalive, connection.ack_due) =
-                (now + KEEPALIVE_INTERVAL, Some(now + STALL_TIMEOUT));
+            connection.next_keepalive = now + KEEPALIVE_INTERVAL;
+            connection.ack_due = Some(now + STALL_TIMEOUT);
         }
         Break(Action::Write)
     }

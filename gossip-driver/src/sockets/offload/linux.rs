@@ -72,7 +72,8 @@ impl Offload {
         let Some(info) = datagram.from.map(PacketInfo::new) else {
             return socket.send_to(datagram.bytes, &datagram.to.into()).map(|_| 1);
         };
-        let (slices, to) = ([IoSlice::new(datagram.bytes)], SockaddrStorage::from(datagram.to));
+        let slices = [IoSlice::new(datagram.bytes)];
+        let to = SockaddrStorage::from(datagram.to);
         sendmsg(socket.as_raw_fd(), &slices, &[info.message()], MsgFlags::empty(), Some(&to))?;
         Ok(1)
     }
@@ -90,8 +91,10 @@ fn send<'b>(socket: &Socket, segments: impl Iterator<Item = Segments<'b>>) -> io
     let mut segments = segments.peekable();
     let (size, from) =
         segments.peek().map_or((None, None), |first| (segment_size(first), first.from));
-    let (mut slices, mut addresses) = ([[IoSlice::new(&[])]; MAX_MESSAGES], [None; MAX_MESSAGES]);
-    let (mut counts, mut len) = ([0; MAX_MESSAGES], 0);
+    let mut slices = [[IoSlice::new(&[])]; MAX_MESSAGES];
+    let mut addresses = [None; MAX_MESSAGES];
+    let mut counts = [0; MAX_MESSAGES];
+    let mut len = 0;
     for group in segments
         .take_while(|group| segment_size(group) == size && group.from == from)
         .take(MAX_MESSAGES)
@@ -106,13 +109,15 @@ fn send<'b>(socket: &Socket, segments: impl Iterator<Item = Segments<'b>>) -> io
     control.extend(info.as_ref().map(PacketInfo::message));
     control.extend(size.as_ref().map(ControlMessage::UdpGsoSegments));
     let sent = HEADERS.with_borrow_mut(|[plain, v4, v6]| {
-        let headers = match info {
+        let [single, segmented] = match info {
             None => plain,
             Some(PacketInfo::V4(_)) => v4,
             Some(PacketInfo::V6(_)) => v6,
         };
-        let (fd, headers) = (socket.as_raw_fd(), &mut headers[usize::from(size.is_some())]);
-        let (slices, addresses) = (&slices[..len], &addresses[..len]);
+        let fd = socket.as_raw_fd();
+        let headers = if size.is_some() { segmented } else { single };
+        let slices = &slices[..len];
+        let addresses = &addresses[..len];
         sendmmsg(fd, headers, slices, addresses, control.as_slice(), MsgFlags::empty())
             .map(Iterator::count)
     })?;
@@ -120,10 +125,13 @@ fn send<'b>(socket: &Socket, segments: impl Iterator<Item = Segments<'b>>) -> io
 }
 
 fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<RecvMeta> {
-    let (mut slices, mut control) = ([IoSliceMut::new(buf)], Control([0; 128]));
-    let (fd, control) = (socket.as_raw_fd(), Some(&mut control.0[..]));
+    let mut slices = [IoSliceMut::new(buf)];
+    let mut control = Control([0; 128]);
+    let fd = socket.as_raw_fd();
+    let control = Some(&mut control.0[..]);
     let read = recvmsg::<SockaddrStorage>(fd, &mut slices, control, MsgFlags::empty())?;
-    let (mut size, mut to) = (None, None);
+    let mut size = None;
+    let mut to = None;
     for message in read.cmsgs()? {
         match message {
             ControlMessageOwned::UdpGroSegments(bytes) => size = usize::try_from(bytes).ok(),

@@ -12,7 +12,7 @@ fn address(port: usize) -> SocketAddr {
 /// A pool with a stream from port 1 to port 2, whose first datagram has been written.
 fn connected(now: Instant) -> (Outbound, StreamId) {
     let mut pool = Outbound::default();
-    let (id, _) = pool.push(now, (address(1), address(2)), b"first").expect("it is new");
+    let (id, _) = pool.push(now, address(1), address(2), b"first").expect("it is new");
     assert_eq!(pool.poll_dial(now, id), Break(true));
     assert_eq!(written(&mut pool, now, id), b"\xff\x01\x06\x0a\0\0\x01\0\x01\0\x05first\0\0");
     pool.acknowledged(now, id);
@@ -20,7 +20,7 @@ fn connected(now: Instant) -> (Outbound, StreamId) {
 }
 
 fn push(pool: &mut Outbound, now: Instant, datagram: &[u8]) {
-    assert!(pool.push(now, (address(1), address(2)), datagram).is_none());
+    assert!(pool.push(now, address(1), address(2), datagram).is_none());
 }
 
 fn written(pool: &mut Outbound, now: Instant, id: StreamId) -> Vec<u8> {
@@ -86,14 +86,13 @@ fn idle_stream_closes() {
 fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
     let minutes = |port| {
         let start = Instant::now();
-        let ends = (address(1), address(port));
         let mut pool = Outbound::default();
-        let (id, _) = pool.push(start, ends, b"first").unwrap();
+        let (id, _) = pool.push(start, address(1), address(port), b"first").unwrap();
         assert_eq!(pool.poll_dial(start, id), Break(true));
         let at = |minute: u64| start + Duration::from_secs(60 * minute);
         let minute = (1..100).find(|&minute| {
             pool.acknowledged(at(minute), id);
-            assert!(pool.push(at(minute), ends, b"busy").is_none());
+            assert!(pool.push(at(minute), address(1), address(port), b"busy").is_none());
             pool.poll_write(at(minute), id, &mut Vec::new()) == Break(Action::Close)
         });
         let now = at(minute.unwrap());
@@ -111,7 +110,7 @@ fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
 fn new_address_needs_a_new_hello() {
     let now = Instant::now();
     let (mut pool, id) = connected(now);
-    pool.push(now, (address(3), address(2)), b"moved");
+    pool.push(now, address(3), address(2), b"moved");
     assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(Action::Close));
     pool.disconnected(now, id, false);
     let later = now + DIAL_INTERVAL;
@@ -124,7 +123,7 @@ fn least_recently_used_stream_is_evicted() {
     let (mut pool, mut now) = (Outbound::default(), Instant::now());
     let mut push = |port| {
         now += MILLISECOND;
-        pool.push(now, (address(1), address(port)), b"ping").map(|(id, _)| id)
+        pool.push(now, address(1), address(port), b"ping").map(|(id, _)| id)
     };
     let ids: Vec<_> = (0..MAX_STREAMS).filter_map(&mut push).collect();
     assert_eq!(push(0), None);
@@ -149,7 +148,7 @@ fn closing_pool_writes_its_queues_first() {
 #[test]
 fn one_datagram_outlasts_a_slow_dial() {
     let (mut pool, now) = (Outbound::default(), Instant::now());
-    let (id, _) = pool.push(now, (address(1), address(2)), b"older").unwrap();
+    let (id, _) = pool.push(now, address(1), address(2), b"older").unwrap();
     assert_eq!(pool.poll_dial(now, id), Break(true));
     push(&mut pool, now, b"newer");
     assert!(written(&mut pool, now + 2 * DIAL_INTERVAL, id)[9..].starts_with(b"\0\x05newer"));
