@@ -19,11 +19,11 @@ use crate::{
 /// read the node.
 #[derive(Debug)]
 pub(crate) enum Entry {
-    /// An update of the subscribers, with the name of its member if it has the id alone.
+    /// An update, with the member's name if the event carries only an id.
     Update(Arc<Update>, Option<String>),
     /// This node advertises another address than before.
     Address { before: SocketAddr, advertised: SocketAddr },
-    /// Others mark this node as suspect or dead.
+    /// Peers have marked this node as suspect or dead.
     Accused { advertised: SocketAddr, dead: bool, is_new: bool },
     /// Messages of a topic are missing.
     Missing { topic: Topic, origin: NodeId, first: u64, last: u64 },
@@ -31,7 +31,7 @@ pub(crate) enum Entry {
     SubscribersLag(usize),
     /// An incoming query was declined because the queue was full.
     QuestionDeclined(Topic),
-    /// The name of a seed does not resolve, for a reason.
+    /// A seed that does not resolve, and the reason.
     Unresolved(String, String),
     /// A limit has begun to refuse writes of the application.
     KeyLimit(KeyLimit),

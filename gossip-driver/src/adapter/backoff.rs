@@ -26,7 +26,7 @@ impl Backoff {
         self.failed_at(Instant::now())
     }
 
-    /// Notes an error at this time of a runtime. Returns the length of the pause.
+    /// Like [`failed`](Self::failed), but with the runtime's time.
     pub(crate) fn failed_at(&mut self, now: Instant) -> Duration {
         let pause = self.next;
         self.next = (pause * 2).min(Self::MAX);

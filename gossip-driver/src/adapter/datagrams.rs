@@ -65,7 +65,7 @@ pub struct Datagrams<E = Engine> {
     limit: usize,
     /// Set while the first datagram in the batch is blocked by a full send buffer.
     blocked: Option<Blocked>,
-    /// Pauses after errors of reading.
+    /// The backoff after receive errors.
     reading: Backoff,
     is_sending: bool,
 }
@@ -180,7 +180,7 @@ impl<E: Driven> Datagrams<E> {
         has_more
     }
 
-    /// Gives the sources the time, and the address of a node. A socket with one address has no use for them.
+    /// Expires old sources and updates the advertised address. Only a wildcard socket selects sources.
     fn update_sources(&mut self) {
         let link = self.engine.link();
         if link.local_addr.ip().is_unspecified() {
@@ -264,19 +264,19 @@ impl<E: Driven> Datagrams<E> {
     }
 }
 
-/// What has left of a batch.
+/// The result of one send call.
 #[derive(Debug, PartialEq, Eq)]
 enum Sent {
-    /// This number of its first datagrams.
+    /// This many datagrams were sent.
     Datagrams(usize),
-    /// Its first datagram, but only from a source that the system chose.
+    /// The first datagram was sent, but only after falling back to the default source.
     WithoutSource { to: SocketAddr },
 }
 
-/// Returns a function that sends the first datagrams of a batch. Its error is that of the first one.
+/// Returns a function that sends a prefix of a batch. An error refers to the first datagram.
 ///
-/// A system may refuse together what it takes singly: GSO on a path with a smaller MTU, or through IPsec. So after
-/// any such error the datagrams of this batch leave one by one.
+/// The kernel may reject a batch whose datagrams it accepts individually, as with GSO on a path with a smaller MTU or
+/// through IPsec. After such an error, the rest of the batch is sent one datagram at a time.
 fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result<Sent> {
     let is_refusal = |error: &io::Error| error.kind() != ErrorKind::WouldBlock;
     let mut is_refused = false;

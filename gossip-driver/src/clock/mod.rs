@@ -101,7 +101,7 @@ impl Clock {
         Some((wall + ahead).saturating_sub(behind))
     }
 
-    /// Returns whether the time of the runtime runs apart from the system's.
+    /// Returns whether the runtime's clock differs from the system's.
     pub(crate) fn is_simulated(&self) -> bool {
         let before = Instant::now();
         let runtime = (self.time)();
@@ -152,9 +152,9 @@ const JUMP_MILLIS: u64 = 1_000;
 /// same image twice.
 #[derive(Debug)]
 pub(crate) struct WallClockMonitor {
-    /// When to tell the wall clock again.
+    /// When to pass the wall clock to the core again.
     due: gossip_core::Instant,
-    /// The wall clock at the origin of the node's time, in milliseconds, as it was last.
+    /// The wall clock at the origin of the node's time, in milliseconds, as of the last report.
     origin: Option<u64>,
     /// The microseconds that the machine had slept by then.
     slept: u64,
@@ -233,7 +233,7 @@ pub(crate) fn clamp_epoch(wall: Epoch, given: Option<Epoch>, before: Epoch) -> O
     (wall.get() >= MIN_VALID_WALL_CLOCK && ahead > MAX_EPOCH_SKEW).then_some(expected)
 }
 
-/// Returns the next epoch, or the last one again.
+/// Returns the next epoch, saturating at the maximum.
 fn next(epoch: Epoch) -> Epoch {
     Epoch::new(epoch.get() + 1).unwrap_or(Epoch::MAX)
 }
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn paused_runtime_is_no_sleep() {
+    fn paused_runtime_does_not_count_as_sleep() {
         let clock = Clock::new(|| *START);
         let begin = Instant::now();
         // Long enough for several measurements.
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn short_step_is_told_at_once_and_is_no_jump() {
+    fn short_step_is_reported_immediately_but_not_as_a_jump() {
         let clock = Clock::starting_at(|| *START, SystemTime::now());
         let mut watch = WallClockMonitor::new(&clock);
         clock.advance_wall_clock(Duration::from_millis(JUMP_MILLIS / 2));

@@ -21,7 +21,8 @@ pub(crate) struct Suspend {
 
 impl Suspend {
     pub(crate) fn new(boot_clock: fn() -> Option<Duration>) -> Self {
-        // The boot clock is read last here and first in `slept`, so a delay between two reads never counts as sleep.
+        // The boot clock is read last here and first in `suspended_micros`, so a delay between the reads never counts
+        // as sleep.
         let start = Instant::now();
         let boot_start = boot_clock();
         Self {

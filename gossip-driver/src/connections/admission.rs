@@ -275,7 +275,7 @@ impl Admission {
         id
     }
 
-    /// Notes bytes of a request that arrived. Returns the connections to close, which may include this
+    /// Records bytes of a request that arrived. Returns the connections to close, which may include this
     /// one.
     pub(crate) fn received(
         &mut self,
@@ -307,7 +307,7 @@ impl Admission {
         }
     }
 
-    /// Notes that the request is complete and its bytes are no longer held. The reply begins.
+    /// Records that the request is complete and its bytes are no longer held. The reply begins.
     pub(crate) fn request_complete(&mut self, now: Instant, id: ConnectionId) {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.began = now;

@@ -25,7 +25,7 @@ impl MemberAddresses {
         Self { counts: HashMap::new(), version: 1, counted_version: 0, counted: None }
     }
 
-    /// Notes that a member has changed.
+    /// Records that a member has changed.
     pub(crate) fn changed(&mut self) {
         self.version += 1;
     }

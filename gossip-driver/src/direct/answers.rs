@@ -48,7 +48,8 @@ impl WaitingAnswers {
         }
     }
 
-    /// Sends the next answer that need not wait any longer, or drops it. Returns whether there was one.
+    /// Sends the next queued response that has capacity, or drops it if its query has ended. Returns whether there was
+    /// one.
     pub(crate) fn start_next(&mut self, node: &mut Node, now: Instant) -> bool {
         let next = self.waiting.start_next(|asker, _, (question, answer)| {
             Blocked::check_requests(node, asker)?;

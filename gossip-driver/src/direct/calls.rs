@@ -1,4 +1,4 @@
-//! The calls of this node: those that wait for a slot, and those that are open.
+//! This node's queued and open calls.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use crate::wait::outcome::Outcome;
 
 pub(crate) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
 
-/// A member and a topic. `None` only stands for the end of a member's lanes, so it sorts last.
+/// A member and a topic. `None` sorts last, and is used only to skip all lanes of a member.
 type Lane = (NodeId, Reverse<Option<Topic>>);
 
 /// The position of a queued call.
@@ -74,7 +74,7 @@ impl Calls {
         self.small.deadline().into_iter().chain(self.large.deadline()).min()
     }
 
-    /// Makes a call. Returns its place if it has to wait.
+    /// Starts a call, or queues it and returns its position.
     pub(crate) fn call(
         &mut self,
         node: &mut Node,
@@ -106,7 +106,7 @@ impl Calls {
         if is_large { &mut self.large } else { &mut self.small }
     }
 
-    /// Makes the next call of each size that need not wait any longer. Returns whether there was one.
+    /// Starts the next queued call of each size that has capacity. Returns whether there was one.
     pub(crate) fn start_next(
         &mut self,
         node: &mut Node,
@@ -114,7 +114,7 @@ impl Calls {
         due: &mut Notifiers,
     ) -> bool {
         let mut has_started = false;
-        // Large ones first: small ones have fewer limits, and would take each slot that becomes free.
+        // Large calls go first, because small calls have fewer limits and would take every free slot.
         for waiting in [&mut self.large, &mut self.small] {
             let next =
                 waiting.start_next(|lane @ (to, _), deadline, Waiting { topic, payload, .. }| {
@@ -138,7 +138,7 @@ impl Calls {
         has_started
     }
 
-    /// Handles an event of queries. Returns it if it belongs to no call.
+    /// Handles a query event. Returns it if it belongs to no call.
     pub(crate) fn on_event(
         &mut self,
         node: &Node,

@@ -1,4 +1,4 @@
-//! The calls, answers and reliable sends of a node, together.
+//! The combined state of calls, responses and reliable sends.
 
 use gossip_core::{Instant, MessageEvent, NodeId};
 
@@ -8,7 +8,7 @@ use super::calls::Calls;
 use super::sends::Sends;
 use crate::wait::notifier::Notifiers;
 
-/// Everything that this node has for single members, and has not finished.
+/// This node's unfinished operations that address a single member.
 #[derive(Debug, Default)]
 pub(crate) struct Direct {
     pub(crate) calls: Calls,
@@ -38,7 +38,7 @@ impl Direct {
         self.answers.holds_back(asker)
     }
 
-    /// Handles an event of payloads. Returns whether it is the outcome of a reliable send, which only its caller gets.
+    /// Returns whether the event is the outcome of a reliable send, which goes only to its caller.
     pub(crate) fn on_message_event(&mut self, now: Instant, event: &MessageEvent) -> bool {
         self.sends.on_event(now, event, &mut self.due)
     }

@@ -1,4 +1,4 @@
-//! The reliable sends of this node. A payload that the receiver refuses is sent again, with exponential backoff.
+//! This node's reliable sends. A refused payload is retried with exponential backoff.
 
 use std::collections::BTreeMap;
 use std::mem::take;
@@ -43,7 +43,7 @@ struct InFlight {
 #[derive(Debug)]
 struct Backoff {
     pause: Duration,
-    /// The end of the pause, until it has come.
+    /// When the pause ends, or `None` once it has.
     until: Option<Instant>,
 }
 
@@ -69,7 +69,7 @@ impl Sends {
         self.waiting.push(to, deadline, (payload.to_vec(), outcome))
     }
 
-    /// Drops a payload that waits, and makes the present attempt of one that is in flight its last.
+    /// Drops a queued payload, or prevents retries of a payload in flight.
     pub(crate) fn withdraw(&mut self, ticket: Ticket<NodeId>) {
         self.waiting.remove(ticket);
         for send in self.in_flight.values_mut().filter(|it| it.ticket == ticket) {
@@ -77,7 +77,7 @@ impl Sends {
         }
     }
 
-    /// Sends the next payload that need not wait any longer. Returns whether there was one.
+    /// Sends the next queued payload that has capacity. Returns whether there was one.
     pub(crate) fn start_next(
         &mut self,
         node: &mut Node,
@@ -177,7 +177,7 @@ impl Sends {
         }
     }
 
-    /// Ends the pauses and the sends whose time has come.
+    /// Expires backoffs and sends.
     pub(crate) fn expire(&mut self, now: Instant, due: &mut Notifiers) {
         while let Some((to, (_, outcome))) = self.waiting.pop_expired(now) {
             let is_refused = self.backoffs.contains_key(&to);

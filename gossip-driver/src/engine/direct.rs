@@ -18,7 +18,7 @@ use crate::wait::outcome::Outcome;
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
 impl State {
-    /// Passes an event of queries to its call. Returns it if it belongs to none.
+    /// Passes a query event to its call. Returns the event if it belongs to no call.
     pub(crate) fn deliver_to_calls(
         &mut self,
         event: QueryEvent,
@@ -76,7 +76,7 @@ impl State {
         let was_full = answers.is_full();
         let has_answered = answers.start_next(node, now);
         self.has_delivered |= was_full && has_answered;
-        // One of each kind, so that none takes all requests.
+        // Start one operation of each kind, so that no kind takes all request slots.
         has_answered | calls.start_next(node, now, due) | sends.start_next(node, now, due)
     }
 }
@@ -149,7 +149,7 @@ impl Engine {
         move || {
             engine.shared.command(|State { direct, .. }, _| {
                 remove(direct);
-                // The next one may be smaller, and fit.
+                // The next operation may be small enough to fit.
                 direct.may_have_room = true;
             });
         }

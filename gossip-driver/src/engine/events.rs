@@ -1,4 +1,4 @@
-//! The events of the node: on their way to subscribers and to all that follows them.
+//! Dispatches the core's events to subscribers, the log and the other parts of the engine.
 
 use std::sync::Arc;
 
@@ -50,18 +50,18 @@ impl State {
         }
     }
 
-    /// Passes an update to the subscribers and to the log, with the name of its member if it has the id alone.
+    /// Passes an update to the subscribers and the log. `name` is the member's name, for events that carry only an id.
     fn publish_update(&mut self, update: Update, name: Option<String>) {
         let update = Arc::new(update);
         self.subscribers.publish(&update);
-        // Payloads may be large, and a log may stand still.
+        // Payloads may be large, and would pile up behind a blocked log.
         if !matches!(*update, Update::Event(Event::Message(_))) {
             self.log.push(Entry::Update(update, name));
         }
         self.has_published = true;
     }
 
-    /// Returns the next event that is no message on a topic. Those before it go to their subscribers.
+    /// Delivers all pending topic messages, then returns the next event.
     fn next_event(&mut self) -> Option<Event> {
         while let Some(message) = self.node.poll_message() {
             let TopicMessage { topic, origin, sequence, hops, payload, .. } = message;
@@ -77,7 +77,7 @@ impl State {
         }
     }
 
-    /// Notes what concerns the watches, the joins, the warnings and the addresses of members.
+    /// Updates the watches, joins, warnings and member addresses for an event.
     fn track_event(&mut self, event: &Event, now: Instant) {
         self.revisions.on_event(event);
         if matches!(event, Event::Member(_) | Event::Lagged { .. }) {
@@ -90,7 +90,7 @@ impl State {
             Event::Lagged { .. } => self.key_watchers.lost(&self.node),
             Event::Member(MemberEvent::Up { .. }) => {
                 self.warning_filter.on_peer_up();
-                // The first one may come by another route than the one that the node has assumed.
+                // The route to the first peer may differ from the route that the node assumed.
                 let is_local = self.node.local().address().ip().is_loopback();
                 if is_local || self.node.live_peer_count() == 1 {
                     self.update_address(now, true, &[]);
@@ -110,8 +110,7 @@ impl State {
                 self.log.push(Entry::Accused { advertised, dead: *dead, is_new });
                 self.update_address(now, true, &[]);
             }
-            // The memory of this process may have been copied or restored. Others then refuse its old
-            // nonces.
+            // The process may have been cloned or restored, in which case peers reject its old nonces.
             Event::Detector(DetectorEvent::Isolated) => self.reseed(),
             Event::Local(LocalEvent::Conflict { .. }) => {
                 self.reseed();
@@ -122,7 +121,7 @@ impl State {
     }
 }
 
-/// Returns the member of an event that has its id alone.
+/// Returns the member id of an event that carries no full record.
 fn member_id_of(event: &Event) -> Option<&NodeId> {
     match event {
         Event::Detector(

@@ -1,4 +1,4 @@
-//! The part of the engine for files: they are written off the driver's thread.
+//! Writes the snapshot and the keys file, off the driver's thread.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::resolver::spawn_thread;
 use crate::trace::{self, Entry};
 use crate::{Report, Snapshot, Warning};
 
-/// Time between two pages of keys, for the driver.
+/// Pause between two pages of keys, in which the driver can take the lock.
 const PAGE_PAUSE: Duration = Duration::from_micros(100);
 
 impl Engine {

@@ -35,7 +35,7 @@ impl Engine {
         self.accept_datagram(from, datagram);
     }
 
-    /// Handles a datagram that arrived. Returns whether the node accepts it.
+    /// Like [`handle_datagram`](Self::handle_datagram), but returns whether the node accepted it.
     pub(crate) fn accept_datagram(&self, from: SocketAddr, datagram: &mut [u8]) -> bool {
         let from = from.canonical();
         let result = self.shared.update(|state, now| state.handle_datagram(now, from, datagram));
@@ -64,7 +64,7 @@ impl Engine {
         self.poll_transmit_at(self.link.clock.now(), buf)
     }
 
-    /// Does the same for a batch, which reads the clock only once.
+    /// Like [`poll_transmit`](Self::poll_transmit), but lets a batch read the clock only once.
     pub(crate) fn poll_transmit_at<'b>(
         &self,
         now: gossip_core::Instant,
@@ -137,8 +137,8 @@ impl Engine {
 
     /// Handles the request of another node. Returns the reply, if there is one. Wakes the driver.
     ///
-    /// The reply is empty if the other node is of another cluster or version, or has other keys. A damaged frame is
-    /// refused in the same way, so the answer does not tell which tag this cluster has.
+    /// The reply is empty if the sender has another cluster name, version or keyring. A damaged frame gets the same
+    /// reply, so the reply does not reveal this cluster's tag.
     pub(crate) fn handle_request(&self, from: SocketAddr, frame: &mut [u8]) -> Option<Vec<u8>> {
         let mut reply = Vec::new();
         let result = self.shared.command(|state, now| {

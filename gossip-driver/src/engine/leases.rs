@@ -1,4 +1,4 @@
-//! Leases: waiting for one, holding it and giving it up.
+//! Acquires, monitors and releases leases.
 
 use std::mem::take;
 use std::time::Duration;
@@ -15,12 +15,12 @@ use crate::wait::notifier::Notifier;
 use crate::{Event, Warning};
 
 impl State {
-    /// Returns both clocks as of the present input.
+    /// Returns both clocks as of the current input.
     pub(crate) fn clocks(&self, now: Instant) -> Clocks {
         Clocks::new(now, self.wall_clock_monitor.last_reading())
     }
 
-    /// Passes an event of the node to the leases. Returns whether it is theirs alone.
+    /// Passes an event to the leases. Returns whether they consumed it.
     pub(crate) fn deliver_to_leases(&mut self, event: &Event, now: Instant) -> bool {
         let now = self.clocks(now);
         let is_theirs = self.leases.machine.handle_event(&mut self.node, now, event);
@@ -34,7 +34,7 @@ impl State {
         self.drain_lease_events(now, None);
     }
 
-    /// Gives up all leases and silences the seat, because this process may be a copy of another.
+    /// Gives up all leases and suspends voting, because this process may be a clone.
     pub(crate) fn reseed_leases(&mut self, now: Instant, cause: LeaseLoss) {
         let now = self.clocks(now);
         let entropy = self.randomness.draw().unwrap_or_default();

@@ -57,7 +57,7 @@ use crate::{Node, Pending};
 pub struct Engine {
     pub(crate) shared: Arc<Shared<State>>,
     pub(crate) link: Arc<Link>,
-    /// Notified after each event of a query. The subscribers of topics have a notifier each.
+    /// Notified after each query event. Topic subscribers have their own notifiers.
     pub(crate) delivered: Notifier,
     /// Locked after the state, if both are.
     pub(crate) connections: Mutex<Connections>,
@@ -133,7 +133,7 @@ impl Engine {
         self.link.clock.now()
     }
 
-    /// Calls a closure of the application with the node, which does not change meanwhile.
+    /// Calls `f` with the node under the read lock.
     pub(crate) fn read<R>(&self, f: impl FnOnce(&Node) -> R) -> R {
         self.shared.view(|state| f(&state.node))
     }
@@ -154,7 +154,7 @@ impl Engine {
         self.shared.after_stop(|shared| shared.link.join_thread())
     }
 
-    /// Tells the node to leave, which also ends the waiting for joins, and its leases.
+    /// Starts leaving, which also fails pending joins and ends the node's leases.
     pub(crate) fn leave(&self) {
         self.shared.command(|state, now| {
             if state.driver == DriverState::Running {
@@ -168,8 +168,7 @@ impl Engine {
         });
     }
 
-    /// Ends all waiting once the files are written. The driver has stopped, and its sockets are
-    /// closed.
+    /// Writes the files, then completes all pending operations. The driver has already closed its sockets.
     pub(crate) fn finish(self: &Arc<Self>) {
         self.shared.stop();
         let has_files = {
@@ -183,7 +182,7 @@ impl Engine {
                     engine.save_keys();
                     engine.save_snapshot();
                 };
-                // A log that fails may panic, and others wait for the end.
+                // A log subscriber may panic, which must not leave callers waiting for the shutdown.
                 let _ = catch_unwind(AssertUnwindSafe(save));
                 engine.end();
             });

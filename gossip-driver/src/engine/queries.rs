@@ -9,7 +9,7 @@ use crate::queues::queries::QueuedQuestion;
 use crate::trace::Entry;
 
 impl State {
-    /// Passes an event of queries on to its reader.
+    /// Passes a query event to its call or receiver.
     pub(crate) fn deliver_query(&mut self, event: QueryEvent, now: Instant) {
         let Some(event) = self.deliver_to_calls(event, now) else { return };
         self.has_delivered = true;
@@ -30,7 +30,7 @@ impl State {
         }
     }
 
-    /// Ends all queries, since the node has lost events: answers may be missing.
+    /// Ends all queries after the node has lost events, which may include responses.
     pub(crate) fn end_queries(&mut self) {
         for id in self.queries.lost() {
             self.node.cancel_query(id);

@@ -91,7 +91,7 @@ impl Readiness {
         self.waiters.values().map(|waiter| waiter.deadline).chain(vote).min()
     }
 
-    /// Follows the node after an input. Returns whether it has set a barrier, so the node has something to send.
+    /// Updates the readiness after an input. Returns whether it set a barrier, which gives the node something to send.
     pub(crate) fn advance(
         &mut self,
         now: Instant,

@@ -9,7 +9,7 @@ use gossip_core::Instant;
 use crate::wait::notifier::{Notifier, Notifiers};
 use crate::{Event, Member};
 
-/// Least time before a revision for inputs that may have changed only counters or RTTs.
+/// Minimum time before a revision for inputs that may have changed only counters or RTTs.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Numbers the states of a node that its watches must see.

@@ -1,4 +1,4 @@
-//! The part of the engine for seeds: joins, the resolution of names, and probes of silent seeds.
+//! Starts joins, resolves seed names and probes unresponsive seeds.
 
 use std::fmt::Display;
 use std::io;
@@ -29,7 +29,7 @@ impl State {
         self.joins.asked(now, slot, id);
     }
 
-    /// Joins through the addresses of a seed, of which the first `asked` have their joins already.
+    /// Joins through a seed's addresses, skipping the first `asked`, which are already being joined.
     fn join_resolved(
         &mut self,
         now: Instant,
@@ -71,8 +71,7 @@ impl State {
 }
 
 impl Engine {
-    /// Joins through each seed separately. Threads resolve the names, each of which counts as soon as
-    /// it is resolved.
+    /// Joins through each seed separately, as soon as its name resolves.
     pub(crate) fn join(self: &Arc<Self>, seeds: Vec<String>) -> Pending<Vec<SeedOutcome>> {
         let (ticket, running) = self.shared.command(|state, now| {
             let ticket = state.joins.begin(now, seeds.iter().cloned());
@@ -112,7 +111,7 @@ impl Engine {
         let engine = Arc::clone(self);
         let deadline = self.link.clock.now() + self.config.join.timeout;
         let resolving = self.shared.resolver.look_up(&self.link.clock, move || {
-            // No caller waits for a name that waited too long.
+            // The join timed out while this lookup was queued.
             if engine.link.clock.now() >= deadline {
                 return;
             }
@@ -175,7 +174,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Resolves the names of seeds on other threads. Each name counts as soon as it is resolved.
+    /// Resolves seed names on other threads, and applies each result as it arrives.
     pub(crate) fn resolve_seeds(self: &Arc<Self>, names: Vec<String>) {
         let early = Arc::clone(self);
         let engine = Arc::clone(self);
@@ -187,7 +186,7 @@ impl Engine {
         );
     }
 
-    /// Joins through the early addresses of a name.
+    /// Joins through the addresses that an unfinished SRV lookup has found so far.
     fn seed_found(&self, name: &str, addresses: &[SocketAddr]) {
         self.shared.command(|state, now| {
             let fresh = state.seeds.add_addresses(name, addresses);
@@ -205,7 +204,7 @@ impl Engine {
 }
 
 impl State {
-    /// Joins through these addresses.
+    /// Starts a join in the core, and schedules probes in case its seeds do not respond.
     pub(crate) fn begin_join(&mut self, now: Instant, addresses: Vec<SocketAddr>) -> JoinId {
         let id = self.node.join(now, addresses.iter().copied());
         // A join through its own address may be over already.
@@ -252,7 +251,7 @@ impl Engine {
         self.config.join.timeout / 4
     }
 
-    /// Notes the end of a probe of a seed, which is of another cluster if it is given.
+    /// Records the end of a probe. `foreign` is the seed's address if it belongs to another cluster.
     pub(crate) fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
         self.shared.update(|state, _| {
             state.seed_probes.probe_finished();

@@ -1,4 +1,4 @@
-//! Leaving when the system asks the process to end.
+//! Leaves the cluster on SIGTERM or SIGINT.
 
 use std::io;
 use std::os::raw::c_int;
@@ -36,7 +36,7 @@ impl Engine {
     pub(crate) fn leave_on_signal(self: &Arc<Self>) -> io::Result<()> {
         let mut nodes = NODES.lock();
         if nodes.is_none() {
-            // From the next line on, the process has handlers in any case.
+            // Read this first, because the next line installs handlers.
             let handled = handled_signals().unwrap_or(u64::MAX);
             let signals = system::signals()?;
             let was_default = move |signal: c_int| (handled >> (signal - 1)) & 1 == 0;
@@ -51,7 +51,7 @@ impl Engine {
         Ok(())
     }
 
-    /// Ends the node, unless it has stopped. Returns whether it ran.
+    /// Leaves on the first signal and stops on the second. Returns whether the node was running.
     fn end_on_signal(&self) -> bool {
         if self.shared.view(|state| state.driver == DriverState::Stopped) {
             return false;
@@ -72,7 +72,7 @@ fn on_signal(signal: c_int, was_default: bool) {
     let exits = || EXITS.lock().unwrap_or(was_default);
     if ended == 0 && exits() {
         thread::sleep(EXIT_GRACE_PERIOD);
-        // It knows these signals.
+        // This fails only for an unknown signal.
         let _ = emulate_default_handler(signal);
     }
 }
@@ -105,7 +105,7 @@ mod system {
     }
 }
 
-/// A system that runs handlers on threads of its own, without a way to wait for them.
+/// These systems run handlers on their own threads, and offer no way to block until a signal arrives.
 #[cfg(not(unix))]
 mod system {
     use std::io;

@@ -1,4 +1,4 @@
-//! What a node has behind its lock.
+//! The state behind a node's lock.
 
 use std::mem::take;
 use std::net::SocketAddr;
@@ -61,8 +61,9 @@ pub(crate) struct State {
     pub(crate) startup_warnings: StartupWarnings,
     /// The log lines to write once the state is unlocked.
     pub(crate) log: Vec<Entry>,
-    /// Whether subscribers to events have something new to read, and the readers of queries.
+    /// Whether the event subscribers must be woken.
     pub(crate) has_published: bool,
+    /// Whether the receivers of queries and responses must be woken.
     pub(crate) has_delivered: bool,
     /// Notified after each event of a query.
     pub(super) delivered: Notifier,
@@ -133,12 +134,12 @@ impl State {
         self.driver == DriverState::Stopped || self.seeds.is_joining() || self.joins.is_resolving()
     }
 
-    /// Gives the node new nonces. Without entropy it keeps the present ones.
+    /// Reseeds the nonce generator, unless system entropy is unavailable.
     pub(crate) fn reseed(&mut self) {
         let _ = self.randomness.reseed(&mut self.node);
     }
 
-    /// Checks again from which address this node reaches others, if it is time.
+    /// Rechecks the advertised address if a check is due.
     pub(crate) fn refresh_address(&mut self, now: Instant) {
         if self.local_address.is_due(now, *self.node.local().address()) {
             self.update_address(now, false, &[]);
@@ -174,8 +175,7 @@ impl State {
         !self.node.is_stopped() || self.was_shut_down || self.node.local().status() == Status::Left
     }
 
-    /// Warns if these outcomes leave the node without a cluster. A node that stops ends its joins
-    /// early.
+    /// Warns if a join leaves the node without peers, unless it was cut short because the node is stopping.
     pub(crate) fn warn_of_failed_join(
         &mut self,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],

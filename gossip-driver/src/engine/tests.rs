@@ -185,7 +185,7 @@ fn joined_seed_that_starts_late_is_found() {
 }
 
 #[test]
-fn late_seed_of_another_cluster_is_told() {
+fn late_seed_of_another_cluster_is_reported() {
     // It keeps the port from other tests, and does not listen yet.
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into()).unwrap();
@@ -302,7 +302,7 @@ fn stopped_node_is_not_settled() {
 }
 
 #[test]
-fn inputs_wake_nobody_who_waits_for_the_end() {
+fn inputs_do_not_wake_shutdown_waiters() {
     let nodes = [start("127.0.0.2:7946", |builder| builder)];
     let engine = Arc::clone(nodes[0].1.guard.engine());
     assert!(!engine.shared.stopped.is_notified_by(|| run(&nodes, Duration::from_secs(5))));
@@ -313,7 +313,7 @@ fn inputs_wake_nobody_who_waits_for_the_end() {
 }
 
 #[test]
-fn panic_of_a_task_is_none_of_the_driver() {
+fn task_panic_is_not_logged_as_a_driver_panic() {
     let (_, Prepared { guard, .. }) = start("127.0.0.2:7946", |builder| builder);
     let engine = Arc::clone(guard.engine());
     let mut driver = Arc::clone(&engine.link).watch_driver(async {
@@ -348,7 +348,7 @@ fn panic_of_driver_is_logged_as_error() {
 }
 
 #[test]
-fn closure_may_ask_any_node() {
+fn closure_may_read_any_node() {
     let one = start("127.0.0.2:7946", |builder| builder).1.handle;
     let other = start("127.0.0.3:7946", |builder| builder).1.handle;
     let inner = one.clone();

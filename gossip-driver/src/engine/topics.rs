@@ -1,4 +1,4 @@
-//! Messages to all members: publishing, and the subscribers.
+//! Publishes topic messages through the core.
 
 use gossip_core::{CommandError, Instant, Order, Topic};
 

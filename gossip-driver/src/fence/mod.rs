@@ -122,7 +122,7 @@ impl<K: ?Sized, S> Fence<K, S> {
     /// This makes simulations deterministic. A writer who knows the hasher can force misses on any key.
     #[must_use]
     pub fn with_hasher(hasher: S) -> Self {
-        // Random, so that the tickets of another fence do not fit.
+        // Random, so that another fence's tickets are invalid here.
         let first = RandomState::new().hash_one(());
         let stripes = (0..STRIPES).map(|_| Stripe::new(first)).collect();
         Self { stripes, hasher, keys: PhantomData }
@@ -161,7 +161,7 @@ impl<K: ?Sized, S> Fence<K, S> {
     /// Panics if called inside a `fill` closure of any fence.
     #[track_caller]
     pub fn flush<R>(&self, clear: impl FnOnce() -> R) -> R {
-        // A generation of the whole fence would be one more place that all fills share.
+        // A single counter for the whole fence would be contended by all fills.
         for stripe in &self.stripes {
             stripe.bump_generation();
         }
@@ -235,7 +235,7 @@ impl Stripe {
         Self { generation: AtomicU64::new(generation), lock: Mutex::new(()) }
     }
 
-    /// Ends the present generation, after the fill that may be running.
+    /// Ends the current generation, after the fill that may be running.
     #[track_caller]
     fn bump_generation(&self) {
         let _locked = self.lock();

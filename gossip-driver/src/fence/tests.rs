@@ -52,7 +52,7 @@ fn equal_hashers_give_equal_stripes() {
 }
 
 #[test]
-fn flush_makes_every_ticket_worthless() {
+fn flush_revokes_every_ticket() {
     let fence = Fence::new();
     let mut tickets: Vec<_> = (0_u32..64 * 1024).map(|key| fence.begin(&key)).collect();
     tickets.sort_by_key(|ticket| ticket.stripe);
@@ -63,7 +63,7 @@ fn flush_makes_every_ticket_worthless() {
 }
 
 #[test]
-fn tickets_are_worthless_before_entries_go() {
+fn tickets_are_revoked_before_entries_are_removed() {
     let fence = Fence::new();
     let ticket = fence.begin("a");
     fence.invalidate("a", || assert!(!fits(&fence, ticket)));

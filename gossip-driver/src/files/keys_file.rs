@@ -1,4 +1,4 @@
-//! The file that carries shared keys over a restart.
+//! The keys file, which persists shared keys across restarts.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -21,13 +21,13 @@ const HEADER: usize = 9;
 /// Last four bytes of a file: the checksum of the cluster's name and of all bytes before.
 const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 
-/// Bytes of a file without keys, at most.
+/// Maximum size of a file without keys, in bytes.
 const EMPTY: u64 = 64;
 
-/// Bytes of a key besides its value, of a tombstone, and of what the history holds for each of them, at most.
+/// Maximum overhead of a key or tombstone in bytes, including its history.
 const PER_KEY: u64 = 1_024;
 
-/// Number of files that were moved aside among which a node looks for its own.
+/// Number of moved-aside files that a node searches for its own.
 const MAX_MOVED: usize = 16;
 
 /// Suffixes of a file that the node cannot use, and of one that exceeds its limits.

@@ -1,4 +1,4 @@
-//! The schedule on which a running node writes its shared keys, and their return at the start.
+//! Restores shared keys at startup, and decides when to write them.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ const IDLE_FACTOR: u32 = 20;
 /// Number of rewrites per grace period. After a restart, tombstones and TTLs continue from the ages in the file.
 const REWRITES_PER_GRACE: u32 = 8;
 
-/// The file of the shared keys of a node.
+/// A node's keys file and its write schedule.
 #[derive(Debug)]
 pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
@@ -37,7 +37,7 @@ pub(crate) struct KeysWriter {
     pub(crate) error: Option<Arc<KeysFileError>>,
 }
 
-/// The keys to write, as far as they are read.
+/// A write in progress. The keys are read one page at a time.
 #[derive(Debug)]
 pub(crate) struct Export {
     saved: SavedKeys,
@@ -72,7 +72,7 @@ impl Export {
 }
 
 impl KeysWriter {
-    /// Restores the keys of the file, and writes it anew.
+    /// Restores the keys from the file, and rewrites it.
     ///
     /// # Errors
     ///
@@ -109,7 +109,7 @@ impl KeysWriter {
             }
         }
         let merged = writer.restore_overflow(clock, node)?;
-        // Their changes need no events: no subscriber is there yet.
+        // Discard the events for the restored keys, because there is no subscriber yet.
         while node.poll_event().is_some() {}
         let mut export = writer.export(node, now, clock.wall());
         while export.read(node, now) {}
@@ -156,7 +156,7 @@ impl KeysWriter {
         self.error = Some(Arc::new(error));
     }
 
-    /// Restores the keys, however old the file is: the others know which of them were removed.
+    /// Restores the keys regardless of the file's age, because peers know which keys were removed since.
     fn restore(
         &mut self,
         clock: &Clock,
@@ -249,7 +249,7 @@ impl KeysWriter {
         is_stale
     }
 
-    /// Notes the end of a write that took this long.
+    /// Records the result of a write, and schedules the next check.
     pub(crate) fn finish_write(
         &mut self,
         now: Instant,

@@ -62,7 +62,7 @@ pub(crate) fn replace(path: &Path, parts: &[&[u8]]) -> io::Result<()> {
     sync_folder(path)
 }
 
-/// Returns whether a file was not written for lack of space, which can pass without a change of the configuration.
+/// Returns whether a write failed for lack of space, which may be temporary.
 pub(crate) fn is_disk_full(error: &dyn Error) -> bool {
     let kind = error.source().and_then(|source| source.downcast_ref()).map(io::Error::kind);
     matches!(kind, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))

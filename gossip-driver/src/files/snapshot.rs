@@ -1,4 +1,4 @@
-//! The file that carries a node over a restart.
+//! The snapshot file, which persists a node's identity and peers across restarts.
 
 use std::collections::HashSet;
 use std::net::SocketAddr;

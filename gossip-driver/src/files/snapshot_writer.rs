@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn lonely_node_keeps_members_of_file() {
+    fn node_without_peers_keeps_the_stored_members() {
         let local =
             Local::new(NodeId::from_u128(1), Epoch::default(), "10.0.0.1:1".parse().unwrap());
         let node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();

@@ -1,4 +1,4 @@
-//! Keys that the application follows.
+//! Subscriptions to key changes.
 
 use std::sync::Arc;
 

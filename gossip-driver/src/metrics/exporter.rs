@@ -12,7 +12,7 @@ use crate::Node;
 /// Time between two exports.
 const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The export of the metrics of a node.
+/// Publishes a node's metrics to the global recorder.
 #[derive(Debug)]
 pub(crate) struct Exporter {
     /// The recorder's handles, one per sample, in the order of the list.
@@ -60,7 +60,6 @@ impl Exporter {
         Instant::from_micros(self.due.load(Ordering::Relaxed))
     }
 
-    /// Exports the present values.
     pub(crate) fn export(&self, now: Instant, snapshot: &MetricsSnapshot) {
         self.due.store((now + EXPORT_INTERVAL).as_micros(), Ordering::Relaxed);
         for (value, now) in self.values.iter().zip(values(snapshot)) {
@@ -72,7 +71,7 @@ impl Exporter {
     }
 }
 
-/// Lists the metrics, and those that embedded nodes may be watched by under old names.
+/// Lists the metrics, including the older names that dashboards may still use.
 fn list(snapshot: &MetricsSnapshot) -> Vec<Metric> {
     let mut metrics = snapshot.list();
     // The sum of `gossip_members` over all series is still the number of members.
@@ -86,7 +85,7 @@ fn list(snapshot: &MetricsSnapshot) -> Vec<Metric> {
     metrics
 }
 
-/// Returns the values of all samples of [`list`], in its order: names take time and memory.
+/// Returns the sample values in the order of [`list`], without the cost of building their names.
 fn values(snapshot: &MetricsSnapshot) -> Vec<f64> {
     let mut values = snapshot.values();
     values.push(snapshot.member_count());
@@ -130,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_tell_the_state_of_the_node() {
+    fn metrics_report_the_node_state() {
         let id = NodeId::from_u128(1);
         let local = Local::new(id, Epoch::default(), "10.0.0.1:1".parse().unwrap());
         let now = Instant::ORIGIN;

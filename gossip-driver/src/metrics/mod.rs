@@ -65,13 +65,13 @@ use crate::connections::streams::stats::StreamStats;
 use crate::queues::lease_status::LeaseStatus;
 use crate::sockets::SocketStats;
 
-/// The values of all metrics at one time. It is taken while the node is locked, and listed after it.
+/// The values of all metrics, copied under the node's lock and formatted after it is released.
 #[derive(Debug)]
 pub(crate) struct MetricsSnapshot {
-    /// By name, with the meaning.
+    /// The name, help text and value of each gauge.
     gauges: Vec<(&'static str, &'static str, usize)>,
     members: [(Status, usize); 5],
-    /// By group and name.
+    /// The group, name and value of each counter.
     counters: Vec<(&'static str, &'static str, u64)>,
     sent: MessageStats,
     received: MessageStats,
@@ -164,7 +164,7 @@ impl MetricsSnapshot {
         }
     }
 
-    /// Lists the metrics. There are always the same ones in the same order.
+    /// Lists the metrics. The set and its order never change.
     pub(crate) fn list(&self) -> Vec<Metric> {
         let gauge = |&(name, help, value): &(&str, &str, usize)| {
             Metric::new(Kind::Gauge, name, help, value as f64)

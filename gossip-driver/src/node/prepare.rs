@@ -61,7 +61,7 @@ pub struct PreparedStreams {
     pub tcp: Option<TcpListener>,
 }
 
-/// The addresses of the options.
+/// The resolved addresses from the options.
 struct Addresses {
     bind: Vec<SocketAddr>,
     advertise: Option<Vec<SocketAddr>>,
@@ -114,7 +114,7 @@ impl Options {
         prepare_on_thread(self, Self::resolve, prepare_at)
     }
 
-    /// Resolves the names of the options, and completes the seeds.
+    /// Resolves the bind and advertise addresses, and adds the default port to the seeds.
     fn resolve(&self) -> Result<Addresses, Error> {
         let seeds = parse_seeds(&self.seeds)?;
         let bind = resolve_named(&self.bind, DEFAULT_PORT)?;
@@ -266,7 +266,7 @@ impl Options {
     }
 }
 
-/// Resolves the names of some options and then prepares them, both on a thread.
+/// Runs `resolve` and then `prepare_at` on a new thread, because both may block.
 pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static>(
     options: O,
     resolve: fn(&O) -> Result<A, Error>,

@@ -1,4 +1,4 @@
-//! A value of the node that the application follows.
+//! Watches on values computed from the node's state.
 
 use std::fmt;
 use std::sync::Arc;
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waiting_moves_between_threads() {
+    fn watch_future_is_send() {
         fn is_send<T: Send>(_: &T) {}
         // Compiles only if an executor with many threads can take it.
         let _ = |mut watch: Watch<Cell<u32>>| is_send(&watch.changed());

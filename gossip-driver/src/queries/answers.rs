@@ -50,7 +50,7 @@ impl fmt::Debug for Answers {
     }
 }
 
-/// A query that was asked.
+/// Identifies the response buffer of a query.
 struct AnswerQueue(QueryId);
 
 impl Queue<Engine> for AnswerQueue {

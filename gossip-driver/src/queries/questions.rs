@@ -108,7 +108,7 @@ pub struct Question {
     /// The payload of the query or call.
     pub payload: Vec<u8>,
     engine: Arc<Engine>,
-    /// As `from`, which the application may change.
+    /// A private copy of `from`, because the application can change that field.
     asker: NodeId,
     id: QuestionId,
     answered: bool,

@@ -1,4 +1,4 @@
-//! The queues of all subscribers.
+//! The buffers of event subscriptions, for nodes and swarms.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Display};
@@ -187,7 +187,7 @@ impl<U: HasPayload> Subscribers<U> {
         }
     }
 
-    /// Takes the next update of a subscriber, or else the number of those that it has lost.
+    /// Takes a subscriber's next update, or the number of updates that it lost at this position.
     pub(crate) fn take(&mut self, key: u64) -> Option<Result<U, u64>> {
         self.queues.get_mut(&key)?.pop()
     }
@@ -210,8 +210,7 @@ impl Subscribers {
         }
     }
 
-    /// Takes the next update of a subscriber. `members` returns the present ones, for a subscriber
-    /// that lagged.
+    /// Takes a subscriber's next update. After a lag, `members` supplies the new snapshot.
     pub(crate) fn pop(
         &mut self,
         key: u64,
@@ -241,7 +240,7 @@ impl Subscribers {
         self.queues.values().any(|queue| queue.is_reserved)
     }
 
-    /// Ends the reservation, which a request without a payload has not used.
+    /// Releases the reservation, in case the request carried no payload.
     pub(crate) fn cancel_reservation(&mut self) {
         self.queues.values_mut().for_each(|queue| queue.is_reserved = false);
     }

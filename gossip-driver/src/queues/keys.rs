@@ -1,4 +1,4 @@
-//! The keys that have changed since a watcher looked.
+//! Tracks which keys have changed since each watcher last read them.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
@@ -92,16 +92,15 @@ struct KeyState {
     is_known: bool,
 }
 
-/// The dirty keys of one watcher, in the order in which they became dirty. A key that is gone before
-/// the watcher saw it is dropped. So there are never more than twice as many as there were keys at a
-/// time.
+/// One watcher's dirty keys, oldest first. A key that is removed before the watcher sees it is dropped, so the size is
+/// bounded by twice the store's peak number of keys.
 #[derive(Debug)]
 struct Watcher {
     prefix: Vec<u8>,
     seen: BTreeMap<KeyId, KeyState>,
     dirty: BTreeMap<u64, KeyId>,
     next: u64,
-    /// The first ticket behind the keys that were there at the beginning, until [`KeyChange::Ready`] is yielded.
+    /// The first ticket after the initial keys, until [`KeyChange::Ready`] is yielded.
     ready: Option<u64>,
 }
 
@@ -114,7 +113,7 @@ impl Watcher {
         watcher
     }
 
-    /// Marks a key that an event names.
+    /// Marks a key as dirty if it matches the prefix.
     fn mark(&mut self, node: &Node, owner: Option<NodeId>, key: &[u8]) {
         if key.starts_with(&self.prefix) {
             self.mark_name((owner, key.into()), find(node, owner, key).is_some());
@@ -140,7 +139,7 @@ impl Watcher {
         self.next += 1;
     }
 
-    /// Marks all keys that are there.
+    /// Marks all matching keys in the store as dirty.
     fn mark_present(&mut self, node: &Node) {
         for value in node.keys().with_prefix(&self.prefix.clone()) {
             self.mark_name((value.owner, value.key.into()), true);
@@ -157,7 +156,7 @@ impl Watcher {
         }
     }
 
-    /// Takes the next change. The value is that of now.
+    /// Takes the next change, with the key's current value.
     fn pop(&mut self, node: &Node) -> Option<KeyChange> {
         loop {
             let next = self.dirty.first_key_value().map_or(self.next, |(&ticket, _)| ticket);
@@ -205,7 +204,6 @@ impl KeyWatchers {
         self.watchers.remove(&number);
     }
 
-    /// Notes an event of the node.
     pub(crate) fn handle_event(&mut self, node: &Node, event: &KeyEvent) {
         for watcher in self.watchers.values_mut() {
             match event {
@@ -218,7 +216,7 @@ impl KeyWatchers {
         }
     }
 
-    /// Notes that the node has lost events.
+    /// Marks every key as dirty, because the node has lost events.
     pub(crate) fn lost(&mut self, node: &Node) {
         for watcher in self.watchers.values_mut() {
             watcher.mark_seen(node, None);
@@ -333,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn key_that_came_and_went_is_not_told() {
+    fn key_removed_before_it_is_read_is_not_reported() {
         let mut watched = Watched::new(&[]);
         for number in 0..100 {
             watched.set(Scope::Own, &format!("a/{number}"), b"1");
@@ -360,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn void_of_an_owner_removes_each_key() {
+    fn voided_owner_loses_each_key() {
         let mut watched = Watched::new(&["a/shared"]);
         watched.set(Scope::Own, "a/own", b"1");
         assert_eq!(watched.drain().len(), 3);

@@ -10,7 +10,7 @@ use super::lease_status::{LeaseLoss, LeaseStatus};
 use crate::Node;
 use crate::wait::notifier::Notifier;
 
-/// The number of a call of `acquire`.
+/// Identifies one call to `acquire`.
 pub(crate) type Ticket = u64;
 
 /// The core's lease state machine, which requests a lease for as long as a caller is in its queue.
@@ -90,7 +90,7 @@ impl LeaseWaiters {
         }
     }
 
-    /// Withdraws the callers that wait, because the node leaves. Holders get a quarter of the duration to stop their
+    /// Withdraws the waiting callers when the node leaves. Holders get a quarter of the lease duration to stop their
     /// work.
     pub(crate) fn leave(&mut self, node: &mut Node, now: Clocks) {
         self.queues.retain(|name, queue| {

@@ -10,7 +10,7 @@ use crate::wait::outcome::Outcome;
 /// The outcome of publishing: the sequence number.
 pub(crate) type Published<E = CommandError> = Result<u64, E>;
 
-/// An error of publishing that may be temporary.
+/// A publish error that may be temporary.
 pub(crate) trait Retryable {
     /// Returns whether the same message can be published later.
     fn is_temporary(&self) -> bool;
@@ -22,7 +22,6 @@ impl Retryable for CommandError {
     }
 }
 
-/// A message that waits.
 #[derive(Debug)]
 pub(crate) struct QueuedMessage<E> {
     order: Order,

@@ -7,13 +7,13 @@ use gossip_core::{NodeId, QueryId, QuestionId, Topic};
 /// Bytes of unread responses that a query buffers. An empty buffer accepts a response of any size.
 const MAX_BYTES: usize = 4 << 20;
 
-/// Bytes that an answer takes besides its payload.
+/// Bytes that a response counts as, besides its payload.
 const OVERHEAD: usize = 128;
 
 /// Maximum number of incoming queries queued per topic.
 pub(crate) const MAX_QUESTIONS: usize = 1_024;
 
-/// The answer of a member.
+/// A responder and its response.
 pub(crate) type Answer = (NodeId, Vec<u8>);
 
 /// How a query ended, returned by [`Answers::end`](crate::queries::Answers::end).
@@ -45,7 +45,7 @@ pub(crate) struct QueuedQuestion {
     pub(crate) payload: Vec<u8>,
 }
 
-/// The answers to one query that wait to be read.
+/// The unread responses to one query.
 #[derive(Debug, Default)]
 struct Answers {
     answers: VecDeque<Answer>,
@@ -71,17 +71,17 @@ pub(crate) struct QueryQueues {
 }
 
 impl QueryQueues {
-    /// Begins to keep the answers to a query.
+    /// Creates the response buffer for a query.
     pub(crate) fn open(&mut self, id: QueryId) {
         self.answers.insert(id, Answers::default());
     }
 
-    /// Forgets a query.
+    /// Drops a query's response buffer.
     pub(crate) fn close(&mut self, id: QueryId) {
         self.answers.remove(&id);
     }
 
-    /// Keeps an answer until it is read.
+    /// Buffers a response, or records its sender as missed if the buffer is full.
     pub(crate) fn answered(&mut self, id: QueryId, from: NodeId, payload: Vec<u8>) {
         let Some(queue) = self.answers.get_mut(&id).filter(|queue| queue.end.is_none()) else {
             return;
@@ -95,7 +95,6 @@ impl QueryQueues {
         }
     }
 
-    /// Notes the end of a query.
     pub(crate) fn finished(
         &mut self,
         id: QueryId,
@@ -121,7 +120,6 @@ impl QueryQueues {
         ended
     }
 
-    /// Takes the next answer to a query.
     pub(crate) fn pop_answer(&mut self, id: QueryId) -> Option<Answer> {
         let queue = self.answers.get_mut(&id)?;
         let answer = queue.answers.pop_front()?;
@@ -129,7 +127,7 @@ impl QueryQueues {
         Some(answer)
     }
 
-    /// Returns the end of a query, if it has come.
+    /// Returns how a query ended, or `None` while it is open.
     pub(crate) fn end(&self, id: QueryId) -> Option<&QueryEnd> {
         self.answers.get(&id)?.end.as_ref()
     }
@@ -245,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn full_topic_gives_back_oldest_question() {
+    fn full_queue_declines_the_oldest_query() {
         let (_, id) = ids();
         let (mut queues, topic) = (QueryQueues::default(), Topic::new("disk?"));
         let waiting = |number| QueuedQuestion { id, from: member(number), payload: Vec::new() };

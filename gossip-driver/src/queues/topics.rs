@@ -51,7 +51,7 @@ impl Queue {
         self.may_miss_any || !self.missed.is_empty()
     }
 
-    /// Takes an update. Returns whether the subscriber begins to miss updates.
+    /// Queues an update, or records it as missed. Returns whether the subscriber has just begun to lag.
     fn push(&mut self, update: TopicUpdate, due: &mut Notifiers) -> bool {
         if self.updates.is_empty() {
             due.push(self.filled.clone());
@@ -143,7 +143,7 @@ impl TopicSubscribers {
         queues.map(|(_, queue)| usize::from(queue.push(update.clone(), &mut self.due))).sum()
     }
 
-    /// Notes that the node has lost events.
+    /// Records that the node has lost events.
     pub(crate) fn lost(&mut self) {
         for queue in self.queues.values_mut() {
             if queue.updates.back() != Some(&TopicUpdate::Lagged) {
@@ -157,7 +157,7 @@ impl TopicSubscribers {
         self.queues.get_mut(&key)?.pop()
     }
 
-    /// Notes that no more will come.
+    /// Wakes all subscribers, because the node has stopped.
     pub(crate) fn end(&mut self) {
         self.due.extend(self.queues.values().map(|queue| queue.filled.clone()));
     }
@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn loss_in_core_is_told_once() {
+    fn loss_in_core_is_reported_once() {
         let mut subscribers = TopicSubscribers::default();
         let keys = [DEPLOY, "cache"].map(|topic| subscribers.add(topic, OVERHEAD));
         subscribers.lost();

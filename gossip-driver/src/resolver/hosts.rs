@@ -15,7 +15,7 @@ const BATCH_INTERVAL: Duration = Duration::from_millis(100);
 
 type Resolved = io::Result<Vec<SocketAddr>>;
 
-/// Resolves all hosts. One without an address is left out, unless none has any.
+/// Resolves all hosts. Fails only if none of them has an address.
 ///
 /// While slow hosts are pending, `found` gets the new addresses of the others. The result begins with those.
 pub(super) fn resolve_all(

@@ -25,7 +25,7 @@ pub(crate) fn parse_literal(text: &str) -> Option<SocketAddr> {
     text.parse().ok()
 }
 
-/// The port of a node where a text names none.
+/// The port for addresses that omit it.
 pub(crate) const DEFAULT_PORT: u16 = 7946;
 
 /// Returns `text` as `host:port`. A host alone gets the `default_port` port. An IPv6 address needs brackets only
@@ -122,8 +122,7 @@ pub(crate) fn resolve(text: &str) -> io::Result<Vec<SocketAddr>> {
 /// Name of the threads that resolve names.
 pub(crate) const RESOLVER_THREAD: &str = "gossip-resolver";
 
-/// Runs a call that may block on a thread of its own. The system's resolver and its files can be
-/// neither awaited nor cancelled.
+/// Runs a blocking call on a detached thread. DNS lookups and file access can be neither awaited nor cancelled.
 pub(crate) fn spawn_thread(name: &str, f: impl FnOnce() + Send + 'static) -> io::Result<()> {
     thread::Builder::new().name(name.into()).spawn(f).map(drop)
 }
@@ -148,7 +147,7 @@ impl Resolver {
     ///
     /// # Errors
     ///
-    /// The system refuses the only thread.
+    /// Fails if no thread is running and none can be spawned.
     pub(crate) fn run(&self, job: impl FnOnce() + Send + 'static) -> io::Result<()> {
         let mut pool = self.0.lock();
         if pool.threads < Self::MAX_THREADS {
@@ -156,7 +155,7 @@ impl Resolver {
             match spawn_thread(RESOLVER_THREAD, move || resolver.work()) {
                 Ok(()) => pool.threads += 1,
                 Err(error) if pool.threads == 0 => return Err(error),
-                // The threads that run take this job, too.
+                // A running thread will take the job.
                 Err(_) => {}
             }
         }
@@ -205,12 +204,12 @@ impl Resolver {
 
     fn work(&self) {
         while let Some(job) = self.next() {
-            // A log that panics ends no thread of the pool.
+            // A panic in a log subscriber must not end the thread.
             let _ = catch_unwind(AssertUnwindSafe(job));
         }
     }
 
-    /// Takes the next job. Without one, this thread no longer counts.
+    /// Takes the next job, or deregisters this thread if there is none.
     fn next(&self) -> Option<Job> {
         let mut pool = self.0.lock();
         let job = pool.waiting.pop_front();

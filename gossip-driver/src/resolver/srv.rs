@@ -11,8 +11,7 @@ use domain::resolv::stub::conf::ResolvConf;
 
 use super::resolv_conf;
 
-/// Returns the hosts of a service as `host:port`. Blocks until a name server of the system knows, or all are silent for
-/// too long.
+/// Returns a service's hosts as `host:port`. Blocks until a name server responds or all have failed.
 pub(super) fn lookup_hosts(service: &str) -> io::Result<Vec<String>> {
     query_servers(resolv_conf::read(), service)
 }
@@ -59,7 +58,7 @@ fn query_server(servers: ResolvConf, service: &str) -> io::Result<Vec<String>> {
         return Err(io::Error::other(format!("the lookup failed with {code}")));
     }
     let records = answer.answer().map_err(io::Error::other)?.limit_to_in::<Srv<_>>().flatten();
-    // With the dot at its end, the system looks for no such name in other domains.
+    // The trailing dot keeps the resolver from trying its search domains.
     let hosts: Vec<_> = records
         .map(|record| format!("{}:{}", record.data().target().fmt_with_dot(), record.data().port()))
         .collect();

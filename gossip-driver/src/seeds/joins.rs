@@ -55,7 +55,7 @@ impl Progress {
         self.asked.iter().map(|(_, deadline)| *deadline).chain(self.resolving).min()
     }
 
-    /// Keeps a result if it says more than the earlier ones.
+    /// Keeps a result if it is more informative than the current one.
     fn record(&mut self, result: Result<NodeId, SeedError>) {
         let rank = |result: &Result<NodeId, SeedError>| match result {
             Err(SeedError::Resolve(_)) => 0,
@@ -107,7 +107,7 @@ impl Joins {
         progress.resolving.is_some().then_some(progress)
     }
 
-    /// Notes that `id` is a join of the core through addresses of a seed.
+    /// Records that the core has started join `id` through some of a seed's addresses.
     pub(crate) fn asked(&mut self, now: Instant, slot: SeedSlot, id: JoinId) {
         self.own_seeds.on_asked(id);
         // The core answers within the timeout. Twice that covers an answer lost to a full queue.
@@ -117,7 +117,7 @@ impl Joins {
         }
     }
 
-    /// Notes that all addresses of a seed have been asked.
+    /// Records that all addresses of a seed have been asked.
     pub(crate) fn resolved(&mut self, slot: SeedSlot) {
         self.own_seeds.on_resolved();
         if let Some(progress) = self.resolving(slot) {
@@ -125,15 +125,15 @@ impl Joins {
         }
     }
 
-    /// Notes that a seed has no address to ask.
+    /// Records that a seed has no address to ask.
     pub(crate) fn failed(&mut self, slot: SeedSlot, error: SeedError) {
         if let Some(progress) = self.resolving(slot) {
             progress.end(Err(error));
         }
     }
 
-    /// Notes the outcomes of the core's join `id`. A seed with several addresses succeeds by any, and waits for no
-    /// further ones once another node has answered.
+    /// Records the outcomes of the core's join `id`. A seed succeeds as soon as another node responds at any of its
+    /// addresses.
     pub(crate) fn finished(
         &mut self,
         id: JoinId,
@@ -164,7 +164,7 @@ impl Joins {
         self.in_progress.values().flatten().filter_map(|(_, progress)| progress.deadline()).min()
     }
 
-    /// Ends what has timed out.
+    /// Fails the lookups and joins that have timed out.
     pub(crate) fn expire(&mut self, now: Instant) {
         for (_, progress) in self.in_progress.values_mut().flatten() {
             if progress.resolving.take_if(|deadline| *deadline <= now).is_some() {

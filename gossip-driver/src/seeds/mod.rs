@@ -93,7 +93,7 @@ impl Seeds {
         seeds
     }
 
-    /// Replaces the names. Returns the addresses among those that are new.
+    /// Replaces the seeds. Returns the new seeds that are literal addresses.
     pub(crate) fn replace(&mut self, now: Instant, names: Vec<String>) -> Vec<SocketAddr> {
         let mut before = std::mem::take(&mut self.seeds);
         let mut fresh = Vec::new();
@@ -109,7 +109,7 @@ impl Seeds {
                 self.seeds.push(seed);
             }
         }
-        // A name that a thread resolves has no time yet, and the next check stays as it was.
+        // A name that is being resolved has no `next`, so keep the existing deadline too.
         let has_names = self.seeds.iter().any(|seed| parse_literal(&seed.name).is_none());
         let times = self.seeds.iter().filter_map(|seed| seed.next).chain(self.deadline);
         self.deadline = if has_names { times.min() } else { None };
@@ -170,7 +170,8 @@ impl Seeds {
         self.take_due(now, node.config().join.reconnect_interval, |address| live.contains(address))
     }
 
-    /// Takes the names to resolve now: at each interval those without an address that `serves`.
+    /// Takes the names that are due for a refresh, or that have no address for which `serves` returns `true`. Checks
+    /// once per `interval`.
     pub(crate) fn take_due(
         &mut self,
         now: Instant,
@@ -191,7 +192,7 @@ impl Seeds {
         names
     }
 
-    /// Notes the addresses of a name. Returns the new ones at which no other live member is.
+    /// Records a name's addresses. Returns the new addresses that belong to no live member.
     pub(crate) fn resolved(
         &mut self,
         now: Instant,
@@ -214,7 +215,7 @@ impl Seeds {
         fresh
     }
 
-    /// Notes the addresses of a name, and returns the new ones. A name that did not resolve keeps its former
+    /// Records the addresses of a name, and returns the new ones. A name that did not resolve keeps its former
     /// addresses.
     pub(crate) fn set_addresses(
         &mut self,

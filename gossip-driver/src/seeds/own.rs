@@ -1,10 +1,10 @@
-//! Telling the seeds that are this node itself from those that may be others.
+//! Detects seeds that are this node itself.
 
 use std::net::SocketAddr;
 
 use gossip_core::{JoinError, JoinId, NodeId};
 
-/// Number of addresses at which a node remembers to have reached itself.
+/// Maximum number of own addresses that a node remembers.
 const MAX_ADDRESSES: usize = 64;
 
 /// What the joins of a node have shown about their seeds.
@@ -13,8 +13,8 @@ pub(crate) struct OwnSeeds {
     pub(super) id: NodeId,
     /// The addresses at which this node has answered its own join.
     addresses: Vec<SocketAddr>,
-    /// Number of the application's seeds that have not resolved, and of the core's joins through the others, without
-    /// those that proved to be this node.
+    /// Counts what may lead to another node: the application's unresolved seeds, plus the core's joins through its
+    /// resolved seeds, minus the joins that reached only this node.
     others: usize,
     /// The core's joins through those seeds that are in progress.
     asked: Vec<JoinId>,
@@ -25,12 +25,12 @@ impl OwnSeeds {
         Self { id, addresses: Vec::new(), others: 0, asked: Vec::new() }
     }
 
-    /// Notes that the application joins through this many seeds.
+    /// Records that the application joins through this many seeds.
     pub(super) fn on_join(&mut self, seeds: usize) {
         self.others = self.others.saturating_add(seeds);
     }
 
-    /// Notes a join of the core through addresses of one of them.
+    /// Records that the core has started a join through one of the application's seeds.
     pub(super) fn on_asked(&mut self, join: JoinId) {
         self.others = self.others.saturating_add(1);
         self.asked.push(join);
@@ -41,12 +41,12 @@ impl OwnSeeds {
         !self.asked.is_empty()
     }
 
-    /// Notes that all addresses of one of them have been asked.
+    /// Records that one of the application's seeds is fully resolved.
     pub(super) fn on_resolved(&mut self) {
         self.others -= 1;
     }
 
-    /// Notes the outcomes of any join of the core.
+    /// Records the outcomes of any join of the core.
     pub(super) fn on_finished(
         &mut self,
         join: JoinId,

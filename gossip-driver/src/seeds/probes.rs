@@ -42,7 +42,7 @@ impl SeedProbes {
         self.delegated = Some(Vec::new());
     }
 
-    /// Keeps probes for the adapter if it makes them. Returns the others.
+    /// Queues the probes for the adapter if they are delegated, and otherwise returns them.
     pub(crate) fn keep_delegated(
         &mut self,
         mut probes: Vec<(SocketAddr, Vec<u8>)>,
@@ -58,14 +58,14 @@ impl SeedProbes {
         self.delegated.as_mut()?.pop()
     }
 
-    /// Notes the beginning of a join.
+    /// Schedules probes of a join's seeds.
     pub(crate) fn begin(&mut self, now: Instant, join: JoinId, seeds: Vec<SocketAddr>) {
         if let Some(delay) = self.delay {
             self.waiting.push((now + delay, join, seeds));
         }
     }
 
-    /// Notes the end of a join.
+    /// Cancels a join's scheduled probes.
     pub(crate) fn finished(&mut self, join: JoinId) {
         self.waiting.retain(|(_, id, _)| *id != join);
     }
@@ -99,7 +99,6 @@ impl SeedProbes {
         due
     }
 
-    /// Notes the end of a probe.
     pub(crate) fn probe_finished(&mut self) {
         self.in_flight -= 1;
     }
@@ -110,7 +109,7 @@ impl SeedProbes {
 ///
 /// # Errors
 ///
-/// The seed does not answer: there is no node, for instance.
+/// Fails if the seed is unreachable or does not respond.
 pub(crate) fn is_other_cluster(
     mut stream: TcpStream,
     seed: SocketAddr,
@@ -155,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn few_silent_seeds_are_asked_late() {
+    fn seed_probes_are_delayed_and_limited() {
         let [first, second] = joins();
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         seed_probes.begin(Instant::ORIGIN, first, seeds(1..9));
@@ -174,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn configured_seeds_are_asked_each_round() {
+    fn configured_seeds_are_probed_each_round() {
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         let mut request = |seconds| {
             let now = Instant::ORIGIN + Duration::from_secs(seconds);
@@ -187,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_asked_without_requests() {
+    fn no_seed_is_probed_if_requests_are_disabled() {
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, None);
         seed_probes.begin(Instant::ORIGIN, joins()[0], seeds(1..2));
         assert_eq!(seed_probes.deadline(), None);

@@ -175,7 +175,7 @@ fn name_that_moves_is_followed() {
 }
 
 #[test]
-fn lonely_node_resolves_all_names() {
+fn node_without_peers_resolves_all_names() {
     let (mut seeds, mut node) = (seeds(&["a:1", "b:1"]), node());
     meet(&mut node, "10.0.0.2:2");
     seeds.take_names(Instant::ORIGIN, &node);

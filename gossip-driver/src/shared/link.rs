@@ -89,8 +89,7 @@ impl Link {
         trace::socket(self.id, what, error);
     }
 
-    /// Returns the form of an address that the socket can reach: an IPv6 socket reaches IPv4 only by
-    /// mapped addresses.
+    /// Maps an IPv4 destination to IPv6 if the socket is IPv6.
     pub(crate) fn reachable(&self, to: SocketAddr) -> SocketAddr {
         match to.ip() {
             IpAddr::V4(ip) if self.local_addr.is_ipv6() => {

@@ -5,16 +5,15 @@ use std::time::Duration;
 
 use parking_lot::{RwLock, RwLockWriteGuard};
 
-/// Time after which a closure that commands another node gives up: another closure there may wait for this
-/// one.
+/// How long a read closure waits to modify another node before it assumes a deadlock.
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
 thread_local! {
-    /// The locks under which this thread runs closures of the application, the outermost first.
+    /// The read locks that this thread holds, outermost first.
     static READ_LOCKS: RefCell<Vec<*const ()>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Calls a closure with the locks under which this thread runs closures. A thread that ends runs none.
+/// Calls `call` with this thread's read locks. During thread teardown the list is empty.
 fn with_read_locks<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
     let held = READ_LOCKS.try_with(|held| call(&mut held.borrow_mut()));
     held.unwrap_or_else(|_| call(&mut Vec::new()))
@@ -22,9 +21,8 @@ fn with_read_locks<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
 
 /// The state of a node or a swarm member. Either one thread changes it, or many read it.
 ///
-/// Only closures of the application run under the lock, and they only read. Log lines, metrics and wakers run
-/// after it. A closure may ask this node again, and others. So a reader that is within a closure passes the
-/// threads that wait for their turn to change the state: one of them may wait for this closure.
+/// The only foreign code under the lock is the application's read closures, which may read this node again, or other
+/// nodes. A nested read therefore overtakes queued writers, which may be waiting for the outer closure.
 pub(crate) struct Lock<S>(RwLock<S>);
 
 impl<S> Lock<S> {
@@ -36,7 +34,7 @@ impl<S> Lock<S> {
     ///
     /// # Panics
     ///
-    /// The caller is a closure that reads this node, or it waits in vain for one that reads another node.
+    /// Panics inside a read closure of this node, or after [`DEADLOCK_TIMEOUT`] inside a read closure of another node.
     #[track_caller]
     pub(crate) fn lock(&self) -> Locked<'_, S> {
         let own = self.address();
@@ -67,7 +65,7 @@ impl<S> Lock<S> {
 /// The state, locked to change it.
 pub(crate) type Locked<'l, S> = RwLockWriteGuard<'l, S>;
 
-/// A closure that runs on this thread.
+/// Registers a read lock in [`READ_LOCKS`] until it is dropped.
 struct ReadScope;
 
 impl ReadScope {

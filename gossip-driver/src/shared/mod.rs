@@ -163,7 +163,7 @@ impl<S: Protocol> Shared<S> {
         });
     }
 
-    /// Ends all waiting: the driver has stopped. `close` ends the protocol's own queues.
+    /// Marks the driver as stopped, which completes all pending operations. `close` ends the protocol's own queues.
     pub(crate) fn end(&self, close: impl FnOnce(&mut S)) {
         self.resolver.clear();
         self.update(|state, _| {
@@ -177,7 +177,7 @@ impl<S: Protocol> Shared<S> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DriverState {
     Running,
-    /// The node leaves, and begins no join any more.
+    /// The node is leaving, and starts no new joins.
     Leaving,
     /// It will stop, without leaving.
     Stopping,

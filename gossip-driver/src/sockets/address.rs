@@ -1,4 +1,4 @@
-//! The addresses at which other nodes can reach one.
+//! Validates and detects the address that a node advertises.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -25,7 +25,7 @@ pub(crate) fn advertisable(address: SocketAddr) -> Result<SocketAddr, AddressErr
     Err(refuse(address))
 }
 
-/// Addresses of no machine (RFC 5737 and RFC 3849). The route to them is the default route.
+/// Documentation addresses (RFC 5737 and RFC 3849), which only the default route matches.
 const DEFAULT_ROUTE_TARGETS: [SocketAddr; 2] = [
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 9),
     SocketAddr::new(IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)), 9),
@@ -48,12 +48,12 @@ pub(crate) struct LocalAddress {
 }
 
 impl LocalAddress {
-    /// Notes the address of the sockets, and whether the application gives the one to advertise.
+    /// `is_explicit` turns off address detection.
     pub(crate) fn new(bound: SocketAddr, is_explicit: bool) -> Self {
         Self { bound, sends_udp: true, is_explicit, next_check: Instant::ORIGIN }
     }
 
-    /// Notes that the application gives the address from now on.
+    /// Turns off address detection.
     pub(crate) fn set_explicit(&mut self) {
         self.is_explicit = true;
     }
@@ -107,7 +107,7 @@ impl LocalAddress {
     }
 }
 
-/// Returns the address that is there most often, unless the `current` one is there as often.
+/// Returns the most frequent source, unless `current` is just as frequent.
 fn most_common_source(current: SocketAddr, sources: &[SocketAddr]) -> Option<SocketAddr> {
     let count = |address| sources.iter().filter(|source| **source == address).count();
     let most = sources.iter().copied().rev().max_by_key(|source| count(*source))?;

@@ -1,4 +1,4 @@
-//! Datagrams that leave together.
+//! Batches of outgoing datagrams.
 
 use std::net::SocketAddr;
 
@@ -21,7 +21,7 @@ pub(crate) struct Batch {
     /// Bytes that the next datagram may need.
     budget: usize,
     datagrams: Vec<Slot>,
-    /// The number of those that have left.
+    /// Number of datagrams already sent.
     sent: usize,
 }
 
@@ -71,12 +71,12 @@ impl Batch {
         true
     }
 
-    /// Returns the number of datagrams that wait.
+    /// Returns the number of unsent datagrams.
     pub(crate) fn len(&self) -> usize {
         self.datagrams.len() - self.sent
     }
 
-    /// Notes that the first datagrams wait no longer.
+    /// Marks the next `count` datagrams as sent.
     pub(crate) fn advance(&mut self, count: usize) {
         self.sent += count;
     }
@@ -118,7 +118,7 @@ pub(crate) mod tests {
         batch_from(datagrams, |_| None)
     }
 
-    /// Does as [`batch`], with the `source` for each receiver.
+    /// Like [`batch`], with the `source` for each receiver.
     pub(crate) fn batch_from(
         datagrams: &[(SocketAddr, usize)],
         source: impl FnMut(SocketAddr) -> Option<Source>,

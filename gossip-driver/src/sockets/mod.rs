@@ -34,11 +34,11 @@ impl SocketStats {
     }
 }
 
-/// Number of connections that may wait until the node accepts them. The system has a limit of its own.
+/// The listen backlog. The system may cap it.
 const BACKLOG: i32 = 4_096;
 
-/// Bytes of datagrams that may wait until the node reads them: a congestion window of messages. Linux adds as much for
-/// its own accounts, up to a limit of the system. Behind many more, pings would wait too long.
+/// The receive buffer size, which holds one congestion window. Linux doubles it for bookkeeping, up to a system limit.
+/// A much larger buffer would delay pings.
 const RECEIVE_BUFFER: usize = 256 << 10;
 
 /// Binds UDP and TCP to one port of the first address that is available.
@@ -53,7 +53,7 @@ pub(crate) fn bind_any(
     first_available(addresses, |address| bind(address, requests))
 }
 
-/// Does as [`bind_any`], for TCP alone.
+/// Like [`bind_any`], but only for TCP.
 pub(crate) fn listen_any(addresses: &[SocketAddr]) -> Result<TcpListener, Error> {
     first_available(addresses, |address| listen(address).map_err(|error| ("TCP", error)))
 }
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn port_zero_binds_both_to_one() {
+    fn port_zero_binds_udp_and_tcp_to_the_same_port() {
         let (udp, tcp) = bind_one("127.0.0.1:0").unwrap();
         assert_eq!(udp.local_addr().unwrap(), tcp.unwrap().local_addr().unwrap());
         let (_, none) = bind_any(&["127.0.0.1:0".parse().unwrap()], false).unwrap();
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn socket_has_room_for_a_flight() {
+    fn receive_buffer_holds_a_congestion_window() {
         let (udp, _) = bind_one("127.0.0.1:0").unwrap();
         assert!(socket2::SockRef::from(&udp).recv_buffer_size().unwrap() >= RECEIVE_BUFFER);
     }

@@ -12,8 +12,8 @@ use gossip_core::Address;
 
 use super::route::prefers_advertised;
 
-/// Number of peers at most. Beyond it only replies leave from the address that the request arrived at: an active peer
-/// is never evicted.
+/// Maximum number of tracked peers. Active peers are never evicted, so a further sender gets the right source address
+/// only for immediate replies.
 const MAX_PEERS: usize = 12_000;
 
 /// Number of arrivals that are kept for their replies: those of a few batches.
@@ -38,7 +38,7 @@ pub(crate) struct Sources {
     peers: HashMap<SocketAddr, Peer>,
     /// The arrivals from senders that are not peers.
     arrivals: Arrivals,
-    /// The address by which others know a node. They drop its payloads from any other source.
+    /// The node's advertised address. Peers drop its payloads from any other source.
     advertised: Option<IpAddr>,
     /// The arrivals at other addresses of a node, such as one in a seed list. They hold for the next replies alone.
     unadvertised: Arrivals,
@@ -64,7 +64,7 @@ impl Sources {
         }
     }
 
-    /// Notes that a datagram of `remote` has arrived at `local`.
+    /// Records that a datagram of `remote` has arrived at `local`.
     pub(crate) fn arrived(&mut self, remote: SocketAddr, local: Source) {
         let remote = remote.canonical();
         if self.advertised.is_some_and(|advertised| advertised != local.ip) {
@@ -103,7 +103,7 @@ impl Sources {
         is_preferred.then_some(Source { ip, interface: 0 })
     }
 
-    /// Notes that the core has nothing more to send, so all arrivals have their replies.
+    /// Records that the core has nothing more to send, so all arrivals have their replies.
     pub(crate) fn drained(&mut self) {
         self.unadvertised.0.clear();
     }
@@ -116,7 +116,7 @@ impl Sources {
         self.arrivals.0.retain(|arrival| arrival.remote != remote);
     }
 
-    /// Notes the address that a node advertises. Its peers will expect no earlier one.
+    /// Sets the advertised address. A change discards all recorded sources.
     pub(crate) fn advertise(&mut self, ip: IpAddr) {
         if self.advertised.replace(ip) != Some(ip) {
             self.peers.clear();
@@ -125,7 +125,7 @@ impl Sources {
         }
     }
 
-    /// Forgets the remote addresses that have been silent for long.
+    /// Drops the remote addresses that were silent for a whole sweep interval.
     pub(crate) fn expire(&mut self, now: Instant) {
         if now >= self.next_sweep {
             self.next_sweep = now + SWEEP_INTERVAL;

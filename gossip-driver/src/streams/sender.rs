@@ -8,7 +8,7 @@ use super::seed_probe::SeedProbe;
 use super::writer::Writer;
 use crate::Engine;
 
-/// Bytes in a batch: any one datagram, and so few that the writers have their turn long before a queue is full.
+/// Maximum bytes per batch. Any datagram fits, and the writers get to run long before a queue fills.
 const BATCH_BYTES: usize = 64 << 10;
 
 /// Moves a node's outgoing datagrams into the queues of its streams, without ever waiting for a stream.

@@ -53,7 +53,7 @@ pub(super) struct Settings {
 }
 
 impl Settings {
-    /// Returns the id of the member. If the options leave it open, the first call draws it.
+    /// Returns the member's id. If none is configured, the first call generates a random id.
     pub(super) fn id(&mut self) -> Result<NodeId, Error> {
         #[cfg(feature = "signed")]
         if let Some(identity) = &self.identity {

@@ -18,7 +18,7 @@ pub struct SwarmEngine {
     link: Arc<Link>,
     /// The oldest first. The driver works on a copy, so that nothing foreign runs under this lock.
     members: Mutex<Members>,
-    /// The place of the member that is next to send, so that a busy swarm holds up no other.
+    /// The index of the next member to send, round robin, so that a busy swarm cannot starve the others.
     next_sender: AtomicUsize,
     /// Whether the driver has found no running member. It sends once more after that, so no leave message is lost.
     is_ending: AtomicBool,

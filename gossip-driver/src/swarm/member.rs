@@ -117,7 +117,7 @@ impl Member {
         self.is_ending.load(Ordering::Acquire)
     }
 
-    /// Ends all waiting: the driver has let the member go.
+    /// Completes all pending operations, once the driver has released the member.
     pub(super) fn end(&self) {
         self.shared.end(|_| ());
     }

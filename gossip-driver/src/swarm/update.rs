@@ -26,7 +26,7 @@ pub enum Update {
 }
 
 impl Update {
-    /// Returns whether it belongs in the log. Messages are the application's matter.
+    /// Returns whether to log this update. Application messages are not logged.
     pub(super) fn is_logged(&self) -> bool {
         !matches!(self, Self::Event(Event::Message(_) | Event::Pending { .. } | Event::Ready))
     }

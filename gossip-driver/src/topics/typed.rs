@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn value_without_form_is_an_error() {
+    fn unserializable_value_is_an_error() {
         struct Endless;
         impl Serialize for Endless {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {

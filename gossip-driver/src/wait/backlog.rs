@@ -10,8 +10,7 @@ use crate::Node;
 /// The lane of an operation, and its number.
 pub(crate) type Ticket<L> = (L, u64);
 
-/// Operations in lanes. Within a lane they start in the order of their calls. The lanes take turns, so a blocked one
-/// delays no other.
+/// Queued operations in FIFO lanes. The lanes are served round robin, so a blocked lane does not delay the others.
 #[derive(Debug)]
 pub(crate) struct Backlog<L, T> {
     waiting: BTreeMap<Ticket<L>, (Instant, T)>,
@@ -63,7 +62,7 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
         Some((ticket.0, self.remove(ticket)?))
     }
 
-    /// Offers the first operation of each lane in turn to `start`, until that returns an outcome. Takes that operation.
+    /// Offers the head of each lane to `start`, and removes the first operation that it accepts.
     ///
     /// `start` refuses with the last lane that is blocked for the same reason, so the work does not grow with the
     /// number of lanes that wait.
@@ -97,7 +96,7 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
     }
 }
 
-/// The lanes that have to wait, from the one that was offered on.
+/// Which lanes are blocked, starting at the lane that was offered.
 pub(crate) enum Blocked<L> {
     UpTo(L),
     All,

@@ -6,7 +6,7 @@ use std::task::Waker;
 
 use smallvec::SmallVec;
 
-/// A change for which tasks and threads wait. Clones stand for the same change.
+/// Wakes the tasks and threads that wait for a change. Clones share the same waiters.
 ///
 /// A waker may run foreign code, and even drop the task that waits: its executor may have ended. So none is
 /// called, cloned or dropped under a lock.
@@ -30,7 +30,7 @@ impl Waiters {
 }
 
 impl Notifier {
-    /// Wakes all that wait at this moment.
+    /// Wakes all current waiters.
     pub(crate) fn notify(&self) {
         let Some(end) = self.lock().wakers.back().map(|(number, _)| number + 1) else { return };
         while let Some(waker) = self.take_before(end) {
@@ -80,7 +80,7 @@ impl Notifier {
     }
 }
 
-/// One that waits for a notification. Dropping it ends the waiting.
+/// A registration with a [`Notifier`]. Dropping it deregisters the waker.
 #[derive(Debug)]
 pub(crate) struct Listener {
     notifier: Notifier,
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn waker_may_drop_what_waits() {
+    fn waker_may_drop_a_listener() {
         let (notifier, ended) = (Notifier::default(), Arc::new(Ended::default()));
         let waker = Waker::from(Arc::clone(&ended));
         let (mut task, mut other) = (None, None);

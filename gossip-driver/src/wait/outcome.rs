@@ -1,4 +1,4 @@
-//! The outcome of an operation, on its way to the caller.
+//! A oneshot channel from the engine to a caller.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use crate::wait::Pending;
 use crate::wait::notifier::{Notifier, Notifiers};
 
-/// The place for one outcome. The caller takes it without the lock of the node.
+/// A slot for one result, which the caller takes without locking the node.
 #[derive(Debug)]
 pub(crate) struct Outcome<T> {
     value: Arc<Mutex<Option<T>>>,
@@ -19,7 +19,7 @@ impl<T: Send + 'static> Outcome<T> {
         Self { value: Arc::default(), done: Notifier::default() }
     }
 
-    /// Returns a second handle of the same place.
+    /// Returns a second handle to the same slot.
     pub(crate) fn share(&self) -> Self {
         Self { value: Arc::clone(&self.value), done: self.done.clone() }
     }

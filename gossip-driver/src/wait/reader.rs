@@ -11,7 +11,7 @@ use crate::wait::notifier::Notifier;
 use crate::wait::poll_until;
 use crate::wait::{Until, until};
 
-/// The place of a reader among the queues of the engine.
+/// Identifies one subscription's queue in the engine `E`.
 pub(crate) trait Queue<E> {
     type Item;
 
@@ -21,11 +21,11 @@ pub(crate) trait Queue<E> {
     /// Takes the next item: `None` if it has not come yet, `Some(None)` if no more will come.
     fn next(&self, engine: &Arc<E>) -> Option<Option<Self::Item>>;
 
-    /// Ends the reading.
+    /// Unsubscribes.
     fn close(&self, engine: &E);
 }
 
-/// A reader of a queue. Dropping it ends the reading.
+/// A subscription. Dropping it unsubscribes.
 #[derive(Debug)]
 pub(crate) struct Reader<Q: Queue<E>, E> {
     pub(crate) engine: Arc<E>,

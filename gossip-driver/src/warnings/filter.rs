@@ -10,7 +10,7 @@ use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
 use crate::Warning;
 
-/// Number of seeds, of names and of sources about which a node warns at a time.
+/// Maximum number of entries in each of the filter's maps.
 const MAX_TRACKED: usize = 64;
 
 /// Time for which a node gives no second warning about a source of foreign datagrams or refused connections.
@@ -31,7 +31,7 @@ pub(crate) enum Side {
     Accepted,
 }
 
-/// Lets a warning pass once. It knows those that were given.
+/// Remembers the warnings that were emitted, and suppresses repeats.
 #[derive(Debug, Default)]
 pub(crate) struct WarningFilter {
     seeds: BoundedMap<SocketAddr, JoinError>,
@@ -55,7 +55,7 @@ pub(crate) struct WarningFilter {
 }
 
 impl WarningFilter {
-    /// Returns the warning about a join without an admission, for the seeds whose error is new.
+    /// Returns a warning if a join failed at every seed. It lists only the seeds whose error has changed.
     pub(crate) fn on_join_failed(
         &mut self,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
@@ -66,7 +66,7 @@ impl WarningFilter {
         (!seeds.is_empty()).then_some(Warning::NoSeed { seeds })
     }
 
-    /// Notes that the node knows another live member.
+    /// Resets the warnings about finding a peer.
     pub(crate) fn on_peer_up(&mut self) {
         self.seeds.0.clear();
         self.full.0.clear();
@@ -74,12 +74,11 @@ impl WarningFilter {
         self.has_warned_of_no_dial = false;
     }
 
-    /// Notes that a hub is full.
     pub(crate) fn on_hub_full(&mut self, hub: SocketAddr) {
         self.full.insert(hub, ());
     }
 
-    /// Returns the warning of a member of a swarm that has found no peer through its seeds, if it is new.
+    /// Returns the warning for a swarm member that has found no peer, if it is new.
     pub(crate) fn on_no_peers(&mut self, seeds: &[SocketAddr]) -> Option<Warning> {
         if self.full.0.is_empty() {
             let silent = seeds.iter().map(|seed| (*seed, Err(JoinError::NoAnswer)));
@@ -96,12 +95,12 @@ impl WarningFilter {
         is_new.then(|| Warning::Unresolved { seed: seed.to_owned(), reason })
     }
 
-    /// Notes that a name resolves.
+    /// Records that a name resolves.
     pub(crate) fn on_resolved(&mut self, seed: &str) {
         self.names.0.retain(|(name, _)| name != seed);
     }
 
-    /// Notes the outcome of writing a file. Returns the warning about a failure, if it is new.
+    /// Records the outcome of writing a file. Returns the warning about a failure, if it is new.
     pub(crate) fn on_file_write(
         &mut self,
         path: &Path,
@@ -166,14 +165,14 @@ impl WarningFilter {
             .then_some(Warning::NotDialed { seed, advertised })
     }
 
-    /// Notes that a limit has refused a write. Returns whether that is new.
+    /// Records that a limit has refused a write. Returns whether that is new.
     pub(crate) fn on_key_limit(&mut self, now: Instant, limit: KeyLimit) -> bool {
         let is_new = !self.key_limits.has_recent(now, &limit, KEY_LIMIT_WINDOW);
         self.key_limits.insert(limit, now);
         is_new
     }
 
-    /// Notes that peers have marked this node as suspect or dead. Returns whether that is new or more severe.
+    /// Records that peers have marked this node as suspect or dead. Returns whether that is new or more severe.
     pub(crate) fn on_accused(&mut self, now: Instant, dead: bool) -> bool {
         match &mut self.accused {
             Some((at, was_dead)) if now.saturating_duration_since(*at) < ACCUSATION_WINDOW => {
@@ -201,7 +200,7 @@ impl<K, V> Default for BoundedMap<K, V> {
 }
 
 impl<K: PartialEq, V: PartialEq> BoundedMap<K, V> {
-    /// Notes the value of a key. Returns whether it is new.
+    /// Sets a key's value. Returns whether the map has changed.
     fn insert(&mut self, key: K, value: V) -> bool {
         if let Some((_, known)) = self.0.iter_mut().find(|(known, _)| *known == key) {
             let is_new = *known != value;
@@ -312,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn foreign_sources_are_told_once_an_hour() {
+    fn foreign_sources_are_reported_once_an_hour() {
         let mut filter = WarningFilter::default();
         let cluster = Warning::OtherCluster { from: address(1) };
         assert_eq!(filter.on_rejected(at(0), address(1), Reject::Cluster), Some(cluster.clone()));
@@ -333,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn accusation_is_reported_until_it_is_graver() {
+    fn suspicion_is_reported_again_only_if_more_severe() {
         let mut filter = WarningFilter::default();
         let accused = [(0, false), (30, false), (80, true), (90, true), (95, false), (155, false)];
         let is_new = accused.map(|(seconds, dead)| filter.on_accused(at(seconds), dead));

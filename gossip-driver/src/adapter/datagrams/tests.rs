@@ -71,7 +71,7 @@ fn batches_begin_small_after_a_full_socket() {
 }
 
 #[test]
-fn node_that_ends_waits_for_room_for_a_moment() {
+fn stopping_node_waits_briefly_for_the_send_buffer() {
     let (node, mut datagrams) = joining();
     datagrams.send_by(full);
     node.guard.engine().clock().advance(DRAIN_TIMEOUT);
@@ -80,7 +80,7 @@ fn node_that_ends_waits_for_room_for_a_moment() {
 }
 
 #[test]
-fn sender_without_end_lets_the_driver_go_on() {
+fn endless_sender_does_not_starve_the_driver() {
     let (node, mut datagrams) = joining();
     (0..Engine::BATCH).for_each(|_| drop(node.handle.join(SEEDS)));
     let mut sent = 0;

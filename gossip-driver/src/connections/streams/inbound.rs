@@ -1,4 +1,4 @@
-//! The pool of the streams that a node has accepted. It knows no sockets.
+//! The pool of incoming streams.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -7,7 +7,7 @@ use super::stats::StreamStats;
 use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS};
 use crate::wait::notifier::Notifier;
 
-/// Time by which a node waits longer than the dialer of a stream, who can close it without losing a datagram.
+/// How much longer the receiver waits than the dialer, because only the dialer can close without losing a datagram.
 const GRACE: Duration = Duration::from_secs(60);
 
 /// The streams by their numbers. No number is used twice.
@@ -43,7 +43,7 @@ impl Inbound {
         self.streams.iter().min_by_key(|(_, stream)| stream.last_used).map(|(number, _)| *number)
     }
 
-    /// Notes that the node has accepted a datagram of a stream.
+    /// Records that the node has accepted a datagram of a stream.
     pub(crate) fn used(&mut self, now: Instant, number: u64) {
         if let Some(stream) = self.streams.get_mut(&number) {
             stream.last_used = now;

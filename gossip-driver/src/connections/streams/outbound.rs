@@ -1,4 +1,4 @@
-//! The pool of the streams that a node dials: when to dial, what to write, and when to close. It knows no sockets.
+//! The pool of outgoing streams: when to dial, what to write and when to close.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -12,10 +12,10 @@ use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, STALL_TIMEOUT};
 use crate::entropy::repeatable_hash;
 use crate::wait::notifier::{Notifier, Notifiers};
 
-/// Least time between two dials to one address.
+/// Minimum time between two dials to one address.
 const DIAL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Least time between two keepalives. They travel only with datagrams, so an idle stream has none.
+/// Minimum time between two keepalives. They travel only with datagrams, so an idle stream has none.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time by which a stream may end before [`MAX_AGE`], so that the streams of a cluster do not end together.
@@ -42,7 +42,7 @@ pub(crate) struct Outbound {
     due: Notifiers,
 }
 
-/// The way to one address. It outlives its connections, and has at most one at a time.
+/// The stream to one address. It outlives its connections, and has at most one at a time.
 #[derive(Debug)]
 struct Stream {
     number: u64,
@@ -69,12 +69,12 @@ struct Connection {
 pub(crate) enum Action {
     Write,
     Close,
-    /// It gives up a connection that takes bytes and does not deliver them.
+    /// Abort a connection that accepts bytes but does not deliver them.
     Abort,
 }
 
 impl Outbound {
-    /// Queues a datagram from this node's present address. Returns the stream if it is new, and needs a writer.
+    /// Queues a datagram from this node's current address. Returns the stream if it is new, and needs a writer.
     pub(crate) fn push(
         &mut self,
         now: Instant,
@@ -136,7 +136,8 @@ impl Outbound {
         Some(stream)
     }
 
-    /// Returns whether the writer of a stream without a connection dials now or ends, or else when to ask again.
+    /// Breaks with `true` if the writer must dial and `false` if it must exit, or continues with the time to poll
+    /// again.
     pub(crate) fn poll_dial(&mut self, now: Instant, id: StreamId) -> ControlFlow<bool, Instant> {
         let jitter =
             repeatable_hash((self.sender, id.to, self.counters.dialed)) % AGE_JITTER.as_secs();
@@ -158,7 +159,7 @@ impl Outbound {
         Break(true)
     }
 
-    /// Returns what the writer of a connection does now, or else when to ask again. It fills `chunk` for a write.
+    /// Breaks with the writer's next action, or continues with the time to poll again. Fills `chunk` for a write.
     pub(crate) fn poll_write(
         &mut self,
         now: Instant,
@@ -196,14 +197,14 @@ impl Outbound {
         Break(Action::Write)
     }
 
-    /// Notes the ack of a keepalive.
+    /// Records the ack of a keepalive.
     pub(crate) fn acknowledged(&mut self, now: Instant, id: StreamId) {
         if let Some(Stream { connection: Some(connection), .. }) = self.stream(now, id) {
             connection.ack_due = None;
         }
     }
 
-    /// Notes the end of a connection, or of its dial.
+    /// Records the end of a connection, or of its dial.
     pub(crate) fn disconnected(&mut self, now: Instant, id: StreamId, has_failed: bool) {
         self.counters.failed += u64::from(has_failed);
         if let Some(stream) = self.stream(now, id) {
@@ -211,7 +212,8 @@ impl Outbound {
         }
     }
 
-    /// Notes that a node at this address has dialed this one. It may just have restarted, and waits for answers.
+    /// Allows an immediate dial to a peer that has dialed this node. It may have just restarted, and is waiting for
+    /// replies.
     pub(crate) fn allow_dial(&mut self, now: Instant, to: SocketAddr) {
         if let Some(stream) = self.streams.get_mut(&to) {
             stream.next_dial = now;

@@ -16,9 +16,9 @@ const CHUNK: usize = 16 << 10;
 /// A queue that drops its oldest datagrams if it is full or they have waited too long.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
-    /// The datagrams as they travel, each after its length.
+    /// The length-prefixed datagrams.
     bytes: VecDeque<u8>,
-    /// The time at which each expires, and its number of those bytes.
+    /// The expiry time and prefixed length of each datagram.
     datagrams: VecDeque<(Instant, usize)>,
 }
 

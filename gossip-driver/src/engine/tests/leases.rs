@@ -45,7 +45,7 @@ fn lost_quorum_is_named_and_counted() {
 }
 
 #[test]
-fn clock_step_is_told_from_a_stall_before_the_next_input() {
+fn clock_step_is_distinguished_from_a_stall_before_the_next_input() {
     let (nodes, lease) = holding();
     gossip(&nodes, 0).engine().link.clock.advance_wall_clock(DURATION);
     assert_eq!(lease.loss(), Some(LeaseLoss::ClockStep));

@@ -107,7 +107,7 @@ fn query_ends_when_silent_member_is_dead() {
 }
 
 #[test]
-fn question_that_nobody_waits_for_is_not_read() {
+fn abandoned_query_is_not_delivered() {
     let nodes = cluster(2, &Config::lan());
     let mut readers = readers(&nodes[1..]);
     let late = query(&nodes).within(2 * SECOND).ask().unwrap();
@@ -125,7 +125,7 @@ fn question_that_nobody_waits_for_is_not_read() {
 }
 
 #[test]
-fn query_ends_with_its_time() {
+fn query_ends_at_its_timeout() {
     let nodes = cluster(3, &Config::lan());
     let mut readers = readers(&nodes[1..2]);
     let answers = query(&nodes).within(2 * SECOND).ask().unwrap();

@@ -88,7 +88,7 @@ fn publisher_waits_until_there_is_room() {
 }
 
 #[test]
-fn stop_ends_waiting_of_publishers() {
+fn stop_fails_waiting_publishers() {
     let nodes = cluster(2, &Config::lan());
     let deploy = gossip(&nodes, 0).topic("deploy");
     fill(&deploy);

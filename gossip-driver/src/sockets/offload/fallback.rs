@@ -1,4 +1,4 @@
-//! A system that takes one call for each datagram.
+//! The fallback for systems that need one system call per datagram.
 
 use std::io;
 

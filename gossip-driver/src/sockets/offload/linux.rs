@@ -42,7 +42,7 @@ thread_local! {
 #[repr(align(8))]
 struct Control([u8; 128]);
 
-/// What the system does for a socket.
+/// The offloads that the kernel supports for a socket.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Offload {
     /// Whether it has GSO. Before Linux 4.18 it would send all segments as one datagram.

@@ -1,4 +1,4 @@
-//! The work that a system takes off the driver: many datagrams for one system call, and their local addresses.
+//! Platform support for batched datagram I/O and source address selection.
 
 #[cfg(not(target_os = "linux"))]
 mod fallback;

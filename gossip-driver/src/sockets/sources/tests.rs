@@ -38,7 +38,7 @@ fn reply(sources: &mut Sources, number: usize, local: Source) -> Option<Source> 
 }
 
 #[test]
-fn each_peer_hears_the_address_that_it_called_last() {
+fn source_is_the_address_that_the_peer_last_used() {
     let mut sources = sources();
     assert_eq!(reply(&mut sources, 1, SECOND), Some(SECOND));
     assert_eq!(reply(&mut sources, 2, THIRD), Some(THIRD));
