@@ -15,12 +15,12 @@ use tokio::runtime::Runtime;
 use tokio::signal::ctrl_c;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::agent::leases::Leases;
 use crate::agent::spawn_background_tasks;
-use crate::agent::state::Agent;
-use crate::api::write_timeout::WRITE_TIMEOUT;
 use crate::api::{self, Access, server};
+use crate::api_types::WRITE_TIMEOUT;
 use crate::cli::Demo;
+use crate::state::Agent;
+use crate::state::leases::Leases;
 
 const CLUSTER: &str = "demo";
 const TOPIC: &str = "news";

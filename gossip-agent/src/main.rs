@@ -2,17 +2,18 @@
 
 mod agent;
 mod api;
+mod api_types;
 mod cli;
 mod client;
 mod command;
 mod demo;
+mod diagnostics;
 mod dns;
 mod page;
-mod prose;
-mod service;
+mod settings;
+mod state;
 mod supervisor;
-mod text;
-mod top;
+mod util;
 
 use std::process::ExitCode;
 

@@ -7,8 +7,8 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use super::settings::error::SettingsError;
 use super::tls::TlsError;
+use crate::settings::error::SettingsError;
 
 /// A reason why an agent cannot run.
 #[derive(Debug, thiserror::Error)]

@@ -14,7 +14,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{Layer, Registry, fmt, reload};
 
-use crate::cli::LogFormat;
+use crate::settings::options::LogFormat;
 
 /// Number of lines that wait for a slow terminal or pipe. Further ones are dropped and counted.
 const MAX_QUEUED_LINES: usize = 10_000;

@@ -1,18 +1,14 @@
-//! `gossip agent`: one node of a cluster, with its control API.
+//! `gossip agent`: starts the node and its servers, runs handlers and health checks, and handles reloads and signals.
 
+mod check;
 mod error;
 mod file_limit;
-pub(crate) mod handlers;
-pub(crate) mod health;
-pub(crate) mod leases;
+mod handlers;
+mod health;
+mod listeners;
 mod logs;
-pub(crate) mod members;
 mod node;
 mod reload;
-mod reload_requests;
-mod settings;
-pub(crate) mod state;
-mod tags;
 #[cfg_attr(not(feature = "tls"), path = "tls/disabled.rs")]
 mod tls;
 
@@ -33,24 +29,22 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
-use crate::api::types;
-use crate::api::write_timeout::WRITE_TIMEOUT;
+use self::error::AgentError;
+use self::handlers::Handlers;
+use self::health::Health;
+use self::logs::{Log, LogLevel};
+use self::reload::Reloader;
+use self::tls::Certificates;
 use crate::api::{Access, router, server, socket};
-use crate::cli::{AgentOptions, LogFormat, Udp};
-use crate::dns;
-use crate::text::print_stderr;
-use error::AgentError;
-use handlers::Handlers;
-use health::Health;
-use leases::Leases;
-use logs::{Log, LogLevel};
-use members::{diagnostics, watcher};
-use reload::Reloader;
-use reload_requests::ReloadResult;
-use settings::transport::Transport;
-use settings::{Settings, check, cluster, http};
-use state::Agent;
-use tls::Certificates;
+use crate::api_types::{self, WRITE_TIMEOUT};
+use crate::diagnostics;
+use crate::settings::options::{AgentOptions, LogFormat, Udp};
+use crate::settings::transport::Transport;
+use crate::settings::{Settings, cluster};
+use crate::state::leases::Leases;
+use crate::state::reload_requests::ReloadResult;
+use crate::state::{Agent, watcher};
+use crate::util::text::print_stderr;
 
 /// Time within which two signals count as one: some programs send it to a process and to its group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(500);
@@ -114,11 +108,11 @@ async fn serve(
     let unix = socket::listen(&settings.socket)
         .map_err(|source| AgentError::Socket { path: settings.socket.clone(), source })?;
     let http = match &settings.http {
-        Some(address) => Some(http::open(address, settings.token.as_deref()).await?),
+        Some(address) => Some(listeners::open_http(address, settings.token.as_deref()).await?),
         None => None,
     };
     let dns = match &settings.dns {
-        Some(address) => Some(open_dns(address, &settings.cluster).await?),
+        Some(address) => Some(listeners::open_dns(address, &settings.cluster).await?),
         None => None,
     };
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
@@ -128,7 +122,8 @@ async fn serve(
     let leases = Leases::new(settings.seat, settings.lease_duration);
     let certificate_expiry = certificates.as_ref().map(Certificates::expiry);
     let transport = settings.transport.as_ref().map(Transport::describe);
-    let transport = transport.map(|transport| types::Transport { certificate_expiry, ..transport });
+    let transport =
+        transport.map(|transport| api_types::Transport { certificate_expiry, ..transport });
     let agent =
         Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), transport, leases);
     let stopped = || agent.gossip.stopped();
@@ -184,12 +179,6 @@ fn log_transport(settings: &Settings, certificates: Option<&Certificates>) {
 
 fn lock_data_dir(path: &Path) -> Result<Vec<File>, AgentError> {
     node::lock(path).map_err(|source| AgentError::DataDir { path: path.into(), source })
-}
-
-async fn open_dns(address: &str, cluster: &str) -> Result<dns::Server, AgentError> {
-    let addresses = check::check_dns(address, cluster).await?;
-    let opened = dns::Server::open(&addresses, cluster).await;
-    opened.map_err(|source| AgentError::Dns { address: address.into(), source })
 }
 
 /// Waits until the node has stopped. The first signal starts a graceful leave, and the second stops it immediately.

@@ -14,10 +14,10 @@ use rustix::io::Errno;
 use tokio::runtime::Handle;
 
 use super::error::AgentError;
-use super::settings::Settings;
-use super::settings::transport::Transport;
 use super::tls::Certificates;
-use crate::cli::Udp;
+use crate::settings::Settings;
+use crate::settings::options::Udp;
+use crate::settings::transport::Transport;
 
 /// Starts the node on a runtime. An invalid seed is skipped if there are others.
 pub(super) async fn start(

@@ -10,14 +10,14 @@ use super::handlers::Handlers;
 use super::health::Health;
 use super::logs::LogLevel;
 use super::node;
-use super::reload_requests::ReloadResult;
-use super::settings::health::HealthSettings;
-use super::settings::transport::TlsSettings;
-use super::settings::{Settings, cluster};
-use super::state::Agent;
 use super::tls::Certificates;
-use crate::api::types::Reloaded;
-use crate::cli::AgentOptions;
+use crate::api_types::Reloaded;
+use crate::settings::health::HealthSettings;
+use crate::settings::options::AgentOptions;
+use crate::settings::transport::TlsSettings;
+use crate::settings::{Settings, cluster};
+use crate::state::Agent;
+use crate::state::reload_requests::ReloadResult;
 
 /// The parts of an agent that a reload can change.
 pub(super) struct Reloader {

@@ -1,6 +1,5 @@
 //! Access control for the HTTP API.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use axum::extract::Request;
@@ -11,6 +10,7 @@ use subtle::ConstantTimeEq;
 
 use super::error::ApiError;
 use super::input::header;
+use crate::util::net::is_loopback;
 
 /// The requests that a listener admits.
 #[derive(Clone)]
@@ -57,17 +57,6 @@ fn check_page(headers: &HeaderMap) -> Result<(), ApiError> {
     Ok(())
 }
 
-/// Returns whether a host, with or without a port, is this machine.
-pub(crate) fn is_loopback(host: &str) -> bool {
-    let name = match host.strip_prefix('[') {
-        Some(rest) => rest.split(']').next(),
-        None => host.split(':').next(),
-    };
-    let name = name.unwrap_or_default();
-    name.eq_ignore_ascii_case("localhost")
-        || name.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
-}
-
 fn check_token(headers: &HeaderMap, token: &str) -> Result<(), ApiError> {
     let given = header(headers, "authorization").and_then(|text| text.split_once(' '));
     let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
@@ -77,19 +66,4 @@ fn check_token(headers: &HeaderMap, token: &str) -> Result<(), ApiError> {
         None => "missing token: send `Authorization: Bearer TOKEN`, or set GOSSIP_TOKEN",
     };
     Err(ApiError::new(StatusCode::UNAUTHORIZED, text))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hosts_of_this_machine_are_known() {
-        for host in ["localhost", "LocalHost:80", "127.0.0.1:7980", "127.8.0.1", "[::1]:80"] {
-            assert!(is_loopback(host), "{host}");
-        }
-        for host in ["", "evil.example:7980", "127.0.0.1.evil.example", "10.0.0.1", "[::2]:80"] {
-            assert!(!is_loopback(host), "{host}");
-        }
-    }
 }

@@ -6,8 +6,8 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use gossip_tokio::{CommandError, KeyLimit, Scope, SealError};
 
-use super::types::Failure;
-use crate::agent::state::Agent;
+use crate::api_types::Failure;
+use crate::state::Agent;
 
 /// A request that fails, with the reason and advice.
 #[derive(Debug)]

@@ -3,15 +3,14 @@
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
-use base64ct::{Base64, Encoding};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 
 use super::error::ApiError;
-use super::types;
+use crate::api_types;
 
 /// Largest body, in bytes.
-pub(super) const MAX_BODY: usize = types::Bytes::MAX_LEN;
+pub(super) const MAX_BODY: usize = api_types::Bytes::MAX_LEN;
 
 /// A body of bytes.
 pub(super) struct Payload(pub(super) Bytes);
@@ -72,20 +71,6 @@ impl<S: Send + Sync, T: DeserializeOwned + Send> FromRequestParts<S> for Name<T>
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiError> {
         let name = Path::from_request_parts(parts, state).await;
         name.map(|Path(name)| Self(name)).map_err(|e| ApiError::bad_request(e.body_text()))
-    }
-}
-
-impl types::Bytes {
-    /// Largest value or message that the API accepts, in bytes.
-    pub(crate) const MAX_LEN: usize = 1 << 20;
-}
-
-impl From<&[u8]> for types::Bytes {
-    fn from(bytes: &[u8]) -> Self {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => Self::Text(text.into()),
-            Err(_) => Self::Base64(Base64::encode_string(bytes)),
-        }
     }
 }
 

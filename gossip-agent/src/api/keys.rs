@@ -19,8 +19,8 @@ use super::error::{ApiError, ApiResult};
 use super::input::{Name, Options, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
-use super::types::{self, KeyValue};
-use crate::agent::state::Agent;
+use crate::api_types::{self, KeyValue};
+use crate::state::Agent;
 
 /// The path parameter that names a key.
 #[derive(Deserialize, IntoParams)]
@@ -195,7 +195,7 @@ pub(super) async fn remove(
     get,
     path = "/v1/kv-watch",
     params(Prefix),
-    responses((status = 200, body = types::KeyChange, content_type = "text/event-stream"))
+    responses((status = 200, body = api_types::KeyChange, content_type = "text/event-stream"))
 )]
 pub(super) async fn watch(
     State(agent): State<Arc<Agent>>,
@@ -252,18 +252,18 @@ fn describe(agent: &Agent, (key, expiry): Entry) -> KeyValue {
     }
 }
 
-fn describe_change(agent: &Agent, change: KeyChange) -> Option<types::KeyChange> {
+fn describe_change(agent: &Agent, change: KeyChange) -> Option<api_types::KeyChange> {
     match change {
         KeyChange::Set(key) => {
             let key = agent.gossip.read(|node| with_expiry(node, key));
-            Some(types::KeyChange::Set(describe(agent, key)))
+            Some(api_types::KeyChange::Set(describe(agent, key)))
         }
-        KeyChange::Removed { owner, key } => Some(types::KeyChange::Removed {
+        KeyChange::Removed { owner, key } => Some(api_types::KeyChange::Removed {
             key: key.as_slice().into(),
             owner: owner.map(|owner| owner.to_string()),
             owner_name: owner.map(|owner| agent.name(&owner)),
         }),
-        KeyChange::Ready => Some(types::KeyChange::Ready),
+        KeyChange::Ready => Some(api_types::KeyChange::Ready),
         _ => None,
     }
 }

@@ -12,9 +12,9 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::{Name, Options};
-use super::types::lease::{Grant, Holder, MAX_WAIT};
-use crate::agent::leases::Refusal;
-use crate::agent::state::Agent;
+use crate::api_types::lease::{Grant, Holder, MAX_WAIT};
+use crate::state::Agent;
+use crate::state::leases::Refusal;
 
 /// A lease.
 #[derive(Deserialize, IntoParams)]

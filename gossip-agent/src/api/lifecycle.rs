@@ -10,8 +10,8 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::Options;
-use super::types::{Ready, Reloaded};
-use crate::agent::state::Agent;
+use crate::api_types::{Ready, Reloaded};
+use crate::state::Agent;
 
 /// What readiness includes. Unknown parameters are ignored, because probes add some to defeat caches.
 #[derive(Deserialize, IntoParams)]

@@ -12,9 +12,9 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name};
-use super::types::{self, Info, Join, Joined, Reach, RoundTrip, Spread, TagChange, Tags, Why};
-use crate::agent::members::{diagnostics, name_of, propagation};
-use crate::agent::state::Agent;
+use crate::api_types::{self, Info, Join, Joined, Reach, RoundTrip, Spread, TagChange, Tags, Why};
+use crate::diagnostics::{self, propagation};
+use crate::state::{Agent, name_of};
 
 /// A member.
 #[derive(Deserialize, IntoParams)]
@@ -38,9 +38,10 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
     }
     let (isolated, health, clocks): (_, _, Vec<_>) =
         gossip.read(|node| (node.is_isolated(), node.health(), node.clock_differences().collect()));
-    let clocks = clocks
-        .into_iter()
-        .map(|(id, ahead)| types::Clock { name: agent.name(&id), ahead_s: ahead as f64 / 1_000.0 });
+    let clocks = clocks.into_iter().map(|(id, ahead)| api_types::Clock {
+        name: agent.name(&id),
+        ahead_s: ahead as f64 / 1_000.0,
+    });
     let checks = agent.own_tags().checks();
     Json(Info {
         version: env!("CARGO_PKG_VERSION").into(),

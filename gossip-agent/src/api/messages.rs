@@ -15,8 +15,8 @@ use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
-use super::types::{self, Published, Question, Sequence, TopicMessage};
-use crate::agent::state::{Agent, millis};
+use crate::api_types::{self, Published, Question, Sequence, TopicMessage};
+use crate::state::{Agent, millis};
 
 /// Longest time of a query, in milliseconds.
 const MAX_TIMEOUT: u64 = 600_000;
@@ -91,7 +91,7 @@ pub(super) async fn subscribe(
     post,
     path = "/v1/query",
     request_body = Question,
-    responses((status = 200, body = types::Answer, content_type = "text/event-stream"))
+    responses((status = 200, body = api_types::Answer, content_type = "text/event-stream"))
 )]
 pub(super) async fn query(
     State(agent): State<Arc<Agent>>,
@@ -131,15 +131,19 @@ pub(super) async fn query(
     ))
 }
 
-fn answer(agent: &Agent, id: NodeId, payload: &[u8]) -> types::Answer {
-    types::Answer::Answer { member: id.to_string(), name: agent.name(&id), payload: payload.into() }
+fn answer(agent: &Agent, id: NodeId, payload: &[u8]) -> api_types::Answer {
+    api_types::Answer::Answer {
+        member: id.to_string(),
+        name: agent.name(&id),
+        payload: payload.into(),
+    }
 }
 
 /// Returns the end of a query, unless the node stopped or was too busy to pass on all answers.
-fn end(agent: &Agent, answers: &Answers, begun: Instant) -> Option<types::Answer> {
+fn end(agent: &Agent, answers: &Answers, begun: Instant) -> Option<api_types::Answer> {
     let QueryEnd::Finished { answered, declined, silent, missed } = answers.end()? else {
         return None;
     };
     let silent = silent.iter().chain(&missed).map(|id| agent.name(id)).collect();
-    Some(types::Answer::End { answered, declined, silent, took_ms: millis(begun.elapsed()) })
+    Some(api_types::Answer::End { answered, declined, silent, took_ms: millis(begun.elapsed()) })
 }

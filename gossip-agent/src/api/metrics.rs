@@ -9,9 +9,8 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use gossip_tokio::metrics::{Kind, Metric, Sample};
 
-use crate::agent::members::name_of;
-use crate::agent::state::Agent;
-use crate::api::types::CheckStatus;
+use crate::api_types::CheckStatus;
+use crate::state::{Agent, name_of};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";

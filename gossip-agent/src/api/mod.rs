@@ -17,8 +17,7 @@ pub(crate) mod server;
 pub(crate) mod socket;
 mod streams;
 mod targets;
-pub(crate) mod types;
-pub(crate) mod write_timeout;
+mod write_timeout;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,11 +31,10 @@ use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-pub(crate) use access::{Access, is_loopback};
-use error::ApiError;
-
-use crate::agent::state::Agent;
+use self::error::ApiError;
 use crate::page;
+use crate::state::Agent;
+pub(crate) use access::Access;
 
 /// Timeout for the start of a response, including the time to read the request body.
 const TIMEOUT: Duration = Duration::from_secs(60);

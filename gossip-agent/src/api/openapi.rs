@@ -11,7 +11,7 @@ use utoipa::openapi::request_body::RequestBody;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityScheme};
 use utoipa::openapi::{KnownFormat, Object, Ref, RefOr, Response, SchemaFormat, Type};
 
-use super::types::Failure;
+use crate::api_types::Failure;
 
 /// The description in the format of OpenAPI 3.1.
 static DESCRIPTION: LazyLock<String> = LazyLock::new(|| {
@@ -119,9 +119,9 @@ mod tests {
     use std::path::PathBuf;
 
     use super::*;
-    use crate::agent::leases::Leases;
-    use crate::agent::state::Agent;
     use crate::api::{Access, router};
+    use crate::state::Agent;
+    use crate::state::leases::Leases;
 
     /// Returns each operation with its path.
     fn operations() -> Vec<(String, Value)> {

@@ -10,8 +10,8 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name, Options};
-use super::types::{NewSealKey, Seal, SealMode as NewMode};
-use crate::agent::state::Agent;
+use crate::api_types::{self, NewSealKey, Seal, SealMode as NewMode};
+use crate::state::Agent;
 
 /// The path parameter that names an encryption key.
 #[derive(Deserialize, IntoParams)]
@@ -37,7 +37,7 @@ pub(super) struct Force {
 #[utoipa::path(get, path = "/v1/seal", responses((status = 200, body = Seal)))]
 pub(super) async fn show(State(agent): State<Arc<Agent>>) -> Json<Seal> {
     let (now, seal) = (agent.gossip.now(), agent.gossip.seal());
-    let describe = |status: SealKeyStatus| super::types::SealKey {
+    let describe = |status: SealKeyStatus| api_types::SealKey {
         id: status.key.id().to_string(),
         suite: match status.key.suite() {
             Suite::XChaCha20Poly1305 => "xchacha20-poly1305".into(),

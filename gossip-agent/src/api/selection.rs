@@ -13,8 +13,8 @@ use utoipa::openapi::Array;
 use super::error::{ApiError, ApiResult};
 use super::input::Options;
 use super::members::find_live;
-use super::types::{self, STATUSES};
-use crate::agent::state::{Agent, millis};
+use crate::api_types::{self, STATUSES};
+use crate::state::{Agent, millis};
 
 /// The filter for all statuses of members that have not departed.
 const LIVE: &str = "live";
@@ -123,7 +123,7 @@ impl Selection {
 
 /// Returns the schema of the status filter.
 fn statuses() -> Array {
-    let mut status = types::status();
+    let mut status = api_types::status();
     status.enum_values.get_or_insert_default().push(LIVE.into());
     Array::new(status)
 }
@@ -147,12 +147,12 @@ fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> ApiResult
     get,
     path = "/v1/members",
     params(Selection),
-    responses((status = 200, body = [types::Member]))
+    responses((status = 200, body = [api_types::Member]))
 )]
 pub(super) async fn members(
     State(agent): State<Arc<Agent>>,
     Options(options): Options<Vec<(String, String)>>,
-) -> ApiResult<Json<Vec<types::Member>>> {
+) -> ApiResult<Json<Vec<api_types::Member>>> {
     let choice = Selection::read(options)?;
     // With `nearest`, show the RTTs by which the node ranked the members.
     let own = choice.is_nearest().then(|| agent.gossip.id());
@@ -160,7 +160,7 @@ pub(super) async fn members(
     let describe = |member: &Member| {
         let told = agent.describe(member);
         let rtt = |from| agent.gossip.rtt(&from, &member.id()).map(millis);
-        types::Member { rtt_ms: from.map_or(told.rtt_ms, rtt), ..told }
+        api_types::Member { rtt_ms: from.map_or(told.rtt_ms, rtt), ..told }
     };
     let members = choice.members(&agent);
     Ok(Json(members.iter().take(choice.count.unwrap_or(usize::MAX)).map(describe).collect()))

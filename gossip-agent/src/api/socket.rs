@@ -10,37 +10,7 @@ use rustix::fs::Mode;
 use rustix::process::{getuid, umask};
 use tokio::net::UnixListener;
 
-use crate::cli::{env_var, expand_tilde};
-
-/// Returns the default socket path. `XDG_RUNTIME_DIR` is ignored for root, whose services have no runtime directory.
-pub(crate) fn default_path() -> PathBuf {
-    if getuid().is_root() {
-        return "/run/gossip.sock".into();
-    }
-    match std::env::var_os("XDG_RUNTIME_DIR") {
-        Some(directory) => Path::new(&directory).join("gossip.sock"),
-        None => in_temp_dir(),
-    }
-}
-
-/// Finds this user's agent socket: `GOSSIP_SOCKET`, or any default path, because cron or a service manager may have
-/// started the agent with a different environment.
-pub(crate) fn find() -> PathBuf {
-    if let Some(path) = env_var("GOSSIP_SOCKET") {
-        return expand_tilde(path.into());
-    }
-    let user = getuid().as_raw();
-    let usual = default_path();
-    let others = [format!("/run/user/{user}/gossip.sock").into(), in_temp_dir()];
-    let candidates = [&usual].into_iter().chain(others.iter().filter(|_| user != 0));
-    // Every user may write to the directory for temporary files.
-    let is_own = |path: &Path| path.symlink_metadata().is_ok_and(|file| file.uid() == user);
-    candidates.into_iter().find(|path| path.exists() && is_own(path)).unwrap_or(&usual).clone()
-}
-
-fn in_temp_dir() -> PathBuf {
-    std::env::temp_dir().join(format!("gossip-{}.sock", getuid().as_raw()))
-}
+use crate::util::socket_path::{default_path, in_temp_dir};
 
 /// An open control socket. Its file is removed before the listener closes. Otherwise a new agent could replace the
 /// stale file, and then have its own file removed.

@@ -18,9 +18,9 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::Options;
-use super::types;
-use crate::agent::members::events::{HISTORY_LEN, event};
-use crate::agent::state::Agent;
+use crate::api_types::{self, HISTORY_LEN};
+use crate::state::Agent;
+use crate::state::events::event;
 
 /// Interval between keep-alives on an idle stream. They also detect disconnected clients.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
@@ -45,7 +45,7 @@ pub(super) struct History {
     get,
     path = "/v1/events",
     params(History),
-    responses((status = 200, body = types::Event, content_type = "text/event-stream"))
+    responses((status = 200, body = api_types::Event, content_type = "text/event-stream"))
 )]
 pub(super) async fn events(
     State(agent): State<Arc<Agent>>,

@@ -10,9 +10,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::input::Options;
-use crate::agent::members::name_of;
-use crate::agent::state::Agent;
-use crate::service;
+use crate::state::{Agent, name_of};
+use crate::util::service;
 
 /// The members to list.
 #[derive(Deserialize, IntoParams)]

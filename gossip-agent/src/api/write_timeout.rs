@@ -8,9 +8,6 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// Time for which a client on the network may read nothing while bytes wait for it.
-pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
-
 /// A connection that fails if its client stops reading.
 pub(super) struct WriteTimeout<S> {
     stream: S,
@@ -88,6 +85,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
     use super::*;
+    use crate::api_types::WRITE_TIMEOUT;
 
     #[tokio::test(start_paused = true)]
     async fn connection_breaks_if_client_stops_reading() {

@@ -1,7 +1,5 @@
 //! Command-line parsing: environment variables, durations, and tips for Serf users.
 
-use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::builder::Resettable;
@@ -10,6 +8,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 
 use super::Cli;
+use crate::util::env::env_var;
 
 /// Commands of Serf and Consul that have another name here, each with a tip.
 const RENAMED: [(&str, &str); 5] = [
@@ -44,14 +43,6 @@ impl Cli {
     }
 }
 
-/// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there,
-/// unless it names an existing path as it is. An empty one counts as unset: container tools pass unset ones that way.
-pub(crate) fn env_var(name: impl AsRef<OsStr>) -> Option<OsString> {
-    let value = std::env::var_os(name)?;
-    let text = value.to_str().filter(|_| !Path::new(&value).exists());
-    Some(text.map(|text| text.trim().into()).unwrap_or(value)).filter(|value| !value.is_empty())
-}
-
 /// Makes all options read their environment variables as [`env_var`] does.
 fn with_trimmed_env(command: Command) -> Command {
     let trim = |arg: Arg| {
@@ -79,14 +70,6 @@ fn with_tip(mut error: clap::Error) -> clap::Error {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![(*tip).into()]));
     }
     error
-}
-
-/// Returns a path below the home directory if it begins with `~`, which a shell replaces in few places.
-pub(crate) fn expand_tilde(path: PathBuf) -> PathBuf {
-    match (path.strip_prefix("~"), std::env::home_dir()) {
-        (Ok(rest), Some(home)) if !path.exists() => home.join(rest),
-        _ => path,
-    }
 }
 
 /// Parses a key's TTL.

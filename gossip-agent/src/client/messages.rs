@@ -12,7 +12,7 @@ use tokio::net::unix::pipe;
 use tokio::time::{Instant, timeout};
 
 use super::{COMMAND_TIMEOUT, CliError, Client, MAX_RESPONSE_LEN};
-use crate::api::write_timeout::WRITE_TIMEOUT;
+use crate::api_types::WRITE_TIMEOUT;
 
 /// The messages of a stream of server-sent events.
 pub(crate) struct Messages {

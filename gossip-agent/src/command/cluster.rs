@@ -4,17 +4,17 @@ use std::time::SystemTime;
 
 use hyper::Method;
 
+use super::input::pairs;
 use super::members::choose;
-use super::{CliError, Client, ClientOptions};
-use crate::api::types::{
+use super::output::{
+    Table, age, cluster_name, done, print_json, print_json_list, print_line, status,
+};
+use crate::api_types::{
     CheckStatus, Clock, HealthCheck, Info, Join, Joined, Member, STATUSES, TagChange, Why,
 };
-use crate::cli::{OneMember, Seeds, Tags};
-use crate::client::{Body, url_encode};
-use crate::text::{
-    Table, age, cluster_name, pairs, print_json, print_json_list, print_line, print_stderr,
-    sanitize, status,
-};
+use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
+use crate::client::{Body, CliError, Client, url_encode};
+use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the agent's status.
 pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
@@ -189,11 +189,6 @@ async fn note_isolation(
         print_line(format!("note: this agent is isolated, so {consequence}"))?;
     }
     Ok(())
-}
-
-/// Reports a success that has no other result.
-pub(super) fn done(ask: &ClientOptions, text: &str) -> Result<(), CliError> {
-    if ask.json { print_json(&serde_json::json!({ "done": true })) } else { print_line(text) }
 }
 
 /// Changes the tags of the agent's node, and prints all.

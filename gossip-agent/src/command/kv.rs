@@ -5,15 +5,14 @@ use std::io::Write;
 use console::{Term, style};
 use hyper::Method;
 
-use super::cluster::done;
-use super::{CliError, Client};
-use crate::api::types::{KeyChange, KeyValue};
-use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
-use crate::client::{Body, url_encode};
-use crate::text::{
-    self, Table, age, argument, member, payload, print_json, print_json_list, print_line,
-    print_stderr, raw,
+use super::input::argument;
+use super::output::{
+    self, Table, age, done, member, payload, print_json, print_json_list, print_line, raw,
 };
+use crate::api_types::{KeyChange, KeyValue};
+use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
+use crate::client::{Body, CliError, Client, url_encode};
+use crate::util::text::print_stderr;
 
 pub(super) async fn run(command: Kv) -> Result<(), CliError> {
     match command {
@@ -93,7 +92,7 @@ fn owner_cell(key: &KeyValue) -> String {
     match (owner_of(key), departed_status(key)) {
         (None, _) => "(shared)".to_owned(),
         (Some(owner), None) => owner,
-        (Some(owner), Some(status)) => format!("{owner}({})", text::status(status)),
+        (Some(owner), Some(status)) => format!("{owner}({})", output::status(status)),
     }
 }
 

@@ -5,13 +5,12 @@ use std::time::Duration;
 use hyper::{Method, StatusCode};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::cluster::done;
-use super::{CliError, Client, ClientOptions};
-use crate::api::types::{Ready, Reloaded};
-use crate::cli::Wait;
-use crate::client::Body;
-use crate::prose::count;
-use crate::text::{print_json, print_line, print_stderr, sanitize};
+use super::output::{done, print_json, print_line};
+use crate::api_types::{Ready, Reloaded};
+use crate::cli::{ClientOptions, Wait};
+use crate::client::{Body, CliError, Client};
+use crate::util::prose::count;
+use crate::util::text::{print_stderr, sanitize};
 
 /// Time between two readiness requests.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,22 +1,19 @@
 //! Commands that list members.
 
-mod reachability;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use hyper::Method;
 use serde::Serialize;
 
-use super::{CliError, Client, ClientOptions};
-use crate::api::types::{Event, Info, Member, RoundTrip, STATUSES};
-use crate::cli::{Members, RoundTrips};
-use crate::client::Body;
-use crate::text::{
-    Table, age, duplicate_names, millis, name, print_json, print_json_list, print_line,
-    print_stderr, sanitize, status, tag_filters, tags,
+use super::input::tag_filters;
+use super::output::{
+    Table, age, duplicate_names, millis, name, print_json, print_json_list, print_line, status,
+    tags,
 };
-
-pub(super) use reachability::reachability;
+use crate::api_types::{Event, Info, Member, RoundTrip, STATUSES};
+use crate::cli::{ClientOptions, Members, RoundTrips};
+use crate::client::{Body, CliError, Client};
+use crate::util::text::{print_stderr, sanitize};
 
 /// The JSON of `gossip members`.
 #[derive(Serialize)]

@@ -5,15 +5,13 @@ use std::time::{Duration, UNIX_EPOCH};
 use console::style;
 use hyper::Method;
 
-use super::{CliError, Client};
-use crate::api::types::{Answer, Bytes, Event, Published, Question, TopicMessage};
+use super::input::{argument, pairs};
+use super::output::{member, millis, payload, print_json, print_line};
+use crate::api_types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
-use crate::client::{Body, url_encode};
-use crate::prose::count;
-use crate::text::{
-    argument, member, millis, pairs, payload, print_json, print_line, print_stderr, quoted,
-    sanitize,
-};
+use crate::client::{Body, CliError, Client, url_encode};
+use crate::util::prose::count;
+use crate::util::text::{print_stderr, quoted, sanitize};
 
 /// Prints events as they come.
 pub(super) async fn events(options: &Events) -> Result<(), CliError> {

@@ -3,20 +3,23 @@
 mod cluster;
 mod decode;
 mod help;
+mod input;
 mod kv;
 mod lease;
 mod lifecycle;
 mod members;
 mod messages;
+mod output;
+mod reachability;
 mod seal;
 mod selection;
+mod top;
 
 use std::process::ExitCode;
 
-use crate::cli::{ClientOptions, Command, RoundTrips};
-use crate::client::{CliError, Client};
-use crate::text::print_error;
-use crate::top;
+use crate::cli::{Command, RoundTrips};
+use crate::client::CliError;
+use crate::util::text::print_error;
 
 /// Runs a command, and reports its error on the standard error.
 pub(crate) fn run(command: Command) -> ExitCode {
@@ -43,7 +46,7 @@ async fn execute(command: Command) -> Result<ExitCode, CliError> {
         Command::Nearest(options) => selection::nearest(&options).await,
         Command::Owners(options) => selection::owners(&options).await,
         Command::Rtt(options) => members::round_trips(&options).await,
-        Command::Reachability(ask) => members::reachability(&ask).await,
+        Command::Reachability(ask) => reachability::run(&ask).await,
         Command::Info(ask) => cluster::info(&ask).await,
         Command::Why(one) => cluster::why(&one).await,
         Command::Join(seeds) => cluster::join(seeds).await,

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use gossip_tokio::{SealKey, Suite, generate_key};
 use hyper::Method;
 
-use super::cluster::done;
-use super::{CliError, Client, ClientOptions};
-use crate::api::types::{self, NewSealKey, SealMode};
-use crate::cli::{KeyChoice, Seal};
-use crate::client::{Body, url_encode};
-use crate::text::{Table, age, print_json, print_line, read_text, sanitize};
+use super::input::read_text;
+use super::output::{Table, age, done, print_json, print_line};
+use crate::api_types::{self, NewSealKey, SealMode};
+use crate::cli::{ClientOptions, KeyChoice, Seal};
+use crate::client::{Body, CliError, Client, url_encode};
+use crate::util::text::sanitize;
 
 pub(super) async fn run(command: Seal) -> Result<(), CliError> {
     match command {
@@ -39,7 +39,7 @@ fn generate(aes: bool) -> Result<(), CliError> {
 }
 
 async fn list(ask: &ClientOptions) -> Result<(), CliError> {
-    let seal: types::Seal = Client::new(ask)?.get("/v1/seal").await?;
+    let seal: api_types::Seal = Client::new(ask)?.get("/v1/seal").await?;
     if ask.json {
         return print_json(&seal);
     }

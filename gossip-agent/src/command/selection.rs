@@ -1,13 +1,12 @@
 //! Commands that choose members: by key, or by distance.
 
+use super::input::tag_filters;
 use super::members::{choose, print};
-use super::{CliError, Client, ClientOptions};
-use crate::api::types::Member;
-use crate::cli::{Nearest, Owners};
-use crate::client::url_encode;
-use crate::text::{
-    duplicate_names, millis, print_json, print_line, print_stderr, sanitize, tag_filters,
-};
+use super::output::{duplicate_names, millis, print_json, print_line};
+use crate::api_types::Member;
+use crate::cli::{ClientOptions, Nearest, Owners};
+use crate::client::{CliError, Client, url_encode};
+use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the owners of a shard key, primary owner first.
 pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {

@@ -9,8 +9,8 @@ use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
 use super::zone::{Stage, Zone, lock};
-use crate::agent::state::Agent;
-use crate::api::types::Event;
+use crate::api_types::Event;
+use crate::state::Agent;
 
 /// Time without further peers after which the list counts as complete. Convergence also waits for silent seeds, and
 /// never comes under constant churn.

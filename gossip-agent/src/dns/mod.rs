@@ -18,11 +18,10 @@ use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use answer::{Transport, answer};
-use follow::follow;
-use zone::{Zone, lock};
-
-use crate::agent::state::Agent;
+use self::answer::{Transport, answer};
+use self::follow::follow;
+use self::zone::{Zone, lock};
+use crate::state::Agent;
 
 /// The port of the server where the settings name none.
 pub(crate) const PORT: u16 = 8600;

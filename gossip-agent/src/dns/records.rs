@@ -6,7 +6,7 @@ use std::sync::Arc;
 use domain::base::iana::Rtype;
 use gossip_tokio::Tags;
 
-use crate::service;
+use crate::util::service;
 
 /// The service name of the nodes themselves, as in `_gossip._udp`.
 const NODE_SERVICE: &str = "gossip";

@@ -12,8 +12,8 @@ use indexmap::IndexMap;
 use rand::seq::index;
 
 use super::records::{Record, Service, Source, normalize};
-use crate::agent::members::name_of;
-use crate::service;
+use crate::state::name_of;
+use crate::util::service;
 
 /// The names of a cluster. A change costs the records of one member, and a query those of its answer.
 #[derive(Debug)]

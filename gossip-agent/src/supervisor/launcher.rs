@@ -11,7 +11,7 @@ use rustix::io::retry_on_intr;
 use rustix::process::{Pid, Signal, WaitOptions, getpid, getppid, kill_process, waitpid};
 
 use super::reexec;
-use crate::text::{print_error, quoted};
+use crate::util::text::{print_error, quoted};
 
 /// The name under which this program is the launcher.
 pub(super) const NAME: &str = "job-launcher";

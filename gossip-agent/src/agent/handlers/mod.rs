@@ -3,11 +3,9 @@
 //! Each handler has its own bounded queue. It processes events and messages one at a time to preserve their order, and
 //! up to `MAX_CONCURRENT_QUERIES` queries concurrently. A slow handler never blocks the node.
 
-pub(crate) mod handler;
 mod queue;
 pub(super) mod script;
 mod serf;
-mod serf_events;
 mod trigger;
 
 use std::sync::Arc;
@@ -21,10 +19,10 @@ use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::handler::{Handler, TriggerKind};
 use self::script::Script;
 use self::trigger::Trigger;
-use super::state::Agent;
+use crate::settings::handler::{Handler, TriggerKind};
+use crate::state::Agent;
 
 /// Timeout for one run.
 const RUN_TIMEOUT: Duration = Duration::from_secs(30);

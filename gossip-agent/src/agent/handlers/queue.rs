@@ -12,10 +12,10 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::sleep;
 
-use super::handler::Handler;
 use super::serf;
-use crate::agent::state::Agent;
-use crate::api::types::{Event, Member};
+use crate::api_types::{Event, Member};
+use crate::settings::handler::Handler;
+use crate::state::Agent;
 
 /// Capacity of the queue. All members of a large cluster may join at the same time.
 const CAPACITY: usize = 16_384;

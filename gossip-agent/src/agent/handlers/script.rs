@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::agent::file_limit;
 use crate::supervisor::{Job, Options};
-use crate::text::sanitize;
+use crate::util::text::sanitize;
 
 /// Bytes that are kept of each output, which is also the limit for a query response.
 const MAX_OUTPUT: usize = 64 << 10;

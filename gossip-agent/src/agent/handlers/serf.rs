@@ -6,12 +6,12 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use gossip_tokio::{Gossip, Member};
 
 use super::script::tag_env_name;
-use super::serf_events::EVENTS;
-use crate::api::types;
+use crate::api_types;
+use crate::settings::serf_events::EVENTS;
 
 /// Returns whether an event is about a departed member whose name another live member has. Serf identifies members by
 /// name, so a script would remove a machine that is up.
-pub(super) fn is_superseded(gossip: &Gossip, event: &types::Event) -> bool {
+pub(super) fn is_superseded(gossip: &Gossip, event: &api_types::Event) -> bool {
     let departed = match event.kind.as_str() {
         "member-failed" | "member-left" => &event.member,
         _ => &event.forgotten,
@@ -54,7 +54,7 @@ fn named(event: &str, variable: &str, name: &str, time: &str) -> Vec<(String, St
 }
 
 /// Returns the line with which Serf describes a member: its name, address, role and tags, with tabs between them.
-pub(super) fn line(member: &types::Member) -> Vec<u8> {
+pub(super) fn line(member: &api_types::Member) -> Vec<u8> {
     let address: Result<SocketAddr, _> = member.address.parse();
     let address = address.map_or_else(|_| member.address.clone(), |it| it.ip().to_string());
     let role = member.tags.get("role").cloned().unwrap_or_default();
@@ -73,11 +73,11 @@ mod tests {
     fn line_has_fields_of_serf() {
         let tags = [("name", "a\tb"), ("role", "web"), ("zone", "x\ny")];
         let tags = tags.map(|(key, value)| (key.into(), value.into())).into();
-        let member = types::Member {
+        let member = api_types::Member {
             name: "a\tb".into(),
             address: "[::1]:7946".into(),
             tags,
-            ..types::Member::default()
+            ..api_types::Member::default()
         };
         assert_eq!(line(&member), b"a\\tb\t::1\tweb\trole=web,zone=x\\ny\n");
     }

@@ -5,19 +5,20 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt, stream};
 use gossip_tokio::{NodeId, Question, TopicUpdate};
 
-use super::handler::Handler;
 use super::queue::Queue;
 use super::script::tag_env_name;
-use super::{serf, serf_events};
-use crate::agent::state::Agent;
-use crate::api::types;
+use super::serf;
+use crate::api_types;
+use crate::settings::handler::Handler;
+use crate::settings::serf_events;
+use crate::state::Agent;
 
 /// An event, a message or a query for which a handler runs.
 pub(super) struct Trigger {
     /// The kind of the event, `topic:NAME` or `query:NAME`.
     name: String,
     /// The member that the event is about, or that sent the payload.
-    member: Option<types::Member>,
+    member: Option<api_types::Member>,
     /// The event in JSON, or the payload.
     input: Vec<u8>,
     /// The length of the payload of a message or a query, in bytes.
@@ -25,7 +26,7 @@ pub(super) struct Trigger {
     /// The query that the handler responds to.
     pub(super) question: Option<Question>,
     /// Keeps the event pending until the run ends.
-    _event: Option<Arc<types::Event>>,
+    _event: Option<Arc<api_types::Event>>,
 }
 
 /// Returns a stream of the events that trigger a handler.
@@ -93,7 +94,7 @@ pub(super) fn questions(
     })
 }
 
-fn describe(agent: &Agent, id: &NodeId) -> Option<types::Member> {
+fn describe(agent: &Agent, id: &NodeId) -> Option<api_types::Member> {
     agent.gossip.member(id).map(|member| agent.describe(&member))
 }
 

@@ -3,9 +3,7 @@
 //! A failing check withdraws its tag from the member, so the service disappears wherever tags are read, in any version
 //! of the agent. The reason travels in a key that the member owns.
 
-pub(crate) mod check;
 mod probe;
-pub(super) mod state;
 mod write_first;
 
 use std::collections::BTreeMap;
@@ -16,11 +14,11 @@ use gossip_tokio::{CommandError, Scope};
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
-use self::check::Probe;
-use self::state::CheckState;
-use super::members::events::event;
-use super::settings::health::HealthSettings;
-use super::state::Agent;
+use crate::settings::health::HealthSettings;
+use crate::settings::health_check::Probe;
+use crate::state::Agent;
+use crate::state::events::event;
+use crate::state::health::CheckState;
 
 /// Prefix of the keys that hold the reasons of failing checks. The tag follows.
 const KEY_PREFIX: &str = "gossip/health/";

@@ -11,9 +11,9 @@ use hyper::{Request, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-use super::check::Probe;
 use super::write_first::WriteFirst;
 use crate::agent::handlers::script::{Script, ScriptError};
+use crate::settings::health_check::Probe;
 
 /// Bytes of a response body that a check reads before it closes the connection.
 const MAX_BODY: usize = 64 << 10;

@@ -17,7 +17,7 @@ use super::error::{Cause, TlsError};
 use super::expiry::Expiry;
 use super::explain;
 use super::pem::Pem;
-use crate::agent::settings::transport::TlsSettings;
+use crate::settings::transport::TlsSettings;
 
 /// The contents of the three files.
 #[derive(PartialEq)]

@@ -2,7 +2,7 @@
 
 use gossip_tokio::Builder;
 
-use super::settings::transport::TlsSettings;
+use crate::settings::transport::TlsSettings;
 
 /// The error for any TLS settings.
 #[derive(Debug, thiserror::Error)]

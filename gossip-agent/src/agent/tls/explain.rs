@@ -7,7 +7,7 @@ use rustls::pki_types::{PrivateKeyDer, UnixTime, alg_id};
 use rustls::{CertificateError, Error};
 
 use super::error::Cause;
-use crate::agent::settings::transport::TlsSettings;
+use crate::settings::transport::TlsSettings;
 
 /// The object identifiers of P-256 and P-384 (RFC 5480), in DER.
 const CURVES: [&[u8]; 2] =

@@ -15,7 +15,7 @@ use humantime::format_rfc3339_seconds as date;
 use self::configs::{Configs, Files};
 pub(super) use self::error::TlsError;
 use self::expiry::Expiry;
-use super::settings::transport::TlsSettings;
+use crate::settings::transport::TlsSettings;
 
 /// The certificates that the node uses for new connections.
 pub(super) struct Certificates {

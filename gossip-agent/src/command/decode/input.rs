@@ -5,7 +5,8 @@ use std::path::Path;
 
 use super::capture::{Format, payload};
 use crate::client::CliError;
-use crate::text::{BYTE_ORDER_MARK, open, unreadable};
+use crate::command::input::{open, unreadable};
+use crate::util::text::BYTE_ORDER_MARK;
 
 pub(super) enum Input {
     /// A datagram or frames.

@@ -9,9 +9,12 @@ use gossip_tokio::KeyRing;
 use serde::Serialize;
 
 use self::input::Input;
-use crate::cli::{Decode, expand_tilde};
+use super::input::read_text;
+use super::output::{print_json, print_line};
+use crate::cli::Decode;
 use crate::client::CliError;
-use crate::text::{print_json, print_line, read_text, sanitize};
+use crate::util::env::expand_tilde;
+use crate::util::text::sanitize;
 
 /// Number of bytes that a line shows.
 const BYTES_PER_LINE: usize = 7;

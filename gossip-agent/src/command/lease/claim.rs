@@ -6,7 +6,7 @@ use hyper::{Method, StatusCode};
 use tokio::time::{sleep, timeout};
 
 use super::deadline::Deadline;
-use crate::api::types::lease::{Grant, Holder, MAX_WAIT};
+use crate::api_types::lease::{Grant, Holder, MAX_WAIT};
 use crate::client::{Body, CliError, Client, url_encode};
 use crate::supervisor::Moment;
 

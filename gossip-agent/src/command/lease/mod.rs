@@ -18,11 +18,12 @@ use rustix::process::{Signal, getpid};
 use tokio::time::sleep;
 
 use self::claim::Claim;
-use super::{CliError, Client};
-use crate::api::types::lease::Holder;
+use super::output::{print_json, print_line, short};
+use crate::api_types::lease::Holder;
 use crate::cli::Lease;
+use crate::client::{CliError, Client};
 use crate::supervisor::{self, Signals};
-use crate::text::{print_json, print_line, print_stderr, sanitize, short};
+use crate::util::text::{print_stderr, sanitize};
 
 const QUIET_WAIT: Duration = Duration::from_secs(5);
 

@@ -16,7 +16,7 @@ use super::diagnosis::Diagnosis;
 use super::duplicates::{Duplicates, Recipient};
 use crate::client::CliError;
 use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal};
-use crate::text::{print_stderr, sanitize};
+use crate::util::text::{print_stderr, sanitize};
 
 /// Time for a command's children to finish after it has exited. A shell does not wait for a process substitution.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);

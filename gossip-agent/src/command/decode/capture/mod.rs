@@ -15,7 +15,8 @@ use serde::Serialize;
 use self::packet::{Datagram, Skipped, datagram};
 use super::{Explanation, Inspector};
 use crate::client::CliError;
-use crate::text::{print_json, print_line, print_stderr};
+use crate::command::output::{print_json, print_line};
+use crate::util::text::print_stderr;
 
 /// The format of a capture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,0 +1,29 @@
+//! `gossip agent --check`: the settings, without an agent.
+
+use std::io::{self, Write};
+
+use super::error::AgentError;
+use super::tls::Certificates;
+use super::{listeners, node};
+use crate::settings::Settings;
+
+/// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
+pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
+    let mut certificates = settings.tls().map(Certificates::load).transpose()?;
+    node::check(settings).await?;
+    if let Some(address) = &settings.http {
+        listeners::check_http(address, settings.token.as_deref()).await?;
+    }
+    if let Some(address) = &settings.dns {
+        listeners::check_dns(address, &settings.cluster).await?;
+    }
+    let mut output = io::stdout();
+    for (name, _, value) in settings.table() {
+        writeln!(output, "{name:<10} {value}")?;
+    }
+    let expiry = certificates.as_mut().and_then(Certificates::take_expiry_warning);
+    for warning in settings.warnings().into_iter().chain(expiry) {
+        writeln!(output, "warning: {warning}")?;
+    }
+    Ok(())
+}

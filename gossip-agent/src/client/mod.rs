@@ -1,0 +1,344 @@
+//! Requests to an agent: HTTP over its control socket or over TCP, with JSON in and out.
+
+mod error;
+mod messages;
+
+use std::fmt::{self, Display};
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use gossip_tokio::AmbiguousHost;
+use http_body_util::{BodyExt, Full};
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::http1;
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST};
+use hyper::{Method, Request, Response, StatusCode};
+use hyper_util::rt::TokioIo;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpStream, UnixStream};
+use tokio::time::timeout;
+
+pub(crate) use self::error::CliError;
+use self::messages::Messages;
+use crate::api_types::Failure;
+use crate::cli::ClientOptions;
+use crate::util::socket_path;
+
+/// Timeout for connecting to an agent.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Timeout for the start of a GET response, which may involve querying all members, and for each chunk of a body.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Timeout for the start of any other response, such as a join or leave. Streams send keep-alives more often.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Maximum size of a response, or of one line of a stream, in bytes.
+const MAX_RESPONSE_LEN: usize = 256 << 20;
+
+/// The control address of an agent.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Address {
+    Socket(PathBuf),
+    /// Host and port.
+    Http(String),
+}
+
+impl Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Socket(path) => Display::fmt(&path.display(), f),
+            Self::Http(host) => write!(f, "http://{host}"),
+        }
+    }
+}
+
+impl Address {
+    /// Reads the option `--agent`: a path, or an address with or without `http://`.
+    fn read(text: &str) -> Result<Self, CliError> {
+        if text.starts_with("https://") {
+            let advice =
+                "the agent does not serve HTTPS: use http://, or forward its socket with `ssh -L`";
+            return Err(CliError::Usage(advice.to_owned()));
+        }
+        let host = text.strip_prefix("http://").map(|rest| rest.trim_end_matches('/'));
+        if let Some(host) = host.or((text.contains(':') && !text.contains('/')).then_some(text)) {
+            AmbiguousHost::check(host)
+                .map_err(|error| CliError::Usage(format!("{text}: {error}")))?;
+        }
+        match host {
+            Some(host) if host.contains(':') => Ok(Self::Http(host.to_owned())),
+            Some(host) => {
+                Err(CliError::Usage(format!("{text} has no port: try http://{host}:7980")))
+            }
+            None if text.contains(':') && !text.contains('/') => Ok(Self::Http(text.to_owned())),
+            None => Ok(Self::Socket(text.into())),
+        }
+    }
+}
+
+/// The body of a request.
+pub(crate) enum Body {
+    None,
+    Raw(Vec<u8>),
+    Json(String),
+}
+
+impl Body {
+    pub(crate) fn json(value: &impl Serialize) -> Self {
+        Self::Json(serde_json::to_string(value).expect("the types of the API are JSON"))
+    }
+}
+
+/// Returns a text percent-encoded for a path or a query.
+pub(crate) fn url_encode(text: &str) -> impl Display {
+    utf8_percent_encode(text, NON_ALPHANUMERIC)
+}
+
+/// A client of one agent. Each request has a connection of its own.
+#[derive(Clone, Debug)]
+pub(crate) struct Client {
+    address: Address,
+    token: Option<String>,
+}
+
+impl Client {
+    pub(crate) fn new(ask: &ClientOptions) -> Result<Self, CliError> {
+        let address = match &ask.agent {
+            Some(text) => Address::read(text)?,
+            None => Address::Socket(socket_path::find()),
+        };
+        // A token read from a file may have a trailing newline, which the agent also trims.
+        let token = ask.token.as_ref().map(|token| token.trim_end().to_owned());
+        Ok(Self { address, token })
+    }
+
+    /// Sends a GET request and parses the JSON response.
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CliError> {
+        self.request_json(Method::GET, path, Body::None).await
+    }
+
+    /// Sends a request and parses the JSON response.
+    pub(crate) async fn request_json<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<T, CliError> {
+        let bytes = self.bytes(method, path, body).await?;
+        serde_json::from_slice(&bytes).map_err(|error| self.invalid_response(error))
+    }
+
+    /// Sends a request without a body. A refusal with the status `expected` is no error, and yields its reason.
+    pub(crate) async fn request_unless<T: DeserializeOwned>(
+        &self,
+        expected: StatusCode,
+        method: Method,
+        path: &str,
+    ) -> Result<Result<T, String>, CliError> {
+        self.request_unless_any(&[expected], method, path).await
+    }
+
+    /// Like [`Self::request_unless`], for several statuses.
+    pub(crate) async fn request_unless_any<T: DeserializeOwned>(
+        &self,
+        expected: &[StatusCode],
+        method: Method,
+        path: &str,
+    ) -> Result<Result<T, String>, CliError> {
+        let response = self.send(method, path, Body::None).await?;
+        let status = response.status();
+        if expected.contains(&status) {
+            // The status decides, even if the body is lost.
+            let failure = serde_json::from_slice(&self.read(response).await.unwrap_or_default());
+            return Ok(Err(failure.map_or(status.to_string(), |it: Failure| it.error)));
+        }
+        let bytes = self.read(self.successful(response).await?).await?;
+        serde_json::from_slice(&bytes).map(Ok).map_err(|error| self.invalid_response(error))
+    }
+
+    /// Sends a request and ignores the response body.
+    pub(crate) async fn request_unit(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<(), CliError> {
+        self.bytes(method, path, body).await.map(drop)
+    }
+
+    /// Returns the text of a page.
+    pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
+        let bytes = self.bytes(Method::GET, path, Body::None).await?;
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
+    }
+
+    /// Opens a stream of messages.
+    pub(crate) async fn stream(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Messages, CliError> {
+        Ok(Messages::new(self.clone(), self.request(method, path, body).await?))
+    }
+
+    async fn bytes(&self, method: Method, path: &str, body: Body) -> Result<Vec<u8>, CliError> {
+        self.read(self.request(method, path, body).await?).await
+    }
+
+    /// Reads a response body.
+    async fn read(&self, response: Response<Incoming>) -> Result<Vec<u8>, CliError> {
+        let (mut body, mut bytes) = (response.into_body(), Vec::new());
+        while let Some(frame) =
+            timeout(READ_TIMEOUT, body.frame()).await.map_err(|_| self.timeout_error())?
+        {
+            let frame = frame.map_err(|_| self.closed_error())?;
+            bytes.extend(frame.into_data().unwrap_or_default());
+            if bytes.len() > MAX_RESPONSE_LEN {
+                return Err(self.invalid_response("the response is too large"));
+            }
+        }
+        Ok(bytes)
+    }
+
+    /// Sends a request, and returns the response if its status is a success.
+    async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Response<Incoming>, CliError> {
+        self.successful(self.send(method, path, body).await?).await
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Response<Incoming>, CliError> {
+        let request = self.prepare(method, path, body)?;
+        match &self.address {
+            Address::Http(host) => self.exchange(TcpStream::connect(host), request).await,
+            Address::Socket(path) => self.exchange(UnixStream::connect(path), request).await,
+        }
+    }
+
+    /// Turns a refusal into its error.
+    async fn successful(
+        &self,
+        response: Response<Incoming>,
+    ) -> Result<Response<Incoming>, CliError> {
+        if response.status().is_success() {
+            return Ok(response);
+        }
+        let status = response.status();
+        let bytes = self.read(response).await?;
+        match serde_json::from_slice::<Failure>(&bytes) {
+            Ok(Failure { error }) if error.starts_with("there is no /v1/") => {
+                Err(CliError::Refused(format!("the agent is too old for this command: {error}")))
+            }
+            Ok(failure) => Err(CliError::Refused(failure.error)),
+            Err(_) => Err(self.invalid_response(status)),
+        }
+    }
+
+    fn prepare(
+        &self,
+        method: Method,
+        path: &str,
+        body: Body,
+    ) -> Result<Request<Full<Bytes>>, CliError> {
+        let host = match &self.address {
+            Address::Http(host) => host,
+            Address::Socket(_) => "localhost",
+        };
+        let mut request = Request::builder().method(method).uri(path).header(HOST, host);
+        request = request.header(ACCEPT, "application/json, text/event-stream, */*");
+        if let Some(token) = &self.token {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let bytes = match body {
+            Body::None => Bytes::new(),
+            Body::Raw(bytes) => bytes.into(),
+            Body::Json(text) => {
+                request = request.header(CONTENT_TYPE, "application/json");
+                text.into()
+            }
+        };
+        let refused = |_| {
+            CliError::Usage(
+                "the address or the token contains characters that are invalid in HTTP".into(),
+            )
+        };
+        request.body(Full::new(bytes)).map_err(refused)
+    }
+
+    async fn exchange<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+        &self,
+        connecting: impl Future<Output = io::Result<S>>,
+        request: Request<Full<Bytes>>,
+    ) -> Result<Response<Incoming>, CliError> {
+        let address = || self.address.clone();
+        let stream = match timeout(CONNECT_TIMEOUT, connecting).await {
+            Ok(Ok(stream)) => stream,
+            Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
+                return Err(CliError::Forbidden { address: address() });
+            }
+            _ => return Err(CliError::NoAgent { address: address() }),
+        };
+        let (mut sender, connection) =
+            http1::handshake(TokioIo::new(stream)).await.map_err(|_| self.closed_error())?;
+        tokio::spawn(connection);
+        let limit = if request.method() == Method::GET { READ_TIMEOUT } else { COMMAND_TIMEOUT };
+        match timeout(limit, sender.send_request(request)).await {
+            Ok(Ok(response)) => Ok(response),
+            Ok(Err(error)) if error.is_parse() => Err(self.invalid_response(error)),
+            Ok(Err(_)) => Err(self.closed_error()),
+            Err(_) => Err(self.timeout_error()),
+        }
+    }
+
+    /// Returns the error for an agent that closed the connection.
+    pub(crate) fn closed_error(&self) -> CliError {
+        CliError::Ended { address: self.address.clone() }
+    }
+
+    /// Returns the error of an agent that does not answer in time.
+    pub(crate) fn timeout_error(&self) -> CliError {
+        CliError::Silent { address: self.address.clone() }
+    }
+
+    fn invalid_response(&self, reason: impl Display) -> CliError {
+        CliError::NotAnAgent { address: self.address.clone(), reason: reason.to_string() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_paths_or_hosts() {
+        let read = |text| Address::read(text).map_err(|fault| fault.to_string());
+        assert_eq!(read("/run/gossip.sock"), Ok(Address::Socket("/run/gossip.sock".into())));
+        assert_eq!(read("gossip.sock"), Ok(Address::Socket("gossip.sock".into())));
+        for text in ["http://127.0.0.1:7980", "http://127.0.0.1:7980/", "127.0.0.1:7980"] {
+            assert_eq!(read(text), Ok(Address::Http("127.0.0.1:7980".into())));
+        }
+        assert_eq!(read("http://db"), Err("http://db has no port: try http://db:7980".to_owned()));
+        assert!(read("127.0.0.010:7980").unwrap_err().contains("write 127.0.0.10"));
+        assert!(read("http://7980").unwrap_err().contains("is a port"));
+        assert!(read("https://db:1").unwrap_err().contains("does not serve HTTPS"));
+    }
+
+    #[test]
+    fn parts_of_paths_are_encoded() {
+        assert_eq!(url_encode("service/web ü").to_string(), "service%2Fweb%20%C3%BC");
+    }
+}

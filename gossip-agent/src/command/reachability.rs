@@ -1,0 +1,190 @@
+//! `gossip reachability`: the faulty links, the members that did not probe, and a summary.
+
+use std::collections::BTreeMap;
+
+use super::output::{print_json_list, print_line};
+use crate::api_types::{Info, Links, Probing, Reach};
+use crate::cli::ClientOptions;
+use crate::client::{CliError, Client};
+use crate::util::prose::{agree, list};
+use crate::util::text::sanitize;
+
+/// Number of names in a list beyond which it counts the rest.
+const MAX_NAMES: usize = 8;
+
+/// Prints which members cannot reach others, and fails if there are any.
+pub(super) async fn run(ask: &ClientOptions) -> Result<(), CliError> {
+    let client = Client::new(ask)?;
+    let reaches: Vec<Reach> = client.get("/v1/reachability").await?;
+    let totals = Totals::new(&reaches);
+    if ask.json {
+        print_json_list("members", &reaches)?;
+    } else {
+        let info: Info = client.get("/v1/info").await?;
+        let dead = info.members.get("dead").copied().unwrap_or(0);
+        let mut lines = findings(&reaches);
+        lines.push(totals.summary(dead));
+        lines.iter().try_for_each(|line| print_line(sanitize(line)))?;
+    }
+    totals.failure().map_or(Ok(()), |text| Err(CliError::Refused(text)))
+}
+
+/// Returns the links of a member. An agent of an older version reports only its suspicions.
+fn links(reach: &Reach) -> Links {
+    let suspected = || Links { missing: reach.unreachable.clone(), ..Links::default() };
+    reach.links.clone().unwrap_or_else(suspected)
+}
+
+/// Returns one line for each finding, which names all members that have it.
+fn findings(reaches: &[Reach]) -> Vec<String> {
+    // The rank of a finding, and its words after one member and after several.
+    let mut findings: BTreeMap<(u8, [String; 2]), Vec<String>> = BTreeMap::new();
+    for reach in reaches {
+        let Links { missing, small_only, .. } = links(reach);
+        let mut add = |rank, verbs: [&str; 2], rest: &str| {
+            let words = verbs.map(|verb| format!("{verb} {rest}"));
+            findings.entry((rank, words)).or_default().push(reach.name.clone());
+        };
+        if !missing.is_empty() {
+            add(0, ["has", "have"], &format!("no link to {}", names(&missing)));
+        }
+        if !small_only.is_empty() {
+            let rest = format!("full-size datagrams to or from {}", names(&small_only));
+            add(1, ["loses", "lose"], &rest);
+        }
+        // Missing links explain the silence.
+        let is_explained = reach.is_silent() && !missing.is_empty();
+        if let Some(note) = note(reach).filter(|_| !is_explained) {
+            add(2, ["did"; 2], note);
+        }
+    }
+    let line = |((_, [one, many]), members): ((u8, [String; 2]), Vec<String>)| {
+        format!("{} {}", names(&members), agree(members.len(), &one, &many))
+    };
+    findings.into_iter().map(line).collect()
+}
+
+/// Returns what a member did not do, and why.
+fn note(reach: &Reach) -> Option<&'static str> {
+    Some(match reach.probing {
+        _ if reach.is_silent() => "not report (no answer)",
+        _ if reach.links.is_none() => "not probe (the local agent is an older version)",
+        Probing::Done => return None,
+        Probing::OlderVersion => "not probe (older version)",
+        Probing::NotAnAgent => "not probe (not an agent)",
+        Probing::NoTopics => "not probe and cannot be probed (no topics)",
+        Probing::NotSampled => "not probe (not in the random sample of 101 members)",
+        Probing::NoReport => "not report in time",
+    })
+}
+
+fn names(names: &[String]) -> String {
+    if names.len() <= MAX_NAMES {
+        return list(names);
+    }
+    let (shown, rest) = names.split_at(MAX_NAMES / 2);
+    format!("{} and {} others", shown.join(", "), rest.len())
+}
+
+/// The numbers of members, and of links in each state.
+struct Totals {
+    members: usize,
+    silent: usize,
+    working: usize,
+    unprobed: usize,
+    missing: usize,
+    small_only: usize,
+}
+
+impl Totals {
+    fn new(reaches: &[Reach]) -> Self {
+        let links: Vec<_> = reaches.iter().map(links).collect();
+        let sum = |count: fn(&Links) -> usize| links.iter().map(count).sum::<usize>();
+        Self {
+            members: reaches.len(),
+            silent: reaches.iter().filter(|reach| reach.is_silent()).count(),
+            working: sum(|links| links.working) / 2,
+            unprobed: sum(|links| links.unprobed) / 2,
+            missing: sum(|links| links.missing.len()),
+            small_only: sum(|links| links.small_only.len()),
+        }
+    }
+
+    fn summary(&self, dead: usize) -> String {
+        let Self { members, working, unprobed, missing, small_only, .. } = *self;
+        let all = working + unprobed + missing + small_only;
+        let work = agree(working, "works", "work");
+        let links = if all == 1 { "link works".into() } else { format!("links {work}") };
+        let summary = match () {
+            () if all == 0 && members <= 1 => "there is no other live member".into(),
+            () if all == 0 => "no link was probed".into(),
+            () if all == working => format!("all {members} live members reach each other"),
+            () if unprobed == 0 => format!("{working} of {all} {links}"),
+            () => format!("{working} of {all} {links}, {unprobed} not probed"),
+        };
+        match dead {
+            0 => summary,
+            _ => format!("{summary}; {dead} {} dead", agree(dead, "member is", "members are")),
+        }
+    }
+
+    /// Returns the reason why the command fails, if it does.
+    fn failure(&self) -> Option<String> {
+        let advice =
+            "full-size datagrams: lower `datagram-budget` on all agents to fit the path MTU";
+        let faults = [
+            (self.missing, "link is", "links are", "missing"),
+            (self.small_only, "link loses", "links lose", advice),
+            (
+                if self.missing == 0 { self.silent } else { 0 },
+                "member",
+                "members",
+                "did not respond",
+            ),
+        ];
+        let faults = faults.into_iter().filter(|(count, ..)| *count > 0);
+        let text = |(count, one, many, rest)| format!("{count} {} {rest}", agree(count, one, many));
+        Some(faults.map(text).collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn reach(number: usize, probing: Probing, links: Links) -> Reach {
+        let (member, name) = (String::new(), format!("n{number}"));
+        Reach { member, name, answered: true, unreachable: Vec::new(), probing, links: Some(links) }
+    }
+
+    #[test]
+    fn members_with_the_same_finding_share_a_line() {
+        let other_side: Vec<_> = (50..100).map(|number| format!("n{number}")).collect();
+        let cut = Links { missing: other_side, ..Links::default() };
+        let reaches: Vec<_> = (0..50)
+            .map(|number| reach(number, Probing::Done, cut.clone()))
+            .chain((50..60).map(|number| reach(number, Probing::NotSampled, Links::default())))
+            .collect();
+        let expected = [
+            "n0, n1, n2, n3 and 46 others have no link to n50, n51, n52, n53 and 46 others",
+            "n50, n51, n52, n53 and 6 others did not probe \
+             (not in the random sample of 101 members)",
+        ];
+        assert_eq!(findings(&reaches), expected);
+    }
+
+    #[test]
+    fn answer_of_a_released_agent_proves_no_link() {
+        let totals = |answered, unreachable: &[&str]| {
+            let reach = json!({"member": "", "name": "a", "answered": answered, "unreachable": unreachable});
+            Totals::new(&vec![serde_json::from_value(reach).unwrap(); 2])
+        };
+        let healthy = totals(true, &[]);
+        assert_eq!(healthy.summary(1), "no link was probed; 1 member is dead");
+        assert_eq!(healthy.failure(), None);
+        assert_eq!(totals(true, &["b"]).failure().unwrap(), "2 links are missing");
+        assert_eq!(totals(false, &[]).failure().unwrap(), "2 members did not respond");
+    }
+}

@@ -1,0 +1,75 @@
+//! Queries to other agents that time their answers.
+
+use std::time::{Duration, Instant};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+use gossip_tokio::{Answers, CommandError, Member, NodeId, Query};
+
+use crate::state::Agent;
+
+/// Time for the answers to a query.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long a query waits for a free slot. A node limits its open queries.
+const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Number of members in one timed query.
+pub(super) const GROUP_SIZE: usize = 8;
+
+/// A timed response to a query.
+pub(crate) struct Reply {
+    pub(crate) from: NodeId,
+    pub(crate) payload: Vec<u8>,
+    pub(crate) asked: Instant,
+    pub(crate) rtt: Duration,
+}
+
+/// Returns the other live members.
+pub(crate) fn peers(agent: &Agent) -> Vec<NodeId> {
+    let own = agent.gossip.id();
+    agent.gossip.read(|node| node.live_members().map(Member::id).filter(|id| *id != own).collect())
+}
+
+/// Queries members in small groups, because the recipients of a large query add jitter to their responses.
+pub(crate) async fn query_in_groups(
+    agent: &Agent,
+    topic: &str,
+    payload: &[u8],
+    members: &[NodeId],
+) -> Result<Vec<Reply>, CommandError> {
+    let groups: Vec<Vec<NodeId>> = members.chunks(GROUP_SIZE).map(<[NodeId]>::to_vec).collect();
+    let query =
+        |group| collect_replies(agent, agent.gossip.query(topic).payload(payload).members(group));
+    let replies = stream::iter(groups).map(query).buffer_unordered(GROUP_SIZE);
+    let replies: Vec<Vec<Reply>> = replies.try_collect().await?;
+    Ok(replies.into_iter().flatten().collect())
+}
+
+/// Queries a few members, and records each response as an RTT sample.
+pub(super) async fn collect_replies(
+    agent: &Agent,
+    query: Query,
+) -> Result<Vec<Reply>, CommandError> {
+    let (mut answers, asked) = start_query(query.within(QUERY_TIMEOUT)).await?;
+    let mut replies = Vec::new();
+    while let Some((from, payload)) = answers.next().await {
+        let rtt = asked.elapsed();
+        agent.record_rtt(&from, rtt);
+        replies.push(Reply { from, payload, asked, rtt });
+    }
+    Ok(replies)
+}
+
+/// Sends a query as soon as the node has capacity for it, and returns the send time.
+pub(super) async fn start_query(query: Query) -> Result<(Answers, Instant), CommandError> {
+    let begun = Instant::now();
+    loop {
+        let asked = Instant::now();
+        match query.clone().ask() {
+            Err(CommandError::Busy) if begun.elapsed() < BUSY_TIMEOUT => {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+            answers => return answers.map(|answers| (answers, asked)),
+        }
+    }
+}

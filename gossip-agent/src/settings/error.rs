@@ -1,0 +1,43 @@
+//! The reasons why settings are invalid.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use gossip_tokio::ParseKeyRingError;
+
+use super::health_check::ParseCheckError;
+
+/// An error in the settings.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SettingsError {
+    #[error("cannot read {}", file.display())]
+    Unreadable { file: PathBuf, source: std::io::Error },
+    #[error("{}, line {line}: {message}", file.display())]
+    File { file: PathBuf, line: usize, message: String },
+    #[error("invalid tag `{0}`: expected KEY=VALUE")]
+    Tag(String),
+    #[error("invalid `datagram-budget`: {bytes} is out of range; expected {bounds} bytes")]
+    DatagramBudget { bytes: usize, bounds: &'static str },
+    #[error("invalid `{setting}`: {} is out of range; expected {bounds}", humantime::format_duration(*time))]
+    Duration { setting: &'static str, time: Duration, bounds: String },
+    #[error("invalid `{setting}`: {value} is out of range; expected {min} to {max}")]
+    Limit { setting: &'static str, value: usize, min: u64, max: u64 },
+    #[error("invalid `health`")]
+    Check(#[from] ParseCheckError),
+    #[error("invalid `health`: the tag `{0}` has two checks; combine them in one exec: check")]
+    DuplicateCheck(String),
+    #[error("invalid `health`: an agent runs at most {limit} checks")]
+    TooManyChecks { limit: usize },
+    #[error("invalid key file {}", file.display())]
+    Keys { file: PathBuf, source: ParseKeyRingError },
+    #[error("`seal` has no effect without encryption keys: set `key-file` as well")]
+    NoKeys,
+    #[error("`{0}` has no effect without streams: set `tcp` or the TLS settings as well")]
+    NoStreams(&'static str),
+    #[error("the TLS settings are incomplete: set {} as well", .0.join(", "))]
+    IncompleteTls(Vec<&'static str>),
+    #[error(
+        "invalid `log-level`: `{0}` is not a log level; expected error, warn, info, debug or trace"
+    )]
+    LogLevel(String),
+}

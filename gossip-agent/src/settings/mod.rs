@@ -1,0 +1,447 @@
+//! The agent's configuration, merged from flags, environment variables and the config file.
+//!
+//! A setting is declared in [`options`], gets its default in [`Settings::read`], and has a row in [`table`].
+
+pub(crate) mod cluster;
+pub(crate) mod error;
+mod file;
+pub(crate) mod handler;
+pub(crate) mod health;
+pub(crate) mod health_check;
+mod limits;
+pub(crate) mod options;
+pub(crate) mod serf_events;
+mod table;
+pub(crate) mod transport;
+mod warnings;
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use gossip_core::KeysConfig;
+use gossip_core::lease::{Leases, Seat};
+use gossip_tokio::{Config, KeyRing, SealMode};
+
+use self::error::SettingsError;
+use self::file::read_text;
+use self::handler::Handler;
+use self::health::HealthSettings;
+use self::options::{AgentOptions, LogFormat, Profile};
+use self::transport::{TlsSettings, Transport};
+use crate::util::env::expand_tilde;
+use crate::util::socket_path;
+
+/// The range of `max-pause`.
+const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3_600);
+
+/// The range of `isolation-timeout`.
+const ISOLATION_TIMEOUT: RangeInclusive<Duration> =
+    Duration::ZERO..=Duration::from_secs(30 * 86_400);
+
+/// All settings of an agent, with their defaults.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Settings {
+    /// The file that holds some of them.
+    pub(crate) config: Option<PathBuf>,
+    pub(crate) bind: String,
+    pub(crate) advertise: Option<String>,
+    pub(crate) join: Vec<String>,
+    pub(crate) cluster: String,
+    /// The tags, with the node's name as `name`.
+    pub(crate) tags: BTreeMap<String, String>,
+    /// The keys of tags in the file that are named like a setting.
+    pub(crate) ambiguous_tags: Vec<String>,
+    pub(crate) health: HealthSettings,
+    pub(crate) profile: Profile,
+    pub(crate) max_pause: Option<Duration>,
+    pub(crate) isolation_timeout: Option<Duration>,
+    pub(crate) connection_evidence: bool,
+    pub(crate) datagram_budget: usize,
+    pub(crate) limits: KeysConfig,
+    pub(crate) key_file: Option<PathBuf>,
+    /// The contents of the key file, with the two settings that follow.
+    pub(crate) keys: Option<KeyRing>,
+    pub(crate) learn_keys: bool,
+    pub(crate) seal: SealMode,
+    /// `None` for the default: UDP, and plain TCP for reliable delivery.
+    pub(crate) transport: Option<Transport>,
+    pub(crate) data_dir: Option<PathBuf>,
+    pub(crate) seat: Option<Seat>,
+    pub(crate) lease_duration: Duration,
+    pub(crate) socket: PathBuf,
+    pub(crate) http: Option<String>,
+    pub(crate) token: Option<String>,
+    /// Whether the file has a token.
+    pub(crate) has_file_token: bool,
+    pub(crate) dns: Option<String>,
+    pub(crate) handlers: Vec<Handler>,
+    pub(crate) log_format: LogFormat,
+    pub(crate) log_level: String,
+}
+
+impl Settings {
+    /// Reads the configuration. Flags and environment variables override the file.
+    pub(crate) fn read(options: &AgentOptions) -> Result<Self, SettingsError> {
+        let config = options.config.clone().map(expand_tilde);
+        let file = config.as_deref().map(file::read).transpose()?.unwrap_or_default();
+        let transport = Transport::read(options, &file)?;
+        let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
+        let limits = limits::read(options, &file, preset(profile).keys)?;
+        let health = HealthSettings::read(options, &file)?;
+        let options = options.clone();
+        let ambiguous_tags = file::ambiguous_tags(&file);
+        let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
+        let tags = read_tags(&options.tags, file_tags.collect(), [options.name, file.name])?;
+        let join = addresses(options.join);
+        let mode = options.seal.or(file.seal);
+        let key_file = options.key_file.or(file.key_file).map(expand_tilde);
+        if mode.is_some() && key_file.is_none() {
+            return Err(SettingsError::NoKeys);
+        }
+        let seal = mode.unwrap_or_default();
+        let learn_keys = options.learn_keys.or(file.learn_keys).unwrap_or(false);
+        let keys = key_file.as_deref().map(read_keys).transpose()?.map(|keys| keys.mode(seal));
+        let log_level =
+            first_non_empty([options.log_level, file.log_level]).unwrap_or_else(|| "info".into());
+        if log_level.parse::<tracing::Level>().is_err() {
+            return Err(SettingsError::LogLevel(log_level));
+        }
+        let datagram_budget = options.datagram_budget.or(file.datagram_budget);
+        let lease_duration = options.lease_duration.or(file.lease_duration);
+        let data_dir = options.data_dir.or(file.data_dir).map(expand_tilde);
+        Ok(Self {
+            config,
+            bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
+            advertise: address([options.advertise, file.advertise]),
+            join: if join.is_empty() { addresses(file.join) } else { join },
+            cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
+            tags,
+            ambiguous_tags,
+            health,
+            profile,
+            max_pause: read_duration("max-pause", options.max_pause.or(file.max_pause), MAX_PAUSE)?,
+            isolation_timeout: read_duration(
+                "isolation-timeout",
+                options.isolation_timeout.or(file.isolation_timeout),
+                ISOLATION_TIMEOUT,
+            )?
+            .filter(|timeout| !timeout.is_zero()),
+            connection_evidence: options
+                .connection_evidence
+                .or(file.connection_evidence)
+                .unwrap_or(true),
+            datagram_budget: read_datagram_budget(profile, datagram_budget)?,
+            limits,
+            key_file,
+            keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
+            learn_keys,
+            seal,
+            transport,
+            data_dir,
+            seat: options.seat.or(file.seat),
+            lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
+            socket: options
+                .socket
+                .or(file.socket)
+                .map_or_else(socket_path::default_path, expand_tilde),
+            http: address([options.http, file.http]),
+            has_file_token: file.token.is_some(),
+            token: read_token([options.token, file.token]),
+            dns: address([options.dns, file.dns]),
+            handlers: if options.handlers.is_empty() { file.handlers } else { options.handlers },
+            log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
+            log_level,
+        })
+    }
+
+    /// Returns the TLS settings, if the agent uses TLS.
+    pub(crate) fn tls(&self) -> Option<&TlsSettings> {
+        self.transport.as_ref()?.tls.as_ref()
+    }
+
+    /// Returns the configuration of the protocol.
+    pub(crate) fn config(&self) -> Config {
+        preset(self.profile).with(|config| {
+            config.datagram_budget = self.datagram_budget;
+            config.keys = self.limits.clone();
+            config.detector.isolation_timeout = self.isolation_timeout;
+            config.detector.connection_evidence = self.connection_evidence;
+            let timeout = &mut config.detector.suspicion_timeout;
+            *timeout = self.max_pause.unwrap_or_default().max(*timeout);
+        })
+    }
+}
+
+fn preset(profile: Profile) -> Config {
+    match profile {
+        Profile::Lan => Config::lan(),
+        Profile::Wan => Config::wan(),
+        Profile::Local => Config::local(),
+    }
+}
+
+/// Returns the given datagram size if it is in range, or the default of the profile.
+fn read_datagram_budget(profile: Profile, given: Option<usize>) -> Result<usize, SettingsError> {
+    match given.unwrap_or(preset(profile).datagram_budget) {
+        bytes @ 256..=65_000 => Ok(bytes),
+        bytes => Err(SettingsError::DatagramBudget { bytes, bounds: "256 to 65,000" }),
+    }
+}
+
+/// Returns the duration of a setting, if it is given and in its range.
+fn read_duration(
+    setting: &'static str,
+    given: Option<humantime::Duration>,
+    range: RangeInclusive<Duration>,
+) -> Result<Option<Duration>, SettingsError> {
+    match given.map(Duration::from) {
+        Some(time) if !range.contains(&time) => {
+            let [min, max] = [*range.start(), *range.end()].map(humantime::format_duration);
+            Err(SettingsError::Duration { setting, time, bounds: format!("{min} to {max}") })
+        }
+        time => Ok(time),
+    }
+}
+
+/// Returns the first value that is present and not blank.
+fn first_non_empty<const N: usize>(texts: [Option<String>; N]) -> Option<String> {
+    texts.into_iter().flatten().find(|text| !text.trim().is_empty())
+}
+
+fn address(texts: [Option<String>; 2]) -> Option<String> {
+    first_non_empty(texts).map(|text| text.trim().into())
+}
+
+/// Returns the addresses of a list. Each text may hold several with commas and spaces between them, as in a variable.
+fn addresses(list: Vec<String>) -> Vec<String> {
+    let texts = list.iter().flat_map(|text| text.split(','));
+    texts.map(str::trim).filter(|text| !text.is_empty()).map(Into::into).collect()
+}
+
+/// Adds tags of the form `KEY=VALUE` to those of the file, and the name of the node: the first one that is given.
+fn read_tags(
+    given: &[String],
+    mut tags: BTreeMap<String, String>,
+    [name, file_name]: [Option<String>; 2],
+) -> Result<BTreeMap<String, String>, SettingsError> {
+    let file_name = first_non_empty([file_name, tags.remove("name")]);
+    for tag in given.iter().flat_map(|list| split_tags(list)) {
+        let pair = tag.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
+        let pair = pair.filter(|(key, _)| !key.is_empty());
+        let (key, value) = pair.ok_or_else(|| SettingsError::Tag(tag.trim().into()))?;
+        tags.insert(key.into(), value.into());
+    }
+    let name = first_non_empty([name, tags.remove("name"), file_name]).unwrap_or_else(host_name);
+    tags.insert("name".into(), name);
+    Ok(tags)
+}
+
+/// Splits a list of tags at its commas. A piece without `=` continues the value before it.
+fn split_tags(list: &str) -> Vec<String> {
+    let mut tags: Vec<String> = Vec::new();
+    for piece in list.split(',') {
+        match tags.last_mut() {
+            Some(tag) if !piece.contains('=') => *tag = format!("{tag},{piece}"),
+            _ if piece.trim().is_empty() => {}
+            _ => tags.push(piece.into()),
+        }
+    }
+    for tag in &mut tags {
+        tag.truncate(tag.trim_end_matches(|c: char| c == ',' || c.is_whitespace()).len());
+    }
+    tags
+}
+
+fn read_keys(file: &Path) -> Result<KeyRing, SettingsError> {
+    let keys = read_text(file)?.parse();
+    keys.map_err(|source| SettingsError::Keys { file: file.into(), source })
+}
+
+/// Returns the token without the trailing newline that a secrets file may have.
+fn read_token(texts: [Option<String>; 2]) -> Option<String> {
+    first_non_empty(texts).map(|token| token.trim_end().to_owned())
+}
+
+fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::Parser;
+
+    use super::*;
+    use crate::cli::{Cli, Command};
+
+    pub(super) fn read(arguments: &[&str], file: &str) -> Result<Settings, SettingsError> {
+        let config = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(config.path(), file).unwrap();
+        let command = ["gossip", "agent", "--config", config.path().to_str().unwrap()];
+        let Command::Agent(options) = Cli::parse_from([&command, arguments].concat()).command
+        else {
+            panic!("no agent")
+        };
+        Settings::read(&options)
+    }
+
+    #[test]
+    fn flag_wins_over_name_in_file() {
+        let file = "name = \"file\"\n[tags]\nzone = \"file\"\n";
+        let settings = read(&["--tag", "name=flag, zone = flag,"], file).unwrap();
+        let tags = [("name", "flag"), ("zone", "flag")];
+        assert_eq!(settings.tags, tags.map(|(key, value)| (key.into(), value.into())).into());
+        let tag = read(&[], "[tags]\nname = \"tag\"\n").unwrap();
+        assert_eq!(tag.tags["name"], "tag");
+        assert!(!read(&["--learn-keys=no"], "learn-keys = true").unwrap().learn_keys);
+        assert!(read(&["--learn-keys"], "").unwrap().learn_keys);
+    }
+
+    #[test]
+    fn piece_without_a_key_continues_its_tag() {
+        let tags = read(&["--tag", ",roles=web,,db, ,zone=a"], "").unwrap().tags;
+        assert_eq!((&*tags["roles"], &*tags["zone"]), ("web,,db", "a"));
+        for arguments in [&["--tag", "db,zone=a"][..], &["--tag", "zone=a", "--tag", "db"]] {
+            assert!(read(arguments, "").unwrap_err().to_string().starts_with("invalid tag `db`:"));
+        }
+    }
+
+    #[test]
+    fn datagram_budget_reaches_the_configuration() {
+        let budget = |arguments, file| read(arguments, file).unwrap().config().datagram_budget;
+        assert_eq!(budget(&[], ""), 1_200);
+        assert_eq!(budget(&[], "datagram-budget = 256"), 256);
+        assert_eq!(budget(&["--datagram-budget", "65000"], "datagram-budget = 256"), 65_000);
+    }
+
+    #[test]
+    fn key_limits_reach_the_configuration_if_it_accepts_them() {
+        let named = |keys: &KeysConfig| {
+            [
+                ("keys-max", keys.max as usize),
+                ("keys-max-bytes", keys.max_bytes),
+                ("keys-max-per-member", keys.max_per_member as usize),
+                ("keys-max-bytes-per-member", keys.max_bytes_per_member),
+                ("keys-max-value", keys.max_value),
+            ]
+        };
+        let preset = Config::lan().keys;
+        assert_eq!(read(&[], "").unwrap().config().keys, preset);
+        for (name, _) in named(&preset) {
+            let flag = format!("--{name}");
+            let file = format!("{name} = 2000");
+            let values = |arguments: &[&str]| named(&read(arguments, &file).unwrap().config().keys);
+            assert!(values(&[]).contains(&(name, 2_000)));
+            assert!(values(&[&flag, "3000"]).contains(&(name, 3_000)));
+            for value in (0..usize::BITS).map(|bits| 1_usize << bits).chain([0]) {
+                match read(&[&flag, &value.to_string()], "") {
+                    Ok(settings) => settings.config().validate().unwrap(),
+                    Err(error) => {
+                        assert!(error.to_string().starts_with(&format!("invalid `{name}`")));
+                    }
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn health_checks_are_a_list_or_a_table_and_flags_win() {
+        let kinds = |arguments, file| {
+            let probes = read(arguments, file).map_err(|error| error.to_string())?.health.probes;
+            Ok::<Vec<_>, String>(probes.values().map(|probe| probe.kind()).collect())
+        };
+        let (list, table) =
+            ("health = [\"a=tcp:a:1\", \"b=tcp:b:1\"]", "[health]\na = \"http://a\"");
+        assert_eq!(kinds(&["--health", "b=exec:true"], list).unwrap(), ["tcp", "exec"]);
+        assert_eq!(kinds(&[], table).unwrap(), ["http"]);
+        for (arguments, file, problem) in [
+            (&["--health", "a=exec:a", "--health", "a=exec:b"][..], "", "`a` has two checks"),
+            (
+                &[],
+                "[health]\nlog-level = \"info\"",
+                "if you meant the setting, move it above [health]",
+            ),
+            (&["--health-interval", "0s"], "", "expected 10ms to 1h"),
+            (&[], "health = \"a=tcp:a:1\"", "expected a list, as in health = ["),
+            (&[], "[health]\na = \"udp:a:1\"", "the check of `a` must start with"),
+        ] {
+            let error = kinds(arguments, file).unwrap_err();
+            assert!(error.contains(problem), "{error}");
+        }
+    }
+
+    #[test]
+    fn max_pause_only_raises_the_suspicion_timeout() {
+        let timeout = |arguments, file| {
+            read(arguments, file).map(|it| it.config().detector.suspicion_timeout.as_millis())
+        };
+        assert_eq!(timeout(&[], "").unwrap(), 750);
+        assert_eq!(timeout(&[], "max-pause = \"10s\"").unwrap(), 10_000);
+        assert_eq!(timeout(&["--max-pause", "5s", "--profile", "wan"], "").unwrap(), 7_500);
+        let error = timeout(&["--max-pause", "2h"], "").unwrap_err().to_string();
+        assert_eq!(error, "invalid `max-pause`: 2h is out of range; expected 1ms to 1h");
+    }
+
+    #[test]
+    fn voter_warns_of_a_lease_too_short_for_max_pause() {
+        let warning = |arguments: &[&str]| {
+            let warnings = read(arguments, "").unwrap().warnings();
+            warnings.into_iter().find(|text| text.contains("`max-pause`"))
+        };
+        let text = warning(&["--seat=0/3", "--max-pause=10s"]).unwrap();
+        assert!(text.contains("above 500ms") && text.contains("`lease-duration` to 80s"), "{text}");
+        let text = warning(&["--seat=0/3", "--max-pause=8m"]).unwrap();
+        assert!(text.contains("no `lease-duration` is long enough"), "{text}");
+        assert_eq!(warning(&["--seat=0/3", "--max-pause=10s", "--lease-duration=80s"]), None);
+        assert_eq!(warning(&["--seat=0/3"]), None);
+        assert_eq!(warning(&["--max-pause=10s"]), None);
+    }
+
+    #[test]
+    fn isolation_timeout_reaches_the_configuration() {
+        let timeout = |arguments, file| {
+            read(arguments, file).map(|it| it.config().detector.isolation_timeout)
+        };
+        let sample = include_str!("../../packaging/agent.toml");
+        assert_eq!(timeout(&[], "").unwrap(), None);
+        assert_eq!(timeout(&[], sample).unwrap(), Some(Duration::from_secs(30)));
+        assert_eq!(timeout(&["--isolation-timeout", "0s"], sample).unwrap(), None);
+        let error = timeout(&["--isolation-timeout", "721h"], "").unwrap_err().to_string();
+        assert!(error.ends_with("expected 0s to 30days"), "{error}");
+    }
+
+    #[test]
+    fn connection_evidence_reaches_the_configuration() {
+        let is_on =
+            |arguments, file| read(arguments, file).unwrap().config().detector.connection_evidence;
+        assert!(is_on(&[], ""));
+        assert!(!is_on(&[], "connection-evidence = false"));
+        assert!(!is_on(&["--connection-evidence=no"], "connection-evidence = true"));
+    }
+
+    #[test]
+    fn spaces_and_empty_texts_do_not_count() {
+        let file = "bind = \" \"\njoin = [\"a, \", \"\"]\nhttp = \"\"\ntoken = \"secret\\n\"\n";
+        let settings = read(&["--join", " ,", "--token", ""], file).unwrap();
+        assert_eq!((&*settings.bind, &*settings.join), ("0.0.0.0:7946", &["a".to_owned()][..]));
+        assert_eq!((settings.http, settings.token.as_deref()), (None, Some("secret")));
+    }
+
+    #[test]
+    fn unusable_token_is_kept_with_warning() {
+        for (token, is_usable) in [("schlüssel", false), ("a\nb", false), ("a\tb c~", true)] {
+            let settings = read(&["--token", token], "").unwrap();
+            assert_eq!(settings.token.as_deref(), Some(token));
+            let warns = settings.warnings().iter().any(|text| text.contains("printable ASCII"));
+            assert_eq!(warns, !is_usable, "{token}");
+        }
+    }
+
+    #[test]
+    fn tilde_is_the_home_directory() {
+        let settings = read(&[], "data-dir = \"~/gossip\"\nsocket = \"~a/~\"\n").unwrap();
+        assert_eq!(settings.data_dir, std::env::home_dir().map(|home| home.join("gossip")));
+        assert_eq!(settings.socket, Path::new("~a/~"));
+    }
+}

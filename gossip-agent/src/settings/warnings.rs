@@ -1,0 +1,147 @@
+//! Warnings about a valid but risky configuration.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use axum::http::HeaderValue;
+use humantime::format_duration;
+
+use super::handler::duplicate_queries;
+use super::options::Udp;
+use super::{Settings, cluster};
+use crate::util::net::is_loopback;
+
+/// The permission bit that makes a file world-readable.
+const READABLE: u32 = 0o004;
+
+/// The ratio of the lease duration to the longest pause that a leased command survives. A healthy lease has at least
+/// 65% of its duration left, and the command gets SIGTERM at 25%. The time between must also cover a retried renewal
+/// and the polling of the CLI.
+const LEASE_PER_PAUSE: u32 = 8;
+
+/// The longest `lease-duration`.
+const MAX_LEASE: Duration = Duration::from_secs(3_600);
+
+impl Settings {
+    /// Returns a line for each setting with consequences that an operator may not expect.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let is_empty = self.config.as_deref().is_some_and(|file| {
+            file.metadata().is_ok_and(|data| data.is_file() && data.len() == 0)
+        });
+        let is_readable = |file: Option<&PathBuf>| {
+            let data = file.and_then(|file| file.metadata().ok());
+            data.is_some_and(|data| data.permissions().mode() & READABLE != 0)
+        };
+        let is_open = self.keys.is_none();
+        let is_exposed = is_open && !is_loopback(&self.bind);
+        let udp_beside_tls = self.transport.as_ref().filter(|it| it.tls.is_some()).map(|it| it.udp);
+        let warnings = [
+            (is_empty, "the config file is empty"),
+            (
+                self.cluster.trim() != self.cluster,
+                "`cluster` begins or ends with whitespace, which is part of the name",
+            ),
+            (
+                cluster::untrimmed(&self.cluster).is_some(),
+                "the whitespace around GOSSIP_CLUSTER is ignored: if it is part of the name, use --cluster",
+            ),
+            (
+                is_exposed && self.tls().is_none(),
+                "without `key-file`, anyone on the network can read and forge the traffic",
+            ),
+            (
+                is_exposed && udp_beside_tls == Some(Udp::Send),
+                "until `udp` is `off`, anyone on the network can read and forge the traffic, despite TLS",
+            ),
+            (
+                is_exposed && udp_beside_tls == Some(Udp::Receive),
+                "until `udp` is `off`, anyone on the network can join and forge traffic, despite TLS",
+            ),
+            (
+                self.health.probes.contains_key("port"),
+                "while the check of `port` fails, SRV records use the gossip port: check a \
+                 service's tag instead",
+            ),
+            (
+                self.health.probes.contains_key("zone"),
+                "while the check of `zone` fails, the member has no zone: check a service's tag \
+                 instead",
+            ),
+            (is_open && self.learn_keys, "`learn-keys` has no effect without `key-file`"),
+            (
+                is_readable(self.key_file.as_ref()),
+                "the key file is world-readable: run `chmod o-r` on it",
+            ),
+            (
+                is_readable(self.tls().map(|tls| &tls.key)),
+                "`tls-key` is world-readable: run `chmod o-r` on it",
+            ),
+            (
+                self.has_file_token && is_readable(self.config.as_ref()),
+                "the config file contains the token and is world-readable: run `chmod o-r` on it",
+            ),
+            (
+                self.http.is_some() && self.token.is_none(),
+                "without `token`, any local user can control the agent over HTTP",
+            ),
+            (
+                self.token.as_deref().is_some_and(|token| !fits_header(token)),
+                "`token` is not printable ASCII, so the HTTP API rejects every request: use \
+                 letters and digits",
+            ),
+            (
+                self.data_dir.is_none(),
+                "without `data-dir`, the agent rejoins as a new member after a restart",
+            ),
+        ];
+        let warnings = warnings.into_iter().filter(|(applies, _)| *applies);
+        let queries = duplicate_queries(&self.handlers).into_iter();
+        let queries = queries.map(|name| {
+            format!("`query:{name}` has several handlers, but only one response is sent")
+        });
+        let tags = self.ambiguous_tags.iter().map(|key| {
+            format!(
+                "`{key}` is a tag, visible to all members: if you meant the setting, move it above [tags]"
+            )
+        });
+        let stars = self.handlers.iter().filter(|handler| handler.has_literal_star());
+        let stars = stars.map(|handler| {
+            let when = &handler.triggers;
+            format!("`{when}` is not a wildcard and matches only the name `*`: add a handler for each name")
+        });
+        let checks = self.health.probes.keys().filter(|tag| !self.tags.contains_key(*tag));
+        let checks = checks.map(|tag| {
+            format!("the health check of `{tag}` has no tag to withdraw: set one, as in --tag {tag}=PORT")
+        });
+        let commas = self.handlers.iter().flat_map(|handler| handler.names_with_comma());
+        let commas = commas.map(|name| {
+            format!("`{name}` is one name, not a list: for a list, write `topic:` or `query:` before each name")
+        });
+        let handlers = queries.chain(stars).chain(commas);
+        let warnings = warnings.map(|(_, text)| text.into()).chain(self.short_lease_warning());
+        warnings.chain(tags).chain(checks).chain(handlers).collect()
+    }
+
+    /// Warns if a pause that membership tolerates would cost a lease. Only a voter knows that leases are in use.
+    fn short_lease_warning(&self) -> Option<String> {
+        let needed = self.max_pause? * LEASE_PER_PAUSE;
+        if self.seat.is_none() || self.lease_duration >= needed {
+            return None;
+        }
+        let survived = format_duration(self.lease_duration / LEASE_PER_PAUSE);
+        let advice = if needed <= MAX_LEASE {
+            format!("set `lease-duration` to {}s on all agents", needed.as_secs_f64().ceil())
+        } else {
+            "no `lease-duration` is long enough to match it".into()
+        };
+        Some(format!(
+            "despite `max-pause`, a pause above {survived} can stop a command under a lease: {advice}"
+        ))
+    }
+}
+
+/// Returns whether the API can read this text from an HTTP header.
+fn fits_header(text: &str) -> bool {
+    HeaderValue::from_str(text).is_ok_and(|value| value.to_str().is_ok())
+}

@@ -1,0 +1,181 @@
+//! The agent's event history, and the delivery of new events to readers and handlers.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use tokio::sync::broadcast::{self, Receiver};
+
+use crate::api_types::{Event, HISTORY_LEN, Member};
+
+/// Number of events that a slow reader may lag behind. All readers share them.
+const READER_QUEUE: usize = 1_024;
+
+/// The kinds of events after which a member is no longer live.
+const DEPARTURES: [&str; 2] = ["member-failed", "member-left"];
+
+/// The events of an agent.
+pub(crate) struct Events(Mutex<State>);
+
+struct State {
+    past: VecDeque<Arc<Event>>,
+    /// The channel to all readers, until the node stops.
+    readers: Option<broadcast::Sender<Arc<Event>>>,
+    filtered: Vec<FilteredReader>,
+    /// The departures that filtered readers may still hold.
+    departures: Vec<Weak<Event>>,
+}
+
+/// The channel to a filtered reader. Events that it does not want use no queue capacity.
+struct FilteredReader {
+    is_wanted: Box<dyn Fn(&Event) -> bool + Send>,
+    reader: broadcast::Sender<Arc<Event>>,
+}
+
+impl Events {
+    pub(crate) fn new() -> Self {
+        let (past, readers) =
+            (VecDeque::with_capacity(HISTORY_LEN), broadcast::Sender::new(READER_QUEUE));
+        Self(Mutex::new(State {
+            past,
+            readers: Some(readers),
+            filtered: Vec::new(),
+            departures: Vec::new(),
+        }))
+    }
+
+    /// Returns the last events, the oldest first, and a subscription to all that follow them.
+    pub(crate) fn subscribe(&self, last: usize) -> (Vec<Arc<Event>>, Receiver<Arc<Event>>) {
+        let state = self.state();
+        let skipped = state.past.len().saturating_sub(last);
+        let past = state.past.iter().skip(skipped).cloned().collect();
+        let readers = state.readers.as_ref();
+        (past, readers.map_or_else(|| broadcast::channel(1).1, broadcast::Sender::subscribe))
+    }
+
+    /// Subscribes to future events that match a filter, including events about this node. Allocates the queue up front.
+    pub(crate) fn subscribe_filtered(
+        &self,
+        capacity: usize,
+        is_wanted: impl Fn(&Event) -> bool + Send + 'static,
+    ) -> Receiver<Arc<Event>> {
+        let (reader, events) = broadcast::channel(capacity);
+        let mut state = self.state();
+        if state.readers.is_some() {
+            state.filtered.push(FilteredReader { is_wanted: Box::new(is_wanted), reader });
+        }
+        events
+    }
+
+    /// Publishes an event. Unfiltered readers receive no event about the local node except `member-updated`.
+    pub(crate) fn publish(&self, event: Event) {
+        let mut event = Arc::new(event);
+        let mut state = self.state();
+        state.filtered.retain(|filtered_reader| filtered_reader.reader.receiver_count() > 0);
+        for filtered_reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
+            // The reader may have been dropped.
+            let _ = filtered_reader.reader.send(Arc::clone(&event));
+        }
+        if DEPARTURES.contains(&event.kind.as_str()) {
+            state.departures.retain(|departure| departure.strong_count() > 0);
+            state.departures.push(Arc::downgrade(&event));
+            // The history gets a copy, which does not keep the departure pending.
+            event = Arc::new(Event::clone(&event));
+        }
+        let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
+        if is_own && event.kind != "member-updated" {
+            return;
+        }
+        if state.past.len() == HISTORY_LEN {
+            // Key events can be frequent, and must not push a member failure out of the history.
+            let oldest_key = state.past.iter().position(|event| event.kind == "key");
+            state.past.remove(oldest_key.unwrap_or(0));
+        }
+        state.past.push_back(Arc::clone(&event));
+        if let Some(readers) = &state.readers {
+            // Sending fails only if there are no readers.
+            let _ = readers.send(event);
+        }
+    }
+
+    /// Returns whether any filtered reader wants the departures of other members.
+    pub(crate) fn are_departures_handled(&self) -> bool {
+        let samples = DEPARTURES.map(|kind| event(kind, String::new()));
+        self.state().filtered.iter().any(|reader| samples.iter().any(&reader.is_wanted))
+    }
+
+    /// Returns whether a filtered reader has yet to receive or drop the departure of a matching member.
+    pub(crate) fn is_departure_pending(&self, matches: impl Fn(&Member) -> bool) -> bool {
+        let state = self.state();
+        let mut pending = state.departures.iter().filter_map(Weak::upgrade);
+        pending.any(|event| event.member.as_ref().is_some_and(&matches))
+    }
+
+    /// Ends the subscriptions after the last event.
+    pub(crate) fn end(&self) {
+        let mut state = self.state();
+        state.readers = None;
+        state.filtered.clear();
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns an event that happens now.
+pub(crate) fn event(kind: &str, text: String) -> Event {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let time = since.as_millis() as u64;
+    Event { time, kind: kind.into(), text, ..Event::default() }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::broadcast::error::TryRecvError;
+
+    use super::*;
+
+    #[test]
+    fn reader_gets_last_events_and_all_that_follow() {
+        let events = Events::new();
+        let texts = |events: Vec<Arc<Event>>| {
+            events.iter().map(|event| event.text.clone()).collect::<Vec<_>>()
+        };
+        for number in 0..HISTORY_LEN + 5 {
+            events.publish(event("other", number.to_string()));
+        }
+        assert_eq!(events.subscribe(HISTORY_LEN).0.len(), HISTORY_LEN);
+        let (past, mut next) = events.subscribe(2);
+        assert_eq!(texts(past), ["103", "104"]);
+        events.publish(event("other", "105".into()));
+        assert_eq!(next.try_recv().unwrap().text, "105");
+        events.end();
+        assert_eq!(next.try_recv(), Err(TryRecvError::Closed));
+        assert_eq!(texts(events.subscribe(1).0), ["105"]);
+        for number in 0..2 * HISTORY_LEN {
+            events.publish(event("key", number.to_string()));
+        }
+        let (past, _) = events.subscribe(HISTORY_LEN);
+        assert_eq!(
+            [&past[0].text, &past[HISTORY_LEN - 2].text, &past[HISTORY_LEN - 1].text],
+            ["7", "105", "199"]
+        );
+    }
+
+    #[test]
+    fn unwanted_events_displace_no_other() {
+        let events = Events::new();
+        let mut warnings = events.subscribe_filtered(2, |event| event.kind == "warning");
+        events.publish(event("warning", "first".into()));
+        for _ in 0..3 {
+            events.publish(event("key", String::new()));
+        }
+        events.publish(event("warning", "last".into()));
+        events.end();
+        for text in ["first", "last"] {
+            assert_eq!(warnings.try_recv().unwrap().text, text);
+        }
+        assert_eq!(warnings.try_recv(), Err(TryRecvError::Closed));
+    }
+}

@@ -1,0 +1,363 @@
+//! The state of a running agent, which its servers and tasks share: the node, a member cache, events, tags and leases.
+
+pub(crate) mod cache;
+pub(crate) mod events;
+pub(crate) mod health;
+pub(crate) mod leases;
+pub(crate) mod reload_requests;
+mod tags;
+mod update;
+pub(crate) mod watcher;
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError, Tags};
+use tokio::sync::{Notify, Semaphore};
+
+use self::cache::{MemberCache, fingerprint};
+use self::events::{Events, event};
+use self::leases::Leases;
+use self::reload_requests::ReloadRequests;
+use self::tags::OwnTags;
+use crate::api_types;
+
+/// The target appears in the log, where operators may match on it.
+const LOG_TARGET: &str = "gossip::agent::state";
+
+/// Maximum number of concurrent API streams.
+const MAX_STREAMS: usize = 1_100;
+
+/// The node, and the agent's own state.
+pub(crate) struct Agent {
+    pub(crate) gossip: Gossip,
+    pub(crate) cluster: String,
+    /// The path of the control socket.
+    pub(crate) socket: PathBuf,
+    /// `None` if the node uses no streams.
+    transport: Mutex<Option<api_types::Transport>>,
+    pub(crate) started: Instant,
+    /// The events of the node. They end when it stops.
+    pub(crate) events: Events,
+    pub(crate) leases: Leases,
+    pub(crate) reloads: ReloadRequests,
+    /// A permit for each stream.
+    pub(crate) streams: Arc<Semaphore>,
+    /// Held while the agent measures the propagation time of an update.
+    pub(crate) measuring: tokio::sync::Mutex<()>,
+    tags: Mutex<OwnTags>,
+    cache: Mutex<MemberCache>,
+    /// Whether a shutdown was requested.
+    is_stopping: AtomicBool,
+    /// Notified when a client lists the members.
+    pub(crate) listed: Notify,
+}
+
+/// Time that a new member needs to sync the member list.
+const JOIN_SYNC_TIME: Duration = Duration::from_secs(2);
+
+impl Agent {
+    pub(crate) fn new(
+        gossip: Gossip,
+        cluster: String,
+        socket: PathBuf,
+        transport: Option<api_types::Transport>,
+        leases: Leases,
+    ) -> Arc<Self> {
+        // Handlers may run in another directory.
+        let socket = std::path::absolute(&socket).unwrap_or(socket);
+        let tags = Mutex::new(OwnTags::new(gossip.local().tags().collect()));
+        Arc::new(Self {
+            gossip,
+            cluster,
+            socket,
+            transport: Mutex::new(transport),
+            started: Instant::now(),
+            events: Events::new(),
+            leases,
+            reloads: ReloadRequests::default(),
+            streams: Arc::new(Semaphore::new(MAX_STREAMS)),
+            measuring: tokio::sync::Mutex::default(),
+            tags,
+            cache: Mutex::default(),
+            is_stopping: AtomicBool::new(false),
+            listed: Notify::new(),
+        })
+    }
+
+    /// Leaves the cluster, which stops the agent. Leaving releases all leases, so their clients must stop first.
+    pub(crate) fn leave(self: &Arc<Self>) -> Pending<()> {
+        self.is_stopping.store(true, Ordering::Relaxed);
+        self.leases.close();
+        let agent = Arc::clone(self);
+        tokio::spawn(async move {
+            agent.leases.drained().await;
+            agent.gossip.leave().await;
+        });
+        self.gossip.stopped()
+    }
+
+    /// Returns whether a shutdown was requested, as opposed to caused by an error.
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.is_stopping.load(Ordering::Relaxed)
+    }
+
+    /// Returns why the agent is not ready, or `None` if it is.
+    pub(crate) fn why_not_ready(&self) -> Option<&'static str> {
+        let gossip = &self.gossip;
+        if self.is_stopping() {
+            Some("the agent is leaving the cluster")
+        } else if gossip.is_ready() {
+            None
+        } else if gossip.lease_status().delays_readiness {
+            let seats = gossip.read(gossip_core::lease::Leases::seats);
+            let mut others = seats.iter().filter(|(member, _)| *member != gossip.id());
+            if self.leases.seat.is_some_and(|own| others.any(|(_, seat)| own.conflicts_with(*seat)))
+            {
+                Some("the agent does not vote: its seat conflicts with that of another member")
+            } else {
+                Some("the agent does not vote yet: that takes one lease-duration")
+            }
+        } else if gossip.read(|node| node.live_peer_count()) == 0 {
+            Some("no other member is live: the log explains why each seed failed")
+        } else if gossip.read(|node| node.keys().is_refusing()) {
+            Some("the agent refuses keys: raise the limit that its log names, or remove keys")
+        } else if !gossip.is_settled() {
+            Some("the member list has not converged, or the join is still waiting for a seed")
+        } else {
+            Some("the agent has not received all keys yet")
+        }
+    }
+
+    /// Changes the node's tags atomically.
+    pub(crate) fn change_tags<'a>(
+        &self,
+        removed: impl IntoIterator<Item = &'a String>,
+        set: impl IntoIterator<Item = (&'a String, &'a String)>,
+    ) -> Result<(), CommandError> {
+        let mut tags = self.own_tags().all.clone();
+        for key in removed {
+            tags.remove(key);
+        }
+        for (key, value) in set {
+            tags.insert(key, value);
+        }
+        // Withheld tags count, so that they fit when they return.
+        let (limit, is_stopped) =
+            self.gossip.read(|node| (node.config().max_meta(), node.is_stopped()));
+        if tags.to_meta().len() > limit {
+            return Err(CommandError::TooLarge { limit });
+        }
+        if is_stopped {
+            return Err(CommandError::Stopped);
+        }
+        self.update_tags(|own| own.all = tags);
+        Ok(())
+    }
+
+    /// Changes the agent's tags or their checks, and notifies the members if that changes what they should see.
+    pub(crate) fn update_tags<T>(&self, change: impl FnOnce(&mut OwnTags) -> T) -> T {
+        let mut tags = self.own_tags();
+        let before: Tags = tags.advertised().collect();
+        let result = change(&mut tags);
+        let after: Tags = tags.advertised().collect();
+        drop(tags);
+        // Only a node that has stopped refuses tags that fit.
+        if before != after && self.gossip.set_meta(&after.to_meta()).is_ok() {
+            let own = self.gossip.local();
+            let text = update::describe_tags(&name_of(&own), &before, &after);
+            self.events
+                .publish(api_types::Event { text, ..self.member_event("member-updated", &own) });
+        }
+        result
+    }
+
+    /// Returns the tags of a member. This node's own record lags while it is cut off and announces no changes.
+    pub(crate) fn tags_of<T: FromIterator<(String, String)>>(&self, member: &Member) -> T {
+        let owned = |(key, value): (&str, &str)| (key.into(), value.into());
+        if member.id() == self.gossip.id() {
+            self.own_tags().advertised().map(owned).collect()
+        } else {
+            member.tags().map(owned).collect()
+        }
+    }
+
+    /// Returns whether [`tags_of`](Self::tags_of) has a tag, with this value if one is given. It copies nothing,
+    /// because filters run for all members under the node's lock.
+    pub(crate) fn has_tag(&self, member: &Member, key: &str, value: Option<&str>) -> bool {
+        let fits = |tag: (&str, &str)| tag.0 == key && value.is_none_or(|value| tag.1 == value);
+        if member.id() == self.gossip.id() {
+            self.own_tags().advertised().any(fits)
+        } else {
+            member.tags().any(fits)
+        }
+    }
+
+    pub(crate) fn own_tags(&self) -> MutexGuard<'_, OwnTags> {
+        self.tags.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns all known members: this node first, then by name.
+    pub(crate) fn members(&self) -> Vec<Member> {
+        self.listed.notify_one();
+        let (mut members, own) = (self.gossip.members(), self.gossip.id());
+        members.sort_by_cached_key(|member| (member.id() != own, name_of(member), member.id()));
+        members
+    }
+
+    /// Describes a member for the API.
+    pub(crate) fn describe(&self, member: &Member) -> api_types::Member {
+        let (id, status) = (member.id(), member.status());
+        // The cluster knows when a member departed, even if that was before this agent started.
+        let departed = (!status.is_live()).then(|| self.gossip.read(|node| node.absence(&id)));
+        let cache = self.cache();
+        let seen = cache.get(&id);
+        let since =
+            seen.filter(|seen| seen.member.status() == status).map(|seen| seen.since.elapsed());
+        api_types::Member {
+            id: id.to_string(),
+            name: name_of(member),
+            address: member.address().to_string(),
+            status: status.to_string(),
+            tags: self.tags_of(member),
+            epoch: member.epoch().get(),
+            is_self: id == self.gossip.id(),
+            since_s: departed.flatten().or(since).unwrap_or_default().as_secs_f64(),
+            rtt_ms: seen.and_then(|seen| seen.rtt).map(millis),
+        }
+    }
+
+    /// Returns the name of a member, even of one that is forgotten by now.
+    pub(crate) fn name(&self, id: &NodeId) -> String {
+        self.cache().name(id).unwrap_or_else(|| format!("{id:.8}"))
+    }
+
+    /// Replaces the first occurrence of a member's id with its name. Its tags follow, and may hold ids as well.
+    fn with_name(&self, text: String, id: &NodeId) -> String {
+        text.replacen(&format!("{id:.8}"), &self.name(id), 1)
+    }
+
+    /// Formats an error, replacing the id of the blocking member with its name.
+    pub(crate) fn describe_seal_error(&self, error: SealError) -> String {
+        match error {
+            SealError::LastCommonKey { first, .. }
+            | SealError::NotAccepted { first, .. }
+            | SealError::NotSealing { first, .. } => self.with_name(error.to_string(), &first),
+            _ => error.to_string(),
+        }
+    }
+
+    /// Returns an event about the present state of a member, and remembers this state.
+    fn member_event(&self, kind: &str, member: &Member) -> api_types::Event {
+        let before = self.last_seen(&member.id()).filter(|_| kind == "member-updated");
+        self.update_cache(member);
+        let text = match before {
+            Some(before) => update::describe(&before, member, false),
+            None => self.with_name(member.to_string(), &member.id()),
+        };
+        api_types::Event { member: Some(self.describe(member)), ..event(kind, text) }
+    }
+
+    /// Caches a member's current state. Warns if another live member has the same name, which makes that name
+    /// ambiguous.
+    fn update_cache(&self, member: &Member) {
+        let Some(other) = self.cache().update(member) else { return };
+        // A member with the same address is a replacement, not a duplicate.
+        if other.address() != member.address() {
+            let text = format!(
+                "two live members are named {}: refer to them by id, {:.8} and {:.8}",
+                name_of(member),
+                other.id(),
+                member.id()
+            );
+            tracing::warn!(target: LOG_TARGET, "{text}");
+            self.events.publish(event("warning", text));
+        }
+    }
+
+    /// Returns the ids of all members that the agent remembers.
+    fn known_ids(&self) -> Vec<NodeId> {
+        self.cache().ids().copied().collect()
+    }
+
+    /// Returns the members that the agent last saw alive with this name and address.
+    pub(crate) fn live_ids(&self, name: &str, address: &str) -> Vec<NodeId> {
+        let cache = self.cache();
+        let members = cache.live(name).filter(|member| member.address().to_string() == address);
+        members.map(Member::id).collect()
+    }
+
+    /// Returns a member as the agent last saw it.
+    fn last_seen(&self, id: &NodeId) -> Option<Member> {
+        self.cache().get(id).map(|seen| seen.member.clone())
+    }
+
+    /// Forgets a member, and returns what the agent knew of it.
+    fn forget(&self, id: &NodeId) -> Option<api_types::Member> {
+        let last = self.describe(&self.last_seen(id)?);
+        self.cache().forget(id);
+        Some(last)
+    }
+
+    /// Returns for how long the agent has known a member in the state with this fingerprint, if it does.
+    pub(crate) fn age(&self, id: &NodeId, state: u64) -> Option<Duration> {
+        let cache = self.cache();
+        cache
+            .get(id)
+            .filter(|seen| fingerprint(&seen.member) == state)
+            .map(|seen| seen.changed.elapsed())
+    }
+
+    /// Returns whether the agent knew a member at that moment, and for a while before.
+    pub(crate) fn knew_at(&self, id: &NodeId, at: Instant) -> bool {
+        self.cache().get(id).is_some_and(|seen| seen.first_seen + JOIN_SYNC_TIME < at)
+    }
+
+    /// Records an RTT sample for a member.
+    pub(crate) fn record_rtt(&self, id: &NodeId, rtt: Duration) {
+        self.cache().record_rtt(id, rtt);
+    }
+
+    /// Returns the description of the transport, if the node uses streams.
+    pub(crate) fn transport(&self) -> MutexGuard<'_, Option<api_types::Transport>> {
+        self.transport.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn cache(&self) -> MutexGuard<'_, MemberCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Returns the tag `name` of a member, or the first digits of its id.
+pub(crate) fn name_of(member: &Member) -> String {
+    member.tag("name").map_or_else(|| format!("{:.8}", member.id()), Into::into)
+}
+
+/// Returns a time in milliseconds, with its fraction.
+pub(crate) fn millis(time: Duration) -> f64 {
+    (time.as_secs_f64() * 1e6).round() / 1e3
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn forgotten_member_keeps_its_name() {
+        let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test").tags([("name", "anna")]);
+        let agent = Agent::new(
+            builder.start().await.unwrap(),
+            "test".into(),
+            PathBuf::new(),
+            None,
+            Leases::default(),
+        );
+        let id = agent.gossip.id();
+        agent.update_cache(&agent.gossip.local());
+        assert_eq!(agent.forget(&id).unwrap().name, "anna");
+        assert_eq!((agent.name(&id).as_str(), agent.forget(&id)), ("anna", None));
+        assert_eq!(agent.name(&NodeId::from_u128(1 << 96)), "00000001");
+    }
+}

@@ -1,0 +1,20 @@
+//! Environment variables and the home directory.
+
+use std::ffi::{OsStr, OsString};
+use std::path::{Path, PathBuf};
+
+/// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there,
+/// unless it names an existing path as it is. An empty one counts as unset: container tools pass unset ones that way.
+pub(crate) fn env_var(name: impl AsRef<OsStr>) -> Option<OsString> {
+    let value = std::env::var_os(name)?;
+    let text = value.to_str().filter(|_| !Path::new(&value).exists());
+    Some(text.map(|text| text.trim().into()).unwrap_or(value)).filter(|value| !value.is_empty())
+}
+
+/// Returns a path below the home directory if it begins with `~`, which a shell replaces in few places.
+pub(crate) fn expand_tilde(path: PathBuf) -> PathBuf {
+    match (path.strip_prefix("~"), std::env::home_dir()) {
+        (Ok(rest), Some(home)) if !path.exists() => home.join(rest),
+        _ => path,
+    }
+}

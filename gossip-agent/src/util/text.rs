@@ -1,0 +1,57 @@
+//! Escaping and decoding of text, and messages on standard error.
+
+use std::fmt::Display;
+use std::io::{self, Write};
+
+use console::style;
+
+/// Mark that some editors write before a text.
+pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
+
+/// Prints a line on standard error, ignoring write errors.
+pub(crate) fn print_stderr(line: impl Display) {
+    let _ = writeln!(std::io::stderr(), "{line}");
+}
+
+/// Prints the reason why a command fails.
+pub(crate) fn print_error(error: impl Display) {
+    let label = style("error:").for_stderr().red().bold();
+    print_stderr(format_args!("{label} {}", sanitize(&error.to_string())));
+}
+
+/// Returns a text without characters that could control the terminal. Other nodes choose names, tags and payloads.
+pub(crate) fn sanitize(text: &str) -> String {
+    let escape = |c: char| if is_control(c) { c.escape_default().to_string() } else { c.into() };
+    text.chars().map(escape).collect()
+}
+
+/// Returns whether a character controls the terminal, breaks the line or changes the text direction.
+fn is_control(c: char) -> bool {
+    let turns = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    c.is_control() || turns || matches!(c, '\u{2028}' | '\u{2029}')
+}
+
+/// Quotes a text for the shell.
+pub(crate) fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// Decodes a hand-written text file, removing any byte-order mark.
+pub(crate) fn into_text(bytes: Vec<u8>) -> io::Result<String> {
+    // English text in UTF-16 is valid UTF-8, but contains NUL bytes.
+    match String::from_utf8(bytes) {
+        Ok(text) if !text.contains('\0') => Ok(text.trim_start_matches(BYTE_ORDER_MARK).to_owned()),
+        _ => Err(io::Error::other("it is not valid UTF-8: save it as UTF-8")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_characters_are_escaped() {
+        assert_eq!(sanitize("a\x1b[2Jb\n"), "a\\u{1b}[2Jb\\n");
+        assert_eq!(sanitize("a\u{202e}b\u{2066}ü"), "a\\u{202e}b\\u{2066}ü");
+    }
+}
