@@ -1,6 +1,5 @@
 //! `gossip demo`: agents on this machine, with a web UI. One of them fails and returns.
 
-use std::future::Future;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;

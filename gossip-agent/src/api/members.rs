@@ -12,7 +12,9 @@ use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name};
-use crate::api_types::{self, Info, Join, Joined, Reach, RoundTrip, Spread, TagChange, Tags, Why};
+use crate::api_types::{
+    self, Info, Join, Joined, MIN_ID_PREFIX, Reach, RoundTrip, Spread, TagChange, Tags, Why,
+};
 use crate::diagnostics::{self, propagation};
 use crate::state::{Agent, name_of};
 
@@ -23,9 +25,6 @@ pub(super) struct Named {
     /// Member name, id, or id prefix of at least four digits. An ambiguous value returns 409.
     member: String,
 }
-
-/// Minimum length of an id prefix. A shorter one could be a mistyped name.
-const MIN_DIGITS: usize = 4;
 
 /// Show the agent's status
 #[utoipa::path(get, path = "/v1/info", responses((status = 200, body = Info)))]
@@ -233,7 +232,7 @@ fn find(gossip: &Gossip, text: &str, is_wanted: impl Fn(Status) -> bool) -> ApiR
     } else {
         let digits = text.to_ascii_lowercase();
         found.retain(|member| {
-            text.len() >= MIN_DIGITS && member.id().to_string().starts_with(&digits)
+            text.len() >= MIN_ID_PREFIX && member.id().to_string().starts_with(&digits)
         });
     }
     if found.iter().filter(|member| is_wanted(member.status())).count() == 1 {

@@ -1,7 +1,7 @@
 //! Streams of server-sent events.
 
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use axum::body::{Body, Bytes};
@@ -21,6 +21,7 @@ use super::input::Options;
 use crate::api_types::{self, HISTORY_LEN};
 use crate::state::Agent;
 use crate::state::events::event;
+use crate::util::lock;
 
 /// Interval between keep-alives on an idle stream. They also detect disconnected clients.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
@@ -117,7 +118,7 @@ fn shared(text: Vec<u8>) -> Bytes {
     if text.len() < MIN_SHARED_LEN {
         return text.into();
     }
-    let mut texts = TEXTS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut texts = lock(&TEXTS);
     texts.retain(|text| text.strong_count() > 0);
     let same = texts.iter().filter_map(Weak::upgrade).find(|other| **other == text);
     let text = same.unwrap_or_else(|| {

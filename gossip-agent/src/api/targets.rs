@@ -23,7 +23,7 @@ pub(super) struct Filter {
 }
 
 /// A target with its labels.
-#[derive(Debug, PartialEq, Serialize, ToSchema)]
+#[derive(Debug, Serialize, ToSchema)]
 pub(super) struct TargetGroup {
     /// One address, as `host:port`.
     targets: [String; 1],

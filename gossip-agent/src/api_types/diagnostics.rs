@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// One member's reachability report.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Reach {
     /// The member's id.
     pub(crate) member: String,
@@ -18,7 +18,7 @@ pub(crate) struct Reach {
     #[serde(default)]
     pub(crate) probing: Probing,
     /// Absent if the agent that served the request is too old to probe.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) links: Option<Links>,
 }
@@ -66,14 +66,14 @@ pub(crate) struct Links {
 }
 
 /// The RTT to a member.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct RoundTrip {
     /// The member's id.
     pub(crate) member: String,
     /// The member's name.
     pub(crate) name: String,
     /// The RTT in milliseconds. Absent if the member did not respond.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) rtt_ms: Option<f64>,
     /// Whether the member was built without topics, and so cannot be probed.

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A health check of the agent.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct HealthCheck {
     /// The tag that the agent withdraws while the check fails.
     pub(crate) tag: String,
@@ -12,7 +12,7 @@ pub(crate) struct HealthCheck {
     /// Seconds since the check entered this status.
     pub(crate) since_s: f64,
     /// The latest failure reason, if the check is failing.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) reason: Option<String>,
 }

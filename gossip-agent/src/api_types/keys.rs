@@ -6,30 +6,30 @@ use utoipa::ToSchema;
 use super::{Bytes, status};
 
 /// An entry in the key-value store. It is a shared key unless it has an owner.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct KeyValue {
     pub(crate) key: Bytes,
     pub(crate) value: Bytes,
     /// The owner's id; absent for a shared key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) owner: Option<String>,
     /// The owner's name. Absent for a shared key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) owner_name: Option<String>,
     /// The owner's status. The keys of a dead owner remain until the member is forgotten.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(schema_with = status)]
     pub(crate) owner_status: Option<String>,
     /// Milliseconds until the key expires, at least 1; absent for a key without a TTL.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) ttl_ms: Option<u64>,
 }
 
 /// A change of a key.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "change", rename_all = "lowercase")]
 pub(crate) enum KeyChange {
     /// The key was set. A change in the owner's status, or a TTL renewal with the same value, is not reported.
@@ -37,10 +37,10 @@ pub(crate) enum KeyChange {
     /// The key was removed or has expired.
     Removed {
         key: Bytes,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[serde(skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         owner: Option<String>,
-        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[serde(skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         owner_name: Option<String>,
     },

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(50);
 
 /// Permission for one client to act under a lease for a limited time.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Grant {
     /// Identifies this client when it renews or releases the lease.
     pub(crate) id: String,
@@ -23,7 +23,7 @@ pub(crate) struct Grant {
 
 /// The member that last announced a lease. This hint can be stale, and names a crashed holder until it is marked as
 /// dead.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Holder {
     /// The holder's id.
     pub(crate) member: String,

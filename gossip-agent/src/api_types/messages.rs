@@ -8,14 +8,14 @@ use utoipa::ToSchema;
 use super::Bytes;
 
 /// A message on a topic, or a notice that messages were lost.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub(crate) enum TopicMessage {
     /// A message from the publisher whose id is `origin`.
     Message {
         origin: String,
         /// The publisher's name.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[serde(skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         name: Option<String>,
         sequence: Sequence,
@@ -25,7 +25,7 @@ pub(crate) enum TopicMessage {
     Gap {
         origin: String,
         /// The publisher's name.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
+        #[serde(skip_serializing_if = "Option::is_none")]
         #[schema(nullable = false)]
         name: Option<String>,
         messages: u64,
@@ -37,17 +37,17 @@ pub(crate) enum TopicMessage {
 
 /// A sequence number that increases with each message from a publisher. A large message advances it by more than one,
 /// so rely on `gap` to detect losses.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Sequence(pub(crate) u64);
 
 /// The result of publishing a message.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Published {
     pub(crate) sequence: Sequence,
 }
 
 /// A query to send to members.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Question {
     /// The query name, which selects the `query:NAME` handler on each member.
@@ -56,7 +56,7 @@ pub(crate) struct Question {
     #[serde(default)]
     pub(crate) payload: String,
     /// Maximum time to wait in milliseconds, 1 to 600000. The default is 5000.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) timeout_ms: Option<u64>,
     /// The names or ids of the members to query. Empty means all live members.
@@ -68,7 +68,7 @@ pub(crate) struct Question {
 }
 
 /// One item in a query's response stream. If the stream closes without an `end`, responses may be missing.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub(crate) enum Answer {
     /// One member's response, with the member's id and name.

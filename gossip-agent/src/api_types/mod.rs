@@ -37,6 +37,12 @@ pub(crate) const HISTORY_LEN: usize = 100;
 /// The statuses of members, in the order in which they are counted.
 pub(crate) const STATUSES: [&str; 5] = ["up", "leaving", "suspect", "dead", "left"];
 
+/// The statuses of members that have not departed.
+pub(crate) const LIVE_STATUSES: [&str; 3] = ["up", "leaving", "suspect"];
+
+/// Minimum length of an id prefix. A shorter one could be a mistyped name.
+pub(crate) const MIN_ID_PREFIX: usize = 4;
+
 /// The kinds of events.
 pub(crate) const KINDS: [&str; 16] = [
     "member-up",
@@ -61,7 +67,7 @@ pub(crate) const KINDS: [&str; 16] = [
 const MODES: [&str; 3] = ["plain", "prefer", "require"];
 
 /// The status of an agent.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Info {
     /// The agent's version.
     pub(crate) version: String,
@@ -86,7 +92,7 @@ pub(crate) struct Info {
     /// Whether the member list has converged from this node's point of view, and the key-value store has caught up.
     pub(crate) settled: bool,
     /// Whether `/v1/ready` succeeds.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) ready: Option<bool>,
     /// Whether no other member responds. An isolated node can only presume members dead, in its own member list.
@@ -99,15 +105,15 @@ pub(crate) struct Info {
     /// The encryption mode: plain, prefer or require. It covers only encryption keys; see `transport` for TLS.
     pub(crate) seal: String,
     /// The id of the primary encryption key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) key: Option<String>,
     /// The stream transport. Absent if the agent uses only UDP, which is the default.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) transport: Option<Transport>,
     /// The agent's seat as a lease voter, such as `0/3`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) seat: Option<String>,
     /// The members whose clocks differ from the local clock by more than a minute.
@@ -146,7 +152,7 @@ impl Info {
 }
 
 /// The clock skew between a member and this agent.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Clock {
     /// The member's name.
     pub(crate) name: String,
@@ -174,13 +180,13 @@ pub(crate) struct Member {
     /// Seconds since the member entered its current status, as seen by this agent.
     pub(crate) since_s: f64,
     /// The smoothed RTT in milliseconds, if the agent has measured it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) rtt_ms: Option<f64>,
 }
 
 /// Why a member is suspect or dead.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Why {
     pub(crate) member: Member,
     /// A human-readable explanation. Its wording may change.
@@ -190,7 +196,7 @@ pub(crate) struct Why {
     /// Seconds since this agent learned of the suspicion.
     pub(crate) suspected_s: f64,
     /// Seconds since the member was marked as dead. Absent while it is only suspect.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) declared_s: Option<f64>,
     /// Whether only this agent presumes the member dead, having lost it while isolated.
@@ -199,13 +205,13 @@ pub(crate) struct Why {
     /// The outcome of this agent's TCP connection to the member: `accepted` (the process is stalled), `refused` (the
     /// process is gone), `closed` (by a proxy or another process) or `unanswered` (power loss or a partition). Absent
     /// if no probe by this agent has failed, or `connection-evidence` is off.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) connection: Option<String>,
 }
 
 /// How fast a member's latest update propagated.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Spread {
     /// The member, in the state whose propagation was measured.
     pub(crate) member: Member,
@@ -230,29 +236,36 @@ pub(crate) struct Event {
     /// A human-readable description. Its wording may change.
     pub(crate) text: String,
     /// The member that the event is about.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) member: Option<Member>,
     /// The id of the removed member, in a `member-forgotten` event.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) id: Option<String>,
     /// The last known state of the removed member, in a `member-forgotten` event.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) forgotten: Option<Member>,
     /// The key that changed, in a `key` event.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) key: Option<Bytes>,
     /// The id of the key's owner. Absent for a shared key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) owner: Option<String>,
 }
 
+impl Event {
+    /// Returns whether the event is about the agent's own member.
+    pub(crate) fn is_about_self(&self) -> bool {
+        self.member.as_ref().is_some_and(|member| member.is_self)
+    }
+}
+
 /// A request to join a cluster.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Join {
     /// The addresses or DNS names of existing members. The default port is 7946.
@@ -260,26 +273,26 @@ pub(crate) struct Join {
 }
 
 /// The result of contacting one seed.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Joined {
     /// The seed that was contacted.
     pub(crate) seed: String,
     /// The seed's node id, if the join succeeded.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) id: Option<String>,
     /// Why the join failed, if it did.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) error: Option<String>,
 }
 
 /// The tags of a node.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Tags(pub(crate) BTreeMap<String, String>);
 
 /// A change to this node's tags. The `name` tag holds the node's name, and can be changed but not removed.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TagChange {
     /// The tags to add or overwrite.
@@ -313,7 +326,7 @@ impl From<&[u8]> for Bytes {
 }
 
 /// The request failed.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema, ToResponse)]
+#[derive(Debug, Serialize, Deserialize, ToSchema, ToResponse)]
 pub(crate) struct Failure {
     /// What failed, and what to do about it. The wording may change.
     pub(crate) error: String,

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::mode;
 
 /// An encryption key, without its key material.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct SealKey {
     /// The key id.
     pub(crate) id: String,
@@ -17,7 +17,7 @@ pub(crate) struct SealKey {
     /// Whether the key is distributed to members that accept new keys.
     pub(crate) shareable: bool,
     /// Seconds since the agent last received traffic encrypted with this key. Absent if it never has.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) last_used_s: Option<f64>,
     /// The names of the live members that have not advertised this key.
@@ -25,7 +25,7 @@ pub(crate) struct SealKey {
 }
 
 /// An agent's encryption mode and keyring.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Seal {
     #[schema(schema_with = mode)]
     pub(crate) mode: String,
@@ -34,7 +34,7 @@ pub(crate) struct Seal {
 }
 
 /// An encryption key to add.
-#[derive(Clone, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewSealKey {
     /// The key material, in base64 or hexadecimal.
@@ -45,7 +45,7 @@ pub(crate) struct NewSealKey {
 }
 
 /// A change of the encryption mode.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SealMode {
     #[schema(schema_with = mode)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The transport of an agent that uses streams.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Transport {
     /// The stream protocol: tcp or tls.
     pub(crate) protocol: String,
@@ -15,7 +15,7 @@ pub(crate) struct Transport {
     /// Whether a proxy hides the source addresses of incoming connections.
     pub(crate) behind_proxy: bool,
     /// When the current TLS certificate expires, in RFC 3339 format.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) certificate_expiry: Option<String>,
 }
 

@@ -35,7 +35,7 @@ pub(crate) enum Kv {
 }
 
 /// The options of `gossip kv get`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct KeyName {
     /// Key to read
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -48,7 +48,7 @@ pub(crate) struct KeyName {
 }
 
 /// The options of `gossip kv rm`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct RemoveKey {
     /// Key to remove
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -61,7 +61,7 @@ pub(crate) struct RemoveKey {
 }
 
 /// The options of `gossip kv set`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct SetKey {
     /// Key to set
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -79,7 +79,7 @@ pub(crate) struct SetKey {
 }
 
 /// The options of `gossip kv ls` and `gossip kv watch`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Prefix {
     /// Show only keys with this prefix
     pub(crate) prefix: Option<String>,

@@ -9,7 +9,7 @@ use gossip_core::lease::{LeaseError, Leases};
 use super::{ClientOptions, read};
 
 /// A lease, and the command to run under it.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Lease {
     /// Lease name, 1 to 128 bytes
     #[arg(value_parser = name)]

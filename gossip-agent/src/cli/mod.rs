@@ -271,7 +271,7 @@ pub(crate) enum Command {
 }
 
 /// The options shared by all commands that talk to an agent.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct ClientOptions {
     /// Socket path or HTTP address of the agent, such as http://127.0.0.1:7980
     #[arg(long, env = "GOSSIP_AGENT", value_name = "ADDRESS")]
@@ -285,7 +285,7 @@ pub(crate) struct ClientOptions {
 }
 
 /// The options of `gossip demo`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Demo {
     /// Number of agents, 3 to 50
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u8).range(3..=50))]
@@ -299,7 +299,7 @@ pub(crate) struct Demo {
 }
 
 /// The options of `gossip members`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Members {
     /// Filter by status: a comma-separated list of up, leaving, suspect, dead, left or live
     ///
@@ -320,7 +320,7 @@ pub(crate) struct Members {
 }
 
 /// The options of `gossip events`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Events {
     /// Start with this many past events, up to 100
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u64).range(..=HISTORY_LEN as u64))]
@@ -330,7 +330,7 @@ pub(crate) struct Events {
 }
 
 /// The options of `gossip rtt`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct RoundTrips {
     /// Name or id of one member to show
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -343,7 +343,7 @@ pub(crate) struct RoundTrips {
 }
 
 /// The options of `gossip nearest`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Nearest {
     /// Filter by tag. KEY alone matches any value. Can be repeated
     #[arg(long = "tag", value_name = "KEY[=VALUE]")]
@@ -356,7 +356,7 @@ pub(crate) struct Nearest {
 }
 
 /// The options of `gossip owners`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Owners {
     /// Shard key: any string that identifies the work or data
     pub(crate) key: String,
@@ -377,7 +377,7 @@ pub(crate) struct Owners {
 }
 
 /// The options of a command that targets one member.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct OneMember {
     /// Member name, id, or id prefix of at least four digits
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -387,7 +387,7 @@ pub(crate) struct OneMember {
 }
 
 /// The options of `gossip join`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Seeds {
     /// Addresses of existing members. The default port is 7946
     #[arg(required = true, value_name = "HOST[:PORT]")]
@@ -397,7 +397,7 @@ pub(crate) struct Seeds {
 }
 
 /// The options of `gossip wait`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Wait {
     /// Maximum time to wait, or 0 to check once
     #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
@@ -407,7 +407,7 @@ pub(crate) struct Wait {
 }
 
 /// The options of `gossip tags`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Tags {
     /// Tags to set until the agent restarts. The config file is not changed
     #[arg(value_name = "KEY=VALUE")]
@@ -420,7 +420,7 @@ pub(crate) struct Tags {
 }
 
 /// The options of `gossip publish`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Publish {
     /// Topic to publish to
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -432,7 +432,7 @@ pub(crate) struct Publish {
 }
 
 /// The options of `gossip subscribe`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Subscribe {
     /// Topic to subscribe to
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -442,7 +442,7 @@ pub(crate) struct Subscribe {
 }
 
 /// The options of `gossip query`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Query {
     /// Query name, which selects the `query:NAME` handler on each member
     pub(crate) name: String,
@@ -516,7 +516,7 @@ pub(crate) enum Seal {
 }
 
 /// The options of a command that targets one encryption key.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct KeyChoice {
     /// Key id, as shown by `gossip seal list`
     pub(crate) id: String,
@@ -528,7 +528,7 @@ pub(crate) struct KeyChoice {
 }
 
 /// The options of `gossip decode`.
-#[derive(Args, Clone, Debug)]
+#[derive(Args, Debug)]
 pub(crate) struct Decode {
     /// Capture (pcap or pcapng), raw datagram or hex dump, or `-` for standard input
     pub(crate) file: PathBuf,

@@ -48,9 +48,7 @@ impl Messages {
                 let line = &self.buffer[self.read..self.read + len];
                 self.read += len + 1;
                 if let Some(json) = message(line) {
-                    return serde_json::from_slice(json)
-                        .map(Some)
-                        .map_err(|e| self.client.invalid_response(e));
+                    return self.client.parse(json).map(Some);
                 }
             }
             self.buffer.drain(..self.read);

@@ -65,19 +65,16 @@ impl Address {
                 "the agent does not serve HTTPS: use http://, or forward its socket with `ssh -L`";
             return Err(CliError::Usage(advice.to_owned()));
         }
-        let host = text.strip_prefix("http://").map(|rest| rest.trim_end_matches('/'));
-        if let Some(host) = host.or((text.contains(':') && !text.contains('/')).then_some(text)) {
-            AmbiguousHost::check(host)
-                .map_err(|error| CliError::Usage(format!("{text}: {error}")))?;
+        let host = match text.strip_prefix("http://") {
+            Some(rest) => rest.trim_end_matches('/'),
+            None if text.contains(':') && !text.contains('/') => text,
+            None => return Ok(Self::Socket(text.into())),
+        };
+        AmbiguousHost::check(host).map_err(|error| CliError::Usage(format!("{text}: {error}")))?;
+        if !host.contains(':') {
+            return Err(CliError::Usage(format!("{text} has no port: try http://{host}:7980")));
         }
-        match host {
-            Some(host) if host.contains(':') => Ok(Self::Http(host.to_owned())),
-            Some(host) => {
-                Err(CliError::Usage(format!("{text} has no port: try http://{host}:7980")))
-            }
-            None if text.contains(':') && !text.contains('/') => Ok(Self::Http(text.to_owned())),
-            None => Ok(Self::Socket(text.into())),
-        }
+        Ok(Self::Http(host.to_owned()))
     }
 }
 
@@ -129,22 +126,12 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<T, CliError> {
-        let bytes = self.bytes(method, path, body).await?;
-        serde_json::from_slice(&bytes).map_err(|error| self.invalid_response(error))
+        let response = self.request(method, path, body).await?;
+        self.parse(&self.read(response).await?)
     }
 
-    /// Sends a request without a body. A refusal with the status `expected` is no error, and yields its reason.
+    /// Sends a request without a body. If the status is one of `expected`, the inner error holds the agent's reason.
     pub(crate) async fn request_unless<T: DeserializeOwned>(
-        &self,
-        expected: StatusCode,
-        method: Method,
-        path: &str,
-    ) -> Result<Result<T, String>, CliError> {
-        self.request_unless_any(&[expected], method, path).await
-    }
-
-    /// Like [`Self::request_unless`], for several statuses.
-    pub(crate) async fn request_unless_any<T: DeserializeOwned>(
         &self,
         expected: &[StatusCode],
         method: Method,
@@ -158,7 +145,7 @@ impl Client {
             return Ok(Err(failure.map_or(status.to_string(), |it: Failure| it.error)));
         }
         let bytes = self.read(self.successful(response).await?).await?;
-        serde_json::from_slice(&bytes).map(Ok).map_err(|error| self.invalid_response(error))
+        self.parse(&bytes).map(Ok)
     }
 
     /// Sends a request and ignores the response body.
@@ -168,13 +155,14 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<(), CliError> {
-        self.bytes(method, path, body).await.map(drop)
+        let response = self.request(method, path, body).await?;
+        self.read(response).await.map(drop)
     }
 
-    /// Returns the text of a page.
+    /// Sends a GET request and returns the response as text.
     pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
-        let bytes = self.bytes(Method::GET, path, Body::None).await?;
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        let response = self.request(Method::GET, path, Body::None).await?;
+        Ok(String::from_utf8_lossy(&self.read(response).await?).into_owned())
     }
 
     /// Opens a stream of messages.
@@ -187,8 +175,8 @@ impl Client {
         Ok(Messages::new(self.clone(), self.request(method, path, body).await?))
     }
 
-    async fn bytes(&self, method: Method, path: &str, body: Body) -> Result<Vec<u8>, CliError> {
-        self.read(self.request(method, path, body).await?).await
+    fn parse<T: DeserializeOwned>(&self, json: &[u8]) -> Result<T, CliError> {
+        serde_json::from_slice(json).map_err(|error| self.invalid_response(error))
     }
 
     /// Reads a response body.

@@ -10,7 +10,8 @@ use super::output::{
     Table, age, cluster_name, done, print_json, print_json_list, print_line, status,
 };
 use crate::api_types::{
-    CheckStatus, Clock, HealthCheck, Info, Join, Joined, Member, STATUSES, TagChange, Why,
+    CheckStatus, Clock, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES,
+    TagChange, Why,
 };
 use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
 use crate::client::{Body, CliError, Client, url_encode};
@@ -91,8 +92,7 @@ fn certificate(expiry: &str) -> String {
 
 /// Describes whether the agent has peers, and whether it has converged with them.
 fn state(info: &Info) -> &'static str {
-    let live = ["up", "leaving", "suspect"].iter().filter_map(|status| info.members.get(*status));
-    let live: usize = live.sum();
+    let live: usize = LIVE_STATUSES.iter().filter_map(|status| info.members.get(*status)).sum();
     match (info.isolated, info.settled) {
         (true, _) => "isolated: no other member responds",
         _ if live == 1 => {

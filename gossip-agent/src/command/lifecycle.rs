@@ -63,7 +63,7 @@ async fn probe(
     path: &str,
     limit: Duration,
 ) -> Result<Result<Ready, String>, CliError> {
-    let request = client.request_unless(StatusCode::SERVICE_UNAVAILABLE, Method::GET, path);
+    let request = client.request_unless(&[StatusCode::SERVICE_UNAVAILABLE], Method::GET, path);
     let answer = timeout(limit.max(MIN_REQUEST_TIMEOUT), request).await;
     answer.unwrap_or_else(|_| Err(client.timeout_error()))
 }

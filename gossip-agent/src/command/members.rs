@@ -10,8 +10,8 @@ use super::output::{
     Table, age, duplicate_names, millis, name, print_json, print_json_list, print_line, status,
     tags,
 };
-use crate::api_types::{Event, Info, Member, RoundTrip, STATUSES};
-use crate::cli::{ClientOptions, Members, RoundTrips};
+use crate::api_types::{Event, Info, LIVE_STATUSES, MIN_ID_PREFIX, Member, RoundTrip, STATUSES};
+use crate::cli::{Members, RoundTrips};
 use crate::client::{Body, CliError, Client};
 use crate::util::text::{print_stderr, sanitize};
 
@@ -48,7 +48,7 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
                 let Info { isolated, backoff_level, .. } = info;
                 print_json(&MemberList { members: &members, isolated, backoff_level })?;
             } else {
-                print(&members, &duplicate_names, &options.ask)?;
+                print(&members, &duplicate_names)?;
                 notes(&info).into_iter().for_each(print_stderr);
             }
         }
@@ -81,11 +81,7 @@ fn outline(member: &Member) -> ([String; 3], BTreeMap<String, String>) {
 pub(super) fn print(
     members: &[Member],
     duplicate_names: &BTreeSet<String>,
-    ask: &ClientOptions,
 ) -> Result<(), CliError> {
-    if ask.json {
-        return print_json_list("members", members);
-    }
     if members.is_empty() {
         return print_line("no members match");
     }
@@ -109,7 +105,7 @@ pub(super) fn choose<T>(members: &mut Vec<T>, text: &str, name_and_id: impl Fn(&
     let digits = text.to_ascii_lowercase();
     members.retain(|member| match name_and_id(member) {
         [name, _] if is_name => name == text,
-        [_, id] => text.len() >= 4 && id.starts_with(&digits),
+        [_, id] => text.len() >= MIN_ID_PREFIX && id.starts_with(&digits),
     });
 }
 
@@ -147,7 +143,7 @@ impl Filter {
 /// Expands a status filter, including Serf's names `alive` and `failed`.
 fn statuses_of(word: &str) -> Vec<&str> {
     match word {
-        "live" => vec!["up", "leaving", "suspect"],
+        "live" => LIVE_STATUSES.into(),
         "alive" => vec!["up"],
         "failed" => vec!["dead"],
         status => vec![status],

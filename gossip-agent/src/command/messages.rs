@@ -75,10 +75,10 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
                 ));
             }
             TopicMessage::Lagged { messages: 0 } => {
-                print_stderr(format_args!(
+                print_stderr(
                     "some messages may have been lost: the agent was overloaded, or dropped its \
-                     state for some publishers"
-                ));
+                     state for some publishers",
+                );
             }
             TopicMessage::Lagged { messages } => {
                 print_stderr(format_args!(

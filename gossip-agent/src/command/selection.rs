@@ -2,7 +2,7 @@
 
 use super::input::tag_filters;
 use super::members::{choose, print};
-use super::output::{duplicate_names, millis, print_json, print_line};
+use super::output::{duplicate_names, millis, print_json, print_json_list, print_line};
 use crate::api_types::Member;
 use crate::cli::{ClientOptions, Nearest, Owners};
 use crate::client::{CliError, Client, url_encode};
@@ -61,7 +61,11 @@ async fn list<const N: usize>(
     if members.is_empty() {
         return Err(CliError::Refused("no members match: see `gossip members`".into()));
     }
-    print(&members, &duplicate_names(&members), ask)?;
+    if ask.json {
+        print_json_list("members", &members)?;
+    } else {
+        print(&members, &duplicate_names(&members))?;
+    }
     Ok(members)
 }
 

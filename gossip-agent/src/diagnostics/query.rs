@@ -40,9 +40,7 @@ pub(crate) async fn query_in_groups(
     let groups: Vec<Vec<NodeId>> = members.chunks(GROUP_SIZE).map(<[NodeId]>::to_vec).collect();
     let query =
         |group| collect_replies(agent, agent.gossip.query(topic).payload(payload).members(group));
-    let replies = stream::iter(groups).map(query).buffer_unordered(GROUP_SIZE);
-    let replies: Vec<Vec<Reply>> = replies.try_collect().await?;
-    Ok(replies.into_iter().flatten().collect())
+    stream::iter(groups).map(query).buffer_unordered(GROUP_SIZE).try_concat().await
 }
 
 /// Queries a few members, and records each response as an RTT sample.

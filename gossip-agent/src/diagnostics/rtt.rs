@@ -28,9 +28,8 @@ const MAX_ARRIVALS: usize = 1_024;
 /// Measures RTTs until the node stops: once for each new member, and then for random members while clients are listing
 /// members. An agent without clients stays idle.
 pub(crate) fn measure_rtts(agent: Arc<Agent>) -> impl Future<Output = ()> + Send {
-    let is_other = |event: &Event| event.member.as_ref().is_some_and(|member| !member.is_self);
-    let mut arrivals = agent.events.subscribe_filtered(MAX_ARRIVALS, move |event| {
-        event.kind == "member-up" && is_other(event)
+    let mut arrivals = agent.events.subscribe_filtered(MAX_ARRIVALS, |event| {
+        event.kind == "member-up" && !event.is_about_self()
     });
     let id = |event: Arc<Event>| event.member.as_ref()?.id.parse::<NodeId>().ok();
     async move {

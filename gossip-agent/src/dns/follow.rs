@@ -8,9 +8,10 @@ use gossip_tokio::Gossip;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
-use super::zone::{Stage, Zone, lock};
+use super::zone::{Stage, Zone};
 use crate::api_types::Event;
 use crate::state::Agent;
+use crate::util::lock;
 
 /// Time without further peers after which the list counts as complete. Convergence also waits for silent seeds, and
 /// never comes under constant churn.
@@ -29,8 +30,7 @@ pub(super) async fn follow(agent: &Agent, zone: &Mutex<Zone>) {
 /// A node reports no updates about itself, but its agent does.
 async fn follow_members(agent: &Agent, zone: &Mutex<Zone>) {
     let mut others = agent.gossip.events();
-    let is_own = |event: &Event| event.member.as_ref().is_some_and(|member| member.is_self);
-    let mut own = agent.events.subscribe_filtered(1, is_own);
+    let mut own = agent.events.subscribe_filtered(1, Event::is_about_self);
     loop {
         tokio::select! {
             update = others.next() => match update {

@@ -20,8 +20,9 @@ use tokio::time::timeout;
 
 use self::answer::{Transport, answer};
 use self::follow::follow;
-use self::zone::{Zone, lock};
+use self::zone::Zone;
 use crate::state::Agent;
+use crate::util::lock;
 
 /// The port of the server where the settings name none.
 pub(crate) const PORT: u16 = 8600;

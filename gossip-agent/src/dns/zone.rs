@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::iter::successors;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use domain::base::Name;
 use domain::base::iana::Rtype;
@@ -173,10 +172,6 @@ impl Zone {
             self.rrsets.remove(&key);
         }
     }
-}
-
-pub(super) fn lock(zone: &Mutex<Zone>) -> MutexGuard<'_, Zone> {
-    zone.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Decrements a count, and returns whether it has reached zero.

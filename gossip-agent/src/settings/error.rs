@@ -16,8 +16,8 @@ pub(crate) enum SettingsError {
     File { file: PathBuf, line: usize, message: String },
     #[error("invalid tag `{0}`: expected KEY=VALUE")]
     Tag(String),
-    #[error("invalid `datagram-budget`: {bytes} is out of range; expected {bounds} bytes")]
-    DatagramBudget { bytes: usize, bounds: &'static str },
+    #[error("invalid `datagram-budget`: {bytes} is out of range; expected 256 to 65,000 bytes")]
+    DatagramBudget { bytes: usize },
     #[error("invalid `{setting}`: {} is out of range; expected {bounds}", humantime::format_duration(*time))]
     Duration { setting: &'static str, time: Duration, bounds: String },
     #[error("invalid `{setting}`: {value} is out of range; expected {min} to {max}")]

@@ -4,11 +4,19 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
-use super::serf_events;
 use crate::api_types::{Event, KINDS};
 
 /// The event kinds that can trigger a handler: the start of `KINDS`, up to and including `warning`.
 const HANDLED: &[&str] = KINDS.split_at(12).0;
+
+/// Serf's member event names, and the corresponding event kinds.
+pub(crate) const SERF_EVENTS: [(&str, &str); 5] = [
+    ("member-join", "member-up"),
+    ("member-leave", "member-left"),
+    ("member-failed", "member-failed"),
+    ("member-update", "member-updated"),
+    ("member-reap", "member-forgotten"),
+];
 
 /// A program, and the triggers for which it runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,31 +42,26 @@ pub(crate) enum TriggerKind {
 }
 
 impl Handler {
-    /// Returns whether the handler is for a topic or query named `*`, which looks like a wildcard and is not one.
-    pub(crate) fn has_literal_star(&self) -> bool {
-        self.when
-            .iter()
-            .any(|when| matches!(when, TriggerKind::Topic(name) | TriggerKind::Query(name) if name == "*"))
+    /// Returns the names of the handler's topics and queries.
+    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
+        self.when.iter().filter_map(|when| match when {
+            TriggerKind::Topic(name) | TriggerKind::Query(name) => Some(name),
+            TriggerKind::Event(_) => None,
+        })
     }
 
-    /// Returns the topic and query names with a comma, which look like lists and are not.
-    pub(crate) fn names_with_comma(&self) -> impl Iterator<Item = &str> {
-        self.when.iter().filter_map(|when| match when {
-            TriggerKind::Topic(name) | TriggerKind::Query(name) if name.contains(',') => {
-                Some(&**name)
-            }
-            _ => None,
-        })
+    /// Returns the names with a comma, which are easily mistaken for lists.
+    pub(super) fn names_with_comma(&self) -> impl Iterator<Item = &String> {
+        self.names().filter(|name| name.contains(','))
     }
 
     /// Returns whether the handler runs for an event.
     pub(crate) fn matches(&self, event: &Event) -> bool {
-        let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
         let is_kind =
             |when: &TriggerKind| matches!(when, TriggerKind::Event(kind) if *kind == event.kind);
         // Serf reports only that a member has left, not that it is leaving.
         let is_leaving = event.member.as_ref().is_some_and(|member| member.status == "leaving");
-        let is_relevant = if self.is_serf { !is_leaving } else { !is_own };
+        let is_relevant = if self.is_serf { !is_leaving } else { !event.is_about_self() };
         is_relevant && self.when.iter().any(is_kind)
     }
 }
@@ -146,10 +149,10 @@ fn parse_serf(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
         Some(("user" | "query", "" | "*")) => Err(ParseHandlerError::Nameless(text.into())),
         Some(("user", name)) => Ok(vec![TriggerKind::Topic(name.into())]),
         Some(("query", name)) => Ok(vec![TriggerKind::Query(name.into())]),
-        _ if text == "*" => Ok(serf_events::kinds().map(TriggerKind::Event).collect()),
+        _ if text == "*" => Ok(SERF_EVENTS.map(|(_, kind)| TriggerKind::Event(kind)).into()),
         _ if ["user", "query"].contains(&text) => Err(ParseHandlerError::Nameless(text.into())),
-        _ => match serf_events::kind(text) {
-            Some(kind) => Ok(vec![TriggerKind::Event(kind)]),
+        _ => match SERF_EVENTS.iter().find(|(name, _)| *name == text) {
+            Some((_, kind)) => Ok(vec![TriggerKind::Event(kind)]),
             None => Err(ParseHandlerError::UnknownInSerf(text.into())),
         },
     }

@@ -10,7 +10,6 @@ pub(crate) mod health;
 pub(crate) mod health_check;
 mod limits;
 pub(crate) mod options;
-pub(crate) mod serf_events;
 mod table;
 pub(crate) mod transport;
 mod warnings;
@@ -41,7 +40,7 @@ const ISOLATION_TIMEOUT: RangeInclusive<Duration> =
     Duration::ZERO..=Duration::from_secs(30 * 86_400);
 
 /// All settings of an agent, with their defaults.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct Settings {
     /// The file that holds some of them.
     pub(crate) config: Option<PathBuf>,
@@ -186,7 +185,7 @@ fn preset(profile: Profile) -> Config {
 fn read_datagram_budget(profile: Profile, given: Option<usize>) -> Result<usize, SettingsError> {
     match given.unwrap_or(preset(profile).datagram_budget) {
         bytes @ 256..=65_000 => Ok(bytes),
-        bytes => Err(SettingsError::DatagramBudget { bytes, bounds: "256 to 65,000" }),
+        bytes => Err(SettingsError::DatagramBudget { bytes }),
     }
 }
 

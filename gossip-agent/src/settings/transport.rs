@@ -11,7 +11,7 @@ use crate::api_types;
 use crate::util::env::expand_tilde;
 
 /// The transport of an agent that uses streams.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Debug, PartialEq)]
 pub(crate) struct Transport {
     /// `None` for plain TCP.
     pub(crate) tls: Option<TlsSettings>,

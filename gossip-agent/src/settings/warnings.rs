@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::http::HeaderValue;
 use humantime::format_duration;
 
-use super::handler::duplicate_queries;
+use super::handler::{Handler, duplicate_queries};
 use super::options::Udp;
 use super::{Settings, cluster};
 use crate::util::net::is_loopback;
@@ -36,7 +36,7 @@ impl Settings {
         let is_open = self.keys.is_none();
         let is_exposed = is_open && !is_loopback(&self.bind);
         let udp_beside_tls = self.transport.as_ref().filter(|it| it.tls.is_some()).map(|it| it.udp);
-        let warnings = [
+        let rules = [
             (is_empty, "the config file is empty"),
             (
                 self.cluster.trim() != self.cluster,
@@ -95,32 +95,42 @@ impl Settings {
                 "without `data-dir`, the agent rejoins as a new member after a restart",
             ),
         ];
-        let warnings = warnings.into_iter().filter(|(applies, _)| *applies);
-        let queries = duplicate_queries(&self.handlers).into_iter();
-        let queries = queries.map(|name| {
-            format!("`query:{name}` has several handlers, but only one response is sent")
-        });
-        let tags = self.ambiguous_tags.iter().map(|key| {
-            format!(
+        let mut warnings = Vec::new();
+        for (applies, text) in rules {
+            if applies {
+                warnings.push(text.into());
+            }
+        }
+        warnings.extend(self.short_lease_warning());
+        for key in &self.ambiguous_tags {
+            warnings.push(format!(
                 "`{key}` is a tag, visible to all members: if you meant the setting, move it above [tags]"
-            )
-        });
-        let stars = self.handlers.iter().filter(|handler| handler.has_literal_star());
-        let stars = stars.map(|handler| {
-            let when = &handler.triggers;
-            format!("`{when}` is not a wildcard and matches only the name `*`: add a handler for each name")
-        });
-        let checks = self.health.probes.keys().filter(|tag| !self.tags.contains_key(*tag));
-        let checks = checks.map(|tag| {
-            format!("the health check of `{tag}` has no tag to withdraw: set one, as in --tag {tag}=PORT")
-        });
-        let commas = self.handlers.iter().flat_map(|handler| handler.names_with_comma());
-        let commas = commas.map(|name| {
-            format!("`{name}` is one name, not a list: for a list, write `topic:` or `query:` before each name")
-        });
-        let handlers = queries.chain(stars).chain(commas);
-        let warnings = warnings.map(|(_, text)| text.into()).chain(self.short_lease_warning());
-        warnings.chain(tags).chain(checks).chain(handlers).collect()
+            ));
+        }
+        for tag in self.health.probes.keys().filter(|tag| !self.tags.contains_key(*tag)) {
+            warnings.push(format!(
+                "the health check of `{tag}` has no tag to withdraw: set one, as in --tag {tag}=PORT"
+            ));
+        }
+        for name in duplicate_queries(&self.handlers) {
+            warnings.push(format!(
+                "`query:{name}` has several handlers, but only one response is sent"
+            ));
+        }
+        for handler in &self.handlers {
+            if handler.names().any(|name| name == "*") {
+                warnings.push(format!(
+                    "`{}` is not a wildcard and matches only the name `*`: add a handler for each name",
+                    handler.triggers
+                ));
+            }
+        }
+        for name in self.handlers.iter().flat_map(Handler::names_with_comma) {
+            warnings.push(format!(
+                "`{name}` is one name, not a list: for a list, write `topic:` or `query:` before each name"
+            ));
+        }
+        warnings
     }
 
     /// Warns if a pause that membership tolerates would cost a lease. Only a voter knows that leases are in use.

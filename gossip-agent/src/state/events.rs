@@ -1,12 +1,13 @@
 //! The agent's event history, and the delivery of new events to readers and handlers.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::sync::broadcast::{self, Receiver};
 
 use crate::api_types::{Event, HISTORY_LEN, Member};
+use crate::util::lock;
 
 /// Number of events that a slow reader may lag behind. All readers share them.
 const READER_QUEUE: usize = 1_024;
@@ -46,7 +47,7 @@ impl Events {
 
     /// Returns the last events, the oldest first, and a subscription to all that follow them.
     pub(crate) fn subscribe(&self, last: usize) -> (Vec<Arc<Event>>, Receiver<Arc<Event>>) {
-        let state = self.state();
+        let state = lock(&self.0);
         let skipped = state.past.len().saturating_sub(last);
         let past = state.past.iter().skip(skipped).cloned().collect();
         let readers = state.readers.as_ref();
@@ -60,7 +61,7 @@ impl Events {
         is_wanted: impl Fn(&Event) -> bool + Send + 'static,
     ) -> Receiver<Arc<Event>> {
         let (reader, events) = broadcast::channel(capacity);
-        let mut state = self.state();
+        let mut state = lock(&self.0);
         if state.readers.is_some() {
             state.filtered.push(FilteredReader { is_wanted: Box::new(is_wanted), reader });
         }
@@ -70,7 +71,7 @@ impl Events {
     /// Publishes an event. Unfiltered readers receive no event about the local node except `member-updated`.
     pub(crate) fn publish(&self, event: Event) {
         let mut event = Arc::new(event);
-        let mut state = self.state();
+        let mut state = lock(&self.0);
         state.filtered.retain(|filtered_reader| filtered_reader.reader.receiver_count() > 0);
         for filtered_reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
             // The reader may have been dropped.
@@ -82,8 +83,7 @@ impl Events {
             // The history gets a copy, which does not keep the departure pending.
             event = Arc::new(Event::clone(&event));
         }
-        let is_own = event.member.as_ref().is_some_and(|member| member.is_self);
-        if is_own && event.kind != "member-updated" {
+        if event.is_about_self() && event.kind != "member-updated" {
             return;
         }
         if state.past.len() == HISTORY_LEN {
@@ -101,25 +101,21 @@ impl Events {
     /// Returns whether any filtered reader wants the departures of other members.
     pub(crate) fn are_departures_handled(&self) -> bool {
         let samples = DEPARTURES.map(|kind| event(kind, String::new()));
-        self.state().filtered.iter().any(|reader| samples.iter().any(&reader.is_wanted))
+        lock(&self.0).filtered.iter().any(|reader| samples.iter().any(&reader.is_wanted))
     }
 
     /// Returns whether a filtered reader has yet to receive or drop the departure of a matching member.
     pub(crate) fn is_departure_pending(&self, matches: impl Fn(&Member) -> bool) -> bool {
-        let state = self.state();
+        let state = lock(&self.0);
         let mut pending = state.departures.iter().filter_map(Weak::upgrade);
         pending.any(|event| event.member.as_ref().is_some_and(&matches))
     }
 
     /// Ends the subscriptions after the last event.
     pub(crate) fn end(&self) {
-        let mut state = self.state();
+        let mut state = lock(&self.0);
         state.readers = None;
         state.filtered.clear();
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -11,7 +11,7 @@ pub(crate) mod watcher;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError, Tags};
@@ -23,6 +23,7 @@ use self::leases::Leases;
 use self::reload_requests::ReloadRequests;
 use self::tags::OwnTags;
 use crate::api_types;
+use crate::util::lock;
 
 /// The target appears in the log, where operators may match on it.
 const LOG_TARGET: &str = "gossip::agent::state";
@@ -196,7 +197,7 @@ impl Agent {
     }
 
     pub(crate) fn own_tags(&self) -> MutexGuard<'_, OwnTags> {
-        self.tags.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.tags)
     }
 
     /// Returns all known members: this node first, then by name.
@@ -277,11 +278,6 @@ impl Agent {
         }
     }
 
-    /// Returns the ids of all members that the agent remembers.
-    fn known_ids(&self) -> Vec<NodeId> {
-        self.cache().ids().copied().collect()
-    }
-
     /// Returns the members that the agent last saw alive with this name and address.
     pub(crate) fn live_ids(&self, name: &str, address: &str) -> Vec<NodeId> {
         let cache = self.cache();
@@ -322,11 +318,11 @@ impl Agent {
 
     /// Returns the description of the transport, if the node uses streams.
     pub(crate) fn transport(&self) -> MutexGuard<'_, Option<api_types::Transport>> {
-        self.transport.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.transport)
     }
 
     fn cache(&self) -> MutexGuard<'_, MemberCache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.cache)
     }
 }
 

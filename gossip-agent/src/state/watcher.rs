@@ -32,7 +32,8 @@ pub(crate) async fn watch(agent: Arc<Agent>) {
 /// Publishes the differences between a snapshot and the cache, which is empty at startup and stale after lost events.
 fn reconcile(agent: &Agent, members: &[Member]) {
     let present: HashSet<NodeId> = members.iter().map(Member::id).collect();
-    for id in agent.known_ids().into_iter().filter(|id| !present.contains(id)) {
+    let gone: Vec<_> = agent.cache().ids().filter(|id| !present.contains(id)).copied().collect();
+    for id in gone {
         let forgotten = Update::Event(Event::Member(MemberEvent::Forgotten { id }));
         agent.events.publish(describe(agent, &forgotten));
     }

@@ -6,3 +6,10 @@ pub(crate) mod prose;
 pub(crate) mod service;
 pub(crate) mod socket_path;
 pub(crate) mod text;
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Locks a mutex even if it is poisoned, so that one task's panic does not spread to the others.
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

@@ -7,7 +7,7 @@ use gossip_tokio::{Gossip, Member};
 
 use super::script::tag_env_name;
 use crate::api_types;
-use crate::settings::serf_events::EVENTS;
+use crate::settings::handler::SERF_EVENTS;
 
 /// Returns whether an event is about a departed member whose name another live member has. Serf identifies members by
 /// name, so a script would remove a machine that is up.
@@ -28,7 +28,7 @@ pub(super) fn is_superseded(gossip: &Gossip, event: &api_types::Event) -> bool {
 
 /// Returns the environment variables that Serf sets for a trigger, or none if Serf has no such trigger.
 pub(super) fn env_vars(own: &Member, trigger: &str) -> Vec<(String, String)> {
-    let event = EVENTS.into_iter().find(|(_, kind)| *kind == trigger);
+    let event = SERF_EVENTS.into_iter().find(|(_, kind)| *kind == trigger);
     let mut variables = match (event, trigger.split_once(':')) {
         (Some((name, _)), _) => vec![("SERF_EVENT".into(), name.into())],
         (_, Some(("topic", name))) => named("user", "SERF_USER_EVENT", name, "SERF_USER_LTIME"),

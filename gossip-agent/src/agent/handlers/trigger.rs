@@ -9,8 +9,7 @@ use super::queue::Queue;
 use super::script::tag_env_name;
 use super::serf;
 use crate::api_types;
-use crate::settings::handler::Handler;
-use crate::settings::serf_events;
+use crate::settings::handler::{Handler, SERF_EVENTS};
 use crate::state::Agent;
 
 /// An event, a message or a query for which a handler runs.
@@ -21,12 +20,10 @@ pub(super) struct Trigger {
     member: Option<api_types::Member>,
     /// The event in JSON, or the payload.
     input: Vec<u8>,
-    /// The length of the payload of a message or a query, in bytes.
-    payload_len: Option<usize>,
     /// The query that the handler responds to.
     pub(super) question: Option<Question>,
-    /// Keeps the event pending until the run ends.
-    _event: Option<Arc<api_types::Event>>,
+    /// `None` for a message or a query. Holding the event keeps it pending until the run ends.
+    event: Option<Arc<api_types::Event>>,
 }
 
 /// Returns a stream of the events that trigger a handler.
@@ -40,9 +37,8 @@ pub(super) fn events(
             name: event.kind.clone(),
             member: event.member.as_ref().or(event.forgotten.as_ref()).cloned(),
             input: serde_json::to_vec(&*event).unwrap_or_default(),
-            payload_len: None,
             question: None,
-            _event: Some(event),
+            event: Some(event),
         };
         Some((trigger, queue))
     })
@@ -59,15 +55,7 @@ pub(super) fn messages(
             TopicUpdate::Message(message) => {
                 let member = describe(&agent, &message.origin);
                 let input = message.payload.to_vec();
-                let payload_len = Some(input.len());
-                Some(Trigger {
-                    name: name.clone(),
-                    member,
-                    input,
-                    payload_len,
-                    question: None,
-                    _event: None,
-                })
+                Some(Trigger { name: name.clone(), member, input, question: None, event: None })
             }
             _ => {
                 tracing::warn!("the handler for `{name}` missed some messages");
@@ -87,10 +75,9 @@ pub(super) fn questions(
     agent.gossip.questions(query).map(move |mut question| Trigger {
         name: name.clone(),
         member: describe(&agent, &question.from),
-        payload_len: Some(question.payload.len()),
         input: std::mem::take(&mut question.payload),
         question: Some(question),
-        _event: None,
+        event: None,
     })
 }
 
@@ -102,12 +89,9 @@ impl Trigger {
     /// Returns a handler's input. Text gets a trailing newline, which the shell's `read` needs. Binary input is
     /// unchanged, and so is a query payload, which may be echoed in the response.
     pub(super) fn input(&self, handler: &Handler) -> Vec<u8> {
+        let is_serf_event = SERF_EVENTS.iter().any(|(_, kind)| *kind == self.name);
         let mut input = match &self.member {
-            Some(member)
-                if handler.is_serf && serf_events::kinds().any(|kind| kind == self.name) =>
-            {
-                serf::line(member)
-            }
+            Some(member) if handler.is_serf && is_serf_event => serf::line(member),
             _ => self.input.clone(),
         };
         let is_line = self.question.is_none() || handler.is_serf;
@@ -124,9 +108,9 @@ impl Trigger {
         let mut add = |name: &str, value: &str| variables.push((name.into(), value.into()));
         add("GOSSIP_EVENT", &self.name);
         add("GOSSIP_AGENT", &agent.socket.display().to_string());
-        if let Some(len) = self.payload_len {
+        if self.event.is_none() {
             // The input alone does not show whether its final newline is part of the payload.
-            add("GOSSIP_PAYLOAD_BYTES", &len.to_string());
+            add("GOSSIP_PAYLOAD_BYTES", &self.input.len().to_string());
         }
         if let Some(member) = &self.member {
             add("GOSSIP_MEMBER_ID", &member.id);

@@ -114,8 +114,7 @@ impl Claim {
         let request = format!("{}?wait_ms={}", path(name), wait.as_millis().max(1));
         // The wait has expired, or the agent is leaving.
         let retryable = [StatusCode::CONFLICT, StatusCode::SERVICE_UNAVAILABLE];
-        let Ok(grant) =
-            client.request_unless_any::<Grant>(&retryable, Method::POST, &request).await?
+        let Ok(grant) = client.request_unless::<Grant>(&retryable, Method::POST, &request).await?
         else {
             return Ok(None);
         };
@@ -140,7 +139,7 @@ impl Claim {
     async fn renew(&self) -> Result<Deadline, CliError> {
         let asked = Moment::now();
         let grant =
-            self.client.request_unless(StatusCode::CONFLICT, Method::PUT, &self.path).await?;
+            self.client.request_unless(&[StatusCode::CONFLICT], Method::PUT, &self.path).await?;
         let grant: Grant = grant.map_err(CliError::Refused)?;
         Ok(Deadline::new(asked, Duration::from_millis(grant.remaining_ms), self.duration))
     }

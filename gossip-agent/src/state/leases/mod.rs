@@ -9,8 +9,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gossip_tokio::Gossip;
 use gossip_tokio::lease::{Lease, LeaseError, LeaseLoss, Seat};
-use gossip_tokio::{Gossip, Pending};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
@@ -25,7 +25,7 @@ pub(crate) struct Leases {
     pub(crate) seat: Option<Seat>,
     duration: Duration,
     state: Arc<watch::Sender<State>>,
-    parked: Parked<Pending<Result<Lease, LeaseError>>>,
+    parked: Parked,
 }
 
 #[derive(Default)]
@@ -66,7 +66,7 @@ impl Default for Leases {
 
 impl Leases {
     pub(crate) fn new(seat: Option<Seat>, duration: Duration) -> Self {
-        Self { seat, duration, state: Arc::default(), parked: Parked::new() }
+        Self { seat, duration, state: Arc::default(), parked: Parked::default() }
     }
 
     /// Waits for a lease, and makes the first promise. Returns `None` after `wait`. Dropping the future withdraws the
