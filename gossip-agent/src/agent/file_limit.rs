@@ -17,7 +17,9 @@ static ORIGINAL: OnceLock<u64> = OnceLock::new();
 pub(super) fn raise() {
     let limit = getrlimit(Resource::Nofile);
     let highest = limit.maximum.unwrap_or(OPEN_MAX);
-    if let Some(current) = limit.current.filter(|current| *current < highest) {
+    if let Some(current) = limit.current
+        && current < highest
+    {
         ORIGINAL.get_or_init(|| current);
         // With a lower limit the API accepts fewer connections.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(highest), ..limit });
@@ -31,8 +33,9 @@ pub(super) fn original() -> Option<u64> {
 
 /// Warns if the streams of a large cluster could exhaust the limit.
 pub(super) fn check_for_streams() {
-    let limit = getrlimit(Resource::Nofile).current;
-    if let Some(limit) = limit.filter(|limit| *limit < NEEDED_FOR_STREAMS) {
+    if let Some(limit) = getrlimit(Resource::Nofile).current
+        && limit < NEEDED_FOR_STREAMS
+    {
         tracing::warn!(
             "the open-file limit of {limit} is too low for streams in a large cluster: \
              raise the hard limit to {NEEDED_FOR_STREAMS}"

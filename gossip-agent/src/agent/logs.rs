@@ -146,7 +146,8 @@ mod tests {
 
     #[test]
     fn full_queue_drops_and_counts_lines() {
-        let ((queue, lines), lost) = (sync_channel(2), Arc::new(AtomicUsize::new(0)));
+        let (queue, lines) = sync_channel(2);
+        let lost = Arc::new(AtomicUsize::new(0));
         let mut writer = Lines { queue, lost: Arc::clone(&lost) };
         for line in ["1\n", "2\n", "3\n", "4\n"] {
             writer.write_all(line.as_bytes()).unwrap();

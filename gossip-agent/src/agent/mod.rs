@@ -118,7 +118,9 @@ async fn serve(
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
     let gossip = node::start(&settings, certificates.as_ref(), runtime).await?;
     log_transport(&settings, certificates.as_ref());
-    settings.warnings().iter().for_each(|text| tracing::warn!("{text}"));
+    for text in settings.warnings() {
+        tracing::warn!("{text}");
+    }
     let leases = Leases::new(settings.seat, settings.lease_duration);
     let certificate_expiry = certificates.as_ref().map(Certificates::expiry);
     let transport = settings.transport.as_ref().map(Transport::describe);

@@ -25,7 +25,8 @@ pub(super) async fn start(
     certificates: Option<&Certificates>,
     runtime: &Handle,
 ) -> Result<Gossip, AgentError> {
-    let (mut seeds, tags) = (settings.join.clone(), first_tags(settings)?);
+    let mut seeds = settings.join.clone();
+    let tags = first_tags(settings)?;
     loop {
         let builder = gossip_tokio::bind(&settings.bind).tags(tags.iter());
         let mut builder = configure(builder, settings).seeds(&seeds);

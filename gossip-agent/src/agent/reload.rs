@@ -47,7 +47,9 @@ impl Reloader {
         let known = self.settings.warnings();
         let mut reloaded = Reloaded { warnings: new.warnings(), ..Reloaded::default() };
         reloaded.warnings.retain(|warning| !known.contains(warning));
-        reloaded.warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        for warning in &reloaded.warnings {
+            tracing::warn!("{warning}");
+        }
         for outcome in self.apply(new) {
             match outcome {
                 Ok(change) => reloaded.applied.push(change),
@@ -105,8 +107,11 @@ impl Reloader {
     /// Reads the TLS files again, if the agent started with TLS.
     fn change_certificates(&mut self, new: &TlsSettings) -> Option<Outcome> {
         let certificates = self.certificates.as_mut()?;
-        let has_changed = certificates.reload(new);
-        has_changed.map(|has_changed| has_changed.then(|| certificates.summary())).transpose()
+        match certificates.reload(new) {
+            Ok(false) => None,
+            Ok(true) => Some(Ok(certificates.summary())),
+            Err(reason) => Some(Err(reason)),
+        }
     }
 
     /// Changes the tags and their checks. A tag that comes or goes together with its check is never advertised
@@ -177,8 +182,8 @@ impl Reloader {
             });
         }
         let primary = seal.keys().first().map(|status| status.key.id());
-        if let Some(first) =
-            new.keys().first().map(|key| key.id()).filter(|id| Some(*id) != primary)
+        if let Some(first) = new.keys().first().map(|key| key.id())
+            && primary != Some(first)
         {
             outcomes.push(match seal.promote(first) {
                 Ok(()) => Ok(format!("encryption key {first} promoted to primary")),
@@ -212,13 +217,22 @@ impl Reloader {
 
 /// Names the changes of the health checks.
 fn health_changes(old: &HealthSettings, new: &HealthSettings) -> Vec<String> {
-    let gone = old.probes.keys().filter(|tag| !new.probes.contains_key(*tag));
-    let gone = gone.map(|tag| format!("health check of {tag} removed"));
-    let set = new.probes.iter().filter(|(tag, probe)| old.probes.get(*tag) != Some(probe));
-    let set = set.map(|(tag, probe)| format!("health check of {tag} set ({})", probe.kind()));
-    let times = [("interval", old.interval, new.interval), ("timeout", old.timeout, new.timeout)];
-    let times = times.into_iter().filter(|(_, old, new)| old != new);
-    let times =
-        times.map(|(name, _, new)| format!("health {name} set to {}", format_duration(new)));
-    gone.chain(set).chain(times).collect()
+    let mut changes = Vec::new();
+    for tag in old.probes.keys() {
+        if !new.probes.contains_key(tag) {
+            changes.push(format!("health check of {tag} removed"));
+        }
+    }
+    for (tag, probe) in &new.probes {
+        if old.probes.get(tag) != Some(probe) {
+            changes.push(format!("health check of {tag} set ({})", probe.kind()));
+        }
+    }
+    if old.interval != new.interval {
+        changes.push(format!("health interval set to {}", format_duration(new.interval)));
+    }
+    if old.timeout != new.timeout {
+        changes.push(format!("health timeout set to {}", format_duration(new.timeout)));
+    }
+    changes
 }

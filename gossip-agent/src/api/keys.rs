@@ -233,14 +233,17 @@ fn unknown(key: &str, is_own: bool) -> ApiError {
 }
 
 /// A key, and when it expires.
-type Entry = (gossip_tokio::KeyValue, Option<Instant>);
+struct Entry {
+    key: gossip_tokio::KeyValue,
+    expiry: Option<Instant>,
+}
 
 fn with_expiry(node: &Node, key: gossip_tokio::KeyValue) -> Entry {
     let expiry = node.keys().expires_at(key.owner, &key.key);
-    (key, expiry)
+    Entry { key, expiry }
 }
 
-fn describe(agent: &Agent, (key, expiry): Entry) -> KeyValue {
+fn describe(agent: &Agent, Entry { key, expiry }: Entry) -> KeyValue {
     let ttl = expiry.map(|at| at.saturating_duration_since(agent.gossip.now()));
     KeyValue {
         key: key.key.as_slice().into(),

@@ -81,7 +81,8 @@ fn quorum_fault(agent: &Agent) -> Option<String> {
     let seats = agent.gossip.read(Leases::seats);
     for (index, (member, seat)) in seats.iter().enumerate() {
         if let Some((rival, other)) = seats[..index].iter().find(|it| it.1.conflicts_with(*seat)) {
-            let (member, rival) = (agent.name(member), agent.name(rival));
+            let member = agent.name(member);
+            let rival = agent.name(rival);
             return Some(format!("seat {seat} of {member} conflicts with seat {other} of {rival}"));
         }
     }

@@ -124,10 +124,11 @@ pub(super) async fn spread(
 
 /// Returns the evidence as one line, with the names of the suspecting members.
 fn format_evidence(agent: &Agent, verdict: &Verdict) -> String {
-    verdict
-        .accusers
-        .iter()
-        .fold(verdict.to_string(), |text, id| text.replace(&format!("{id:.8}"), &agent.name(id)))
+    let mut text = verdict.to_string();
+    for id in &verdict.accusers {
+        text = text.replace(&format!("{id:.8}"), &agent.name(id));
+    }
+    text
 }
 
 /// Forget a departed member

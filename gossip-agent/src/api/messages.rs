@@ -18,8 +18,9 @@ use super::streams::{permit, serve};
 use crate::api_types::{self, Published, Question, Sequence, TopicMessage};
 use crate::state::{Agent, millis};
 
-/// Longest time of a query, in milliseconds.
-const MAX_TIMEOUT: u64 = 600_000;
+/// The default and maximum query timeouts.
+const DEFAULT_TIMEOUT_MS: u64 = 5_000;
+const MAX_TIMEOUT_MS: u64 = 600_000;
 
 /// A topic.
 #[derive(Deserialize, IntoParams)]
@@ -64,23 +65,21 @@ pub(super) async fn subscribe(
 ) -> ApiResult<Response> {
     let permit = permit(&agent)?;
     let messages = agent.gossip.topic(&topic).subscribe();
-    Ok(serve(
-        permit,
-        messages.map(move |update| match update {
-            TopicUpdate::Message(message) => TopicMessage::Message {
-                origin: message.origin.to_string(),
-                name: Some(agent.name(&message.origin)),
-                sequence: Sequence(message.sequence),
-                payload: message.payload.as_ref().into(),
-            },
-            TopicUpdate::Gap { origin, first, last } => TopicMessage::Gap {
-                origin: origin.to_string(),
-                name: Some(agent.name(&origin)),
-                messages: last - first + 1,
-            },
-            _ => TopicMessage::Lagged { messages: 0 },
-        }),
-    ))
+    let items = messages.map(move |update| match update {
+        TopicUpdate::Message(message) => TopicMessage::Message {
+            origin: message.origin.to_string(),
+            name: Some(agent.name(&message.origin)),
+            sequence: Sequence(message.sequence),
+            payload: message.payload.as_ref().into(),
+        },
+        TopicUpdate::Gap { origin, first, last } => TopicMessage::Gap {
+            origin: origin.to_string(),
+            name: Some(agent.name(&origin)),
+            messages: last - first + 1,
+        },
+        _ => TopicMessage::Lagged { messages: 0 },
+    });
+    Ok(serve(permit, items))
 }
 
 /// Send a query
@@ -98,9 +97,9 @@ pub(super) async fn query(
     Input(question): Input<Question>,
 ) -> ApiResult<Response> {
     let permit = permit(&agent)?;
-    let timeout = question.timeout_ms.unwrap_or(5_000);
-    if !(1..=MAX_TIMEOUT).contains(&timeout) {
-        return Err(ApiError::bad_request(format!("timeout_ms must be 1 to {MAX_TIMEOUT}")));
+    let timeout = question.timeout_ms.unwrap_or(DEFAULT_TIMEOUT_MS);
+    if !(1..=MAX_TIMEOUT_MS).contains(&timeout) {
+        return Err(ApiError::bad_request(format!("timeout_ms must be 1 to {MAX_TIMEOUT_MS}")));
     }
     let asked = question.members.iter().map(|name| Ok(find_live(&agent.gossip, name)?.id()));
     let asked = asked.collect::<ApiResult<Vec<NodeId>>>()?;
@@ -116,19 +115,17 @@ pub(super) async fn query(
     };
     let begun = Instant::now();
     let answers = query.ask().map_err(ApiError::from_query_error)?;
-    Ok(serve(
-        permit,
-        stream::unfold(Some(answers), move |answers| {
-            let agent = Arc::clone(&agent);
-            async move {
-                let mut answers = answers?;
-                match answers.next().await {
-                    Some((id, payload)) => Some((answer(&agent, id, &payload), Some(answers))),
-                    None => Some((end(&agent, &answers, begun)?, None)),
-                }
+    let items = stream::unfold(Some(answers), move |answers| {
+        let agent = Arc::clone(&agent);
+        async move {
+            let mut answers = answers?;
+            match answers.next().await {
+                Some((id, payload)) => Some((answer(&agent, id, &payload), Some(answers))),
+                None => Some((end(&agent, &answers, begun)?, None)),
             }
-        }),
-    ))
+        }
+    });
+    Ok(serve(permit, items))
 }
 
 fn answer(agent: &Agent, id: NodeId, payload: &[u8]) -> api_types::Answer {

@@ -36,7 +36,8 @@ pub(super) struct Force {
 /// Returns the encryption mode and the keyring, without key material.
 #[utoipa::path(get, path = "/v1/seal", responses((status = 200, body = Seal)))]
 pub(super) async fn show(State(agent): State<Arc<Agent>>) -> Json<Seal> {
-    let (now, seal) = (agent.gossip.now(), agent.gossip.seal());
+    let now = agent.gossip.now();
+    let seal = agent.gossip.seal();
     let describe = |status: SealKeyStatus| api_types::SealKey {
         id: status.key.id().to_string(),
         suite: match status.key.suite() {
@@ -88,7 +89,8 @@ pub(super) async fn promote(
     Name(KeyId { id }): Name<KeyId>,
     Options(Force { force }): Options<Force>,
 ) -> ApiResult<Json<Seal>> {
-    let (id, seal) = (parse(&id)?, agent.gossip.seal());
+    let id = parse(&id)?;
+    let seal = agent.gossip.seal();
     let changed = if force { seal.force_promote(id) } else { seal.promote(id) };
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, force, "promoted an encryption key to primary");
@@ -111,7 +113,8 @@ pub(super) async fn remove(
     Name(KeyId { id }): Name<KeyId>,
     Options(Force { force }): Options<Force>,
 ) -> ApiResult<Json<Seal>> {
-    let (id, seal) = (parse(&id)?, agent.gossip.seal());
+    let id = parse(&id)?;
+    let seal = agent.gossip.seal();
     let changed = if force { seal.force_remove(id) } else { seal.remove(id) };
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, force, "removed an encryption key");

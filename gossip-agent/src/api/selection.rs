@@ -68,24 +68,24 @@ impl Selection {
                 }
             }
         }
-        choice.invalid_option().map_or(Ok(choice), |text| Err(ApiError::bad_request(text)))
+        choice.validate().map_err(ApiError::bad_request)?;
+        Ok(choice)
     }
 
-    fn invalid_option(&self) -> Option<String> {
-        let unknown = self.status.iter().find(|it| *it != LIVE && !STATUSES.contains(&it.as_str()));
-        match (unknown, &self.owners) {
-            (Some(status), _) => Some(format!(
-                "unknown status `{status}`: expected one of {}, {LIVE}",
-                STATUSES.join(", ")
-            )),
-            (_, Some(_)) if self.is_nearest() => {
-                Some("`owners` and `nearest` cannot be combined".into())
+    fn validate(&self) -> Result<(), String> {
+        for status in &self.status {
+            if status != LIVE && !STATUSES.contains(&status.as_str()) {
+                let known = STATUSES.join(", ");
+                return Err(format!("unknown status `{status}`: expected one of {known}, {LIVE}"));
             }
-            (_, None) if self.apart.is_some() || self.weight.is_some() => {
-                Some("`apart` and `weight` require `owners`, as in owners=job-7".into())
-            }
-            _ => None,
         }
+        if self.owners.is_some() && self.is_nearest() {
+            return Err("`owners` and `nearest` cannot be combined".into());
+        }
+        if self.owners.is_none() && (self.apart.is_some() || self.weight.is_some()) {
+            return Err("`apart` and `weight` require `owners`, as in owners=job-7".into());
+        }
+        Ok(())
     }
 
     fn is_nearest(&self) -> bool {
@@ -109,9 +109,13 @@ impl Selection {
     fn members(&self, agent: &Agent) -> Vec<Member> {
         let fits = |member: &Member| self.fits(agent, member);
         if let Some(key) = &self.owners {
-            let owners = agent.gossip.owners(key).among(fits);
-            let owners = self.apart.iter().fold(owners, |owners, tag| owners.apart(tag));
-            let owners = self.weight.iter().fold(owners, |owners, tag| owners.weighted(tag));
+            let mut owners = agent.gossip.owners(key).among(fits);
+            if let Some(tag) = &self.apart {
+                owners = owners.apart(tag);
+            }
+            if let Some(tag) = &self.weight {
+                owners = owners.weighted(tag);
+            }
             owners.take(self.count.unwrap_or(1))
         } else if self.is_nearest() {
             agent.gossip.nearest(fits)
@@ -154,13 +158,17 @@ pub(super) async fn members(
     Options(options): Options<Vec<(String, String)>>,
 ) -> ApiResult<Json<Vec<api_types::Member>>> {
     let choice = Selection::read(options)?;
-    // With `nearest`, show the RTTs by which the node ranked the members.
-    let own = choice.is_nearest().then(|| agent.gossip.id());
-    let from = choice.from.as_deref().map(|name| find_live_id(&agent, name)).transpose()?.or(own);
+    let from = match &choice.from {
+        Some(name) => Some(find_live_id(&agent, name)?),
+        // With `nearest`, show the RTTs by which the node ranked the members.
+        None => choice.is_nearest().then(|| agent.gossip.id()),
+    };
     let describe = |member: &Member| {
-        let told = agent.describe(member);
-        let rtt = |from| agent.gossip.rtt(&from, &member.id()).map(millis);
-        api_types::Member { rtt_ms: from.map_or(told.rtt_ms, rtt), ..told }
+        let mut described = agent.describe(member);
+        if let Some(from) = &from {
+            described.rtt_ms = agent.gossip.rtt(from, &member.id()).map(millis);
+        }
+        described
     };
     let members = choice.members(&agent);
     Ok(Json(members.iter().take(choice.count.unwrap_or(usize::MAX)).map(describe).collect()))
@@ -169,7 +177,9 @@ pub(super) async fn members(
 /// Returns the id of a live member.
 fn find_live_id(agent: &Agent, name: &str) -> ApiResult<NodeId> {
     let member = find_live(&agent.gossip, name)?;
-    let text = || format!("{name} is not live: its status is {}", member.status());
-    let id = member.status().is_live().then(|| member.id());
-    id.ok_or_else(|| ApiError::new(StatusCode::NOT_FOUND, text()))
+    if !member.status().is_live() {
+        let text = format!("{name} is not live: its status is {}", member.status());
+        return Err(ApiError::new(StatusCode::NOT_FOUND, text));
+    }
+    Ok(member.id())
 }

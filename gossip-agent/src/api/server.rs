@@ -18,6 +18,9 @@ use super::write_timeout::WriteTimeout;
 /// Largest number of open connections of a listener. More wait in the queue of the system.
 const MAX_CONNECTIONS: usize = 2_048;
 
+/// Size limit of a connection's buffers, and so of a request's headers.
+const MAX_BUFFER_LEN: usize = 64 << 10;
+
 /// Timeout for a request's headers, and for an idle connection.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -52,7 +55,9 @@ async fn accept_all(
         let (stream, _) = listener.accept().await;
         let service = TowerToHyperService::new(router.clone());
         let mut http = http1::Builder::new();
-        http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(64 << 10);
+        http.timer(TokioTimer::new())
+            .header_read_timeout(HEADER_TIMEOUT)
+            .max_buf_size(MAX_BUFFER_LEN);
         let stream = TokioIo::new(WriteTimeout::new(stream, write_timeout));
         let connection = open.watch(http.serve_connection(stream, service));
         tokio::spawn(async move {

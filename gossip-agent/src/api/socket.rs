@@ -29,12 +29,13 @@ impl Link {
     fn create(socket: &Path) -> Option<Self> {
         let link = in_temp_dir();
         let is_elsewhere = !getuid().is_root() && socket == default_path() && socket != link;
-        if is_elsewhere && !link.exists() {
-            // A dangling link is left over from an agent that was killed.
-            let _ = std::fs::remove_file(&link);
-            return symlink(socket, &link).ok().map(|()| Self(link));
+        if !is_elsewhere || link.exists() {
+            return None;
         }
-        None
+        // A dangling link is left over from an agent that was killed.
+        let _ = std::fs::remove_file(&link);
+        symlink(socket, &link).ok()?;
+        Some(Self(link))
     }
 }
 
@@ -92,8 +93,12 @@ pub(crate) fn listen(path: &Path) -> io::Result<Socket> {
     let others = umask(Mode::RWXG | Mode::RWXO | Mode::XUSR);
     let listener = UnixListener::bind(path);
     umask(others);
-    let (listener, file) = (listener?, identity(path)?);
-    Ok(Socket { listener, path: path.into(), file, _link: Link::create(path) })
+    Ok(Socket {
+        listener: listener?,
+        path: path.into(),
+        file: identity(path)?,
+        _link: Link::create(path),
+    })
 }
 
 #[cfg(test)]

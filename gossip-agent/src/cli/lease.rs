@@ -28,5 +28,5 @@ pub(crate) struct Lease {
 
 fn name(text: &str) -> Result<String, LeaseError> {
     let is_valid = (1..=Leases::MAX_NAME).contains(&text.len());
-    is_valid.then(|| text.into()).ok_or(LeaseError::Name)
+    if is_valid { Ok(text.into()) } else { Err(LeaseError::Name) }
 }

@@ -181,7 +181,8 @@ impl Client {
 
     /// Reads a response body.
     async fn read(&self, response: Response<Incoming>) -> Result<Vec<u8>, CliError> {
-        let (mut body, mut bytes) = (response.into_body(), Vec::new());
+        let mut body = response.into_body();
+        let mut bytes = Vec::new();
         while let Some(frame) =
             timeout(READ_TIMEOUT, body.frame()).await.map_err(|_| self.timeout_error())?
         {

@@ -65,14 +65,18 @@ pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
     ];
     let files = info.file_errors.iter().map(|error| ("disk", sanitize(error)));
     let checks = info.checks.iter().map(|it| ("check", check(it)));
-    let mut known =
-        lines.into_iter().chain(files).chain(checks).filter(|(_, value)| !value.is_empty());
-    known.try_for_each(|(name, value)| print_line(format_args!("{name:<10} {value}")))
+    for (name, value) in lines.into_iter().chain(files).chain(checks) {
+        if !value.is_empty() {
+            print_line(format_args!("{name:<10} {value}"))?;
+        }
+    }
+    Ok(())
 }
 
 /// Describes a health check.
 fn check(check: &HealthCheck) -> String {
-    let (tag, age) = (&check.tag, age(check.since_s));
+    let tag = &check.tag;
+    let age = age(check.since_s);
     let reason = check.reason.as_deref().unwrap_or_default();
     sanitize(&match check.status {
         CheckStatus::Pending => format!("{tag} has no result yet"),
@@ -93,13 +97,14 @@ fn certificate(expiry: &str) -> String {
 /// Describes whether the agent has peers, and whether it has converged with them.
 fn state(info: &Info) -> &'static str {
     let live: usize = LIVE_STATUSES.iter().filter_map(|status| info.members.get(*status)).sum();
-    match (info.isolated, info.settled) {
-        (true, _) => "isolated: no other member responds",
-        _ if live == 1 => {
-            "alone: if you expected other members, see the agent's log for join errors"
-        }
-        (false, true) => "converged",
-        (false, false) => "converging",
+    if info.isolated {
+        "isolated: no other member responds"
+    } else if live == 1 {
+        "alone: if you expected other members, see the agent's log for join errors"
+    } else if info.settled {
+        "converged"
+    } else {
+        "converging"
     }
 }
 
@@ -200,7 +205,9 @@ pub(super) async fn tags(tags: Tags) -> Result<(), CliError> {
     if tags.ask.json {
         return print_json(&all);
     }
-    all.iter().try_for_each(|(key, value)| print_line(sanitize(&format!("{key}={value}"))))?;
+    for (key, value) in &all {
+        print_line(sanitize(&format!("{key}={value}")))?;
+    }
     let info: Info = client.get("/v1/info").await?;
     for check in info.checks.iter().filter(|it| it.reason.is_some() && all.contains_key(&it.tag)) {
         let tag = sanitize(&check.tag);

@@ -24,7 +24,8 @@ pub(crate) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
 
 /// Reads a file, or the standard input for `-`. Stops one byte after the limit, since the input may be endless.
 fn read(path: &Path) -> Result<Vec<u8>, CliError> {
-    let (mut bytes, limit) = (Vec::new(), Bytes::MAX_LEN);
+    let mut bytes = Vec::new();
+    let limit = Bytes::MAX_LEN;
     let mut input = open(path)?.take(limit as u64 + 1);
     input.read_to_end(&mut bytes).map_err(|error| unreadable(path, &error))?;
     if bytes.len() > limit {

@@ -81,7 +81,9 @@ pub(super) async fn reload(ask: &ClientOptions) -> Result<(), CliError> {
         }
         let groups = [("applied", applied), ("not applied", not_applied), ("warning", warnings)];
         for (label, lines) in groups {
-            lines.iter().try_for_each(|line| print_line(format!("{label}: {}", sanitize(line))))?;
+            for line in lines {
+                print_line(format!("{label}: {}", sanitize(line)))?;
+            }
         }
     }
     match not_applied.len() {

@@ -28,9 +28,10 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
     let filter = Filter::new(&options)?;
     let client = Client::new(&options.ask)?;
     // Subscribe before fetching the list, so that no change is missed.
-    let mut events = match options.watch {
-        true => Some(client.stream(Method::GET, "/v1/events", Body::None).await?),
-        false => None,
+    let mut events = if options.watch {
+        Some(client.stream(Method::GET, "/v1/events", Body::None).await?)
+    } else {
+        None
     };
     let mut shown = None;
     loop {

@@ -24,7 +24,9 @@ pub(super) async fn run(ask: &ClientOptions) -> Result<(), CliError> {
         let dead = info.members.get("dead").copied().unwrap_or(0);
         let mut lines = findings(&reaches);
         lines.push(totals.summary(dead));
-        lines.iter().try_for_each(|line| print_line(sanitize(line)))?;
+        for line in &lines {
+            print_line(sanitize(line))?;
+        }
     }
     totals.failure().map_or(Ok(()), |text| Err(CliError::Refused(text)))
 }
@@ -54,14 +56,17 @@ fn findings(reaches: &[Reach]) -> Vec<String> {
         }
         // Missing links explain the silence.
         let is_explained = reach.is_silent() && !missing.is_empty();
-        if let Some(note) = note(reach).filter(|_| !is_explained) {
+        if let Some(note) = note(reach)
+            && !is_explained
+        {
             add(2, ["did"; 2], note);
         }
     }
-    let line = |((_, [one, many]), members): ((u8, [String; 2]), Vec<String>)| {
-        format!("{} {}", names(&members), agree(members.len(), &one, &many))
-    };
-    findings.into_iter().map(line).collect()
+    let mut lines = Vec::new();
+    for ((_, [one, many]), members) in findings {
+        lines.push(format!("{} {}", names(&members), agree(members.len(), &one, &many)));
+    }
+    lines
 }
 
 /// Returns what a member did not do, and why.
@@ -115,12 +120,16 @@ impl Totals {
         let all = working + unprobed + missing + small_only;
         let work = agree(working, "works", "work");
         let links = if all == 1 { "link works".into() } else { format!("links {work}") };
-        let summary = match () {
-            () if all == 0 && members <= 1 => "there is no other live member".into(),
-            () if all == 0 => "no link was probed".into(),
-            () if all == working => format!("all {members} live members reach each other"),
-            () if unprobed == 0 => format!("{working} of {all} {links}"),
-            () => format!("{working} of {all} {links}, {unprobed} not probed"),
+        let summary = if all == 0 && members <= 1 {
+            "there is no other live member".into()
+        } else if all == 0 {
+            "no link was probed".into()
+        } else if all == working {
+            format!("all {members} live members reach each other")
+        } else if unprobed == 0 {
+            format!("{working} of {all} {links}")
+        } else {
+            format!("{working} of {all} {links}, {unprobed} not probed")
         };
         match dead {
             0 => summary,
@@ -132,19 +141,18 @@ impl Totals {
     fn failure(&self) -> Option<String> {
         let advice =
             "full-size datagrams: lower `datagram-budget` on all agents to fit the path MTU";
-        let faults = [
-            (self.missing, "link is", "links are", "missing"),
-            (self.small_only, "link loses", "links lose", advice),
-            (
-                if self.missing == 0 { self.silent } else { 0 },
-                "member",
-                "members",
-                "did not respond",
-            ),
-        ];
-        let faults = faults.into_iter().filter(|(count, ..)| *count > 0);
-        let text = |(count, one, many, rest)| format!("{count} {} {rest}", agree(count, one, many));
-        Some(faults.map(text).collect::<Vec<_>>().join("; ")).filter(|text| !text.is_empty())
+        let mut faults = Vec::new();
+        let mut add = |count, one, many, rest| {
+            if count > 0 {
+                faults.push(format!("{count} {} {rest}", agree(count, one, many)));
+            }
+        };
+        add(self.missing, "link is", "links are", "missing");
+        add(self.small_only, "link loses", "links lose", advice);
+        if self.missing == 0 {
+            add(self.silent, "member", "members", "did not respond");
+        }
+        (!faults.is_empty()).then(|| faults.join("; "))
     }
 }
 
@@ -155,7 +163,8 @@ mod tests {
     use super::*;
 
     fn reach(number: usize, probing: Probing, links: Links) -> Reach {
-        let (member, name) = (String::new(), format!("n{number}"));
+        let member = String::new();
+        let name = format!("n{number}");
         Reach { member, name, answered: true, unreachable: Vec::new(), probing, links: Some(links) }
     }
 

@@ -17,7 +17,7 @@ pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
         ("apart", apart.clone()),
         ("weight", weight.clone()),
     ];
-    let owners = list(options, tags, ask).await?;
+    let owners = list(&options, tags, ask).await?;
     // Otherwise a typo in a tag name would silently change the owners.
     for key in apart.iter().chain(weight) {
         if owners.iter().all(|owner| !owner.tags.contains_key(key)) {
@@ -40,24 +40,28 @@ pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
 pub(super) async fn nearest(options: &Nearest) -> Result<(), CliError> {
     let Nearest { tags, count, ask } = options;
     let count = count.map(|count| count.to_string());
-    list([("nearest", Some("true".into())), ("count", count)], tags, ask).await?;
+    list(&[("nearest", Some("true".into())), ("count", count)], tags, ask).await?;
     Ok(())
 }
 
 /// Prints the members with these tags that the options choose, and returns them. There must be one.
-async fn list<const N: usize>(
-    options: [(&str, Option<String>); N],
+async fn list(
+    options: &[(&str, Option<String>)],
     tags: &[String],
     ask: &ClientOptions,
 ) -> Result<Vec<Member>, CliError> {
-    let tags = tag_filters(tags)?.into_iter().map(|(key, value)| {
-        ("tag", Some(value.map(|value| format!("{key}={value}")).unwrap_or(key)))
-    });
-    let option =
-        |(name, value): (&str, Option<String>)| Some(format!("{name}={}", url_encode(&value?)));
-    let options: Vec<_> = options.into_iter().chain(tags).filter_map(option).collect();
+    let mut query = Vec::new();
+    for (name, value) in options {
+        if let Some(value) = value {
+            query.push(format!("{name}={}", url_encode(value)));
+        }
+    }
+    for (key, value) in tag_filters(tags)? {
+        let filter = value.map(|value| format!("{key}={value}")).unwrap_or(key);
+        query.push(format!("tag={}", url_encode(&filter)));
+    }
     let members: Vec<Member> =
-        Client::new(ask)?.get(&format!("/v1/members?{}", options.join("&"))).await?;
+        Client::new(ask)?.get(&format!("/v1/members?{}", query.join("&"))).await?;
     if members.is_empty() {
         return Err(CliError::Refused("no members match: see `gossip members`".into()));
     }

@@ -24,22 +24,23 @@ const MAX_PROPAGATION_TIME: Duration = Duration::from_secs(60);
 pub(crate) async fn measure(agent: &Agent, member: &Member) -> Result<Spread, CommandError> {
     // Each measurement opens several queries, of which a node has a limited number.
     let _turn = agent.measuring.lock().await;
-    let (id, fingerprint) = (member.id(), fingerprint(member));
+    let id = member.id();
+    let fingerprint = fingerprint(member);
     let others: Vec<NodeId> =
         peers(agent).into_iter().filter(|peer| *peer != id).take(MAX_QUERIED).collect();
     let question = [&id.0[..], &fingerprint.to_le_bytes()].concat();
     let replies = query_in_groups(agent, AGE, &question, &others).await?;
     // The members that know the update, with the moments at which they learned it.
-    let mut learned: Vec<(NodeId, Option<Instant>)> = replies
-        .iter()
-        .filter_map(|reply| {
-            let age = u64::from_le_bytes(reply.payload.as_slice().try_into().ok()?);
-            let at = reply.asked + reply.rtt / 2;
-            Some((reply.from, at.checked_sub(Duration::from_micros(age))))
-        })
-        .collect();
+    let mut learned = Vec::new();
+    for reply in replies {
+        let Ok(age) = reply.payload.try_into().map(u64::from_le_bytes) else { continue };
+        let answered = reply.asked + reply.rtt / 2;
+        learned.push((reply.from, answered.checked_sub(Duration::from_micros(age))));
+    }
     let own = agent.gossip.id();
-    if let Some(age) = agent.age(&id, fingerprint).filter(|_| own != id) {
+    if let Some(age) = agent.age(&id, fingerprint)
+        && own != id
+    {
         learned.push((own, Instant::now().checked_sub(age)));
     }
     // A member that joined later learned old updates with all the rest.
@@ -53,12 +54,11 @@ pub(crate) async fn measure(agent: &Agent, member: &Member) -> Result<Spread, Co
 }
 
 /// Returns the time between the first and the last member that learned the update.
-fn time_span(times: Vec<Instant>) -> Option<Duration> {
+fn time_span(mut times: Vec<Instant>) -> Option<Duration> {
     let last = *times.iter().max()?;
-    let earlier =
-        times.iter().map(|&time| last - time).filter(|&earlier| earlier < MAX_PROPAGATION_TIME);
-    let earlier: Vec<Duration> = earlier.collect();
-    earlier.iter().max().copied().filter(|_| earlier.len() > 1)
+    times.retain(|&time| last - time < MAX_PROPAGATION_TIME);
+    let first = *times.iter().min()?;
+    (times.len() > 1).then(|| last - first)
 }
 
 #[cfg(test)]

@@ -13,25 +13,27 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a query waits for a free slot. A node limits its open queries.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(5);
 
+const BUSY_RETRY_INTERVAL: Duration = Duration::from_millis(50);
+
 /// Number of members in one timed query.
 pub(super) const GROUP_SIZE: usize = 8;
 
 /// A timed response to a query.
-pub(crate) struct Reply {
-    pub(crate) from: NodeId,
-    pub(crate) payload: Vec<u8>,
-    pub(crate) asked: Instant,
-    pub(crate) rtt: Duration,
+pub(super) struct Reply {
+    pub(super) from: NodeId,
+    pub(super) payload: Vec<u8>,
+    pub(super) asked: Instant,
+    pub(super) rtt: Duration,
 }
 
 /// Returns the other live members.
-pub(crate) fn peers(agent: &Agent) -> Vec<NodeId> {
+pub(super) fn peers(agent: &Agent) -> Vec<NodeId> {
     let own = agent.gossip.id();
     agent.gossip.read(|node| node.live_members().map(Member::id).filter(|id| *id != own).collect())
 }
 
 /// Queries members in small groups, because the recipients of a large query add jitter to their responses.
-pub(crate) async fn query_in_groups(
+pub(super) async fn query_in_groups(
     agent: &Agent,
     topic: &str,
     payload: &[u8],
@@ -65,7 +67,7 @@ pub(super) async fn start_query(query: Query) -> Result<(Answers, Instant), Comm
         let asked = Instant::now();
         match query.clone().ask() {
             Err(CommandError::Busy) if begun.elapsed() < BUSY_TIMEOUT => {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+                tokio::time::sleep(BUSY_RETRY_INTERVAL).await;
             }
             answers => return answers.map(|answers| (answers, asked)),
         }

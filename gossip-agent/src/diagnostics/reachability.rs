@@ -16,7 +16,8 @@ const TIMEOUT: Duration = RUN_TIMEOUT.saturating_add(Duration::from_secs(1));
 
 /// Asks the members to probe each other, and which others they mark as suspect or dead.
 pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandError> {
-    let (gossip, own) = (&agent.gossip, agent.gossip.id());
+    let gossip = &agent.gossip;
+    let own = agent.gossip.id();
     let before = gossip.members();
     let probers: HashSet<NodeId> = sample(agent).into_iter().chain([own]).collect();
     let (lost, links) = tokio::try_join!(
@@ -24,31 +25,36 @@ pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandErr
         Responses::collect(gossip.query(LINKS).members(probers.iter().copied())),
     )?;
     // A member that has since left or died is expected to be silent, and a member that has returned was not queried.
-    let now = |before: &Member| {
+    let current = |before: &Member| {
         gossip.member(&before.id()).filter(|now| match now.status() {
             Status::Left => false,
             status => before.status().is_live() || status == Status::Dead,
         })
     };
-    let mut members: Vec<_> = before.iter().filter_map(now).collect();
+    let mut members: Vec<_> = before.iter().filter_map(current).collect();
     members.sort_by_cached_key(|member| (name_of(member), member.id()));
     let ids: HashMap<_, _> = members.iter().map(|it| (digest(&it.id()), it.id())).collect();
     let report = |member: &Member| {
         let id = member.id();
-        let probing = match () {
-            () if !member.has_topics() => Probing::NoTopics,
-            () if links.answers.contains_key(&id) => Probing::Done,
-            () if lost.is_declined(&id) => Probing::NotAnAgent,
-            () if !probers.contains(&id) => Probing::NotSampled,
-            () if links.is_declined(&id) && lost.has_responded(&id) => Probing::OlderVersion,
-            () => Probing::NoReport,
+        let probing = if !member.has_topics() {
+            Probing::NoTopics
+        } else if links.answers.contains_key(&id) {
+            Probing::Done
+        } else if lost.is_declined(&id) {
+            Probing::NotAnAgent
+        } else if !probers.contains(&id) {
+            Probing::NotSampled
+        } else if links.is_declined(&id) && lost.has_responded(&id) {
+            Probing::OlderVersion
+        } else {
+            Probing::NoReport
         };
         let probed = read_links(links.answer(&id));
         Report {
             id,
             probing,
             has_responded: member.has_topics()
-                && (lost.has_responded(&id) || probers.contains(&id) && links.has_responded(&id)),
+                && (lost.has_responded(&id) || (probers.contains(&id) && links.has_responded(&id))),
             lost: read_lost(lost.answer(&id)).collect(),
             probed: probed.filter_map(|(digest, link)| Some((*ids.get(&digest)?, link))).collect(),
         }

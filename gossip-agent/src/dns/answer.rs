@@ -18,6 +18,9 @@ use super::zone::Zone;
 /// The TTL of all records, in seconds. It is short so that caches drop dead members quickly.
 const TTL: u32 = 1;
 
+/// The datagram size that every client accepts (RFC 1035).
+const MIN_UDP_LEN: u16 = 512;
+
 /// Largest datagram to another machine. A longer one may be fragmented, and would amplify spoofed queries further.
 const MAX_UDP_LEN: u16 = 1_232;
 
@@ -48,7 +51,7 @@ impl Transport {
 
     /// Returns the size limit of an answer to a client that offers this EDNS payload size.
     fn limit(self, offered: Option<u16>) -> u16 {
-        let offered = offered.unwrap_or_default().max(512);
+        let offered = offered.unwrap_or_default().max(MIN_UDP_LEN);
         match self {
             Self::Udp => offered.min(MAX_UDP_LEN),
             Self::LocalUdp => offered.min(MAX_LOCAL_UDP_LEN),

@@ -63,15 +63,18 @@ impl Zone {
         match update {
             Update::Snapshot(members) => {
                 let known: Vec<_> = self.members.keys().copied().collect();
-                known.iter().for_each(|id| self.remove(id));
-                members.iter().for_each(|it| self.update_member(it, it.tags().collect()));
+                for id in &known {
+                    self.remove(id);
+                }
+                for member in members {
+                    self.update_member(member, member.tags().collect());
+                }
             }
             Update::Event(Event::Member(MemberEvent::Forgotten { id })) => self.remove(id),
             Update::Event(Event::Member(event)) => {
-                event
-                    .member()
-                    .into_iter()
-                    .for_each(|it| self.update_member(it, it.tags().collect()));
+                if let Some(member) = event.member() {
+                    self.update_member(member, member.tags().collect());
+                }
             }
             _ => {}
         }

@@ -8,6 +8,9 @@ use super::error::SettingsError;
 use super::options::AgentOptions;
 use crate::util::text::into_text;
 
+/// The Jaro similarity above which a known key is suggested for an unknown one.
+const MIN_SIMILARITY: f64 = 0.8;
+
 /// Reads the config file. An error names its line.
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
     let text = read_text(file)?;
@@ -84,11 +87,14 @@ fn without_value(message: &str) -> String {
 
 /// Suggests the closest known key for an unknown one, if any is close. The parser's own message lists all keys.
 fn with_likely_key(message: &str) -> String {
-    let names = message.strip_prefix("unknown field").into_iter().flat_map(|rest| rest.split('`'));
-    let mut names = names.skip(1).step_by(2);
+    let Some(rest) = message.strip_prefix("unknown field") else { return message.into() };
+    // The names are in backticks, and the unknown one is first.
+    let mut names = rest.split('`').skip(1).step_by(2);
     let unknown = names.next().unwrap_or_default();
     let likely = names.map(|name| (strsim::jaro(unknown, name), name));
-    let likely = likely.filter(|(likeness, _)| *likeness > 0.8).max_by(|a, b| a.0.total_cmp(&b.0));
+    let likely = likely
+        .filter(|(likeness, _)| *likeness > MIN_SIMILARITY)
+        .max_by(|a, b| a.0.total_cmp(&b.0));
     match likely {
         Some((_, name)) => format!("unknown field `{unknown}`: did you mean `{name}`?"),
         None => message.into(),

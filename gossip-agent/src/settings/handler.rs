@@ -94,21 +94,28 @@ impl FromStr for Handler {
     type Err = ParseHandlerError;
 
     fn from_str(text: &str) -> Result<Self, ParseHandlerError> {
-        let parts = text.split_once('=').filter(|(_, command)| !command.trim().is_empty());
-        let (triggers, command) = parts.ok_or_else(|| ParseHandlerError::NoCommand(text.into()))?;
+        let (triggers, command) = text.split_once('=').unwrap_or_default();
+        if command.trim().is_empty() {
+            return Err(ParseHandlerError::NoCommand(text.into()));
+        }
         let serf = triggers.trim_start().strip_prefix("serf:");
         let when = match serf {
             Some(list) => parse_serf_list(list)?,
             None => parse_list(triggers)?,
         };
-        let (triggers, command) = (triggers.into(), command.into());
-        Ok(Self { triggers, when, is_serf: serf.is_some(), command })
+        Ok(Self {
+            triggers: triggers.into(),
+            when,
+            is_serf: serf.is_some(),
+            command: command.into(),
+        })
     }
 }
 
 /// Parses a comma-separated list of triggers. A comma that is not followed by a trigger is part of a name.
 fn parse_list(list: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
-    let (mut when, mut start) = (Vec::new(), 0);
+    let mut when = Vec::new();
+    let mut start = 0;
     let ends = list.match_indices(',').map(|(comma, _)| comma).filter(|comma| {
         list[comma + 1..].split(',').next().is_some_and(|next| parse(next).is_some())
     });
@@ -160,7 +167,8 @@ fn parse_serf(text: &str) -> Result<Vec<TriggerKind>, ParseHandlerError> {
 
 /// Returns the queries that have several handlers.
 pub(crate) fn duplicate_queries(handlers: &[Handler]) -> BTreeSet<&str> {
-    let (mut queries, mut duplicates) = (BTreeSet::new(), BTreeSet::new());
+    let mut queries = BTreeSet::new();
+    let mut duplicates = BTreeSet::new();
     for when in handlers.iter().flat_map(|handler| &handler.when) {
         if let TriggerKind::Query(name) = when
             && !queries.insert(name)

@@ -41,11 +41,11 @@ impl Check {
         if tag.is_empty() || tag.contains("://") || tag.starts_with("exec:") {
             return Err(ParseCheckError::NoTag);
         }
+        if tag == "name" {
+            let problem = "would withdraw the agent's name: use the tag of a service";
+            return Err(ParseCheckError::Invalid { tag, problem });
+        }
         match Probe::parse(probe.trim()) {
-            _ if tag == "name" => {
-                let problem = "would withdraw the agent's name: use the tag of a service";
-                Err(ParseCheckError::Invalid { tag, problem })
-            }
             Ok(probe) => Ok(Self { tag, probe }),
             Err(problem) => Err(ParseCheckError::Invalid { tag, problem }),
         }
@@ -108,10 +108,14 @@ fn address_of(authority: Option<&Authority>, default: Option<u16>) -> Result<Str
         Some(port) => port.parse().ok().map(NonZeroU16::get),
         None => default,
     };
-    let port = port.filter(|_| !host.is_empty()).ok_or(INCOMPLETE)?;
+    if host.is_empty() {
+        return Err(INCOMPLETE);
+    }
+    let port = port.ok_or(INCOMPLETE)?;
     let address = format!("{host}:{port}");
     let ambiguous = "has an invalid IP address: use four numbers without leading zeros";
-    AmbiguousHost::check(&address).map(|()| address).or(Err(ambiguous))
+    AmbiguousHost::check(&address).or(Err(ambiguous))?;
+    Ok(address)
 }
 
 #[cfg(test)]

@@ -92,7 +92,7 @@ impl Settings {
         let options = options.clone();
         let ambiguous_tags = file::ambiguous_tags(&file);
         let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
-        let tags = read_tags(&options.tags, file_tags.collect(), [options.name, file.name])?;
+        let tags = read_tags(&options.tags, file_tags.collect(), options.name, file.name)?;
         let join = addresses(options.join);
         let mode = options.seal.or(file.seal);
         let key_file = options.key_file.or(file.key_file).map(expand_tilde);
@@ -223,14 +223,16 @@ fn addresses(list: Vec<String>) -> Vec<String> {
 fn read_tags(
     given: &[String],
     mut tags: BTreeMap<String, String>,
-    [name, file_name]: [Option<String>; 2],
+    name: Option<String>,
+    file_name: Option<String>,
 ) -> Result<BTreeMap<String, String>, SettingsError> {
     let file_name = first_non_empty([file_name, tags.remove("name")]);
     for tag in given.iter().flat_map(|list| split_tags(list)) {
-        let pair = tag.split_once('=').map(|(key, value)| (key.trim(), value.trim()));
-        let pair = pair.filter(|(key, _)| !key.is_empty());
-        let (key, value) = pair.ok_or_else(|| SettingsError::Tag(tag.trim().into()))?;
-        tags.insert(key.into(), value.into());
+        let (key, value) = tag.split_once('=').unwrap_or_default();
+        if key.trim().is_empty() {
+            return Err(SettingsError::Tag(tag.trim().into()));
+        }
+        tags.insert(key.trim().into(), value.trim().into());
     }
     let name = first_non_empty([name, tags.remove("name"), file_name]).unwrap_or_else(host_name);
     tags.insert("name".into(), name);
@@ -350,8 +352,8 @@ mod tests {
             let probes = read(arguments, file).map_err(|error| error.to_string())?.health.probes;
             Ok::<Vec<_>, String>(probes.values().map(|probe| probe.kind()).collect())
         };
-        let (list, table) =
-            ("health = [\"a=tcp:a:1\", \"b=tcp:b:1\"]", "[health]\na = \"http://a\"");
+        let list = "health = [\"a=tcp:a:1\", \"b=tcp:b:1\"]";
+        let table = "[health]\na = \"http://a\"";
         assert_eq!(kinds(&["--health", "b=exec:true"], list).unwrap(), ["tcp", "exec"]);
         assert_eq!(kinds(&[], table).unwrap(), ["http"]);
         for (arguments, file, problem) in [

@@ -52,27 +52,39 @@ impl MemberCache {
 
     /// Returns the name of a member, even of one that is forgotten by now.
     pub(crate) fn name(&self, id: &NodeId) -> Option<String> {
-        let known = self.members.get(id).map(|seen| name_of(&seen.member));
-        let former = || self.former.iter().find(|(former, _)| former == id);
-        known.or_else(|| former().map(|(_, name)| name.clone()))
+        if let Some(seen) = self.get(id) {
+            return Some(name_of(&seen.member));
+        }
+        let (_, name) = self.former.iter().find(|(former, _)| former == id)?;
+        Some(name.clone())
     }
 
     /// Caches a member's current state. Returns another live member with the same name, if the name is new.
     pub(crate) fn update(&mut self, member: &Member) -> Option<Member> {
         let now = Instant::now();
         let old = self.members.remove(&member.id());
-        let since = |is_same: fn(&Member, &Member) -> bool, then: fn(&CachedMember) -> Instant| {
-            old.as_ref().filter(|old| is_same(&old.member, member)).map_or(now, then)
-        };
-        let seen = CachedMember {
+        let mut seen = CachedMember {
             member: member.clone(),
-            since: since(|a, b| a.status() == b.status(), |seen| seen.since),
-            changed: since(|a, b| state(a) == state(b), |seen| seen.changed),
-            first_seen: since(|a, b| a.epoch() == b.epoch(), |seen| seen.first_seen),
-            rtt: old.as_ref().and_then(|old| old.rtt),
+            since: now,
+            changed: now,
+            first_seen: now,
+            rtt: None,
         };
+        if let Some(old) = &old {
+            seen.rtt = old.rtt;
+            if old.member.status() == member.status() {
+                seen.since = old.since;
+            }
+            if state(&old.member) == state(member) {
+                seen.changed = old.changed;
+            }
+            if old.member.epoch() == member.epoch() {
+                seen.first_seen = old.first_seen;
+            }
+        }
         self.members.insert(member.id(), seen);
-        let (before, after) = (old.and_then(|old| live_name(&old.member)), live_name(member));
+        let before = old.and_then(|old| live_name(&old.member));
+        let after = live_name(member);
         if before == after {
             return None;
         }

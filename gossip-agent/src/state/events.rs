@@ -30,16 +30,14 @@ struct State {
 /// The channel to a filtered reader. Events that it does not want use no queue capacity.
 struct FilteredReader {
     is_wanted: Box<dyn Fn(&Event) -> bool + Send>,
-    reader: broadcast::Sender<Arc<Event>>,
+    sender: broadcast::Sender<Arc<Event>>,
 }
 
 impl Events {
     pub(crate) fn new() -> Self {
-        let (past, readers) =
-            (VecDeque::with_capacity(HISTORY_LEN), broadcast::Sender::new(READER_QUEUE));
         Self(Mutex::new(State {
-            past,
-            readers: Some(readers),
+            past: VecDeque::with_capacity(HISTORY_LEN),
+            readers: Some(broadcast::Sender::new(READER_QUEUE)),
             filtered: Vec::new(),
             departures: Vec::new(),
         }))
@@ -50,8 +48,12 @@ impl Events {
         let state = lock(&self.0);
         let skipped = state.past.len().saturating_sub(last);
         let past = state.past.iter().skip(skipped).cloned().collect();
-        let readers = state.readers.as_ref();
-        (past, readers.map_or_else(|| broadcast::channel(1).1, broadcast::Sender::subscribe))
+        let receiver = match &state.readers {
+            Some(readers) => readers.subscribe(),
+            // The node has stopped, so the reader gets a closed channel.
+            None => broadcast::channel(1).1,
+        };
+        (past, receiver)
     }
 
     /// Subscribes to future events that match a filter, including events about this node. Allocates the queue up front.
@@ -60,10 +62,10 @@ impl Events {
         capacity: usize,
         is_wanted: impl Fn(&Event) -> bool + Send + 'static,
     ) -> Receiver<Arc<Event>> {
-        let (reader, events) = broadcast::channel(capacity);
+        let (sender, events) = broadcast::channel(capacity);
         let mut state = lock(&self.0);
         if state.readers.is_some() {
-            state.filtered.push(FilteredReader { is_wanted: Box::new(is_wanted), reader });
+            state.filtered.push(FilteredReader { is_wanted: Box::new(is_wanted), sender });
         }
         events
     }
@@ -72,10 +74,10 @@ impl Events {
     pub(crate) fn publish(&self, event: Event) {
         let mut event = Arc::new(event);
         let mut state = lock(&self.0);
-        state.filtered.retain(|filtered_reader| filtered_reader.reader.receiver_count() > 0);
-        for filtered_reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
+        state.filtered.retain(|reader| reader.sender.receiver_count() > 0);
+        for reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
             // The reader may have been dropped.
-            let _ = filtered_reader.reader.send(Arc::clone(&event));
+            let _ = reader.sender.send(Arc::clone(&event));
         }
         if DEPARTURES.contains(&event.kind.as_str()) {
             state.departures.retain(|departure| departure.strong_count() > 0);

@@ -30,7 +30,8 @@ impl CheckState {
         self.streak = if agrees { 0 } else { self.streak + 1 };
         let changes = self.outcome.is_none() || self.streak == THRESHOLD;
         if changes {
-            (self.since, self.streak) = (Instant::now(), 0);
+            self.since = Instant::now();
+            self.streak = 0;
         }
         if agrees || changes {
             self.outcome = Some(result);

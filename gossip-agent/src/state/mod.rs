@@ -203,14 +203,16 @@ impl Agent {
     /// Returns all known members: this node first, then by name.
     pub(crate) fn members(&self) -> Vec<Member> {
         self.listed.notify_one();
-        let (mut members, own) = (self.gossip.members(), self.gossip.id());
+        let mut members = self.gossip.members();
+        let own = self.gossip.id();
         members.sort_by_cached_key(|member| (member.id() != own, name_of(member), member.id()));
         members
     }
 
     /// Describes a member for the API.
     pub(crate) fn describe(&self, member: &Member) -> api_types::Member {
-        let (id, status) = (member.id(), member.status());
+        let id = member.id();
+        let status = member.status();
         // The cluster knows when a member departed, even if that was before this agent started.
         let departed = (!status.is_live()).then(|| self.gossip.read(|node| node.absence(&id)));
         let cache = self.cache();
@@ -252,11 +254,11 @@ impl Agent {
 
     /// Returns an event about the present state of a member, and remembers this state.
     fn member_event(&self, kind: &str, member: &Member) -> api_types::Event {
-        let before = self.last_seen(&member.id()).filter(|_| kind == "member-updated");
+        let before = self.last_seen(&member.id());
         self.update_cache(member);
         let text = match before {
-            Some(before) => update::describe(&before, member, false),
-            None => self.with_name(member.to_string(), &member.id()),
+            Some(before) if kind == "member-updated" => update::describe(&before, member, false),
+            _ => self.with_name(member.to_string(), &member.id()),
         };
         api_types::Event { member: Some(self.describe(member)), ..event(kind, text) }
     }
@@ -300,10 +302,8 @@ impl Agent {
     /// Returns for how long the agent has known a member in the state with this fingerprint, if it does.
     pub(crate) fn age(&self, id: &NodeId, state: u64) -> Option<Duration> {
         let cache = self.cache();
-        cache
-            .get(id)
-            .filter(|seen| fingerprint(&seen.member) == state)
-            .map(|seen| seen.changed.elapsed())
+        let seen = cache.get(id)?;
+        (fingerprint(&seen.member) == state).then(|| seen.changed.elapsed())
     }
 
     /// Returns whether the agent knew a member at that moment, and for a while before.

@@ -35,12 +35,15 @@ pub(crate) fn describe_tags(name: &str, before: &Tags, now: &Tags) -> String {
 
 fn tag_changes(before: &Tags, now: &Tags) -> Vec<String> {
     let mut old: BTreeMap<_, _> = before.iter().collect();
-    let set = |(key, value): (&str, &str)| match (key.escape_debug(), old.remove(key)) {
-        (key, None) => Some(format!("set tag {key}={value:?}")),
-        (_, Some(old)) if old == value => None,
-        (key, Some(old)) => Some(format!("changed tag {key} from {old:?} to {value:?}")),
-    };
-    let mut changes: Vec<_> = now.iter().filter_map(set).collect();
+    let mut changes = Vec::new();
+    for (key, value) in now.iter() {
+        let name = key.escape_debug();
+        match old.remove(key) {
+            None => changes.push(format!("set tag {name}={value:?}")),
+            Some(old) if old == value => {}
+            Some(old) => changes.push(format!("changed tag {name} from {old:?} to {value:?}")),
+        }
+    }
     changes.extend(old.keys().map(|key| format!("removed tag {}", key.escape_debug())));
     changes
 }

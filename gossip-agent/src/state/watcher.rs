@@ -90,9 +90,9 @@ fn describe(agent: &Agent, update: &Update) -> api_types::Event {
                 api_event.member = Some(agent.describe(member));
             }
             if let MemberEvent::Failed { why, .. } = change {
-                let accusers = why.accusers.iter();
-                api_event.text =
-                    accusers.fold(api_event.text, |text, id| with_last_name(agent, text, id));
+                for id in &why.accusers {
+                    replace_last_id(agent, &mut api_event.text, id);
+                }
             }
         }
         Update::Event(Event::Detector(
@@ -106,8 +106,9 @@ fn describe(agent: &Agent, update: &Update) -> api_types::Event {
             let (key, owner) = key_and_owner(event);
             api_event.key = key.map(Into::into);
             api_event.owner = owner.map(ToString::to_string);
-            api_event.text =
-                owner.iter().fold(api_event.text, |text, id| with_last_name(agent, text, id));
+            if let Some(id) = owner {
+                replace_last_id(agent, &mut api_event.text, id);
+            }
         }
         _ => {}
     }
@@ -127,12 +128,11 @@ fn key_and_owner(event: &KeyEvent) -> (Option<&[u8]>, Option<&NodeId>) {
 }
 
 /// Replaces the last occurrence of a member's id with its name. Tags or a key may precede it.
-fn with_last_name(agent: &Agent, mut text: String, id: &NodeId) -> String {
+fn replace_last_id(agent: &Agent, text: &mut String, id: &NodeId) {
     let digits = format!("{id:.8}");
     if let Some(at) = text.rfind(&digits) {
         text.replace_range(at..at + digits.len(), &agent.name(id));
     }
-    text
 }
 
 fn kind(update: &Update) -> &'static str {
@@ -187,7 +187,8 @@ mod tests {
             let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test");
             builder.tags([("name", name)]).start().await.unwrap()
         };
-        let (first, second) = (node("first").await, node("second").await);
+        let first = node("first").await;
+        let second = node("second").await;
         let agent = Agent::new(first, "test".into(), PathBuf::new(), None, Leases::default());
         let (_, mut events) = agent.events.subscribe(0);
         let mut api_event = |members: &[Member]| {

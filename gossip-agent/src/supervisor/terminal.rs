@@ -52,9 +52,11 @@ impl Terminal {
 
     /// Gives the terminal to a command that waits for it, if the CLI has it. Returns whether the command can continue.
     pub(crate) fn hand_over(&mut self) -> bool {
-        let is_due = self.is_wanted && self.is_foreground(getpgrp());
-        self.is_wanted &= !is_due;
-        is_due && tcsetpgrp(&self.file, self.command).is_ok()
+        if !self.is_wanted || !self.is_foreground(getpgrp()) {
+            return false;
+        }
+        self.is_wanted = false;
+        tcsetpgrp(&self.file, self.command).is_ok()
     }
 
     fn take_back(&self) {

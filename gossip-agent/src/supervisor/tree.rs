@@ -72,8 +72,10 @@ impl Tree {
 
     /// Returns whether all processes of the job had exited at the last [`Self::reap`].
     pub(super) fn is_gone(&self) -> bool {
+        if !self.is_group_gone {
+            return false;
+        }
         match self.scope.unwrap_or(Scope::All) {
-            _ if !self.is_group_gone => false,
             Scope::Group => true,
             // Unlike a scan, this cannot miss a process that forks.
             Scope::All if self.bystanders.is_none() => !self.has_children,
@@ -145,7 +147,9 @@ impl Tree {
         // Listed first, to spare the processes that a signal handler starts for its cleanup.
         let descendants = self.descendants(scope);
         self.signal_group(signals);
-        signals.iter().for_each(|signal| descendants.signal_other_groups(*signal));
+        for signal in signals {
+            descendants.signal_other_groups(*signal);
+        }
     }
 
     fn signal_group(&self, signals: &[Signal]) {

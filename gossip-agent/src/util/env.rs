@@ -6,9 +6,13 @@ use std::path::{Path, PathBuf};
 /// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there,
 /// unless it names an existing path as it is. An empty one counts as unset: container tools pass unset ones that way.
 pub(crate) fn env_var(name: impl AsRef<OsStr>) -> Option<OsString> {
-    let value = std::env::var_os(name)?;
-    let text = value.to_str().filter(|_| !Path::new(&value).exists());
-    Some(text.map(|text| text.trim().into()).unwrap_or(value)).filter(|value| !value.is_empty())
+    let mut value = std::env::var_os(name)?;
+    if let Some(text) = value.to_str()
+        && !Path::new(text).exists()
+    {
+        value = text.trim().into();
+    }
+    (!value.is_empty()).then_some(value)
 }
 
 /// Returns a path below the home directory if it begins with `~`, which a shell replaces in few places.

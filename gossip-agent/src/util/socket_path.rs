@@ -26,11 +26,13 @@ pub(crate) fn find() -> PathBuf {
     }
     let user = getuid().as_raw();
     let usual = default_path();
-    let others = [format!("/run/user/{user}/gossip.sock").into(), in_temp_dir()];
-    let candidates = [&usual].into_iter().chain(others.iter().filter(|_| user != 0));
+    if getuid().is_root() {
+        return usual;
+    }
+    let candidates = [usual.clone(), format!("/run/user/{user}/gossip.sock").into(), in_temp_dir()];
     // Every user may write to the directory for temporary files.
     let is_own = |path: &Path| path.symlink_metadata().is_ok_and(|file| file.uid() == user);
-    candidates.into_iter().find(|path| path.exists() && is_own(path)).unwrap_or(&usual).clone()
+    candidates.into_iter().find(|path| path.exists() && is_own(path)).unwrap_or(usual)
 }
 
 /// Returns the path for a user without a runtime directory.

@@ -16,14 +16,13 @@ pub(super) fn is_superseded(gossip: &Gossip, event: &api_types::Event) -> bool {
         "member-failed" | "member-left" => &event.member,
         _ => &event.forgotten,
     };
-    departed.as_ref().is_some_and(|departed| {
-        let is_successor = |member: &Member| {
-            member.status().is_live()
-                && member.tag("name") == Some(&departed.name)
-                && member.id().to_string() != departed.id
-        };
-        gossip.read(|node| node.members().any(is_successor))
-    })
+    let Some(departed) = departed else { return false };
+    let is_successor = |member: &Member| {
+        member.status().is_live()
+            && member.tag("name") == Some(&departed.name)
+            && member.id().to_string() != departed.id
+    };
+    gossip.read(|node| node.members().any(is_successor))
 }
 
 /// Returns the environment variables that Serf sets for a trigger, or none if Serf has no such trigger.
@@ -36,8 +35,8 @@ pub(super) fn env_vars(own: &Member, trigger: &str) -> Vec<(String, String)> {
         _ => return Vec::new(),
     };
     let tag = |key| own.tag(key).unwrap_or_default().into();
-    variables
-        .extend([("SERF_SELF_NAME".into(), tag("name")), ("SERF_SELF_ROLE".into(), tag("role"))]);
+    variables.push(("SERF_SELF_NAME".into(), tag("name")));
+    variables.push(("SERF_SELF_ROLE".into(), tag("role")));
     let tags = own.tags().filter(|(key, _)| *key != "name");
     variables.extend(tags.map(|(key, value)| (tag_env_name("SERF_TAG", key), value.into())));
     variables

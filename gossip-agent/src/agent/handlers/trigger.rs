@@ -49,7 +49,8 @@ pub(super) fn messages(
     agent: &Arc<Agent>,
     topic: &str,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
-    let (agent, name) = (Arc::clone(agent), format!("topic:{topic}"));
+    let agent = Arc::clone(agent);
+    let name = format!("topic:{topic}");
     agent.gossip.topic(topic).subscribe().filter_map(move |update| {
         let trigger = match update {
             TopicUpdate::Message(message) => {
@@ -71,7 +72,8 @@ pub(super) fn questions(
     agent: &Arc<Agent>,
     query: &str,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
-    let (agent, name) = (Arc::clone(agent), format!("query:{query}"));
+    let agent = Arc::clone(agent);
+    let name = format!("query:{query}");
     agent.gossip.questions(query).map(move |mut question| Trigger {
         name: name.clone(),
         member: describe(&agent, &question.from),
@@ -117,13 +119,14 @@ impl Trigger {
             add("GOSSIP_MEMBER_NAME", &member.name);
             add("GOSSIP_MEMBER_ADDRESS", &member.address);
             add("GOSSIP_MEMBER_STATUS", &member.status);
-            member
-                .tags
-                .iter()
-                .for_each(|(key, value)| add(&tag_env_name("GOSSIP_TAG", key), value));
+            for (key, value) in &member.tags {
+                add(&tag_env_name("GOSSIP_TAG", key), value);
+            }
         }
         // An environment variable cannot contain a NUL byte.
-        variables.iter_mut().for_each(|(_, value)| value.retain(|letter| letter != '\0'));
+        for (_, value) in &mut variables {
+            value.retain(|c| c != '\0');
+        }
         variables
     }
 }

@@ -35,8 +35,13 @@ impl Health {
     pub(super) fn start(&mut self, agent: &Arc<Agent>, settings: &HealthSettings) {
         for (tag, probe) in &settings.probes {
             agent.update_tags(|tags| tags.add_check(tag));
-            let (interval, timeout) = (settings.interval, settings.timeout);
-            let task = run(Arc::clone(agent), tag.clone(), probe.clone(), interval, timeout);
+            let task = run(
+                Arc::clone(agent),
+                tag.clone(),
+                probe.clone(),
+                settings.interval,
+                settings.timeout,
+            );
             if let Some(old) = self.0.insert(tag.clone(), tokio::spawn(task).abort_handle()) {
                 old.abort();
             }
@@ -100,14 +105,19 @@ fn report(agent: &Agent, tag: &str, failure: Option<&str>) {
 
 /// Makes the key of a check hold the reason of its failure, or removes the key.
 fn publish_reason(agent: &Agent, tag: &str, reason: Option<&str>) {
-    let (keys, key) = (agent.gossip.keys(), format!("{KEY_PREFIX}{tag}"));
+    let keys = agent.gossip.keys();
+    let key = format!("{KEY_PREFIX}{tag}");
     let held = keys.get(&agent.gossip.id(), &key);
+    if held.as_ref().map(|held| &*held.value) == reason.map(str::as_bytes) {
+        return;
+    }
     let result = match reason {
-        _ if held.as_ref().map(|held| &*held.value) == reason.map(str::as_bytes) => Ok(()),
         Some(reason) => keys.set(Scope::Own, &key, reason),
         None => keys.remove(Scope::Own, &key).map(drop),
     };
-    if let Some(error) = result.err().filter(|error| *error != CommandError::Stopped) {
+    if let Err(error) = result
+        && error != CommandError::Stopped
+    {
         tracing::debug!("cannot write the key {key}: {error}");
     }
 }

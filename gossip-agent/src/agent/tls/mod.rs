@@ -6,7 +6,6 @@ mod expiry;
 mod explain;
 mod pem;
 
-use std::mem;
 use std::time::SystemTime;
 
 use gossip_tokio::{Builder, Report, Tls};
@@ -103,7 +102,8 @@ impl Certificates {
     fn report_if_repeated(&mut self, message: String) {
         match &mut self.failure {
             Some(failure) if failure.message == message => {
-                if !mem::replace(&mut failure.is_reported, true) {
+                if !failure.is_reported {
+                    failure.is_reported = true;
                     tracing::warn!("{message}");
                 }
             }

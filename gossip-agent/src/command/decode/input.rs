@@ -70,8 +70,10 @@ fn parse_dump_line(line: &str) -> Option<(usize, String)> {
     let number = offset.trim_start_matches("0x").trim_end_matches(':');
     let mut groups = rest.trim_start().split("   ").next()?.split_whitespace().peekable();
     let is_offset = offset.ends_with(':') || groups.peek()?.len() < number.len();
-    let number =
-        usize::from_str_radix(number, 16).ok().filter(|_| is_offset && number.len() >= 4)?;
+    if !is_offset || number.len() < 4 {
+        return None;
+    }
+    let number = usize::from_str_radix(number, 16).ok()?;
     let is_group = |group: &&str| group.chars().all(|c| c.is_ascii_hexdigit());
     let digits = groups.take_while(is_group).flat_map(str::chars).take(32).collect();
     Some((number, digits))

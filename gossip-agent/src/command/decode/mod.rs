@@ -66,7 +66,8 @@ fn explain(bytes: &[u8], inspector: &Inspector) -> Vec<Explanation> {
         return vec![Explanation::datagram(bytes, inspector)];
     }
     let mut explanations = Vec::new();
-    let (mut rest, mut before) = (bytes, &[][..]);
+    let mut rest = bytes;
+    let mut before = &[][..];
     while !rest.is_empty() {
         let frame = rest
             .split_first_chunk()
@@ -81,7 +82,8 @@ fn explain(bytes: &[u8], inspector: &Inspector) -> Vec<Explanation> {
         } else {
             Explanation::new("frame", frame, inspector.frame(frame, before))
         });
-        (rest, before) = (after, frame);
+        rest = after;
+        before = frame;
     }
     explanations
 }

@@ -133,17 +133,12 @@ impl State {
     }
 
     pub(super) fn on_why(&mut self, why: Result<Why, String>) {
-        self.focus = Focus::Why(why.map_or_else(
-            |fault| fault,
-            |why| {
-                format!(
-                    "{} is {}\n{}",
-                    sanitize(&why.member.name),
-                    why.member.status,
-                    sanitize(&why.text)
-                )
-            },
-        ));
+        self.focus = Focus::Why(match why {
+            Ok(Why { member, text, .. }) => {
+                format!("{} is {}\n{}", sanitize(&member.name), member.status, sanitize(&text))
+            }
+            Err(error) => error,
+        });
     }
 
     /// Returns the members that pass the filter, in order.

@@ -16,6 +16,9 @@ use crate::util::text::sanitize;
 /// Width from which the addresses of all members are shown. Below it the selected member shows its own.
 const WIDE: u16 = 120;
 
+/// Width of the longest IPv6 address with a port.
+const MAX_ADDRESS_WIDTH: u16 = 47;
+
 const HELP: &str = "\
 ↑ ↓ PgUp PgDn Home End  select a member
 w or Enter              show why it is suspect or dead
@@ -50,7 +53,8 @@ pub(super) fn draw(state: &State, area: Rect, buffer: &mut Buffer) {
 /// Removes the colours of a drawing, and leaves bold, dim and reversed text.
 pub(super) fn remove_colors(buffer: &mut Buffer) {
     for cell in &mut buffer.content {
-        (cell.fg, cell.bg) = (Color::Reset, Color::Reset);
+        cell.fg = Color::Reset;
+        cell.bg = Color::Reset;
     }
 }
 
@@ -150,7 +154,7 @@ fn draw_table(
     let name = widest(&mut names.iter(), area.width / 3) + 2;
     let address = match area.width {
         ..WIDE => 0,
-        _ => widest(&mut members.iter().map(|member| &member.address), 47) + 1,
+        _ => widest(&mut members.iter().map(|member| &member.address), MAX_ADDRESS_WIDTH) + 1,
     };
     let widths = [name, 7, 5, 8, address];
     let rest = area.width.saturating_sub(widths.iter().sum::<u16>() + 5);

@@ -164,12 +164,16 @@ impl Leases {
 
     /// Makes the first promise, unless the lease or the right to promise it is gone by now.
     fn insert(&self, lease: Lease) -> Option<Grant> {
-        let (id, name) = (format!("{:032x}", rand::random::<u128>()), lease.name().to_owned());
+        let id = format!("{:032x}", rand::random::<u128>());
+        let name = lease.name().to_owned();
         let mut promise = Promise { id, lease, until: Instant::now() };
         let grant = promise.extend(self.duration)?;
         let is_inserted = self.state.send_if_modified(|state| {
             let is_free = !state.is_closed && !state.promises.contains_key(&name);
-            is_free && state.promises.insert(name, promise).is_none()
+            if is_free {
+                state.promises.insert(name, promise);
+            }
+            is_free
         });
         is_inserted.then_some(grant)
     }
@@ -189,7 +193,10 @@ impl State {
 impl Promise {
     /// Extends the promise to the lease's current expiry. Returns `None` if that has passed.
     fn extend(&mut self, duration: Duration) -> Option<Grant> {
-        let remaining = Some(self.lease.remaining()).filter(|time| !time.is_zero())?;
+        let remaining = self.lease.remaining();
+        if remaining.is_zero() {
+            return None;
+        }
         // Leases tolerate a 10% clock drift, and that includes the client's clock.
         self.until = self.until.max(Instant::now() + remaining * 10 / 9);
         Some(Grant {
@@ -246,8 +253,9 @@ mod tests {
     /// A second node stands in for the same one after an early loss, which takes a jump of the wall clock.
     #[tokio::test]
     async fn next_client_waits_for_promise_of_lost_lease() {
-        let (leases, before, after) =
-            (Leases::new(None, DURATION), only_seat().await, only_seat().await);
+        let leases = Leases::new(None, DURATION);
+        let before = only_seat().await;
+        let after = only_seat().await;
         let first = leases.acquire(&before, "job", MAX_WAIT).await.unwrap().unwrap();
         let until = leases.state.borrow().promises["job"].until;
         before.shutdown().await;

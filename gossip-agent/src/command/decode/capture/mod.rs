@@ -28,16 +28,12 @@ pub(super) enum Format {
 impl Format {
     /// Recognises a capture by its magic number, in either byte order.
     pub(super) fn of(magic: [u8; 4]) -> Option<Self> {
-        let number = u32::from_be_bytes(magic);
-        match number {
+        match u32::from_be_bytes(magic) {
             0x0a0d_0d0a => Some(Self::PcapNg),
-            // The second one has nanoseconds.
-            _ if [number, number.swap_bytes()]
-                .iter()
-                .any(|it| [0xa1b2_c3d4, 0xa1b2_3c4d].contains(it)) =>
-            {
-                Some(Self::Pcap)
-            }
+            // Timestamps in microseconds.
+            0xa1b2_c3d4 | 0xd4c3_b2a1 => Some(Self::Pcap),
+            // Timestamps in nanoseconds.
+            0xa1b2_3c4d | 0x4d3c_b2a1 => Some(Self::Pcap),
             _ => None,
         }
     }
@@ -120,8 +116,12 @@ fn read(
             let link = DataLink::from(u32::from(reader.header().datalink) & 0xffff);
             while let Some(packet) = reader.next_packet() {
                 let packet = packet.map_err(broken)?;
-                let (time, length) = (packet.timestamp(), packet.orig_len());
-                take(Packet { time, link, bytes: packet.data(), length })?;
+                take(Packet {
+                    time: packet.timestamp(),
+                    link,
+                    bytes: packet.data(),
+                    length: packet.orig_len(),
+                })?;
             }
         }
         Format::PcapNg => {

@@ -73,7 +73,7 @@ pub(super) fn datagram<'a>(packet: &Packet<'a>) -> Result<Datagram<'a>, Skipped>
         _ => return Err(Skipped::Other),
     };
     let sliced = sliced.map_err(|_| unread)?;
-    let ends: [IpAddr; 2] = match &sliced.net {
+    let [source, destination]: [IpAddr; 2] = match &sliced.net {
         Some(NetSlice::Ipv4(ip)) => {
             [ip.header().source_addr().into(), ip.header().destination_addr().into()]
         }
@@ -84,8 +84,8 @@ pub(super) fn datagram<'a>(packet: &Packet<'a>) -> Result<Datagram<'a>, Skipped>
     };
     match sliced.transport {
         Some(TransportSlice::Udp(udp)) => Ok(Datagram {
-            from: (ends[0], udp.source_port()).into(),
-            to: (ends[1], udp.destination_port()).into(),
+            from: (source, udp.source_port()).into(),
+            to: (destination, udp.destination_port()).into(),
             payload: udp.payload(),
         }),
         Some(TransportSlice::Tcp(_)) => Err(Skipped::Tcp),

@@ -99,7 +99,8 @@ fn tls_counts_as_encryption_once_udp_is_off() {
         ("plain", "tls", "off", "on (TLS)"),
         ("require", "tls", "send", "on"),
     ] {
-        let (protocol, udp) = (protocol.into(), udp.into());
+        let protocol = protocol.into();
+        let udp = udp.into();
         info.transport = Some(api_types::Transport {
             protocol,
             udp,
