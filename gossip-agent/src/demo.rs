@@ -26,7 +26,7 @@ const TOPIC: &str = "news";
 const NAMES: [&str; 5] = ["anna", "ben", "carol", "dmitri", "elif"];
 const ZONES: [&str; 3] = ["north", "south", "west"];
 
-/// Longest time for a step. On one machine a step takes a few seconds.
+/// Timeout for a step. On one machine a step takes a few seconds.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Time for the reader to look at the page before the next step.
@@ -63,7 +63,6 @@ struct Times {
     returned_s: f64,
 }
 
-/// Runs the demo.
 pub(crate) fn run(options: &Demo) -> ExitCode {
     let size = usize::from(options.agents);
     let play =
@@ -147,7 +146,7 @@ async fn print_events(size: usize, first: Arc<Agent>) -> Result<(), DemoError> {
     let print_line =
         |text: String| writeln!(io::stdout(), "{:>7.1} s  {text}", begin.elapsed().as_secs_f64());
     let (mut cluster, met) = Cluster::start_all(size, first).await?;
-    print_line(format!("{size} agents formed a cluster in {}.", words(met)))?;
+    print_line(format!("{size} agents formed a cluster in {}.", format_duration(met)))?;
     cluster.agents[0].gossip.keys().set(Scope::Shared, "greeting", "hello")?;
     for round in 0.. {
         let victim = victim(round, size);
@@ -158,11 +157,11 @@ async fn print_events(size: usize, first: Arc<Agent>) -> Result<(), DemoError> {
         let accusers = cluster.accusers(victim);
         print_line(format!(
             "All other agents detected within {} that {name} is dead. {accusers}",
-            words(noticed)
+            format_duration(noticed)
         ))?;
         sleep(PAUSE).await;
         let returned = cluster.restart(victim).await?;
-        print_line(format!("Restarted {name}. It rejoined in {}.", words(returned)))?;
+        print_line(format!("Restarted {name}. It rejoined in {}.", format_duration(returned)))?;
         cluster.agents[victim].gossip.topic(TOPIC).try_publish(format!("{name} is back"))?;
         if round == 0 {
             print_line(
@@ -292,7 +291,7 @@ fn name(number: usize) -> String {
     NAMES.get(number).map_or_else(|| format!("agent-{}", number + 1), |name| (*name).into())
 }
 
-fn words(time: Duration) -> String {
+fn format_duration(time: Duration) -> String {
     match time.as_millis() {
         millis @ ..1_000 => format!("{millis} ms"),
         _ => format!("{:.1} s", time.as_secs_f64()),

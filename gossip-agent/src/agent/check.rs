@@ -1,4 +1,4 @@
-//! `gossip agent --check`: the settings, without an agent.
+//! `gossip agent --check`: validates and prints the settings.
 
 use std::io::{self, Write};
 

@@ -16,20 +16,20 @@ use tracing_subscriber::{Layer, Registry, fmt, reload};
 
 use crate::settings::options::LogFormat;
 
-/// Number of lines that wait for a slow terminal or pipe. Further ones are dropped and counted.
+/// Capacity of the queue for a slow terminal or pipe. Excess lines are dropped and counted.
 const MAX_QUEUED_LINES: usize = 10_000;
 
-/// Longest time to wait for the last lines at the end.
+/// Timeout for flushing the log at exit.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The log of this process. Dropping it waits for the last lines.
 pub(super) struct Log(Lines);
 
-/// The level of the log, which can change.
+/// A handle that changes the log level.
 pub(super) struct LogLevel(reload::Handle<LevelFilter, Registry>);
 
 impl Log {
-    /// Starts logging.
+    /// Installs the global subscriber.
     pub(super) fn start(format: LogFormat, level: &str) -> io::Result<(Self, LogLevel)> {
         let (filter, handle) = reload::Layer::new(filter(level));
         let lines = Lines::start(format)?;
@@ -76,7 +76,7 @@ struct Lines {
 
 enum Line {
     Text(Vec<u8>),
-    /// All lines before this one are written.
+    /// A flush marker, which is acknowledged once all earlier lines are written.
     Last(SyncSender<()>),
 }
 
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn gap_in_json_is_an_object() {
+    fn dropped_lines_notice_is_json() {
         let gap: serde_json::Value =
             serde_json::from_str(&dropped_lines_notice(3, LogFormat::Json)).unwrap();
         assert_eq!(gap["fields"]["message"], "log lines lost: 3");

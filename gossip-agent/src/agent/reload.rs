@@ -140,7 +140,7 @@ impl Reloader {
         outcomes
     }
 
-    /// Changes the tags that differ between the old and the new settings. Others come from the API.
+    /// Changes the tags that differ between the old and the new settings. Tags set through the API are kept.
     fn change_tags(&mut self, new: BTreeMap<String, String>) -> Vec<Outcome> {
         let old = &self.settings.tags;
         let gone: Vec<_> = old.keys().filter(|key| !new.contains_key(*key)).collect();
@@ -215,7 +215,7 @@ impl Reloader {
     }
 }
 
-/// Names the changes of the health checks.
+/// Describes each change to the health checks.
 fn health_changes(old: &HealthSettings, new: &HealthSettings) -> Vec<String> {
     let mut changes = Vec::new();
     for tag in old.probes.keys() {

@@ -27,7 +27,7 @@ impl Access {
     fn admits(&self, headers: &HeaderMap) -> Result<(), ApiError> {
         match self {
             Self::Socket => Ok(()),
-            Self::Loopback => check_page(headers),
+            Self::Loopback => check_origin(headers),
             Self::Token(token) => check_token(headers, token),
         }
     }
@@ -42,7 +42,7 @@ pub(super) async fn check(access: Access, request: Request, next: Next) -> Respo
 }
 
 /// Rejects requests from other sites in a local browser, whether by DNS rebinding or by a cross-site form.
-fn check_page(headers: &HeaderMap) -> Result<(), ApiError> {
+fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
     let host = header(headers, "host").unwrap_or_default();
     if !is_loopback(host) {
         let text = "the Host header must name this machine, as in http://127.0.0.1:7980";

@@ -12,7 +12,7 @@ use http_body_util::BodyExt;
 use hyper::body::{Frame, SizeHint};
 use tokio::time::timeout;
 
-/// Longest time to read the rest of a body.
+/// Timeout for draining a body.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A body that is read to the end even if it is dropped.

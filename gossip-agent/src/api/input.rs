@@ -12,16 +12,16 @@ use crate::api_types;
 /// Largest body, in bytes.
 pub(super) const MAX_BODY: usize = api_types::Bytes::MAX_LEN;
 
-/// A body of bytes.
+/// A raw request body.
 pub(super) struct Payload(pub(super) Bytes);
 
 /// A body in JSON. Its content type does not matter, so that a plain call of curl works.
 pub(super) struct Input<T>(pub(super) T);
 
-/// The options in the query of a URL.
+/// The query parameters.
 pub(super) struct Options<T>(pub(super) T);
 
-/// The name in the path of a URL.
+/// The path parameters.
 pub(super) struct Name<T>(pub(super) T);
 
 impl<S: Send + Sync> FromRequest<S> for Payload {

@@ -34,7 +34,7 @@ pub(super) struct Key {
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
-pub(super) struct Part {
+pub(super) struct ListParams {
     /// Return only keys with this prefix.
     #[serde(default)]
     prefix: String,
@@ -83,10 +83,10 @@ impl Write {
 ///
 /// Returns shared and node-owned keys from this agent's copy of the store, sorted by key. Reads are eventually
 /// consistent. The keys of a dead owner remain until the member is forgotten, so check `owner_status`.
-#[utoipa::path(get, path = "/v1/kv", params(Part), responses((status = 200, body = [KeyValue])))]
+#[utoipa::path(get, path = "/v1/kv", params(ListParams), responses((status = 200, body = [KeyValue])))]
 pub(super) async fn list(
     State(agent): State<Arc<Agent>>,
-    Options(Part { prefix, limit }): Options<Part>,
+    Options(ListParams { prefix, limit }): Options<ListParams>,
 ) -> Json<Vec<KeyValue>> {
     let keys: Vec<_> = agent.gossip.read(|node| {
         let keys = node.keys().with_prefix(prefix.as_bytes()).take(limit.unwrap_or(usize::MAX));

@@ -81,8 +81,8 @@ pub(super) async fn why(
     State(agent): State<Arc<Agent>>,
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<Json<Why>> {
-    let is_accused = |status| matches!(status, Status::Suspect | Status::Dead);
-    let member = find(&agent.gossip, &name, is_accused)?;
+    let is_suspect_or_dead = |status| matches!(status, Status::Suspect | Status::Dead);
+    let member = find(&agent.gossip, &name, is_suspect_or_dead)?;
     let Some(verdict) = agent.gossip.why(&member.id()) else {
         let name = agent.name(&member.id());
         let text = match member.status() {

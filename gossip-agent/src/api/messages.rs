@@ -113,7 +113,7 @@ pub(super) async fn query(
             (asked.is_empty() || asked.contains(&member.id())) && question.tags.iter().all(has)
         })
     };
-    let begun = Instant::now();
+    let started = Instant::now();
     let answers = query.ask().map_err(ApiError::from_query_error)?;
     let items = stream::unfold(Some(answers), move |answers| {
         let agent = Arc::clone(&agent);
@@ -121,7 +121,7 @@ pub(super) async fn query(
             let mut answers = answers?;
             match answers.next().await {
                 Some((id, payload)) => Some((answer(&agent, id, &payload), Some(answers))),
-                None => Some((end(&agent, &answers, begun)?, None)),
+                None => Some((end(&agent, &answers, started)?, None)),
             }
         }
     });
@@ -137,10 +137,10 @@ fn answer(agent: &Agent, id: NodeId, payload: &[u8]) -> api_types::Answer {
 }
 
 /// Returns the end of a query, unless the node stopped or was too busy to pass on all answers.
-fn end(agent: &Agent, answers: &Answers, begun: Instant) -> Option<api_types::Answer> {
+fn end(agent: &Agent, answers: &Answers, started: Instant) -> Option<api_types::Answer> {
     let QueryEnd::Finished { answered, declined, silent, missed } = answers.end()? else {
         return None;
     };
     let silent = silent.iter().chain(&missed).map(|id| agent.name(id)).collect();
-    Some(api_types::Answer::End { answered, declined, silent, took_ms: millis(begun.elapsed()) })
+    Some(api_types::Answer::End { answered, declined, silent, took_ms: millis(started.elapsed()) })
 }

@@ -45,22 +45,22 @@ struct Selection {
 }
 
 impl Selection {
-    /// Reads the options of a URL. Serde could not put one that is repeated into a struct.
+    /// Parses the query parameters by hand, because serde cannot collect a repeated parameter into a struct.
     fn read(options: Vec<(String, String)>) -> ApiResult<Self> {
-        let mut choice = Self::default();
+        let mut selection = Self::default();
         for (name, value) in options {
             match name.as_str() {
-                "status" => choice.status.extend(value.split(',').map(|it| it.trim().into())),
+                "status" => selection.status.extend(value.split(',').map(|it| it.trim().into())),
                 "tag" if value.is_empty() => {
                     return Err(ApiError::bad_request("`tag` is empty: expected KEY or KEY=VALUE"));
                 }
-                "tag" => choice.tag.push(value),
-                "count" => set(&mut choice.count, &name, &value)?,
-                "owners" => set(&mut choice.owners, &name, &value)?,
-                "apart" => set(&mut choice.apart, &name, &value)?,
-                "weight" => set(&mut choice.weight, &name, &value)?,
-                "nearest" => set(&mut choice.nearest, &name, &value)?,
-                "from" => set(&mut choice.from, &name, &value)?,
+                "tag" => selection.tag.push(value),
+                "count" => set(&mut selection.count, &name, &value)?,
+                "owners" => set(&mut selection.owners, &name, &value)?,
+                "apart" => set(&mut selection.apart, &name, &value)?,
+                "weight" => set(&mut selection.weight, &name, &value)?,
+                "nearest" => set(&mut selection.nearest, &name, &value)?,
+                "from" => set(&mut selection.from, &name, &value)?,
                 _ => {
                     return Err(ApiError::bad_request(format!(
                         "unknown field `{name}`: see /v1/openapi.json"
@@ -68,8 +68,8 @@ impl Selection {
                 }
             }
         }
-        choice.validate().map_err(ApiError::bad_request)?;
-        Ok(choice)
+        selection.validate().map_err(ApiError::bad_request)?;
+        Ok(selection)
     }
 
     fn validate(&self) -> Result<(), String> {
@@ -92,7 +92,7 @@ impl Selection {
         self.nearest == Some(true)
     }
 
-    fn fits(&self, agent: &Agent, member: &Member) -> bool {
+    fn matches(&self, agent: &Agent, member: &Member) -> bool {
         let has_status = |status: &String| match status.as_str() {
             LIVE => member.status().is_live(),
             status => status == member.status().to_string(),
@@ -105,11 +105,11 @@ impl Selection {
             && self.tag.iter().all(has_tag)
     }
 
-    /// Returns the members that fit, in their order.
+    /// Returns the matching members in the requested order.
     fn members(&self, agent: &Agent) -> Vec<Member> {
-        let fits = |member: &Member| self.fits(agent, member);
+        let matches = |member: &Member| self.matches(agent, member);
         if let Some(key) = &self.owners {
-            let mut owners = agent.gossip.owners(key).among(fits);
+            let mut owners = agent.gossip.owners(key).among(matches);
             if let Some(tag) = &self.apart {
                 owners = owners.apart(tag);
             }
@@ -118,9 +118,9 @@ impl Selection {
             }
             owners.take(self.count.unwrap_or(1))
         } else if self.is_nearest() {
-            agent.gossip.nearest(fits)
+            agent.gossip.nearest(matches)
         } else {
-            agent.members().into_iter().filter(fits).collect()
+            agent.members().into_iter().filter(matches).collect()
         }
     }
 }
@@ -157,11 +157,11 @@ pub(super) async fn members(
     State(agent): State<Arc<Agent>>,
     Options(options): Options<Vec<(String, String)>>,
 ) -> ApiResult<Json<Vec<api_types::Member>>> {
-    let choice = Selection::read(options)?;
-    let from = match &choice.from {
+    let selection = Selection::read(options)?;
+    let from = match &selection.from {
         Some(name) => Some(find_live_id(&agent, name)?),
         // With `nearest`, show the RTTs by which the node ranked the members.
-        None => choice.is_nearest().then(|| agent.gossip.id()),
+        None => selection.is_nearest().then(|| agent.gossip.id()),
     };
     let describe = |member: &Member| {
         let mut described = agent.describe(member);
@@ -170,8 +170,8 @@ pub(super) async fn members(
         }
         described
     };
-    let members = choice.members(&agent);
-    Ok(Json(members.iter().take(choice.count.unwrap_or(usize::MAX)).map(describe).collect()))
+    let members = selection.members(&agent);
+    Ok(Json(members.iter().take(selection.count.unwrap_or(usize::MAX)).map(describe).collect()))
 }
 
 /// Returns the id of a live member.

@@ -15,7 +15,7 @@ use tokio::sync::Semaphore;
 
 use super::write_timeout::WriteTimeout;
 
-/// Largest number of open connections of a listener. More wait in the queue of the system.
+/// Maximum number of open connections per listener. Further connections wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 2_048;
 
 /// Size limit of a connection's buffers, and so of a request's headers.
@@ -27,7 +27,7 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time for in-flight responses after the node has stopped.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Serves requests until the node has stopped. A client may read nothing for the time of `write_timeout`.
+/// Serves requests until the node has stopped. Disconnects a client that stops reading for `write_timeout`.
 pub(crate) async fn serve(
     mut listener: impl Listener,
     router: Router,
@@ -68,8 +68,7 @@ async fn accept_all(
     }
 }
 
-/// Returns the number of connections of a listener. Most files that the process may open remain for the
-/// node and the handlers.
+/// Returns a listener's connection limit, which leaves most file descriptors to the node and the handlers.
 fn max_connections() -> usize {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     MAX_CONNECTIONS.min(usize::try_from(files / 4).unwrap_or(MAX_CONNECTIONS))

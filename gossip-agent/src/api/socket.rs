@@ -17,7 +17,7 @@ use crate::util::socket_path::{default_path, in_temp_dir};
 pub(crate) struct Socket {
     listener: UnixListener,
     path: PathBuf,
-    /// Device and number of the file.
+    /// The file's device and inode numbers.
     file: (u64, u64),
     _link: Option<Link>,
 }
@@ -67,7 +67,7 @@ impl Listener for Socket {
     }
 }
 
-/// Returns the device and the number of a file.
+/// Returns a file's device and inode numbers.
 fn identity(path: &Path) -> io::Result<(u64, u64)> {
     path.symlink_metadata().map(|file| (file.dev(), file.ino()))
 }
@@ -90,9 +90,9 @@ pub(crate) fn listen(path: &Path) -> io::Result<Socket> {
         }
         Err(_) => {}
     }
-    let others = umask(Mode::RWXG | Mode::RWXO | Mode::XUSR);
+    let old_mask = umask(Mode::RWXG | Mode::RWXO | Mode::XUSR);
     let listener = UnixListener::bind(path);
-    umask(others);
+    umask(old_mask);
     Ok(Socket {
         listener: listener?,
         path: path.into(),
@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn file_of_a_successor_stays() {
+    async fn drop_keeps_the_socket_file_of_a_newer_agent() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("socket");
         let first = listen(&path).unwrap();

@@ -26,7 +26,7 @@ use crate::util::lock;
 /// Interval between keep-alives on an idle stream. They also detect disconnected clients.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
 
-/// Length from which readers share the text of an event, in bytes.
+/// Minimum size in bytes of a frame whose buffer readers share.
 const MIN_SHARED_LEN: usize = 16 << 10;
 
 /// The events with which a stream begins. Unknown query parameters are ignored: clients add them to bypass caches.
@@ -112,7 +112,7 @@ impl AsRef<[u8]> for Text {
     }
 }
 
-/// Returns a text for one more reader. A long one is in memory once, however many readers are slow.
+/// Interns a large frame, so that it is in memory only once however many readers are slow.
 fn shared(text: Vec<u8>) -> Bytes {
     static TEXTS: Mutex<Vec<Weak<Vec<u8>>>> = Mutex::new(Vec::new());
     if text.len() < MIN_SHARED_LEN {

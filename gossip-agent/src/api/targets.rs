@@ -1,4 +1,4 @@
-//! The members as targets of Prometheus, in the format of its service discovery by HTTP.
+//! Prometheus HTTP service discovery.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

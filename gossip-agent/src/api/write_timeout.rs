@@ -11,9 +11,9 @@ use tokio::time::{Sleep, sleep};
 /// A connection that fails if its client stops reading.
 pub(super) struct WriteTimeout<S> {
     stream: S,
-    /// Time for which the client may read nothing.
+    /// How long a write may block.
     timeout: Duration,
-    /// When the timeout expires, while bytes wait.
+    /// The timer of the blocked write, if there is one.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Longest wait of one request for a lease. It ends before the timeout of all requests.
+/// Maximum wait of one lease request. It is shorter than the API's request timeout.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(50);
 
 /// Permission for one client to act under a lease for a limited time.

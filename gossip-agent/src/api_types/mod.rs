@@ -28,7 +28,7 @@ pub(crate) use self::messages::*;
 pub(crate) use self::seal::*;
 pub(crate) use self::transport::{Encryption, Transport};
 
-/// Time for which a client on the network may read nothing while bytes wait for it.
+/// How long a write to a TCP client may block before the agent closes the connection.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Number of past events that an agent keeps for new readers.
@@ -332,7 +332,7 @@ pub(crate) struct Failure {
     pub(crate) error: String,
 }
 
-/// Returns the schema of a text that is one of some words.
+/// Returns the schema of a string enum.
 fn one_of(words: impl IntoIterator<Item = &'static str>) -> Object {
     ObjectBuilder::new().schema_type(SchemaType::AnyValue).enum_values(Some(words)).build()
 }

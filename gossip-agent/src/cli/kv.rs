@@ -44,7 +44,7 @@ pub(crate) struct KeyName {
     #[arg(long, num_args = 0..=1, require_equals = true, default_missing_value = "", value_name = "MEMBER")]
     pub(crate) own: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip kv rm`.
@@ -57,7 +57,7 @@ pub(crate) struct RemoveKey {
     #[arg(long)]
     pub(crate) own: bool,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip kv set`.
@@ -75,7 +75,7 @@ pub(crate) struct SetKey {
     #[arg(long, value_parser = read::ttl)]
     pub(crate) ttl: Option<Duration>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip kv ls` and `gossip kv watch`.
@@ -84,5 +84,5 @@ pub(crate) struct Prefix {
     /// Show only keys with this prefix
     pub(crate) prefix: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }

@@ -23,7 +23,7 @@ pub(crate) struct Lease {
     #[arg(long, value_name = "TIME", value_parser = read::lease_timeout, requires = "command")]
     pub(crate) timeout: Option<Duration>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 fn name(text: &str) -> Result<String, LeaseError> {

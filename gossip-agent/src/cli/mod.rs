@@ -316,7 +316,7 @@ pub(crate) struct Members {
     #[arg(long)]
     pub(crate) watch: bool,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip events`.
@@ -326,7 +326,7 @@ pub(crate) struct Events {
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u64).range(..=HISTORY_LEN as u64))]
     pub(crate) last: Option<u64>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip rtt`.
@@ -339,7 +339,7 @@ pub(crate) struct RoundTrips {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) other: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip nearest`.
@@ -352,7 +352,7 @@ pub(crate) struct Nearest {
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u32).range(1..))]
     pub(crate) count: Option<u32>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip owners`.
@@ -373,7 +373,7 @@ pub(crate) struct Owners {
     #[arg(long, value_name = "KEY")]
     pub(crate) weight: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of a command that targets one member.
@@ -383,7 +383,7 @@ pub(crate) struct OneMember {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) member: String,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip join`.
@@ -393,7 +393,7 @@ pub(crate) struct Seeds {
     #[arg(required = true, value_name = "HOST[:PORT]")]
     pub(crate) seeds: Vec<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip wait`.
@@ -403,7 +403,7 @@ pub(crate) struct Wait {
     #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub(crate) timeout: Duration,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip tags`.
@@ -416,7 +416,7 @@ pub(crate) struct Tags {
     #[arg(long, value_name = "KEY")]
     pub(crate) remove: Vec<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip publish`.
@@ -428,7 +428,7 @@ pub(crate) struct Publish {
     /// Message, or `-` to read it from standard input. Empty by default
     pub(crate) message: Option<String>,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip subscribe`.
@@ -438,7 +438,7 @@ pub(crate) struct Subscribe {
     #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) topic: String,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip query`.
@@ -460,7 +460,7 @@ pub(crate) struct Query {
     #[arg(long, default_value = "5s", value_parser = read::timeout)]
     pub(crate) timeout: Duration,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The subcommands of `gossip seal`.
@@ -488,7 +488,7 @@ pub(crate) enum Seal {
         #[arg(long)]
         shareable: bool,
         #[command(flatten)]
-        ask: ClientOptions,
+        common: ClientOptions,
     },
     /// Make a key the primary key, which encrypts outgoing traffic
     ///
@@ -511,7 +511,7 @@ pub(crate) enum Seal {
         #[arg(long)]
         force: bool,
         #[command(flatten)]
-        ask: ClientOptions,
+        common: ClientOptions,
     },
 }
 
@@ -524,7 +524,7 @@ pub(crate) struct KeyChoice {
     #[arg(long)]
     pub(crate) force: bool,
     #[command(flatten)]
-    pub(crate) ask: ClientOptions,
+    pub(crate) common: ClientOptions,
 }
 
 /// The options of `gossip decode`.

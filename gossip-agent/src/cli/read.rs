@@ -19,7 +19,7 @@ const RENAMED: [(&str, &str); 5] = [
     ("version", "`gossip --version` prints the version"),
 ];
 
-/// Longest time of a query.
+/// Maximum query timeout.
 const MAX_QUERY_TIMEOUT: Duration = Duration::from_secs(600);
 
 impl Cli {
@@ -105,7 +105,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn spans_have_limits() {
+    fn durations_have_limits() {
         assert_eq!(timeout("10m"), Ok(MAX_QUERY_TIMEOUT));
         assert_eq!(timeout("20m"), Err("the maximum is 10m".to_owned()));
         assert_eq!(ttl("500us"), Err("the minimum is 1ms".to_owned()));

@@ -76,7 +76,7 @@ impl CliError {
         )
     }
 
-    /// Returns whether the reader of the output has gone, which is no error.
+    /// Returns whether standard output is a broken pipe, which counts as success.
     pub(crate) fn is_closed_pipe(&self) -> bool {
         matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }

@@ -74,7 +74,7 @@ impl Messages {
     }
 }
 
-/// Returns a second handle of the standard output, which leaves its mode as it is.
+/// Duplicates standard output without making it non-blocking.
 fn watched_output() -> io::Result<pipe::Sender> {
     pipe::Sender::from_owned_fd_unchecked(io::stdout().as_fd().try_clone_to_owned()?)
 }
@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn faults_tell_who_was_silent() {
+    async fn errors_distinguish_a_silent_agent_from_a_slow_reader() {
         let client = Client { address: Address::Http("db:1".into()), token: None };
         let (response, _) = answer(&client).await;
         assert!(matches!(client.read(response).await, Err(CliError::Silent { .. })));

@@ -104,13 +104,13 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(ask: &ClientOptions) -> Result<Self, CliError> {
-        let address = match &ask.agent {
+    pub(crate) fn new(common: &ClientOptions) -> Result<Self, CliError> {
+        let address = match &common.agent {
             Some(text) => Address::read(text)?,
             None => Address::Socket(socket_path::find()),
         };
         // A token read from a file may have a trailing newline, which the agent also trims.
-        let token = ask.token.as_ref().map(|token| token.trim_end().to_owned());
+        let token = common.token.as_ref().map(|token| token.trim_end().to_owned());
         Ok(Self { address, token })
     }
 
@@ -218,7 +218,7 @@ impl Client {
         }
     }
 
-    /// Turns a refusal into its error.
+    /// Converts an error response into a [`CliError`].
     async fn successful(
         &self,
         response: Response<Incoming>,
@@ -314,7 +314,7 @@ mod tests {
 
     #[test]
     fn addresses_are_paths_or_hosts() {
-        let read = |text| Address::read(text).map_err(|fault| fault.to_string());
+        let read = |text| Address::read(text).map_err(|error| error.to_string());
         assert_eq!(read("/run/gossip.sock"), Ok(Address::Socket("/run/gossip.sock".into())));
         assert_eq!(read("gossip.sock"), Ok(Address::Socket("gossip.sock".into())));
         for text in ["http://127.0.0.1:7980", "http://127.0.0.1:7980/", "127.0.0.1:7980"] {

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use hyper::Method;
 
 use super::input::pairs;
-use super::members::choose;
+use super::members::retain_named;
 use super::output::{
     Table, age, cluster_name, done, print_json, print_json_list, print_line, status,
 };
@@ -18,9 +18,9 @@ use crate::client::{Body, CliError, Client, url_encode};
 use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the agent's status.
-pub(super) async fn info(ask: &ClientOptions) -> Result<(), CliError> {
-    let info: Info = Client::new(ask)?.get("/v1/info").await?;
-    if ask.json {
+pub(super) async fn info(common: &ClientOptions) -> Result<(), CliError> {
+    let info: Info = Client::new(common)?.get("/v1/info").await?;
+    if common.json {
         return print_json(&info);
     }
     let count = |status| info.members.get(status).map(|count| format!("{count} {status}"));
@@ -115,14 +115,14 @@ fn clock(clock: &Clock) -> String {
 }
 
 /// Prints why a member is suspect or dead.
-pub(super) async fn why(one: &OneMember) -> Result<(), CliError> {
-    let client = Client::new(&one.ask)?;
-    let path = format!("/v1/members/{}/why", url_encode(&one.member));
+pub(super) async fn why(options: &OneMember) -> Result<(), CliError> {
+    let client = Client::new(&options.common)?;
+    let path = format!("/v1/members/{}/why", url_encode(&options.member));
     let why: Why = match client.get(&path).await {
-        Err(CliError::Refused(text)) => return healthy(&client, one, text).await,
+        Err(CliError::Refused(text)) => return print_unsuspected(&client, options, text).await,
         why => why?,
     };
-    if one.ask.json {
+    if options.common.json {
         return print_json(&why);
     }
     print_line(format_args!("{} is {}", sanitize(&why.member.name), status(&why.member.status)))?;
@@ -130,18 +130,22 @@ pub(super) async fn why(one: &OneMember) -> Result<(), CliError> {
 }
 
 /// Prints that no member suspects a member, which counts as success. Returns the error unless that member is up.
-async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), CliError> {
+async fn print_unsuspected(
+    client: &Client,
+    options: &OneMember,
+    text: String,
+) -> Result<(), CliError> {
     let mut members: Vec<Member> = client.get("/v1/members").await?;
-    choose(&mut members, &one.member, |member| [&member.name, &member.id]);
+    retain_named(&mut members, &options.member, |member| [&member.name, &member.id]);
     match &members[..] {
         [member] if member.status != "up" => Err(CliError::Refused(text)),
-        [member] if one.ask.json => {
+        [member] if options.common.json => {
             let member = member.clone();
             print_json(&Why { member, text, ..Why::default() })
         }
         [_] => {
             print_line(sanitize(&text))?;
-            note_isolation(client, &one.ask, "its view may be out of date").await
+            note_isolation(client, &options.common, "its view may be out of date").await
         }
         _ => Err(CliError::Refused(text)),
     }
@@ -149,8 +153,8 @@ async fn healthy(client: &Client, one: &OneMember, text: String) -> Result<(), C
 
 /// Joins through seeds. Fails if none of them responds.
 pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
-    let client = Client::new(&seeds.ask)?;
-    if !seeds.ask.json {
+    let client = Client::new(&seeds.common)?;
+    if !seeds.common.json {
         let asked = sanitize(&seeds.seeds.join(", "));
         print_stderr(format_args!(
             "contacting {asked}; an unreachable seed takes several seconds to time out"
@@ -158,7 +162,7 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
     }
     let body = Body::json(&Join { seeds: seeds.seeds });
     let outcomes: Vec<Joined> = client.request_json(Method::POST, "/v1/join", body).await?;
-    if seeds.ask.json {
+    if seeds.common.json {
         print_json_list("seeds", &outcomes)?;
     } else {
         let mut table = Table::new(["SEED", "RESULT"]);
@@ -176,21 +180,21 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
 }
 
 /// Makes all members forget a dead one, or an isolated agent forget any peer.
-pub(super) async fn forget(one: &OneMember) -> Result<(), CliError> {
-    let path = format!("/v1/members/{}", url_encode(&one.member));
-    let client = Client::new(&one.ask)?;
+pub(super) async fn forget(options: &OneMember) -> Result<(), CliError> {
+    let path = format!("/v1/members/{}", url_encode(&options.member));
+    let client = Client::new(&options.common)?;
     client.request_unit(Method::DELETE, &path, Body::None).await?;
-    done(&one.ask, &format!("removed {} from the cluster", sanitize(&one.member)))?;
-    note_isolation(&client, &one.ask, "other members may still list it").await
+    done(&options.common, &format!("removed {} from the cluster", sanitize(&options.member)))?;
+    note_isolation(&client, &options.common, "other members may still list it").await
 }
 
 /// Adds a note if the result of a command holds only for an isolated agent.
 async fn note_isolation(
     client: &Client,
-    ask: &ClientOptions,
+    common: &ClientOptions,
     consequence: &str,
 ) -> Result<(), CliError> {
-    if !ask.json && client.get::<Info>("/v1/info").await.is_ok_and(|info| info.isolated) {
+    if !common.json && client.get::<Info>("/v1/info").await.is_ok_and(|info| info.isolated) {
         print_line(format!("note: this agent is isolated, so {consequence}"))?;
     }
     Ok(())
@@ -199,10 +203,10 @@ async fn note_isolation(
 /// Changes the tags of the agent's node, and prints all.
 pub(super) async fn tags(tags: Tags) -> Result<(), CliError> {
     let change = TagChange { set: pairs(&tags.set)?, remove: tags.remove };
-    let client = Client::new(&tags.ask)?;
+    let client = Client::new(&tags.common)?;
     let all: std::collections::BTreeMap<String, String> =
         client.request_json(Method::PATCH, "/v1/tags", Body::json(&change)).await?;
-    if tags.ask.json {
+    if tags.common.json {
         return print_json(&all);
     }
     for (key, value) in &all {

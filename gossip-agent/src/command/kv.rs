@@ -28,13 +28,13 @@ pub(super) async fn run(command: Kv) -> Result<(), CliError> {
 async fn get(name: &KeyName) -> Result<(), CliError> {
     let owner = name.own.as_ref().map(|owner| format!("?owner={}", url_encode(owner)));
     let path = format!("/v1/kv/{}{}", url_encode(&name.key), owner.unwrap_or_default());
-    let value: KeyValue = Client::new(&name.ask)?.get(&path).await?;
+    let value: KeyValue = Client::new(&name.common)?.get(&path).await?;
     if let Some((owner, status)) = owner_of(&value).zip(departed_status(&value)) {
         print_stderr(format_args!(
             "note: the owner of this key, {owner}, is not live: its status is {status}"
         ));
     }
-    if name.ask.json {
+    if name.common.json {
         return print_json(&value);
     }
     let mut output = std::io::stdout().lock();
@@ -51,21 +51,21 @@ async fn set(key: SetKey) -> Result<(), CliError> {
         path += &format!("&ttl_ms={}", ttl.as_millis());
     }
     let value = Body::Raw(argument(key.value)?);
-    Client::new(&key.ask)?.request_unit(Method::PUT, &path, value).await?;
-    done(&key.ask, "set")
+    Client::new(&key.common)?.request_unit(Method::PUT, &path, value).await?;
+    done(&key.common, "set")
 }
 
 async fn remove(key: &RemoveKey) -> Result<(), CliError> {
     let path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
-    Client::new(&key.ask)?.request_unit(Method::DELETE, &path, Body::None).await?;
-    done(&key.ask, "removed")
+    Client::new(&key.common)?.request_unit(Method::DELETE, &path, Body::None).await?;
+    done(&key.common, "removed")
 }
 
 async fn list(prefix: &Prefix) -> Result<(), CliError> {
-    let keys: Vec<KeyValue> = Client::new(&prefix.ask)?
+    let keys: Vec<KeyValue> = Client::new(&prefix.common)?
         .get(&format!("/v1/kv?prefix={}", url_encode(prefix.prefix.as_deref().unwrap_or_default())))
         .await?;
-    if prefix.ask.json {
+    if prefix.common.json {
         return print_json_list("keys", &keys);
     }
     if keys.is_empty() {
@@ -107,12 +107,12 @@ fn departed_status(key: &KeyValue) -> Option<&str> {
 
 /// Prints the keys, and then their changes.
 async fn watch(prefix: &Prefix) -> Result<(), CliError> {
-    let client = Client::new(&prefix.ask)?;
+    let client = Client::new(&prefix.common)?;
     let path =
         format!("/v1/kv-watch?prefix={}", url_encode(prefix.prefix.as_deref().unwrap_or_default()));
     let mut changes = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(change) = changes.next::<KeyChange>().await? {
-        if prefix.ask.json {
+        if prefix.common.json {
             print_json(&change)?;
             continue;
         }

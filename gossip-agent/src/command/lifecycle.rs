@@ -20,11 +20,11 @@ const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits until the agent is ready. It need not have started yet.
 pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
-    let begun = Instant::now();
-    let remaining = || options.timeout.saturating_sub(begun.elapsed());
+    let started = Instant::now();
+    let remaining = || options.timeout.saturating_sub(started.elapsed());
     loop {
         // An agent that starts meanwhile may create its socket at any of the usual paths.
-        let client = Client::new(&options.ask)?;
+        let client = Client::new(&options.common)?;
         let mut answer = probe(&client, "/v1/ready", remaining()).await;
         let is_last = remaining().is_zero();
         if is_last
@@ -38,7 +38,7 @@ pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
             answer = Ok(Ok(ready));
         }
         let error = match answer {
-            Ok(Ok(ready)) if options.ask.json => return print_json(&ready),
+            Ok(Ok(ready)) if options.common.json => return print_json(&ready),
             Ok(Ok(_)) => return print_line("the agent is ready"),
             Ok(Err(reason)) => {
                 CliError::Refused(format!("timed out waiting for the agent to be ready: {reason}"))
@@ -69,11 +69,11 @@ async fn probe(
 }
 
 /// Makes the agent reload its settings. The command fails unless all changes are applied.
-pub(super) async fn reload(ask: &ClientOptions) -> Result<(), CliError> {
-    let client = Client::new(ask)?;
+pub(super) async fn reload(common: &ClientOptions) -> Result<(), CliError> {
+    let client = Client::new(common)?;
     let outcome: Reloaded = client.request_json(Method::POST, "/v1/reload", Body::None).await?;
     let Reloaded { applied, not_applied, warnings } = &outcome;
-    if ask.json {
+    if common.json {
         print_json(&outcome)?;
     } else {
         if applied.is_empty() && not_applied.is_empty() {
@@ -92,8 +92,8 @@ pub(super) async fn reload(ask: &ClientOptions) -> Result<(), CliError> {
     }
 }
 
-/// Lets the agent leave the cluster and stop.
-pub(super) async fn leave(ask: &ClientOptions) -> Result<(), CliError> {
-    Client::new(ask)?.request_unit(Method::POST, "/v1/leave", Body::None).await?;
-    done(ask, "the agent has left the cluster and is stopping")
+/// Makes the agent leave the cluster and stop.
+pub(super) async fn leave(common: &ClientOptions) -> Result<(), CliError> {
+    Client::new(common)?.request_unit(Method::POST, "/v1/leave", Body::None).await?;
+    done(common, "the agent has left the cluster and is stopping")
 }

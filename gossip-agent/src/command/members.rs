@@ -26,7 +26,7 @@ struct MemberList<'a> {
 /// Prints the members, and again after each change if wanted.
 pub(super) async fn list(options: Members) -> Result<(), CliError> {
     let filter = Filter::new(&options)?;
-    let client = Client::new(&options.ask)?;
+    let client = Client::new(&options.common)?;
     // Subscribe before fetching the list, so that no change is missed.
     let mut events = if options.watch {
         Some(client.stream(Method::GET, "/v1/events", Body::None).await?)
@@ -42,10 +42,10 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
         let outline = Some((members.iter().map(outline).collect::<Vec<_>>(), info.isolated));
         if outline != shown {
             let terminal = console::Term::stdout();
-            if options.watch && !options.ask.json && terminal.is_term() {
+            if options.watch && !options.common.json && terminal.is_term() {
                 terminal.clear_screen()?;
             }
-            if options.ask.json {
+            if options.common.json {
                 let Info { isolated, backoff_level, .. } = info;
                 print_json(&MemberList { members: &members, isolated, backoff_level })?;
             } else {
@@ -101,7 +101,11 @@ pub(super) fn print(
 }
 
 /// Keeps the members with this name or, if there are none, those with this id prefix.
-pub(super) fn choose<T>(members: &mut Vec<T>, text: &str, name_and_id: impl Fn(&T) -> [&str; 2]) {
+pub(super) fn retain_named<T>(
+    members: &mut Vec<T>,
+    text: &str,
+    name_and_id: impl Fn(&T) -> [&str; 2],
+) {
     let is_name = members.iter().any(|member| name_and_id(member)[0] == text);
     let digits = text.to_ascii_lowercase();
     members.retain(|member| match name_and_id(member) {
@@ -153,10 +157,10 @@ fn statuses_of(word: &str) -> Vec<&str> {
 
 /// Probes all live members and prints their RTTs, lowest first and unresponsive members last.
 pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
-    let RoundTrips { member, ask, .. } = options;
-    let mut trips: Vec<RoundTrip> = Client::new(ask)?.get("/v1/rtt").await?;
+    let RoundTrips { member, common, .. } = options;
+    let mut trips: Vec<RoundTrip> = Client::new(common)?.get("/v1/rtt").await?;
     if let Some(member) = member {
-        choose(&mut trips, member, |trip| [&trip.name, &trip.member]);
+        retain_named(&mut trips, member, |trip| [&trip.name, &trip.member]);
         if trips.is_empty() {
             let text = format!("no other live member is named {member}: see `gossip members`");
             return Err(CliError::Refused(text));
@@ -164,7 +168,7 @@ pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
     }
     let order = |trip: &RoundTrip| trip.rtt_ms.unwrap_or(f64::INFINITY);
     trips.sort_by(|a, b| order(a).total_cmp(&order(b)));
-    if ask.json {
+    if common.json {
         return print_json_list("members", &trips);
     }
     if trips.is_empty() {

@@ -15,12 +15,12 @@ use crate::util::text::{print_stderr, quoted, sanitize};
 
 /// Prints events as they come.
 pub(super) async fn events(options: &Events) -> Result<(), CliError> {
-    let client = Client::new(&options.ask)?;
+    let client = Client::new(&options.common)?;
     let last = options.last.map(|last| format!("?last={last}")).unwrap_or_default();
     let path = format!("/v1/events{last}");
     let mut events = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(event) = events.next::<Event>().await? {
-        if options.ask.json {
+        if options.common.json {
             print_json(&event)?;
             continue;
         }
@@ -42,8 +42,8 @@ pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
     let path = format!("/v1/topics/{}", url_encode(&publish.topic));
     let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
     let published: Published =
-        Client::new(&publish.ask)?.request_json(Method::POST, &path, message).await?;
-    if publish.ask.json {
+        Client::new(&publish.common)?.request_json(Method::POST, &path, message).await?;
+    if publish.common.json {
         return print_json(&published);
     }
     print_line("published")
@@ -51,11 +51,11 @@ pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
 
 /// Prints the messages on a topic as they come.
 pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
-    let client = Client::new(&subscribe.ask)?;
+    let client = Client::new(&subscribe.common)?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
     let mut messages = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(message) = messages.next::<TopicMessage>().await? {
-        if subscribe.ask.json {
+        if subscribe.common.json {
             print_json(&message)?;
             continue;
         }
@@ -93,7 +93,7 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
 
 /// Prints responses as they arrive, and the summary on standard error.
 pub(super) async fn query(query: Query) -> Result<(), CliError> {
-    let client = Client::new(&query.ask)?;
+    let client = Client::new(&query.common)?;
     let payload = argument(query.payload.unwrap_or_default())?;
     let payload = String::from_utf8(payload)
         .map_err(|_| CliError::Usage("the query payload must be valid UTF-8".into()))?;
@@ -106,11 +106,11 @@ pub(super) async fn query(query: Query) -> Result<(), CliError> {
     };
     let mut answers = client.stream(Method::POST, "/v1/query", Body::json(&question)).await?;
     while let Some(answer) = answers.next::<Answer>().await? {
-        if query.ask.json {
+        if query.common.json {
             print_json(&answer)?;
         }
         match answer {
-            Answer::Answer { name, payload: bytes, .. } if !query.ask.json => {
+            Answer::Answer { name, payload: bytes, .. } if !query.common.json => {
                 print_line(format_args!(
                     "{} {}",
                     style(sanitize(&name)).cyan(),
@@ -119,7 +119,7 @@ pub(super) async fn query(query: Query) -> Result<(), CliError> {
             }
             Answer::Answer { .. } => {}
             Answer::End { answered, declined, silent, took_ms } => {
-                if !query.ask.json {
+                if !query.common.json {
                     print_stderr(summary(answered, declined, &silent, took_ms));
                 }
                 let advice = advice(&question.name, declined, silent.len());
@@ -176,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn summary_names_the_silent() {
+    fn summary_names_unresponsive_members() {
         assert_eq!(summary(3, 0, &[], 4.2), "3 responded (4.20 ms)");
         let silent = ["carol".to_owned(), "dave".to_owned()];
         assert_eq!(
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn advice_fits_the_silence() {
+    fn advice_explains_why_no_member_responded() {
         assert!(advice("load", 0, 0).contains("no live member matches"));
         assert!(advice("load", 0, 1).contains("--timeout"));
         assert!(advice("load", 49, 1).contains("'query:load=COMMAND', or check the members' logs"));

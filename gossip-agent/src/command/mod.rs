@@ -28,10 +28,10 @@ pub(crate) fn run(command: Command) -> ExitCode {
         runtime.map_err(CliError::from).and_then(|runtime| runtime.block_on(execute(command)));
     match result {
         Ok(code) => code,
-        Err(fault) if fault.is_closed_pipe() => ExitCode::SUCCESS,
-        Err(fault) => {
-            print_error(&fault);
-            ExitCode::from(fault.code())
+        Err(error) if error.is_closed_pipe() => ExitCode::SUCCESS,
+        Err(error) => {
+            print_error(&error);
+            ExitCode::from(error.code())
         }
     }
 }
@@ -40,19 +40,19 @@ async fn execute(command: Command) -> Result<ExitCode, CliError> {
     let result = match command {
         Command::Lease(options) => return lease::run(&options).await,
         Command::Members(options) => members::list(options).await,
-        Command::Rtt(RoundTrips { member: Some(one), other: Some(other), ask }) => {
-            selection::distance(&one, &other, &ask).await
+        Command::Rtt(RoundTrips { member: Some(one), other: Some(other), common }) => {
+            selection::distance(&one, &other, &common).await
         }
         Command::Nearest(options) => selection::nearest(&options).await,
         Command::Owners(options) => selection::owners(&options).await,
         Command::Rtt(options) => members::round_trips(&options).await,
-        Command::Reachability(ask) => reachability::run(&ask).await,
-        Command::Info(ask) => cluster::info(&ask).await,
+        Command::Reachability(common) => reachability::run(&common).await,
+        Command::Info(common) => cluster::info(&common).await,
         Command::Why(one) => cluster::why(&one).await,
         Command::Join(seeds) => cluster::join(seeds).await,
         Command::Wait(options) => lifecycle::wait(&options).await,
-        Command::Reload(ask) => lifecycle::reload(&ask).await,
-        Command::Leave(ask) => lifecycle::leave(&ask).await,
+        Command::Reload(common) => lifecycle::reload(&common).await,
+        Command::Leave(common) => lifecycle::leave(&common).await,
         Command::Forget(one) => cluster::forget(&one).await,
         Command::Tags(tags) => cluster::tags(tags).await,
         Command::Events(options) => messages::events(&options).await,
@@ -61,7 +61,7 @@ async fn execute(command: Command) -> Result<ExitCode, CliError> {
         Command::Query(query) => messages::query(query).await,
         Command::Kv(command) => kv::run(command).await,
         Command::Seal(command) | Command::Keys(command) => seal::run(command).await,
-        Command::Top(ask) => top::run(&ask).await,
+        Command::Top(common) => top::run(&common).await,
         Command::Decode(decode) => decode::run(&decode),
         Command::Completions { shell } => help::completions(shell),
         Command::Man => help::manual(),

@@ -19,7 +19,6 @@ const COLUMN_GAP: usize = 2;
 /// Smallest width to which a table reduces a column.
 const MIN_COLUMN_WIDTH: usize = 6;
 
-/// Prints a line.
 pub(crate) fn print_line(line: impl Display) -> Result<(), CliError> {
     Ok(writeln!(std::io::stdout(), "{line}")?)
 }
@@ -46,11 +45,11 @@ pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
 }
 
 /// Reports a success that has no other result.
-pub(super) fn done(ask: &ClientOptions, text: &str) -> Result<(), CliError> {
-    if ask.json { print_json(&serde_json::json!({ "done": true })) } else { print_line(text) }
+pub(super) fn done(common: &ClientOptions, text: &str) -> Result<(), CliError> {
+    if common.json { print_json(&serde_json::json!({ "done": true })) } else { print_line(text) }
 }
 
-/// Prints a list as the only field of a JSON object, so that further fields can follow one day.
+/// Prints a list as the only field of a JSON object, so that fields can be added later.
 pub(crate) fn print_json_list(name: &str, list: &[impl Serialize]) -> Result<(), CliError> {
     print_json(&BTreeMap::from([(name, list)]))
 }
@@ -124,7 +123,7 @@ pub(crate) fn status(status: &str) -> String {
     styled.to_string()
 }
 
-/// A table that fits the terminal. Elsewhere its cells are complete.
+/// A table whose cells are truncated to fit a terminal, but never in a pipe or file.
 pub(crate) struct Table {
     /// The first row has the titles.
     rows: Vec<Vec<String>>,
@@ -203,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn spans_have_one_unit() {
+    fn durations_have_one_unit() {
         let ages = [0.4, 59.9, 60.0, 7_199.0, 172_799.0, 172_800.0].map(age);
         assert_eq!(ages, ["0s", "59s", "1m", "1h", "47h", "2d"]);
         assert_eq!([0.123, 12.34, 123.4].map(millis), ["0.12 ms", "12.3 ms", "123 ms"]);

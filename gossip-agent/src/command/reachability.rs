@@ -9,15 +9,15 @@ use crate::client::{CliError, Client};
 use crate::util::prose::{agree, list};
 use crate::util::text::sanitize;
 
-/// Number of names in a list beyond which it counts the rest.
+/// Maximum number of names to list in full. A longer list is abbreviated.
 const MAX_NAMES: usize = 8;
 
 /// Prints which members cannot reach others, and fails if there are any.
-pub(super) async fn run(ask: &ClientOptions) -> Result<(), CliError> {
-    let client = Client::new(ask)?;
+pub(super) async fn run(common: &ClientOptions) -> Result<(), CliError> {
+    let client = Client::new(common)?;
     let reaches: Vec<Reach> = client.get("/v1/reachability").await?;
     let totals = Totals::new(&reaches);
-    if ask.json {
+    if common.json {
         print_json_list("members", &reaches)?;
     } else {
         let info: Info = client.get("/v1/info").await?;

@@ -15,8 +15,8 @@ use crate::util::text::sanitize;
 pub(super) async fn run(command: Seal) -> Result<(), CliError> {
     match command {
         Seal::Generate { aes } => generate(aes),
-        Seal::List(ask) => list(&ask).await,
-        Seal::Add { file, shareable, ask } => add(file, shareable, &ask).await,
+        Seal::List(common) => list(&common).await,
+        Seal::Add { file, shareable, common } => add(file, shareable, &common).await,
         Seal::Promote(choice) => {
             change(&choice, Method::POST, "/promote", "the agent now encrypts with this key").await
         }
@@ -24,11 +24,11 @@ pub(super) async fn run(command: Seal) -> Result<(), CliError> {
             let text = "removed; if the key file still has this key, the next reload or restart adds it back";
             change(&choice, Method::DELETE, "", text).await
         }
-        Seal::Mode { mode, force, ask } => {
+        Seal::Mode { mode, force, common } => {
             let text = format!("encryption mode set to {mode}");
             let body = Body::json(&SealMode { mode, force });
-            Client::new(&ask)?.request_unit(Method::PUT, "/v1/seal/mode", body).await?;
-            done(&ask, &text)
+            Client::new(&common)?.request_unit(Method::PUT, "/v1/seal/mode", body).await?;
+            done(&common, &text)
         }
     }
 }
@@ -38,9 +38,9 @@ fn generate(aes: bool) -> Result<(), CliError> {
     print_line(generate_key(suite)?.reveal())
 }
 
-async fn list(ask: &ClientOptions) -> Result<(), CliError> {
-    let seal: api_types::Seal = Client::new(ask)?.get("/v1/seal").await?;
-    if ask.json {
+async fn list(common: &ClientOptions) -> Result<(), CliError> {
+    let seal: api_types::Seal = Client::new(common)?.get("/v1/seal").await?;
+    if common.json {
         return print_json(&seal);
     }
     if seal.keys.is_empty() {
@@ -70,7 +70,7 @@ async fn list(ask: &ClientOptions) -> Result<(), CliError> {
 }
 
 /// Adds a key from a file. The key is validated locally, so the contents of a wrong file never leave the machine.
-async fn add(file: PathBuf, shareable: bool, ask: &ClientOptions) -> Result<(), CliError> {
+async fn add(file: PathBuf, shareable: bool, common: &ClientOptions) -> Result<(), CliError> {
     let text = read_text(&file)?;
     let mut lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -80,13 +80,13 @@ async fn add(file: PathBuf, shareable: bool, ask: &ClientOptions) -> Result<(), 
     let key: SealKey =
         line.parse().map_err(|error| CliError::Usage(format!("{}: {error}", file.display())))?;
     let body = Body::json(&NewSealKey { key: key.reveal().to_string(), shareable });
-    Client::new(ask)?.request_unit(Method::POST, "/v1/seal/keys", body).await?;
+    Client::new(common)?.request_unit(Method::POST, "/v1/seal/keys", body).await?;
     let text = format!(
         "added key {}: `gossip seal list` shows which members are missing it. Also add it to the \
          key file, or it is lost when the agent restarts",
         key.id()
     );
-    done(ask, &text)
+    done(common, &text)
 }
 
 async fn change(
@@ -97,6 +97,6 @@ async fn change(
 ) -> Result<(), CliError> {
     let force = if choice.force { "?force=true" } else { "" };
     let path = format!("/v1/seal/keys/{}{action}{force}", url_encode(&choice.id));
-    Client::new(&choice.ask)?.request_unit(method, &path, Body::None).await?;
-    done(&choice.ask, text)
+    Client::new(&choice.common)?.request_unit(method, &path, Body::None).await?;
+    done(&choice.common, text)
 }

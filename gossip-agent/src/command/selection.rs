@@ -1,7 +1,7 @@
 //! Commands that choose members: by key, or by distance.
 
 use super::input::tag_filters;
-use super::members::{choose, print};
+use super::members::{print, retain_named};
 use super::output::{duplicate_names, millis, print_json, print_json_list, print_line};
 use crate::api_types::Member;
 use crate::cli::{ClientOptions, Nearest, Owners};
@@ -10,14 +10,14 @@ use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the owners of a shard key, primary owner first.
 pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
-    let Owners { key, count, tags, apart, weight, ask } = options;
+    let Owners { key, count, tags, apart, weight, common } = options;
     let options = [
         ("owners", Some(key.clone())),
         ("count", Some(count.to_string())),
         ("apart", apart.clone()),
         ("weight", weight.clone()),
     ];
-    let owners = list(&options, tags, ask).await?;
+    let owners = list(&options, tags, common).await?;
     // Otherwise a typo in a tag name would silently change the owners.
     for key in apart.iter().chain(weight) {
         if owners.iter().all(|owner| !owner.tags.contains_key(key)) {
@@ -38,17 +38,17 @@ pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
 
 /// Prints the members that are up, the nearest first.
 pub(super) async fn nearest(options: &Nearest) -> Result<(), CliError> {
-    let Nearest { tags, count, ask } = options;
+    let Nearest { tags, count, common } = options;
     let count = count.map(|count| count.to_string());
-    list(&[("nearest", Some("true".into())), ("count", count)], tags, ask).await?;
+    list(&[("nearest", Some("true".into())), ("count", count)], tags, common).await?;
     Ok(())
 }
 
-/// Prints the members with these tags that the options choose, and returns them. There must be one.
+/// Prints and returns the members that match the options and tags. Fails if there are none.
 async fn list(
     options: &[(&str, Option<String>)],
     tags: &[String],
-    ask: &ClientOptions,
+    common: &ClientOptions,
 ) -> Result<Vec<Member>, CliError> {
     let mut query = Vec::new();
     for (name, value) in options {
@@ -61,11 +61,11 @@ async fn list(
         query.push(format!("tag={}", url_encode(&filter)));
     }
     let members: Vec<Member> =
-        Client::new(ask)?.get(&format!("/v1/members?{}", query.join("&"))).await?;
+        Client::new(common)?.get(&format!("/v1/members?{}", query.join("&"))).await?;
     if members.is_empty() {
         return Err(CliError::Refused("no members match: see `gossip members`".into()));
     }
-    if ask.json {
+    if common.json {
         print_json_list("members", &members)?;
     } else {
         print(&members, &duplicate_names(&members))?;
@@ -74,13 +74,17 @@ async fn list(
 }
 
 /// Prints the estimated RTT between two members.
-pub(super) async fn distance(one: &str, other: &str, ask: &ClientOptions) -> Result<(), CliError> {
+pub(super) async fn distance(
+    one: &str,
+    other: &str,
+    common: &ClientOptions,
+) -> Result<(), CliError> {
     let path = format!("/v1/members?from={}", url_encode(one));
-    let mut members: Vec<Member> = Client::new(ask)?.get(&path).await?;
+    let mut members: Vec<Member> = Client::new(common)?.get(&path).await?;
     members.retain(|member| !["dead", "left"].contains(&member.status.as_str()));
-    choose(&mut members, other, |member| [&member.name, &member.id]);
+    retain_named(&mut members, other, |member| [&member.name, &member.id]);
     let text = match &members[..] {
-        [Member { name, rtt_ms: Some(rtt), .. }] if ask.json => {
+        [Member { name, rtt_ms: Some(rtt), .. }] if common.json => {
             return print_json(&serde_json::json!({ "from": one, "to": name, "rtt_ms": rtt }));
         }
         [Member { name, rtt_ms: Some(rtt), .. }] => {

@@ -33,24 +33,24 @@ async fn answer_at_once(agent: &Agent) {
     let [mut pings, mut padded_pings, mut losses, mut ages] =
         [PING, PADDED_PING, LOST, AGE].map(questions);
     loop {
-        let (question, answer) = tokio::select! {
-            question = pings.next() => (question, Vec::new()),
-            question = padded_pings.next() => (question, padded_answer(agent)),
-            question = losses.next() => (question, write_lost(agent)),
-            question = ages.next() => {
-                let age = question.as_ref().and_then(|it| age(agent, &it.payload));
-                (question, age.unwrap_or_default())
+        let (query, answer) = tokio::select! {
+            query = pings.next() => (query, Vec::new()),
+            query = padded_pings.next() => (query, padded_answer(agent)),
+            query = losses.next() => (query, write_lost(agent)),
+            query = ages.next() => {
+                let age = query.as_ref().and_then(|it| age(agent, &it.payload));
+                (query, age.unwrap_or_default())
             }
         };
-        let Some(question) = question else { return };
+        let Some(query) = query else { return };
         // The query may have timed out.
-        let _ = question.answer(answer);
+        let _ = query.answer(answer);
     }
 }
 
 /// Answers the query for the age of an update.
-fn age(agent: &Agent, question: &[u8]) -> Option<Vec<u8>> {
-    let (id, fingerprint) = question.split_first_chunk::<16>()?;
+fn age(agent: &Agent, query: &[u8]) -> Option<Vec<u8>> {
+    let (id, fingerprint) = query.split_first_chunk::<16>()?;
     let age = agent.age(&NodeId(*id), u64::from_le_bytes(fingerprint.try_into().ok()?))?;
     Some((age.as_micros() as u64).to_le_bytes().into())
 }

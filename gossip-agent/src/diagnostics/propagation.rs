@@ -13,7 +13,7 @@ use crate::api_types::Spread;
 use crate::state::cache::fingerprint;
 use crate::state::{Agent, millis};
 
-/// Largest number of members that are asked.
+/// Maximum number of members to query.
 const MAX_QUERIED: usize = 256;
 
 /// A member that knew the state this much earlier than the last member saw no change. For example, it may never have
@@ -28,13 +28,13 @@ pub(crate) async fn measure(agent: &Agent, member: &Member) -> Result<Spread, Co
     let fingerprint = fingerprint(member);
     let others: Vec<NodeId> =
         peers(agent).into_iter().filter(|peer| *peer != id).take(MAX_QUERIED).collect();
-    let question = [&id.0[..], &fingerprint.to_le_bytes()].concat();
-    let replies = query_in_groups(agent, AGE, &question, &others).await?;
+    let payload = [&id.0[..], &fingerprint.to_le_bytes()].concat();
+    let replies = query_in_groups(agent, AGE, &payload, &others).await?;
     // The members that know the update, with the moments at which they learned it.
     let mut learned = Vec::new();
     for reply in replies {
         let Ok(age) = reply.payload.try_into().map(u64::from_le_bytes) else { continue };
-        let answered = reply.asked + reply.rtt / 2;
+        let answered = reply.sent_at + reply.rtt / 2;
         learned.push((reply.from, answered.checked_sub(Duration::from_micros(age))));
     }
     let own = agent.gossip.id();
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn width_ignores_members_without_news() {
+    fn time_span_ignores_members_that_saw_no_change() {
         let now = Instant::now();
         let time_span = |seconds: &[u64]| {
             let times = seconds.iter().map(|&second| now + Duration::from_secs(second));

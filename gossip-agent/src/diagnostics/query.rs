@@ -1,4 +1,4 @@
-//! Queries to other agents that time their answers.
+//! Queries to other agents, with the RTT of each response.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use gossip_tokio::{Answers, CommandError, Member, NodeId, Query};
 
 use crate::state::Agent;
 
-/// Time for the answers to a query.
+/// Timeout for the responses to a query.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a query waits for a free slot. A node limits its open queries.
@@ -22,7 +22,7 @@ pub(super) const GROUP_SIZE: usize = 8;
 pub(super) struct Reply {
     pub(super) from: NodeId,
     pub(super) payload: Vec<u8>,
-    pub(super) asked: Instant,
+    pub(super) sent_at: Instant,
     pub(super) rtt: Duration,
 }
 
@@ -50,26 +50,26 @@ pub(super) async fn collect_replies(
     agent: &Agent,
     query: Query,
 ) -> Result<Vec<Reply>, CommandError> {
-    let (mut answers, asked) = start_query(query.within(QUERY_TIMEOUT)).await?;
+    let (mut answers, sent_at) = start_query(query.within(QUERY_TIMEOUT)).await?;
     let mut replies = Vec::new();
     while let Some((from, payload)) = answers.next().await {
-        let rtt = asked.elapsed();
+        let rtt = sent_at.elapsed();
         agent.record_rtt(&from, rtt);
-        replies.push(Reply { from, payload, asked, rtt });
+        replies.push(Reply { from, payload, sent_at, rtt });
     }
     Ok(replies)
 }
 
 /// Sends a query as soon as the node has capacity for it, and returns the send time.
 pub(super) async fn start_query(query: Query) -> Result<(Answers, Instant), CommandError> {
-    let begun = Instant::now();
+    let started = Instant::now();
     loop {
-        let asked = Instant::now();
+        let sent_at = Instant::now();
         match query.clone().ask() {
-            Err(CommandError::Busy) if begun.elapsed() < BUSY_TIMEOUT => {
+            Err(CommandError::Busy) if started.elapsed() < BUSY_TIMEOUT => {
                 tokio::time::sleep(BUSY_RETRY_INTERVAL).await;
             }
-            answers => return answers.map(|answers| (answers, asked)),
+            answers => return answers.map(|answers| (answers, sent_at)),
         }
     }
 }

@@ -11,7 +11,7 @@ use super::survey::{Report, Survey};
 use crate::api_types::{Probing, Reach};
 use crate::state::{Agent, name_of};
 
-/// Time for the reports. The CLI waits for 10 s.
+/// Timeout for the reports. The CLI waits for 10 s.
 const TIMEOUT: Duration = RUN_TIMEOUT.saturating_add(Duration::from_secs(1));
 
 /// Asks the members to probe each other, and which others they mark as suspect or dead.

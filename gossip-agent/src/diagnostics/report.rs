@@ -20,16 +20,16 @@ pub(super) const LOST: &str = "gossip-agent/lost";
 /// The query that makes an agent probe the others. The answer has a [`Digest`] and a [`Link`] for each probed member.
 pub(super) const LINKS: &str = "gossip-agent/links";
 
-/// Number of ids in an answer, which has a limited size.
+/// Maximum number of ids in a response, whose size is limited.
 const MAX_LOST: usize = 4_000;
 
 /// Number of members that one agent probes, and of other agents that it asks to probe.
 const SAMPLE_SIZE: usize = 100;
 
-/// Longest time of a run. A link whose probe has not ended by then counts as not probed.
+/// Timeout for a run. A link whose probe has not ended by then counts as not probed.
 pub(super) const RUN_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// Time beyond which a successful probe is slow: half of the time after which one fails.
+/// The latency above which a successful probe counts as slow: half the probe timeout.
 const SLOW: Duration = Duration::from_millis(1_500);
 
 /// A hash of a member's id. With it a report takes half a datagram at most, and so passes the black hole that it
@@ -59,9 +59,9 @@ pub(super) async fn answer_with_links(agent: &Agent) {
     while let Some(first) = questions.next().await {
         let report = write_links(&probe_sample(agent).await);
         let waiting: Vec<_> = from_fn(|| questions.next().now_or_never().flatten()).collect();
-        for question in once(first).chain(waiting) {
+        for query in once(first).chain(waiting) {
             // The query may have timed out.
-            let _ = question.answer(&report);
+            let _ = query.answer(&report);
         }
     }
 }

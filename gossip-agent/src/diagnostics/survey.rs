@@ -1,4 +1,4 @@
-//! The state of each link, as it follows from the reports of its two ends.
+//! Derives the state of each link from the reports of its two ends.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn suspicion_is_no_measurement() {
+    fn suspicion_does_not_count_as_a_probe() {
         let mut survey = survey(3, |_, _| Link::Working);
         survey.reports.iter_mut().for_each(|report| report.lost = vec![id(2)]);
         survey.reports[1..].iter_mut().for_each(|report| report.probed.clear());

@@ -27,10 +27,10 @@ const MAX_UDP_LEN: u16 = 1_232;
 /// Largest datagram to this machine. macOS and FreeBSD send at most 9,216 bytes by default.
 const MAX_LOCAL_UDP_LEN: u16 = if cfg!(target_os = "linux") { 65_507 } else { 8_192 };
 
-/// Length of the record with which EDNS extends a message.
+/// Length of the EDNS OPT record.
 const EDNS_LEN: usize = 11;
 
-/// Least length of a record in an answer.
+/// Minimum length of a record in an answer.
 const MIN_RECORD_LEN: usize = 16;
 
 /// The transport on which a query arrived.
@@ -95,7 +95,7 @@ pub(super) fn answer(zone: &Zone, message: &[u8], transport: Transport) -> Optio
     Some(answer.finish().into_target())
 }
 
-/// Returns the record with which EDNS extends a message, if there is one.
+/// Returns the query's EDNS OPT record, if it has one.
 fn edns(query: &Message<[u8]>) -> Result<Option<OptRecord<&[u8]>>, ParseError> {
     let mut records = query.additional()?.limit_to::<Opt<_>>();
     let first = records.next().transpose()?;
@@ -155,7 +155,7 @@ impl<'a> Question<'a> {
         }
         answer.header_mut().set_tc(written.is_err() && transport != Transport::Tcp);
         let mut additional = answer.additional();
-        // They only spare the client a query, so some may be missing.
+        // Additional records only save the client a query, so any that do not fit are omitted.
         let mut addresses = targets.addresses.iter();
         let _ = addresses.try_for_each(|(name, ip)| push_address(&mut additional, name, *ip));
         Ok(additional)
@@ -188,7 +188,7 @@ impl<'a> Question<'a> {
         Ok(())
     }
 
-    /// Writes that the name has no such record, or does not exist.
+    /// Writes a NODATA or NXDOMAIN response.
     fn push_negative(
         &self,
         mut answer: AnswerBuilder<Buffer>,

@@ -24,10 +24,10 @@ use self::zone::Zone;
 use crate::state::Agent;
 use crate::util::lock;
 
-/// The port of the server where the settings name none.
+/// The default port of the DNS server.
 pub(crate) const PORT: u16 = 8600;
 
-/// Largest number of open connections. More wait in the queue of the system.
+/// Maximum number of open connections. Further connections wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 128;
 
 /// Maximum size of a query over UDP.
@@ -97,11 +97,11 @@ async fn bind(addresses: &[SocketAddr]) -> io::Result<(UdpSocket, TcpListener)> 
 
 async fn answer_datagrams(udp: &UdpSocket, zone: &Mutex<Zone>) {
     let Ok(server) = udp.local_addr() else { return };
-    let mut question = [0; MAX_QUERY_LEN];
+    let mut query = [0; MAX_QUERY_LEN];
     loop {
-        let Ok((len, client)) = udp.recv_from(&mut question).await else { continue };
+        let Ok((len, client)) = udp.recv_from(&mut query).await else { continue };
         let transport = Transport::udp(client.ip(), server.ip());
-        let answer = answer(&lock(zone), &question[..len], transport);
+        let answer = answer(&lock(zone), &query[..len], transport);
         if let Some(answer) = answer {
             // The client may have gone.
             let _ = udp.send_to(&answer, client).await;
@@ -127,9 +127,9 @@ async fn serve_connection(mut stream: TcpStream, zone: Arc<Mutex<Zone>>) {
 }
 
 async fn exchange(stream: &mut TcpStream, zone: &Mutex<Zone>) -> io::Result<()> {
-    let mut question = vec![0; stream.read_u16().await?.into()];
-    stream.read_exact(&mut question).await?;
-    let answer = answer(&lock(zone), &question, Transport::Tcp);
+    let mut query = vec![0; stream.read_u16().await?.into()];
+    stream.read_exact(&mut query).await?;
+    let answer = answer(&lock(zone), &query, Transport::Tcp);
     let answer = answer.ok_or(io::ErrorKind::InvalidData)?;
     let len = u16::try_from(answer.len()).map_err(io::Error::other)?;
     stream.write_all(&[&len.to_be_bytes()[..], &answer].concat()).await

@@ -235,7 +235,7 @@ fn dnssec_bits_are_copied() {
 }
 
 #[test]
-fn long_answers_are_whole_by_tcp() {
+fn long_answers_are_not_truncated_over_tcp() {
     let mut zone = joined("orders");
     for number in 0..200 {
         let address = format!("10.0.0.{number}:7946");

@@ -17,7 +17,7 @@ use crate::util::service;
 /// The names of a cluster. A change costs the records of one member, and a query those of its answer.
 #[derive(Debug)]
 pub(super) struct Zone {
-    /// The name above all others, as in `orders.gossip`.
+    /// The zone apex, as in `orders.gossip`.
     pub(super) origin: Name<Vec<u8>>,
     pub(super) stage: Stage,
     /// The records by relative name, as in `ben.member`, and type. Each is counted, because members share records.
@@ -58,7 +58,7 @@ impl Zone {
         Ok(zone)
     }
 
-    /// Follows what happens to the members.
+    /// Applies a membership update.
     pub(super) fn follow(&mut self, update: &Update) {
         match update {
             Update::Snapshot(members) => {
@@ -80,7 +80,7 @@ impl Zone {
         }
     }
 
-    /// Follows the present state of a member.
+    /// Sets or removes a member's records, depending on its status.
     pub(super) fn update_member(&mut self, member: &Member, tags: Tags) {
         if service::is_serving(member.status()) {
             let address = *member.address();
@@ -123,7 +123,7 @@ impl Zone {
         }
     }
 
-    /// Returns up to `count` distinct records in random order, so that clients spread.
+    /// Returns up to `count` distinct records in random order, to balance the load.
     pub(super) fn sample(&self, name: &str, kind: Rtype, count: usize) -> Vec<&Record> {
         let Some(rrset) = self.rrsets.get(&(name.into(), kind)) else { return Vec::new() };
         let chosen = index::sample(&mut rand::rng(), rrset.len(), count.min(rrset.len()));

@@ -20,10 +20,10 @@ use super::Settings;
 use super::options::{AgentOptions, Udp};
 use crate::util::net::resolve;
 
-/// The port of a seed that names none.
+/// The default port of a seed.
 const PORT: u16 = 7946;
 
-/// Time for the seeds to accept a name.
+/// Timeout for probing the seeds with one cluster name.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the value of `GOSSIP_CLUSTER` if it is `cluster` with surrounding whitespace.

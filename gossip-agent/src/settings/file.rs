@@ -15,7 +15,7 @@ const MIN_SIMILARITY: f64 = 0.8;
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
     let text = read_text(file)?;
     let fault = |line, message| SettingsError::File { file: file.into(), line, message };
-    let line_of = |place: usize| 1 + text.bytes().take(place).filter(|&it| it == b'\n').count();
+    let line_of = |offset: usize| 1 + text.bytes().take(offset).filter(|&it| it == b'\n').count();
     if text.trim_start().starts_with('{') {
         let message = "the config file must be TOML, not JSON, as in cluster = \"orders\"";
         return Err(fault(1, message.into()));
@@ -74,7 +74,7 @@ fn explain_toml_error(text: &str, line: usize, error: &toml::de::Error) -> Strin
     message
 }
 
-/// Cuts the value out of the message of a parser, as in "invalid type: integer `5`, expected a string".
+/// Removes the value from a parser error such as "invalid type: integer `5`, expected a string".
 fn without_value(message: &str) -> String {
     match message.rsplit_once(", expected ") {
         Some((found, expected)) if message.starts_with("invalid ") => {
@@ -93,7 +93,7 @@ fn with_likely_key(message: &str) -> String {
     let unknown = names.next().unwrap_or_default();
     let likely = names.map(|name| (strsim::jaro(unknown, name), name));
     let likely = likely
-        .filter(|(likeness, _)| *likeness > MIN_SIMILARITY)
+        .filter(|(similarity, _)| *similarity > MIN_SIMILARITY)
         .max_by(|a, b| a.0.total_cmp(&b.0));
     match likely {
         Some((_, name)) => format!("unknown field `{unknown}`: did you mean `{name}`?"),
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_name_line_and_field() {
+    fn errors_name_line_and_field() {
         let unknown = fault("name = \"a\"\nport = 5\n");
         assert!(unknown.starts_with("line 2: unknown field `port`, expected"), "{unknown}");
         let wrong = fault("\n\ntoken = 12\n");

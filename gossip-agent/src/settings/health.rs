@@ -9,7 +9,7 @@ use super::health_check::{Check, Probe};
 use super::options::AgentOptions;
 use super::read_duration;
 
-/// Largest number of checks.
+/// Maximum number of checks.
 const MAX_CHECKS: usize = 64;
 
 /// The range of the interval and the timeout.
@@ -18,7 +18,7 @@ const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::fr
 /// The health checks of an agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HealthSettings {
-    /// By their tags.
+    /// Keyed by tag.
     pub(crate) probes: BTreeMap<String, Probe>,
     /// Time from the end of a run to the next one.
     pub(crate) interval: Duration,

@@ -42,7 +42,7 @@ const ISOLATION_TIMEOUT: RangeInclusive<Duration> =
 /// All settings of an agent, with their defaults.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Settings {
-    /// The file that holds some of them.
+    /// The path of the config file.
     pub(crate) config: Option<PathBuf>,
     pub(crate) bind: String,
     pub(crate) advertise: Option<String>,
@@ -60,7 +60,7 @@ pub(crate) struct Settings {
     pub(crate) datagram_budget: usize,
     pub(crate) limits: KeysConfig,
     pub(crate) key_file: Option<PathBuf>,
-    /// The contents of the key file, with the two settings that follow.
+    /// The keyring from the key file, with `learn_keys` and `seal` applied.
     pub(crate) keys: Option<KeyRing>,
     pub(crate) learn_keys: bool,
     pub(crate) seal: SealMode,
@@ -213,13 +213,13 @@ fn address(texts: [Option<String>; 2]) -> Option<String> {
     first_non_empty(texts).map(|text| text.trim().into())
 }
 
-/// Returns the addresses of a list. Each text may hold several with commas and spaces between them, as in a variable.
+/// Splits comma-separated addresses, and trims each.
 fn addresses(list: Vec<String>) -> Vec<String> {
     let texts = list.iter().flat_map(|text| text.split(','));
     texts.map(str::trim).filter(|text| !text.is_empty()).map(Into::into).collect()
 }
 
-/// Adds tags of the form `KEY=VALUE` to those of the file, and the name of the node: the first one that is given.
+/// Merges `KEY=VALUE` flags into the file's tags. The `name` tag comes from the flags, the file or the host name.
 fn read_tags(
     given: &[String],
     mut tags: BTreeMap<String, String>,

@@ -33,8 +33,8 @@ impl Settings {
             let data = file.and_then(|file| file.metadata().ok());
             data.is_some_and(|data| data.permissions().mode() & READABLE != 0)
         };
-        let is_open = self.keys.is_none();
-        let is_exposed = is_open && !is_loopback(&self.bind);
+        let has_no_keys = self.keys.is_none();
+        let is_exposed = has_no_keys && !is_loopback(&self.bind);
         let udp_beside_tls = self.transport.as_ref().filter(|it| it.tls.is_some()).map(|it| it.udp);
         let rules = [
             (is_empty, "the config file is empty"),
@@ -68,7 +68,7 @@ impl Settings {
                 "while the check of `zone` fails, the member has no zone: check a service's tag \
                  instead",
             ),
-            (is_open && self.learn_keys, "`learn-keys` has no effect without `key-file`"),
+            (has_no_keys && self.learn_keys, "`learn-keys` has no effect without `key-file`"),
             (
                 is_readable(self.key_file.as_ref()),
                 "the key file is world-readable: run `chmod o-r` on it",

@@ -10,7 +10,7 @@ use siphasher::sip::SipHasher13;
 use super::name_of;
 
 /// Number of forgotten members whose names the agent keeps: later events may concern them.
-const MAX_FORMER_NAMES: usize = 1_024;
+const MAX_FORGOTTEN_NAMES: usize = 1_024;
 
 /// All known members, and the names of some that are forgotten.
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub(crate) struct MemberCache {
     /// The live members of each name.
     names: HashMap<String, Vec<NodeId>>,
     /// The names of forgotten members, most recent first.
-    former: VecDeque<(NodeId, String)>,
+    forgotten: VecDeque<(NodeId, String)>,
 }
 
 /// The cache entry of one member.
@@ -50,12 +50,12 @@ impl MemberCache {
         self.names.get(name).into_iter().flatten().filter_map(|id| Some(&self.get(id)?.member))
     }
 
-    /// Returns the name of a member, even of one that is forgotten by now.
+    /// Returns a member's name, even if the member was recently forgotten.
     pub(crate) fn name(&self, id: &NodeId) -> Option<String> {
-        if let Some(seen) = self.get(id) {
-            return Some(name_of(&seen.member));
+        if let Some(cached) = self.get(id) {
+            return Some(name_of(&cached.member));
         }
-        let (_, name) = self.former.iter().find(|(former, _)| former == id)?;
+        let (_, name) = self.forgotten.iter().find(|(forgotten, _)| forgotten == id)?;
         Some(name.clone())
     }
 
@@ -63,7 +63,7 @@ impl MemberCache {
     pub(crate) fn update(&mut self, member: &Member) -> Option<Member> {
         let now = Instant::now();
         let old = self.members.remove(&member.id());
-        let mut seen = CachedMember {
+        let mut cached = CachedMember {
             member: member.clone(),
             since: now,
             changed: now,
@@ -71,18 +71,18 @@ impl MemberCache {
             rtt: None,
         };
         if let Some(old) = &old {
-            seen.rtt = old.rtt;
+            cached.rtt = old.rtt;
             if old.member.status() == member.status() {
-                seen.since = old.since;
+                cached.since = old.since;
             }
             if state(&old.member) == state(member) {
-                seen.changed = old.changed;
+                cached.changed = old.changed;
             }
             if old.member.epoch() == member.epoch() {
-                seen.first_seen = old.first_seen;
+                cached.first_seen = old.first_seen;
             }
         }
-        self.members.insert(member.id(), seen);
+        self.members.insert(member.id(), cached);
         let before = old.and_then(|old| live_name(&old.member));
         let after = live_name(member);
         if before == after {
@@ -103,18 +103,18 @@ impl MemberCache {
         if let Some(name) = live_name(&member) {
             self.release(&name, id);
         }
-        self.former.push_front((*id, name_of(&member)));
-        self.former.truncate(MAX_FORMER_NAMES);
+        self.forgotten.push_front((*id, name_of(&member)));
+        self.forgotten.truncate(MAX_FORGOTTEN_NAMES);
     }
 
     /// Adds an RTT sample to a member's smoothed RTT.
     pub(crate) fn record_rtt(&mut self, id: &NodeId, rtt: Duration) {
-        if let Some(seen) = self.members.get_mut(id) {
-            seen.rtt = Some(seen.rtt.map_or(rtt, |smooth| (smooth * 7 + rtt) / 8));
+        if let Some(cached) = self.members.get_mut(id) {
+            cached.rtt = Some(cached.rtt.map_or(rtt, |smooth| (smooth * 7 + rtt) / 8));
         }
     }
 
-    /// Notes that a member no longer has a name.
+    /// Removes a member from the index of live names.
     fn release(&mut self, name: &str, id: &NodeId) {
         if let Some(holders) = self.names.get_mut(name) {
             holders.retain(|holder| holder != id);

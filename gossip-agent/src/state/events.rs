@@ -121,7 +121,7 @@ impl Events {
     }
 }
 
-/// Returns an event that happens now.
+/// Creates an event with the current time.
 pub(crate) fn event(kind: &str, text: String) -> Event {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let time = since.as_millis() as u64;

@@ -7,7 +7,7 @@ use crate::api_types::{CheckStatus, HealthCheck};
 /// Number of consecutive results that change the status.
 const THRESHOLD: u8 = 2;
 
-/// What the runs of a check have shown.
+/// The debounced result of a health check.
 #[derive(Debug)]
 pub(crate) struct CheckState {
     /// The effective result. The first run sets it immediately.

@@ -188,11 +188,11 @@ impl Agent {
     /// Returns whether [`tags_of`](Self::tags_of) has a tag, with this value if one is given. It copies nothing,
     /// because filters run for all members under the node's lock.
     pub(crate) fn has_tag(&self, member: &Member, key: &str, value: Option<&str>) -> bool {
-        let fits = |tag: (&str, &str)| tag.0 == key && value.is_none_or(|value| tag.1 == value);
+        let matches = |tag: (&str, &str)| tag.0 == key && value.is_none_or(|value| tag.1 == value);
         if member.id() == self.gossip.id() {
-            self.own_tags().advertised().any(fits)
+            self.own_tags().advertised().any(matches)
         } else {
-            member.tags().any(fits)
+            member.tags().any(matches)
         }
     }
 
@@ -216,9 +216,10 @@ impl Agent {
         // The cluster knows when a member departed, even if that was before this agent started.
         let departed = (!status.is_live()).then(|| self.gossip.read(|node| node.absence(&id)));
         let cache = self.cache();
-        let seen = cache.get(&id);
-        let since =
-            seen.filter(|seen| seen.member.status() == status).map(|seen| seen.since.elapsed());
+        let cached = cache.get(&id);
+        let since = cached
+            .filter(|cached| cached.member.status() == status)
+            .map(|cached| cached.since.elapsed());
         api_types::Member {
             id: id.to_string(),
             name: name_of(member),
@@ -228,11 +229,11 @@ impl Agent {
             epoch: member.epoch().get(),
             is_self: id == self.gossip.id(),
             since_s: departed.flatten().or(since).unwrap_or_default().as_secs_f64(),
-            rtt_ms: seen.and_then(|seen| seen.rtt).map(millis),
+            rtt_ms: cached.and_then(|cached| cached.rtt).map(millis),
         }
     }
 
-    /// Returns the name of a member, even of one that is forgotten by now.
+    /// Returns a member's name, even if the member was recently forgotten.
     pub(crate) fn name(&self, id: &NodeId) -> String {
         self.cache().name(id).unwrap_or_else(|| format!("{id:.8}"))
     }
@@ -252,7 +253,7 @@ impl Agent {
         }
     }
 
-    /// Returns an event about the present state of a member, and remembers this state.
+    /// Caches a member's current state, and returns an event that describes it.
     fn member_event(&self, kind: &str, member: &Member) -> api_types::Event {
         let before = self.last_seen(&member.id());
         self.update_cache(member);
@@ -289,7 +290,7 @@ impl Agent {
 
     /// Returns a member as the agent last saw it.
     fn last_seen(&self, id: &NodeId) -> Option<Member> {
-        self.cache().get(id).map(|seen| seen.member.clone())
+        self.cache().get(id).map(|cached| cached.member.clone())
     }
 
     /// Forgets a member, and returns what the agent knew of it.
@@ -302,16 +303,15 @@ impl Agent {
     /// Returns for how long the agent has known a member in the state with this fingerprint, if it does.
     pub(crate) fn age(&self, id: &NodeId, state: u64) -> Option<Duration> {
         let cache = self.cache();
-        let seen = cache.get(id)?;
-        (fingerprint(&seen.member) == state).then(|| seen.changed.elapsed())
+        let cached = cache.get(id)?;
+        (fingerprint(&cached.member) == state).then(|| cached.changed.elapsed())
     }
 
-    /// Returns whether the agent knew a member at that moment, and for a while before.
+    /// Returns whether the agent had known a member for more than [`JOIN_SYNC_TIME`] at `at`.
     pub(crate) fn knew_at(&self, id: &NodeId, at: Instant) -> bool {
-        self.cache().get(id).is_some_and(|seen| seen.first_seen + JOIN_SYNC_TIME < at)
+        self.cache().get(id).is_some_and(|cached| cached.first_seen + JOIN_SYNC_TIME < at)
     }
 
-    /// Records an RTT sample for a member.
     pub(crate) fn record_rtt(&self, id: &NodeId, rtt: Duration) {
         self.cache().record_rtt(id, rtt);
     }
@@ -326,12 +326,12 @@ impl Agent {
     }
 }
 
-/// Returns the tag `name` of a member, or the first digits of its id.
+/// Returns a member's `name` tag, or its short id.
 pub(crate) fn name_of(member: &Member) -> String {
     member.tag("name").map_or_else(|| format!("{:.8}", member.id()), Into::into)
 }
 
-/// Returns a time in milliseconds, with its fraction.
+/// Converts a duration to milliseconds, rounded to the microsecond.
 pub(crate) fn millis(time: Duration) -> f64 {
     (time.as_secs_f64() * 1e6).round() / 1e3
 }

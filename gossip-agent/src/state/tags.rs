@@ -1,4 +1,4 @@
-//! The agent's own tags, of which the members see those that no health check withholds.
+//! The agent's own tags. A tag is advertised unless its health check withholds it.
 
 use std::collections::BTreeMap;
 

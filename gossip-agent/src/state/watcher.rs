@@ -12,8 +12,7 @@ use super::events::event;
 use super::{Agent, update};
 use crate::api_types;
 
-/// Passes the events of the node on to all readers, until the node stops. It begins with the members that
-/// are there already.
+/// Publishes the node's events until it stops, starting with a snapshot of the members.
 pub(crate) async fn watch(agent: Arc<Agent>) {
     let mut events = agent.gossip.events();
     while let Some(update) = events.next().await {
@@ -182,7 +181,7 @@ mod tests {
     use crate::state::leases::Leases;
 
     #[tokio::test]
-    async fn missed_changes_are_told_later() {
+    async fn snapshot_publishes_missed_changes() {
         let node = async |name| {
             let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test");
             builder.tags([("name", name)]).start().await.unwrap()

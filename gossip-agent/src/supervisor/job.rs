@@ -55,7 +55,7 @@ pub(crate) struct Job {
     watchdog: Pid,
     channel: Channel,
     /// Whether this process inherits the job if the watchdog is killed.
-    is_heir: bool,
+    is_subreaper: bool,
     bystanders: Option<Bystanders>,
     /// The job, after its watchdog was killed.
     unguarded: Option<Tree>,
@@ -68,8 +68,8 @@ pub(crate) struct Job {
 impl Job {
     pub(crate) async fn spawn(options: Options<'_>) -> io::Result<Self> {
         let Options { command, env, env_remove, stdio, deadline } = options;
-        let is_heir = deadline.is_some() && descendants::adopt();
-        let bystanders = (is_heir && may_have_other_children()).then(Bystanders::list);
+        let is_subreaper = deadline.is_some() && descendants::adopt();
+        let bystanders = (is_subreaper && may_have_other_children()).then(Bystanders::list);
         let (socket, watchdog) = spawn_watchdog(env, env_remove)?;
         let mut channel = Channel::connect(socket, stdio, &Start { command, deadline })?;
         let started: Started = channel.recv().await.map_err(|_| watchdog_exited())?;
@@ -78,7 +78,7 @@ impl Job {
             leader: Pid::from_raw(leader).ok_or(io::ErrorKind::InvalidData)?,
             watchdog,
             channel,
-            is_heir,
+            is_subreaper,
             bystanders,
             unguarded: None,
             scope: Scope::All,
@@ -123,7 +123,7 @@ impl Job {
                 break;
             }
             let Ok(report) = self.channel.try_recv() else {
-                let scope = if self.is_heir { self.scope } else { Scope::Group };
+                let scope = if self.is_subreaper { self.scope } else { Scope::Group };
                 self.unguarded = Some(Tree::inherit(self.leader, scope, self.bystanders.take()));
                 return Some(Event::Unguarded);
             };

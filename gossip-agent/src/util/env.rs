@@ -15,7 +15,7 @@ pub(crate) fn env_var(name: impl AsRef<OsStr>) -> Option<OsString> {
     (!value.is_empty()).then_some(value)
 }
 
-/// Returns a path below the home directory if it begins with `~`, which a shell replaces in few places.
+/// Expands a leading `~` to the home directory, which a shell does not do in `--flag=~/path` or in a file.
 pub(crate) fn expand_tilde(path: PathBuf) -> PathBuf {
     match (path.strip_prefix("~"), std::env::home_dir()) {
         (Ok(rest), Some(home)) if !path.exists() => home.join(rest),

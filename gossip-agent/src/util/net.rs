@@ -51,7 +51,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_of_this_machine_are_known() {
+    fn loopback_hosts_are_recognized() {
         for host in ["localhost", "LocalHost:80", "127.0.0.1:7980", "127.8.0.1", "[::1]:80"] {
             assert!(is_loopback(host), "{host}");
         }

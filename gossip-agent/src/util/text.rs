@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use console::style;
 
-/// Mark that some editors write before a text.
+/// Some editors write this at the start of a file.
 pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// Prints a line on standard error, ignoring write errors.
@@ -19,7 +19,7 @@ pub(crate) fn print_error(error: impl Display) {
     print_stderr(format_args!("{label} {}", sanitize(&error.to_string())));
 }
 
-/// Returns a text without characters that could control the terminal. Other nodes choose names, tags and payloads.
+/// Escapes the characters that could control the terminal. Other nodes choose names, tags and payloads.
 pub(crate) fn sanitize(text: &str) -> String {
     let escape = |c: char| if is_control(c) { c.escape_default().to_string() } else { c.into() };
     text.chars().map(escape).collect()
@@ -27,8 +27,8 @@ pub(crate) fn sanitize(text: &str) -> String {
 
 /// Returns whether a character controls the terminal, breaks the line or changes the text direction.
 fn is_control(c: char) -> bool {
-    let turns = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    c.is_control() || turns || matches!(c, '\u{2028}' | '\u{2029}')
+    let is_bidi = matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+    c.is_control() || is_bidi || matches!(c, '\u{2028}' | '\u{2029}')
 }
 
 /// Quotes a text for the shell.

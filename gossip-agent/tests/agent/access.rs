@@ -34,7 +34,7 @@ fn non_ascii_token_locks_http_with_warning() {
 }
 
 #[test]
-fn pages_of_others_are_refused() {
+fn cross_origin_requests_are_rejected() {
     let agent = Agent::start("first", &["--http", "127.0.0.1:0"]);
     let address = agent.http();
     let status = |headers: &str| http(&address, "POST", "/v1/topics/a", headers).status;

@@ -130,7 +130,7 @@ fn failure_is_explained_and_forgotten() {
 }
 
 #[test]
-fn spread_of_news_is_measured() {
+fn propagation_time_is_measured() {
     let [first, second] = pair();
     let third = Agent::start("third", &["--join", &first.address()]);
     [&first, &second, &third].into_iter().for_each(|agent| agent.until("up", 3));

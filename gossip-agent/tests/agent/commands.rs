@@ -269,7 +269,7 @@ fn missing_agent_has_advice_and_its_own_code() {
 }
 
 #[test]
-fn secret_keys_have_a_command_with_two_names() {
+fn keys_is_an_alias_of_seal() {
     let alice = Agent::start("alice", &[]);
     let seal = alice.text(&["seal", "list"]);
     assert!(seal.contains("`gossip seal generate`"), "{seal}");
@@ -290,7 +290,7 @@ fn closed_pipe_ends_quietly() {
 }
 
 #[test]
-fn join_tells_at_once_what_it_does() {
+fn join_prints_progress_immediately() {
     let alice = Agent::start("alice", &[]);
     let bob = Agent::start("bob", &[]);
     let output = alice.output(&["join", &bob.address()]);

@@ -171,7 +171,7 @@ fn handler_gets_original_open_file_limit() {
 }
 
 #[test]
-fn new_command_takes_over_what_waits_and_ends_before_agent() {
+fn reloaded_handler_keeps_its_queue_and_finishes_before_exit() {
     let dir = Rc::new(tempfile::tempdir().unwrap());
     let settings = |mark: &str| {
         let wait = "until [ -e go ]; do sleep 0.05; done";

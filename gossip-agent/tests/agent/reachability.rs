@@ -54,7 +54,7 @@ fn agent_that_is_cut_off_reaches_nobody() {
 }
 
 #[test]
-fn last_live_member_is_not_praised() {
+fn last_live_member_does_not_report_full_reachability() {
     let a = Agent::start("a", &[]);
     assert_eq!(run(&a, &["reachability"]), (0, "there is no other live member\n".into()));
     let b = Agent::start("b", &["--join", &a.address()]);
@@ -105,7 +105,7 @@ fn lost_datagrams_are_no_missing_link() {
 }
 
 #[test]
-fn concurrent_askers_share_a_run() {
+fn concurrent_requests_share_a_run() {
     let (network, [a, b, _c]) = Network::start(["a", "b", "c"].map(|it| (it, &[][..])));
     // Each run then lasts for the timeout of a probe, so the reports of six in a row would come too late.
     network.drop_if(|datagram| datagram.len > 1_000);

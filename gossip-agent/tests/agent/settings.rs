@@ -15,7 +15,7 @@ const KEYS: [&str; 2] = [
 ];
 
 #[test]
-fn faults_name_file_line_and_field() {
+fn errors_name_file_line_and_field() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "name = \"a\"\nlog-level = 5\n");
     let output = gossip(&["agent", "--config", &file]).output().unwrap();
@@ -26,7 +26,7 @@ fn faults_name_file_line_and_field() {
 }
 
 #[test]
-fn flags_win_over_variables_and_these_over_file() {
+fn flags_override_env_vars_which_override_the_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "bind = \"file:\"\n");
     let run = |arguments: &[&str], variable| {

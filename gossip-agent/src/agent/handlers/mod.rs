@@ -77,8 +77,8 @@ impl Handlers {
                 TriggerKind::Event(_) => {}
                 TriggerKind::Topic(name) => ordered.push(trigger::messages(agent, name).boxed()),
                 TriggerKind::Query(name) => {
-                    let questions = trigger::questions(agent, name);
-                    self.tasks.spawn(runner.clone().serve(questions, MAX_CONCURRENT_QUERIES));
+                    let queries = trigger::queries(agent, name);
+                    self.tasks.spawn(runner.clone().serve(queries, MAX_CONCURRENT_QUERIES));
                 }
             }
         }
@@ -136,14 +136,14 @@ impl Runner {
             input: &trigger.input(&handler),
             timeout: RUN_TIMEOUT,
             merge_stderr: handler.is_serf,
-            is_response: trigger.question.is_some(),
+            is_response: trigger.query.is_some(),
         };
         match script.run().await {
             // Serf does not send empty responses.
             Ok(output) if output.is_empty() && handler.is_serf => {}
             Ok(output) => {
-                if let Some(question) = trigger.question
-                    && let Err(error) = question.answer(output)
+                if let Some(query) = trigger.query
+                    && let Err(error) = query.answer(output)
                 {
                     tracing::warn!("cannot send the response of the handler `{name}`: {error}");
                 }

@@ -20,7 +20,7 @@ use crate::state::Agent;
 /// Capacity of the queue. All members of a large cluster may join at the same time.
 const CAPACITY: usize = 16_384;
 
-/// Longest time for which an event is deferred.
+/// Maximum time to defer an event.
 const MAX_DELAY: Duration = Duration::from_secs(60);
 
 /// Interval for checking the deferred events.

@@ -21,7 +21,7 @@ pub(super) struct Trigger {
     /// The event in JSON, or the payload.
     input: Vec<u8>,
     /// The query that the handler responds to.
-    pub(super) question: Option<Question>,
+    pub(super) query: Option<Question>,
     /// `None` for a message or a query. Holding the event keeps it pending until the run ends.
     event: Option<Arc<api_types::Event>>,
 }
@@ -37,7 +37,7 @@ pub(super) fn events(
             name: event.kind.clone(),
             member: event.member.as_ref().or(event.forgotten.as_ref()).cloned(),
             input: serde_json::to_vec(&*event).unwrap_or_default(),
-            question: None,
+            query: None,
             event: Some(event),
         };
         Some((trigger, queue))
@@ -56,7 +56,7 @@ pub(super) fn messages(
             TopicUpdate::Message(message) => {
                 let member = describe(&agent, &message.origin);
                 let input = message.payload.to_vec();
-                Some(Trigger { name: name.clone(), member, input, question: None, event: None })
+                Some(Trigger { name: name.clone(), member, input, query: None, event: None })
             }
             _ => {
                 tracing::warn!("the handler for `{name}` missed some messages");
@@ -68,17 +68,17 @@ pub(super) fn messages(
 }
 
 /// Returns a stream of incoming queries, skipping those that have timed out.
-pub(super) fn questions(
+pub(super) fn queries(
     agent: &Arc<Agent>,
     query: &str,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
     let agent = Arc::clone(agent);
     let name = format!("query:{query}");
-    agent.gossip.questions(query).map(move |mut question| Trigger {
+    agent.gossip.questions(query).map(move |mut query| Trigger {
         name: name.clone(),
-        member: describe(&agent, &question.from),
-        input: std::mem::take(&mut question.payload),
-        question: Some(question),
+        member: describe(&agent, &query.from),
+        input: std::mem::take(&mut query.payload),
+        query: Some(query),
         event: None,
     })
 }
@@ -96,9 +96,9 @@ impl Trigger {
             Some(member) if handler.is_serf && is_serf_event => serf::line(member),
             _ => self.input.clone(),
         };
-        let is_line = self.question.is_none() || handler.is_serf;
-        let is_open = input.last().is_some_and(|last| *last != b'\n');
-        if is_line && is_open && str::from_utf8(&input).is_ok() {
+        let is_line = self.query.is_none() || handler.is_serf;
+        let lacks_newline = input.last().is_some_and(|last| *last != b'\n');
+        if is_line && lacks_newline && str::from_utf8(&input).is_ok() {
             input.push(b'\n');
         }
         input

@@ -103,7 +103,7 @@ fn report(agent: &Agent, tag: &str, failure: Option<&str>) {
     agent.events.publish(event("warning", text));
 }
 
-/// Makes the key of a check hold the reason of its failure, or removes the key.
+/// Writes a check's failure reason to its key, or removes the key if the check passes.
 fn publish_reason(agent: &Agent, tag: &str, reason: Option<&str>) {
     let keys = agent.gossip.keys();
     let key = format!("{KEY_PREFIX}{tag}");

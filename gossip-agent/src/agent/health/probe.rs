@@ -18,7 +18,7 @@ use crate::settings::health_check::Probe;
 /// Bytes of a response body that a check reads before it closes the connection.
 const MAX_BODY: usize = 64 << 10;
 
-/// Characters of the reason for a failure. Every member stores it.
+/// Maximum length of a failure reason, in characters. Every member stores it.
 const MAX_REASON: usize = 200;
 
 /// Probes a service, and returns the reason if it fails.

@@ -20,8 +20,8 @@ impl Input {
         let mut file = open(path)?;
         let mut start = Vec::new();
         file.by_ref().take(4).read_to_end(&mut start).map_err(|error| unreadable(path, &error))?;
-        if let Some(form) = start.first_chunk().and_then(|magic| Format::of(*magic)) {
-            return Ok(Self::Capture(form, Box::new(Cursor::new(start).chain(file))));
+        if let Some(format) = start.first_chunk().and_then(|magic| Format::of(*magic)) {
+            return Ok(Self::Capture(format, Box::new(Cursor::new(start).chain(file))));
         }
         file.read_to_end(&mut start).map_err(|error| unreadable(path, &error))?;
         bytes(start).map(|bytes| Self::Bytes(payload(bytes)))

@@ -61,7 +61,7 @@ pub(super) fn run(options: &Decode) -> Result<(), CliError> {
 
 /// Explains a datagram, or one frame after another.
 fn explain(bytes: &[u8], inspector: &Inspector) -> Vec<Explanation> {
-    // A frame has its length before it. No length begins with the version of a datagram.
+    // A frame starts with a length prefix, whose first byte is never a datagram's version byte.
     if bytes.first().is_none_or(|&first| first > 1) {
         return vec![Explanation::datagram(bytes, inspector)];
     }

@@ -95,7 +95,7 @@ fn malformed_message_of_swarm_is_a_fault() {
 }
 
 #[test]
-fn sealed_vectors_open_with_their_key() {
+fn encrypted_vectors_decrypt_with_their_key() {
     for (name, key) in
         [("sealed.hex", SECRET.to_owned()), ("sealed_aes.hex", format!("aes:{SECRET}"))]
     {
@@ -109,7 +109,7 @@ fn sealed_vectors_open_with_their_key() {
 }
 
 #[test]
-fn changed_seal_is_a_fault() {
+fn tampered_ciphertext_is_rejected() {
     let mut bytes = vector("sealed.hex");
     *bytes.last_mut().unwrap() ^= 1;
     let explanations = explain(&bytes, &with_key(SECRET));

@@ -14,7 +14,7 @@ use crate::supervisor::Moment;
 const MAX_RENEWAL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Timeout for the agent to confirm a release, or to report that a wait has expired.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Shortest time between two attempts to acquire a lease, which fail immediately while the agent restarts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
@@ -36,7 +36,7 @@ pub(super) fn path(name: &str) -> String {
 
 /// Returns the holder of a lease, or the agent's reason why there is none.
 pub(super) async fn reason_to_wait(client: &Client, name: &str) -> String {
-    match timeout(ANSWER_TIMEOUT, client.get::<Holder>(&path(name))).await {
+    match timeout(RESPONSE_TIMEOUT, client.get::<Holder>(&path(name))).await {
         Ok(Ok(holder)) => format!("{} holds it", holder.name),
         Ok(Err(error)) => error.to_string(),
         Err(_) => "the agent is not responding".into(),
@@ -45,7 +45,7 @@ pub(super) async fn reason_to_wait(client: &Client, name: &str) -> String {
 
 /// Returns whether an agent responds. A wait that ends with a closed connection does not show that.
 async fn is_agent_present(client: &Client, name: &str) -> bool {
-    let response = timeout(ANSWER_TIMEOUT, client.get::<Holder>(&path(name))).await;
+    let response = timeout(RESPONSE_TIMEOUT, client.get::<Holder>(&path(name))).await;
     matches!(response, Ok(Ok(_) | Err(CliError::Refused(_))))
 }
 
@@ -58,12 +58,12 @@ impl Claim {
     ) -> Result<(Self, Deadline), CliError> {
         let limit = limit.unwrap_or(Duration::MAX);
         let mut has_responded = is_agent_present(&client, name).await;
-        let begun = Instant::now();
-        let left = || limit.saturating_sub(begun.elapsed());
+        let started = Instant::now();
+        let left = || limit.saturating_sub(started.elapsed());
         loop {
             let pause = sleep(RETRY_INTERVAL.min(left()));
             let attempt = Self::attempt(&client, name, left().min(MAX_WAIT));
-            match timeout(left().saturating_add(ANSWER_TIMEOUT), attempt).await {
+            match timeout(left().saturating_add(RESPONSE_TIMEOUT), attempt).await {
                 Ok(Ok(Some(acquired))) => return Ok(acquired),
                 Ok(Ok(None)) => has_responded = true,
                 Ok(Err(error)) if !(has_responded && error.is_unreachable()) => return Err(error),
@@ -93,7 +93,7 @@ impl Claim {
     /// Releases the lease. If that fails, it expires.
     pub(super) async fn release(&self) {
         let release = self.client.request_unit(Method::DELETE, &self.path, Body::None);
-        let _ = timeout(ANSWER_TIMEOUT, release).await;
+        let _ = timeout(RESPONSE_TIMEOUT, release).await;
     }
 
     /// Releases the lease, and tells the agent why the command was stopped.
@@ -101,7 +101,7 @@ impl Claim {
         let path = format!("{}&lost={}", self.path, url_encode(reason));
         let release = self.client.request_unit(Method::DELETE, &path, Body::None);
         // An older agent refuses the parameter.
-        if let Ok(Err(CliError::Refused(_))) = timeout(ANSWER_TIMEOUT, release).await {
+        if let Ok(Err(CliError::Refused(_))) = timeout(RESPONSE_TIMEOUT, release).await {
             self.release().await;
         }
     }
@@ -137,10 +137,10 @@ impl Claim {
     }
 
     async fn renew(&self) -> Result<Deadline, CliError> {
-        let asked = Moment::now();
+        let sent_at = Moment::now();
         let grant =
             self.client.request_unless(&[StatusCode::CONFLICT], Method::PUT, &self.path).await?;
         let grant: Grant = grant.map_err(CliError::Refused)?;
-        Ok(Deadline::new(asked, Duration::from_millis(grant.remaining_ms), self.duration))
+        Ok(Deadline::new(sent_at, Duration::from_millis(grant.remaining_ms), self.duration))
     }
 }

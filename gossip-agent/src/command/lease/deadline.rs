@@ -8,7 +8,7 @@ use crate::supervisor::Moment;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadline {
     /// When the renewal was sent.
-    pub(super) asked: Moment,
+    pub(super) sent_at: Moment,
     /// Late enough that some renewals may fail: a healthy lease has 65% of its duration left.
     pub(super) terminate: Moment,
     /// Early enough for the scheduler to wake this process, and for the command to die.
@@ -18,14 +18,14 @@ pub(super) struct Deadline {
 }
 
 impl Deadline {
-    /// Returns the deadline for a response. `asked` must be read before sending the request, which may be delayed.
-    pub(super) fn new(asked: Moment, remaining: Duration, duration: Duration) -> Self {
-        let before_end = |margin| asked.after(remaining.saturating_sub(margin));
+    /// Returns the deadline for a response. `sent_at` must be read before sending the request, which may be delayed.
+    pub(super) fn new(sent_at: Moment, remaining: Duration, duration: Duration) -> Self {
+        let before_end = |margin| sent_at.after(remaining.saturating_sub(margin));
         Self {
-            asked,
+            sent_at,
             terminate: before_end(duration / 4),
             kill: before_end(duration / 16),
-            end: asked.after(remaining),
+            end: sent_at.after(remaining),
         }
     }
 

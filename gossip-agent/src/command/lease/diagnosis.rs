@@ -9,7 +9,7 @@ pub(super) struct Diagnosis {
     /// The shortest delay that counts as a cause. A healthy lease survives more.
     threshold: Duration,
     /// When the last successful renewal was sent.
-    asked: Moment,
+    sent_at: Moment,
     /// When this process last ran.
     woke: Moment,
     was_suspended: bool,
@@ -17,7 +17,7 @@ pub(super) struct Diagnosis {
 
 impl Diagnosis {
     pub(super) fn new(duration: Duration, now: Moment) -> Self {
-        Self { threshold: duration / 4, asked: now, woke: now, was_suspended: false }
+        Self { threshold: duration / 4, sent_at: now, woke: now, was_suspended: false }
     }
 
     /// Notes that this process is running, which it should be once per [`TICK`].
@@ -26,20 +26,20 @@ impl Diagnosis {
         self.woke = now;
     }
 
-    /// Notes the response to a renewal that was sent at `asked`.
-    pub(super) fn on_response(&mut self, asked: Moment) {
-        self.asked = asked;
+    /// Notes the response to a renewal that was sent at `sent_at`.
+    pub(super) fn on_response(&mut self, sent_at: Moment) {
+        self.sent_at = sent_at;
         // The request may predate the suspension.
-        self.was_suspended &= self.woke.since(asked) > self.threshold;
+        self.was_suspended &= self.woke.since(sent_at) > self.threshold;
     }
 
     pub(super) fn cause(&mut self, now: Moment) -> &'static str {
         self.on_wake(now);
-        if now.wall_step_since(self.asked) > self.threshold {
+        if now.wall_step_since(self.sent_at) > self.threshold {
             "the wall clock stepped forward, or the machine was suspended"
         } else if self.was_suspended {
             "this process was suspended or starved of CPU"
-        } else if now.since(self.asked) > self.threshold {
+        } else if now.since(self.sent_at) > self.threshold {
             "the agent is not responding"
         } else {
             "the agent is running, but no quorum of voters renews the lease"
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tells_causes_apart() {
+    fn diagnosis_distinguishes_causes() {
         let start = Moment::now();
         let delay = TICK * 40;
         let end = start.after(delay);

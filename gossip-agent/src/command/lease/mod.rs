@@ -28,7 +28,7 @@ use crate::util::text::{print_stderr, sanitize};
 const QUIET_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
-    let client = Client::new(&options.ask)?;
+    let client = Client::new(&options.common)?;
     if options.command.is_empty() {
         // Otherwise a script with an empty variable would succeed whenever another member holds the lease.
         if std::env::args_os().next_back().is_some_and(|last| last == "--") {
@@ -62,7 +62,7 @@ async fn explain_wait(client: &Client, name: &str) -> Infallible {
 
 async fn print_holder(client: &Client, options: &Lease) -> Result<(), CliError> {
     let holder: Holder = client.get(&claim::path(&options.name)).await?;
-    if options.ask.json {
+    if options.common.json {
         return print_json(&holder);
     }
     print_line(format_args!("holder {} ({})", sanitize(&holder.name), short(&holder.member)))?;

@@ -207,7 +207,7 @@ impl Run {
             // The watchdog may have acted on the old deadline.
             Ok(_) if self.deadline.kill.has_passed() => {}
             Ok(deadline) => {
-                self.diagnosis.on_response(deadline.asked);
+                self.diagnosis.on_response(deadline.sent_at);
                 self.deadline.extend(deadline);
                 self.job.kill_at(self.deadline.kill);
             }

@@ -35,10 +35,10 @@ enum Update {
 }
 
 /// Shows the cluster until the user quits. Without a terminal it prints JSON alone.
-pub(crate) async fn run(ask: &ClientOptions) -> Result<(), CliError> {
-    let client = Client::new(ask)?;
+pub(crate) async fn run(common: &ClientOptions) -> Result<(), CliError> {
+    let client = Client::new(common)?;
     let first = poll(&client).await?;
-    if ask.json {
+    if common.json {
         return print(&client, first).await;
     }
     if !std::io::stdout().is_terminal() || !std::io::stdin().is_terminal() {
@@ -84,10 +84,10 @@ async fn show(
         let Some(update) = updates.recv().await else { return Ok(()) };
         match update {
             Update::Snapshot(Ok(snapshot)) => state.on_snapshot(snapshot),
-            Update::Snapshot(Err(fault)) => state.lost = Some(sanitize(&fault.to_string())),
+            Update::Snapshot(Err(error)) => state.poll_error = Some(sanitize(&error.to_string())),
             Update::Event(event) => state.on_event(event),
             Update::Why(result) => {
-                state.on_why(result.map_err(|fault| sanitize(&fault.to_string())));
+                state.on_why(result.map_err(|error| sanitize(&error.to_string())));
             }
             Update::Terminal(event::Event::Key(key)) if key.kind != KeyEventKind::Release => {
                 match state.on_key(key) {
@@ -138,7 +138,7 @@ async fn poll_agent(client: Client, sender: Sender<Update>) {
     }
 }
 
-/// Follows the events, also of an agent that restarts. Each stream begins with the last ones.
+/// Streams events, and reconnects if the agent restarts. Each stream begins with the event history.
 async fn follow(client: Client, sender: Sender<Update>) {
     let path = "/v1/events?last=100";
     loop {

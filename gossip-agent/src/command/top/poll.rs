@@ -34,7 +34,7 @@ pub(super) async fn poll(client: &Client) -> Result<Snapshot, CliError> {
 }
 
 impl Traffic {
-    /// Reads the counters from the page of metrics.
+    /// Parses the counters from the `/metrics` response.
     fn read(page: &str) -> Self {
         let value = |name: &str| {
             let lines = page.lines().filter_map(|line| line.strip_prefix(name));

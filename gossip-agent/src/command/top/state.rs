@@ -13,13 +13,13 @@ use crate::util::text::sanitize;
 /// Number of events that the view keeps.
 const MAX_EVENTS: usize = 200;
 
-/// Number of members that a page key passes.
+/// Number of rows that Page Up and Page Down move.
 const PAGE: isize = 10;
 
 /// The order of the members.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Sort {
-    /// Those in trouble first.
+    /// Most severe status first.
     #[default]
     Status,
     Name,
@@ -59,7 +59,6 @@ impl Sort {
     }
 }
 
-/// Returns the severity of a status.
 fn severity(status: &str) -> u8 {
     match status {
         "dead" => 4,
@@ -101,7 +100,7 @@ pub(super) struct State {
     pub(super) filter: String,
     pub(super) focus: Focus,
     /// The reason why the agent does not answer. The last snapshot stays.
-    pub(super) lost: Option<String>,
+    pub(super) poll_error: Option<String>,
     /// The id of the selected member. Without one it is the first member.
     selected: Option<String>,
     /// The names that several members have.
@@ -116,10 +115,10 @@ impl State {
         }
         self.duplicate_names = duplicate_names(&snapshot.members);
         self.snapshot = Some(snapshot);
-        self.lost = None;
+        self.poll_error = None;
     }
 
-    /// Adds an event, unless an agent repeats it at the start of a stream. Changes of keys would hide the others.
+    /// Adds an event, unless an agent repeats it at the start of a stream. Skips the frequent key events.
     pub(super) fn on_event(&mut self, event: Event) {
         if event.kind != "key" && !self.events.contains(&event) {
             self.events.push_front(event);
@@ -155,13 +154,12 @@ impl State {
         members
     }
 
-    /// Returns the place of the selected member among those shown.
+    /// Returns the index of the selected member in `members`.
     pub(super) fn selected(&self, members: &[&Member]) -> usize {
         let is_selected = |member: &&Member| self.selected.as_ref() == Some(&member.id);
         members.iter().position(is_selected).unwrap_or(0)
     }
 
-    /// Handles a key press.
     pub(super) fn on_key(&mut self, key: KeyEvent) -> Option<Effect> {
         if key.code == KeyCode::Char('c') && key.modifiers.contains(KeyModifiers::CONTROL) {
             return Some(Effect::Quit);
@@ -210,11 +208,11 @@ impl State {
         }
     }
 
-    /// Selects the member some places further, or the last one on the way.
-    fn step(&mut self, places: isize) {
+    /// Moves the selection by `offset` rows, stopping at either end.
+    fn step(&mut self, offset: isize) {
         let members = self.members();
-        let place = self.selected(&members).saturating_add_signed(places);
-        let place = place.min(members.len().saturating_sub(1));
-        self.selected = members.get(place).map(|member| member.id.clone());
+        let index = self.selected(&members).saturating_add_signed(offset);
+        let index = index.min(members.len().saturating_sub(1));
+        self.selected = members.get(index).map(|member| member.id.clone());
     }
 }

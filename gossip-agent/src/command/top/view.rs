@@ -29,7 +29,6 @@ q or Ctrl-C             quit
 
 SINCE: time in this status. RTT: latency.";
 
-/// Draws the state.
 pub(super) fn draw(state: &State, area: Rect, buffer: &mut Buffer) {
     let events = (area.height / 4).clamp(4, 16);
     let rows = [
@@ -146,9 +145,9 @@ fn draw_table(
     area: Rect,
     buffer: &mut Buffer,
 ) {
-    let widest = |texts: &mut dyn Iterator<Item = &String>, most: u16| {
+    let widest = |texts: &mut dyn Iterator<Item = &String>, max: u16| {
         let widths = texts.map(|text| measure_text_width(text));
-        (widths.max().unwrap_or(0) as u16).min(most).max(8)
+        (widths.max().unwrap_or(0) as u16).min(max).max(8)
     };
     // The agent itself has a mark of two columns.
     let name = widest(&mut names.iter(), area.width / 3) + 2;
@@ -159,12 +158,12 @@ fn draw_table(
     let widths = [name, 7, 5, 8, address];
     let rest = area.width.saturating_sub(widths.iter().sum::<u16>() + 5);
     let widths = widths.into_iter().chain([rest]).map(Constraint::Length);
-    let row = |(place, member): (usize, &&Member)| {
+    let row = |(index, member): (usize, &&Member)| {
         let mark = if member.is_self { " *" } else { "" };
         let style = color(&member.status);
-        let style = if place == selected { style.add_modifier(Modifier::REVERSED) } else { style };
+        let style = if index == selected { style.add_modifier(Modifier::REVERSED) } else { style };
         Row::new([
-            fit(&names[place], name - 2) + mark,
+            fit(&names[index], name - 2) + mark,
             member.status.clone(),
             format!("{:>5}", age(member.since_s)),
             format!("{:>8}", member.rtt_ms.map(millis).unwrap_or_default()),
@@ -200,7 +199,7 @@ fn draw_events(state: &State, area: Rect, buffer: &mut Buffer) {
     Paragraph::new(lines).render(inner, buffer);
 }
 
-/// Returns the time of an event in the zone of another time.
+/// Converts Unix milliseconds to the time zone of `now`.
 fn local(time: u64, now: &Zoned) -> Zoned {
     let time = Timestamp::from_millisecond(time as i64).unwrap_or_default();
     time.to_zoned(now.time_zone().clone())
@@ -239,8 +238,8 @@ fn after_name(event: &Event) -> String {
 }
 
 fn draw_footer(state: &State, area: Rect, buffer: &mut Buffer) {
-    let line = match (&state.lost, &state.focus) {
-        (Some(fault), _) => fit(&format!(" {fault}"), area.width).red().bold(),
+    let line = match (&state.poll_error, &state.focus) {
+        (Some(error), _) => fit(&format!(" {error}"), area.width).red().bold(),
         (None, Focus::Filter) => {
             format!(" filter: {}▏  Enter keeps it, Esc clears it", state.filter).into()
         }
@@ -249,7 +248,7 @@ fn draw_footer(state: &State, area: Rect, buffer: &mut Buffer) {
     Line::from(line).render(area, buffer);
 }
 
-/// Draws a text in a box over the middle.
+/// Draws a centred dialog.
 fn draw_box(title: &str, text: &str, area: Rect, buffer: &mut Buffer) {
     let widest = text.lines().map(measure_text_width).max().unwrap_or(0) as u16;
     let width = (widest + 4).clamp(30, 76).min(area.width);
@@ -267,7 +266,7 @@ fn draw_box(title: &str, text: &str, area: Rect, buffer: &mut Buffer) {
     Paragraph::new(text).wrap(Wrap { trim: false }).block(block).render(area, buffer);
 }
 
-/// Cuts a text to a width, with a mark.
+/// Truncates text to a width, with an ellipsis.
 fn fit(text: &str, width: u16) -> String {
     truncate_str(text, width.into(), "…").into_owned()
 }

@@ -30,7 +30,7 @@ pub(crate) struct Leases {
 
 #[derive(Default)]
 struct State {
-    /// By the name of the lease. An entry outlasts a lease that the node loses early.
+    /// Keyed by lease name. An entry outlasts a lease that the node loses early.
     promises: HashMap<String, Promise>,
     /// Whether the agent is leaving, and so makes no more promises.
     is_closed: bool,
@@ -39,7 +39,7 @@ struct State {
 
 /// A lease, and the time until which its client may act.
 struct Promise {
-    /// Known to the client alone, unlike the term.
+    /// A random id that only the client knows, unlike the term.
     id: String,
     lease: Lease,
     until: Instant,

@@ -44,11 +44,11 @@ const MAX_TIMESTAMP: Duration = Duration::from_secs(253_402_300_799);
 
 /// A packet of a capture.
 struct Packet<'a> {
-    /// Time since 1970.
+    /// Unix time.
     time: Duration,
     link: DataLink,
     bytes: &'a [u8],
-    /// Number of bytes that the packet had before it was captured.
+    /// The packet's original length, before the capture truncated it.
     length: u32,
 }
 
@@ -73,13 +73,13 @@ struct Summary {
 
 /// Decodes the datagrams of a capture as they arrive, then reports how many packets were skipped.
 pub(super) fn run(
-    form: Format,
+    format: Format,
     input: impl Read,
     inspector: &Inspector,
     json: bool,
 ) -> Result<(), CliError> {
     let mut summary = Summary::default();
-    let end = read(form, input, |packet| match captured(&packet, inspector) {
+    let end = read(format, input, |packet| match captured(&packet, inspector) {
         Ok(captured) => {
             summary.explained += 1;
             if json { print_json(&captured) } else { captured.print() }
@@ -103,20 +103,20 @@ pub(super) fn run(
     Ok(())
 }
 
-/// Calls `take` with each packet.
+/// Calls `on_packet` with each packet.
 fn read(
-    form: Format,
+    format: Format,
     input: impl Read,
-    mut take: impl FnMut(Packet<'_>) -> Result<(), CliError>,
+    mut on_packet: impl FnMut(Packet<'_>) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
-    match form {
+    match format {
         Format::Pcap => {
-            let mut reader = PcapReader::new(input).map_err(broken)?;
+            let mut reader = PcapReader::new(input).map_err(damaged)?;
             // The upper bits hold the length of the frame check sequence.
             let link = DataLink::from(u32::from(reader.header().datalink) & 0xffff);
             while let Some(packet) = reader.next_packet() {
-                let packet = packet.map_err(broken)?;
-                take(Packet {
+                let packet = packet.map_err(damaged)?;
+                on_packet(Packet {
                     time: packet.timestamp(),
                     link,
                     bytes: packet.data(),
@@ -125,9 +125,9 @@ fn read(
             }
         }
         Format::PcapNg => {
-            let mut reader = PcapNgReader::new(input).map_err(broken)?;
+            let mut reader = PcapNgReader::new(input).map_err(damaged)?;
             while let Some(block) = reader.next_block() {
-                let (block, state) = block.map_err(broken)?;
+                let (block, state) = block.map_err(damaged)?;
                 let (time, interface, bytes, length) = match &block {
                     Block::EnhancedPacket(it) => {
                         (it.timestamp, it.interface_id, &it.data, it.original_len)
@@ -141,7 +141,7 @@ fn read(
                 };
                 let interface = state.interfaces().get(interface as usize);
                 let link = interface.map_or(DataLink::Unknown(0), |interface| interface.linktype);
-                take(Packet { time, link, bytes, length })?;
+                on_packet(Packet { time, link, bytes, length })?;
             }
         }
     }
@@ -158,7 +158,7 @@ pub(super) fn payload(bytes: Vec<u8>) -> Vec<u8> {
     }
 }
 
-fn broken(error: impl Error) -> CliError {
+fn damaged(error: impl Error) -> CliError {
     let reason = error.source().map_or_else(|| error.to_string(), ToString::to_string);
     CliError::Refused(format!("the capture is damaged or truncated: {reason}"))
 }

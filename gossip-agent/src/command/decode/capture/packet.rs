@@ -8,13 +8,13 @@ use serde::Serialize;
 
 use super::Packet;
 
-/// Bytes before the packet of a loopback interface of BSD or macOS.
-const LOOPBACK: usize = 4;
+/// Length of the loopback header on BSD and macOS.
+const LOOPBACK_HEADER_LEN: usize = 4;
 
-/// Bytes before the packet of a capture on all interfaces of Linux, in the older form and in the newer one.
-/// The last two name the protocol, or the first two.
-const ANY: usize = 16;
-const ANY2: usize = 20;
+/// Header lengths of Linux cooked captures (`tcpdump -i any`).
+/// The EtherType is in the last two bytes of version 1, and in the first two of version 2.
+const SLL_HEADER_LEN: usize = 16;
+const SLL2_HEADER_LEN: usize = 20;
 
 /// A UDP datagram.
 #[derive(Debug, PartialEq, Serialize)]
@@ -54,25 +54,25 @@ impl Skipped {
 /// Returns the datagram in a packet.
 pub(super) fn datagram<'a>(packet: &Packet<'a>) -> Result<Datagram<'a>, Skipped> {
     let bytes = packet.bytes;
-    let is_cut = bytes.len() < packet.length as usize;
-    let unread = if is_cut { Skipped::CutShort } else { Skipped::Other };
+    let is_truncated = bytes.len() < packet.length as usize;
+    let unparsed = if is_truncated { Skipped::CutShort } else { Skipped::Other };
     let sliced = match packet.link {
         DataLink::ETHERNET => SlicedPacket::from_ethernet(bytes),
         DataLink::LINUX_SLL => {
-            let (head, rest) = bytes.split_at_checked(ANY).ok_or(unread)?;
+            let (head, rest) = bytes.split_at_checked(SLL_HEADER_LEN).ok_or(unparsed)?;
             SlicedPacket::from_ether_type(EtherType(u16::from_be_bytes([head[14], head[15]])), rest)
         }
         DataLink::LINUX_SLL2 => {
-            let (head, rest) = bytes.split_at_checked(ANY2).ok_or(unread)?;
+            let (head, rest) = bytes.split_at_checked(SLL2_HEADER_LEN).ok_or(unparsed)?;
             SlicedPacket::from_ether_type(EtherType(u16::from_be_bytes([head[0], head[1]])), rest)
         }
         DataLink::NULL | DataLink::LOOP => {
-            SlicedPacket::from_ip(bytes.get(LOOPBACK..).ok_or(unread)?)
+            SlicedPacket::from_ip(bytes.get(LOOPBACK_HEADER_LEN..).ok_or(unparsed)?)
         }
         DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 => SlicedPacket::from_ip(bytes),
         _ => return Err(Skipped::Other),
     };
-    let sliced = sliced.map_err(|_| unread)?;
+    let sliced = sliced.map_err(|_| unparsed)?;
     let [source, destination]: [IpAddr; 2] = match &sliced.net {
         Some(NetSlice::Ipv4(ip)) => {
             [ip.header().source_addr().into(), ip.header().destination_addr().into()]

@@ -63,7 +63,7 @@ fn datagram_is_found_in_bare_packet() {
 }
 
 #[test]
-fn time_after_all_calendars_is_bounded() {
+fn timestamp_is_clamped_to_year_9999() {
     let bytes = packet(&vector("ping.hex"), true);
     let length = bytes.len() as u32;
     let late = Packet { time: Duration::MAX, link: DataLink::RAW, bytes: &bytes, length };
@@ -90,9 +90,9 @@ fn other_packets_are_skipped_with_reason() {
 
 /// Returns the times of the packets in a capture, and its error.
 fn times(capture: &[u8]) -> (Vec<Duration>, Option<String>) {
-    let form = Format::of(*capture.first_chunk().unwrap()).unwrap();
+    let format = Format::of(*capture.first_chunk().unwrap()).unwrap();
     let mut times = Vec::new();
-    let end = read(form, capture, |packet| {
+    let end = read(format, capture, |packet| {
         assert_eq!((packet.link, packet.bytes), (DataLink::RAW, &b"packet"[..]));
         times.push(packet.time);
         Ok(())

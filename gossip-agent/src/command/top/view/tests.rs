@@ -241,7 +241,7 @@ fn boxes_are_complete_at_both_sizes() {
 #[test]
 fn lost_agent_is_named_in_the_last_line() {
     let mut state = state(5);
-    state.lost = Some("cannot connect to an agent at /run/gossip.sock".to_owned());
+    state.poll_error = Some("cannot connect to an agent at /run/gossip.sock".to_owned());
     let lines = drawn(&state, SIZES[0]);
     assert!(lines[23].contains("cannot connect to an agent"), "{}", lines[23]);
     assert!(lines.iter().any(|line| line.contains("node-004")), "the members stay");
@@ -266,7 +266,7 @@ fn repeated_events_appear_once_and_changes_of_keys_never() {
 }
 
 #[test]
-fn namesakes_have_their_ids() {
+fn duplicate_names_show_their_ids() {
     let mut state = state(5);
     let mut snapshot = state.snapshot.take().unwrap();
     snapshot.members[4].name = "node-003".to_owned();
