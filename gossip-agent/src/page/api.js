@@ -1,8 +1,8 @@
 // Requests to the agent that serves this page.
 
-const SILENCE = 45_000; // the agent sends keep-alives more often than this
-const KEPT = "gossip-token";
-let token = recall();
+const IDLE_TIMEOUT = 45_000; // the agent sends keep-alives more often than this
+const TOKEN_KEY = "gossip-token";
+let token = loadToken();
 
 /** A failed request. `status` is the HTTP status, if the agent responded. */
 export class Failure extends Error {
@@ -12,9 +12,9 @@ export class Failure extends Error {
   }
 }
 
-function recall() {
+function loadToken() {
   try {
-    return sessionStorage.getItem(KEPT) ?? "";
+    return sessionStorage.getItem(TOKEN_KEY) ?? "";
   } catch {
     return ""; // storage is switched off
   }
@@ -23,7 +23,7 @@ function recall() {
 export function setToken(value) {
   token = value;
   try {
-    sessionStorage.setItem(KEPT, value);
+    sessionStorage.setItem(TOKEN_KEY, value);
   } catch {
     // The token then lasts as long as the page.
   }
@@ -47,20 +47,20 @@ function unanswered() {
   throw new Failure("The agent is not responding.");
 }
 
-export async function askText(path, limit = 10_000) {
-  return (await request(path, AbortSignal.timeout(limit))).text().catch(unanswered);
+export async function getText(path, timeout = 10_000) {
+  return (await request(path, AbortSignal.timeout(timeout))).text().catch(unanswered);
 }
 
-export const ask = async (path, limit) => JSON.parse(await askText(path, limit));
+export const getJson = async (path, timeout) => JSON.parse(await getText(path, timeout));
 
 /**
- * Calls `hear` with each message of a stream until it ends, fails or is silent for too long. `opened` gets the time
+ * Calls `onEvent` with each message of a stream until it ends, fails or is silent for too long. `opened` gets the time
  * at which it begins, by the agent's clock.
  */
-export async function follow(path, { opened = () => {}, hear, signal }) {
+export async function streamEvents(path, { opened = () => {}, onEvent, signal }) {
   const end = new AbortController();
   signal?.addEventListener("abort", () => end.abort(), { once: true });
-  let watch = setTimeout(() => end.abort(), SILENCE);
+  let timer = setTimeout(() => end.abort(), IDLE_TIMEOUT);
   try {
     const reply = await request(path, end.signal);
     opened(Date.parse(reply.headers.get("date")));
@@ -68,16 +68,16 @@ export async function follow(path, { opened = () => {}, hear, signal }) {
     for (let rest = ""; ; ) {
       const { value, done } = await reader.read().catch(unanswered);
       if (done) return;
-      clearTimeout(watch);
-      watch = setTimeout(() => end.abort(), SILENCE);
+      clearTimeout(timer);
+      timer = setTimeout(() => end.abort(), IDLE_TIMEOUT);
       const parts = (rest + value.replaceAll("\r", "")).split("\n\n");
       rest = parts.pop();
       for (const part of parts) {
         const lines = part.split("\n").filter((line) => line.startsWith("data:"));
-        if (lines.length) hear(JSON.parse(lines.map((line) => line.slice(5)).join("\n")));
+        if (lines.length) onEvent(JSON.parse(lines.map((line) => line.slice(5)).join("\n")));
       }
     }
   } finally {
-    clearTimeout(watch);
+    clearTimeout(timer);
   }
 }

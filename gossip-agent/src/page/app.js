@@ -1,8 +1,8 @@
 // The web UI. It polls the agent that serves it, and subscribes to its events.
 
-import { Failure, ask, follow, hasToken, setToken } from "./api.js";
+import { Failure, getJson, hasToken, setToken, streamEvents } from "./api.js";
 import { Cluster } from "./cluster.js";
-import { attention, find, pause, say } from "./dom.js";
+import { find, setText, sleep, untilVisible } from "./dom.js";
 import { nameSubjects, showEvent } from "./events.js";
 import { refreshChecks, showChecks } from "./health.js";
 import { refreshKeys } from "./keys.js";
@@ -14,11 +14,11 @@ import { prepareTopic } from "./topic.js";
 import { refreshTraffic } from "./traffic.js";
 import { openMember, prepareSheet, showVerdicts } from "./verdicts.js";
 
-const RETRY = 1_000;
-const LOOK = 200;
+const RETRY_INTERVAL = 1_000;
+const POLL_INTERVAL = 200;
 
 /** Milliseconds between title updates in a hidden tab. */
-const GLANCE = 15_000;
+const TITLE_INTERVAL = 15_000;
 
 const cluster = new Cluster(show);
 const open = (id) => openMember(cluster, id);
@@ -37,7 +37,7 @@ function show() {
 function link(state, text) {
   const node = find("link");
   node.dataset.state = state;
-  say(node, text);
+  setText(node, text);
   find("main").classList.toggle("stale", state === "lost");
 }
 
@@ -45,7 +45,7 @@ function link(state, text) {
 function showRefusal({ message, status } = {}) {
   const advice = status === 403 ? " To use another host name, start the agent with a token." : "";
   find("refusal").hidden = !status;
-  say(find("refusal"), status ? `The agent rejected the request. ${message}${advice}` : "");
+  setText(find("refusal"), status ? `The agent rejected the request. ${message}${advice}` : "");
   find("main").hidden = Boolean(status) && !cluster.members.size;
 }
 
@@ -56,7 +56,7 @@ async function login(reason) {
   form.hidden = false;
   find("main").hidden = true;
   link("waiting", "locked");
-  say(find("refused"), hasToken() ? reason : "");
+  setText(find("refused"), hasToken() ? reason : "");
   find("token").focus();
   await new Promise((sent) => {
     form.onsubmit = (event) => {
@@ -74,7 +74,7 @@ async function live() {
   let stream = null;
   document.addEventListener("visibilitychange", () => document.hidden && stream?.abort());
   for (;;) {
-    await attention();
+    await untilVisible();
     stream = new AbortController();
     const failure = await followEvents(stream.signal).catch((error) => error);
     if (failure && !(failure instanceof Failure)) reportError(failure);
@@ -86,34 +86,34 @@ async function live() {
       showRefusal(failure);
       summary.lose();
       link("lost", `${failure?.status ? "rejected" : "no response"}, retrying`);
-      await pause(RETRY);
+      await sleep(RETRY_INTERVAL);
     }
   }
 }
 
 /** Streams events. The member list is fetched after the stream opens, so no change is missed. */
 async function followEvents(signal) {
-  let begun;
+  let openedAt;
   let isOpen = true;
-  const hear = (event) => {
+  const onEvent = (event) => {
     showEvent(event);
     // The stream starts with past events, which the member list already reflects.
-    if (event.time < begun) return;
-    cluster.hear(event);
-    summary.hear(event);
+    if (event.time < openedAt) return;
+    cluster.onEvent(event);
+    summary.onEvent(event);
     if (["lagged", "key"].includes(event.kind) || event.kind.startsWith("member-")) haveKeysChanged = true;
     if (event.kind === "lagged") refreshMembers();
     if (["member-suspected", "member-failed"].includes(event.kind)) refreshVerdicts();
   };
   const opened = async (time) => {
-    begun = time;
+    openedAt = time;
     haveKeysChanged = true;
     showRefusal();
     await refreshMembers();
     if (isOpen) link("live", "live");
   };
   try {
-    await follow("/v1/events?last=100", { opened, hear, signal });
+    await streamEvents("/v1/events?last=100", { opened, onEvent, signal });
   } finally {
     isOpen = false;
   }
@@ -139,20 +139,20 @@ function quietly(task) {
 }
 
 /** Repeats a task while the agent is connected and the tab is visible. */
-async function keep(period, task) {
-  const careful = quietly(task);
+async function repeat(period, task) {
+  const run = quietly(task);
   for (;;) {
-    await attention();
-    while (find("link").dataset.state !== "live") await pause(LOOK);
-    await careful();
-    await pause(period);
+    await untilVisible();
+    while (find("link").dataset.state !== "live") await sleep(POLL_INTERVAL);
+    await run();
+    await sleep(period);
   }
 }
 
 /** Keeps the title of a hidden tab up to date, so that it shows failures. */
-async function glance() {
+async function updateHiddenTitle() {
   for (;;) {
-    await pause(GLANCE);
+    await sleep(TITLE_INTERVAL);
     if (document.hidden) await summary.refresh().catch(() => summary.lose());
   }
 }
@@ -161,10 +161,10 @@ prepareSheet();
 prepareTopic(cluster);
 prepareReachability();
 live();
-glance();
-keep(10_000, refreshMembers);
-keep(3_000, () => summary.refresh());
-keep(2_000, refreshVerdicts);
-keep(2_000, refreshTraffic);
-keep(5_000, refreshChangedKeys);
-keep(10_000, refreshSeal);
+updateHiddenTitle();
+repeat(10_000, refreshMembers);
+repeat(3_000, () => summary.refresh());
+repeat(2_000, refreshVerdicts);
+repeat(2_000, refreshTraffic);
+repeat(5_000, refreshChangedKeys);
+repeat(10_000, refreshSeal);

@@ -1,12 +1,12 @@
 // The members as the agent sees them, and why it marks some as suspect or dead.
 
-import { ask } from "./api.js";
+import { getJson } from "./api.js";
 
 export const STATES = ["up", "leaving", "suspect", "dead", "left"];
 export const GLYPHS = { up: "", leaving: "→", suspect: "?", dead: "×", left: "–" };
 
 /** Maximum number of failure reasons that the page fetches automatically. */
-const VERDICTS = 12;
+const MAX_VERDICTS = 12;
 
 /** Milliseconds by which two responses may differ about the same moment. */
 const JITTER = 2_000;
@@ -17,9 +17,9 @@ export class Cluster {
   #changed;
   #due = false;
   /** The names that several members have. */
-  #namesakes = new Set();
+  #duplicateNames = new Set();
   /** For each pending member list request, the events received since it was sent. */
-  #questions = new Set();
+  #pendingRefreshes = new Set();
 
   /** `changed` is called at most once per frame. */
   constructor(changed) {
@@ -29,26 +29,26 @@ export class Cluster {
   /** Fetches all members. The response may predate events that arrived before it, so those are reapplied. */
   async refresh() {
     const events = [];
-    this.#questions.add(events);
+    this.#pendingRefreshes.add(events);
     try {
-      const members = await ask("/v1/members");
+      const members = await getJson("/v1/members");
       this.members = new Map(members.map((member) => [member.id, this.#date(member)]));
       events.forEach((event) => this.#apply(event));
     } finally {
-      this.#questions.delete(events);
+      this.#pendingRefreshes.delete(events);
     }
     this.#notify();
   }
 
-  hear(event) {
-    for (const events of this.#questions) events.push(event);
+  onEvent(event) {
+    for (const events of this.#pendingRefreshes) events.push(event);
     this.#apply(event);
     this.#notify();
   }
 
   #apply({ kind, id, member }) {
     if (kind === "member-forgotten") this.members.delete(id);
-    else if (member) this.members.set(member.id, { ...this.#date(member), news: true });
+    else if (member) this.members.set(member.id, { ...this.#date(member), isFromEvent: true });
   }
 
   /** Adds the time at which a member entered its status, ignoring the latency jitter between responses. */
@@ -65,7 +65,7 @@ export class Cluster {
 
   /** Returns the name of a member, with its short id if others have the same name. */
   title({ id, name }) {
-    return this.#namesakes.has(name) ? `${name} (${id.slice(0, 8)})` : name;
+    return this.#duplicateNames.has(name) ? `${name} (${id.slice(0, 8)})` : name;
   }
 
   /** Returns the suspect and dead members, most recent first. */
@@ -75,7 +75,7 @@ export class Cluster {
 
   /** Fetches why members are suspect or dead. More members may confirm a suspicion while it lasts. */
   async learnVerdicts() {
-    const accused = this.accused().slice(0, VERDICTS);
+    const accused = this.accused().slice(0, MAX_VERDICTS);
     const unknown = accused.filter(({ id, status }) => {
       return status === "suspect" || this.verdicts.get(id)?.member.status !== status;
     });
@@ -87,7 +87,7 @@ export class Cluster {
   }
 
   async why(id) {
-    const why = await ask(`/v1/members/${encodeURIComponent(id)}/why`);
+    const why = await getJson(`/v1/members/${encodeURIComponent(id)}/why`);
     this.verdicts.set(id, why);
     return why;
   }
@@ -98,7 +98,7 @@ export class Cluster {
     setTimeout(() => {
       this.#due = false;
       const names = [...this.members.values()].map(({ name }) => name).sort();
-      this.#namesakes = new Set(names.filter((name, at) => name === names[at + 1]));
+      this.#duplicateNames = new Set(names.filter((name, at) => name === names[at + 1]));
       this.#changed();
     }, 50);
   }

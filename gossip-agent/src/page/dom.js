@@ -1,4 +1,4 @@
-// Elements and words. Text from members only ever becomes text nodes, never HTML.
+// DOM and formatting helpers. Text from members only ever becomes text nodes, never HTML.
 
 export const find = (id) => document.getElementById(id);
 
@@ -13,12 +13,12 @@ export function el(tag, properties = {}, ...children) {
   return node;
 }
 
-/** Sets a text if it differs, so that a live region speaks only of changes. */
-export function say(node, text) {
+/** Sets a text if it differs, so that a live region announces only changes. */
+export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text;
 }
 
-/** Builds the content of an element anew if its data has changed. Else the focus and marked text stay. */
+/** Rebuilds an element only if its data has changed, which preserves the focus and the selection. */
 export function fill(node, data, build) {
   const key = JSON.stringify(data);
   if (node.dataset.key === key) return;
@@ -32,10 +32,10 @@ export function facts(pairs) {
   return shown.map(([name, value, title]) => el("div", { title }, el("dt", {}, name), el("dd", {}, value)));
 }
 
-export const pause = (time) => new Promise((resume) => setTimeout(resume, time));
+export const sleep = (time) => new Promise((resume) => setTimeout(resume, time));
 
-/** Waits until the reader looks at the page. */
-export async function attention() {
+/** Waits until the tab is visible. */
+export async function untilVisible() {
   if (document.hidden) await new Promise((shown) => document.addEventListener("visibilitychange", shown, { once: true }));
 }
 
@@ -54,7 +54,7 @@ export function lasting(state, since) {
 
 setInterval(() => {
   for (const node of document.querySelectorAll("time[data-since]")) {
-    say(node, duration((Date.now() - node.dataset.since) / 1000));
+    setText(node, duration((Date.now() - node.dataset.since) / 1000));
   }
 }, 1000);
 

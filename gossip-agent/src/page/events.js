@@ -1,8 +1,8 @@
 // Events by day, the newest first.
 
-import { clock, day, el, find, say } from "./dom.js";
+import { clock, day, el, find, setText } from "./dom.js";
 
-const KEPT = 200;
+const MAX_EVENTS = 200;
 
 /** Events that deserve a colour. */
 const TROUBLE = {
@@ -54,7 +54,7 @@ function flush() {
     latest.list.prepend(node);
   }
   for (const [key, { node }] of lines) {
-    if (lines.size <= KEPT) break;
+    if (lines.size <= MAX_EVENTS) break;
     lines.delete(key);
     const list = node.parentElement;
     node.remove();
@@ -64,5 +64,5 @@ function flush() {
 
 /** Disambiguates members that have the same name. */
 export function nameSubjects(cluster) {
-  for (const { subject, member } of lines.values()) if (subject) say(subject, cluster.title(member));
+  for (const { subject, member } of lines.values()) if (subject) setText(subject, cluster.title(member));
 }

@@ -1,6 +1,6 @@
 // The services whose health checks fail. Each agent keeps the reasons in keys of its own.
 
-import { ask } from "./api.js";
+import { getJson } from "./api.js";
 import { brief, command, count, el, fill, find, text } from "./dom.js";
 
 const PREFIX = "gossip/health/";
@@ -14,7 +14,7 @@ const LONGEST = 200;
 let failures = [];
 
 export async function refreshChecks(cluster, open) {
-  const keys = await ask(`/v1/kv?prefix=${PREFIX}`);
+  const keys = await getJson(`/v1/kv?prefix=${PREFIX}`);
   failures = keys.map(({ key, value, owner }) => ({ id: owner, tag: text(key).slice(PREFIX.length), reason: text(value) }));
   showChecks(cluster, open);
 }

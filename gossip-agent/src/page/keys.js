@@ -1,6 +1,6 @@
 // The first replicated keys.
 
-import { ask } from "./api.js";
+import { getJson } from "./api.js";
 import { brief, command, duration, el, fill, find, text } from "./dom.js";
 
 const SHOWN = 12;
@@ -9,7 +9,7 @@ const LONGEST = 60;
 
 /** Shows the keys. Returns whether one has a TTL, which runs down and is renewed without an event. */
 export async function refreshKeys(cluster) {
-  const keys = await ask(`/v1/kv?limit=${SHOWN + 1}`);
+  const keys = await getJson(`/v1/kv?limit=${SHOWN + 1}`);
   const rows = keys.map((entry) => [text(entry.key), text(entry.value), note(cluster, entry)]);
   fill(find("keys"), rows, () => {
     if (!rows.length) return ["No keys yet. Try: ", command("kv set", "greeting", "hello")];

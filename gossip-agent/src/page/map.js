@@ -1,14 +1,14 @@
 // The map: members by zone, as cards, names or dots, whichever fits their number.
 
 import { GLYPHS, STATES } from "./cluster.js";
-import { count, el, fill, find, lasting, say } from "./dom.js";
+import { count, el, fill, find, lasting, setText } from "./dom.js";
 
 /** Most members that are shown as cards, and as names. */
-const CARDS = 30;
-const NAMES = 150;
+const MAX_CARDS = 30;
+const MAX_NAMES = 150;
 
 /** Number of members at which the search box appears. */
-const MANY = 12;
+const SEARCH_THRESHOLD = 12;
 const NO_ZONE = "no zone";
 
 export class Chart {
@@ -29,13 +29,13 @@ export class Chart {
   show() {
     const members = [...this.#cluster.members.values()];
     this.#legend(members);
-    find("finder").hidden = members.length < MANY && !find("find").value;
+    find("finder").hidden = members.length < SEARCH_THRESHOLD && !find("find").value;
     const words = find("find").value.toLowerCase().split(/\s+/).filter(Boolean);
     const shown = members.filter((member) => {
       const text = searchable(member);
       return (!this.#state || member.status === this.#state) && words.every((word) => text.includes(word));
     });
-    const size = shown.length <= CARDS ? "cards" : shown.length <= NAMES ? "names" : "dots";
+    const size = shown.length <= MAX_CARDS ? "cards" : shown.length <= MAX_NAMES ? "names" : "dots";
     find("zones").dataset.size = size;
     for (const id of this.#tiles.keys()) {
       if (!this.#cluster.members.has(id)) this.#tiles.delete(id);
@@ -65,7 +65,7 @@ export class Chart {
 
   /** Writes a member's tile, if something about it changed. */
   #fill(member, size) {
-    const { id, status, since, rtt_ms: rtt, is_self: self, news } = member;
+    const { id, status, since, rtt_ms: rtt, is_self: self, isFromEvent } = member;
     const name = this.#cluster.title(member);
     let tile = this.#tiles.get(id);
     if (!tile) {
@@ -85,8 +85,8 @@ export class Chart {
       const more = el("span", { class: "about" }, about, speed && el("span", {}, speed));
       return { cards: [face, title, more], names: [face, title], dots: [face] }[size];
     });
-    if (news && before && before !== status) {
-      tile.animate?.([{ outlineColor: "currentColor" }, { outlineColor: "transparent" }], { duration: calm() ? 0 : 1600 });
+    if (isFromEvent && before && before !== status) {
+      tile.animate?.([{ outlineColor: "currentColor" }, { outlineColor: "transparent" }], { duration: prefersReducedMotion() ? 0 : 1600 });
     }
   }
 
@@ -111,7 +111,7 @@ export class Chart {
     const entry = tiles.includes(focused) ? focused : tiles[0];
     for (const tile of tiles) tile.tabIndex = tile === entry ? 0 : -1;
     if (entry && entry === focused) entry.focus({ preventScroll: true });
-    say(find("map-title"), shown.length === all ? "Members" : `${count(shown.length, "member")} of ${all}`);
+    setText(find("map-title"), shown.length === all ? "Members" : `${count(shown.length, "member")} of ${all}`);
   }
 
   #visible() {
@@ -131,7 +131,7 @@ export class Chart {
   }
 }
 
-const calm = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
+const prefersReducedMotion = () => matchMedia("(prefers-reduced-motion: reduce)").matches;
 
 const compare = (a, b) => a.localeCompare(b, undefined, { numeric: true });
 

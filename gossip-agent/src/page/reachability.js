@@ -1,7 +1,7 @@
 // Which members cannot reach which others. Every agent probes every member, so this runs only on a click.
 
-import { ask } from "./api.js";
-import { clock, count, el, find, list, say } from "./dom.js";
+import { getJson } from "./api.js";
+import { clock, count, el, find, list, setText } from "./dom.js";
 
 /** Number of names in a list beyond which it counts the rest. */
 const MAX_NAMES = 8;
@@ -20,14 +20,14 @@ export function prepareReachability() {
   const result = find("reachability");
   button.addEventListener("click", async () => {
     button.disabled = true;
-    say(result, "The members are probing each other…");
+    setText(result, "The members are probing each other…");
     try {
-      const reports = await ask("/v1/reachability", 60_000);
+      const reports = await getJson("/v1/reachability", 60_000);
       const lines = findings(reports).map((line) => el("li", {}, line));
       result.replaceChildren(el("p", {}, `${clock(Date.now())}: ${summary(reports)}.`));
       if (lines.length) result.append(el("ul", {}, ...lines));
     } catch (error) {
-      say(result, error.message);
+      setText(result, error.message);
     }
     button.disabled = false;
   });

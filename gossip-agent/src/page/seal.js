@@ -1,7 +1,7 @@
 // Whether traffic is encrypted, and with which keys.
 
-import { ask } from "./api.js";
-import { duration, el, fill, find, list, say } from "./dom.js";
+import { getJson } from "./api.js";
+import { duration, el, fill, find, list, setText } from "./dom.js";
 
 /** Number of members that a line names. */
 const NAMES = 3;
@@ -13,9 +13,9 @@ const MODES = {
 };
 
 export async function refreshSeal() {
-  const [{ mode, keys }, { transport }] = await Promise.all([ask("/v1/seal"), ask("/v1/info")]);
+  const [{ mode, keys }, { transport }] = await Promise.all([getJson("/v1/seal"), getJson("/v1/info")]);
   const [state, risk] = protection(mode, transport);
-  say(find("seal"), state);
+  setText(find("seal"), state);
   find("seal").dataset.state = risk ? "suspect" : "";
   const risks = risk ? [{ text: risk, isRisk: true }] : [];
   const notes = mode === "plain" ? risks : [...risks, ...keys.map(describe)];

@@ -1,13 +1,13 @@
 // The cluster in one sentence, the time that the last change took to reach all members, and a few figures.
 
-import { ask } from "./api.js";
-import { count, duration, find, list, pause, say } from "./dom.js";
+import { getJson } from "./api.js";
+import { count, duration, find, list, setText, sleep } from "./dom.js";
 
 /** Minimum milliseconds between polls while the cluster converges. It grows to a tenth of the elapsed time. */
-const LOOK = 150;
+const POLL_INTERVAL = 150;
 
 /** Milliseconds between two measurements of one change. Each one queries all members. */
-const REPEAT = 2_000;
+const MEASURE_INTERVAL = 2_000;
 
 /** Milliseconds after which a member without the update counts as having missed it. */
 const SPREAD_TIMEOUT = 10_000;
@@ -29,7 +29,7 @@ export class Summary {
   }
 
   /** Measures how fast a change reaches all members, once they have converged. */
-  hear({ kind, member }) {
+  onEvent({ kind, member }) {
     if (!CHANGES.includes(kind)) return;
     const measures = this.#changed !== null;
     this.#changed = performance.now();
@@ -42,11 +42,12 @@ export class Summary {
     try {
       let heard, isKnown;
       do {
-        [heard, isKnown] = [this.#changed, false];
-        await pause(Math.max(this.#spread ? REPEAT : LOOK, (performance.now() - heard) / 10));
-        this.#info = await ask("/v1/info");
+        heard = this.#changed;
+        isKnown = false;
+        await sleep(Math.max(this.#spread ? MEASURE_INTERVAL : POLL_INTERVAL, (performance.now() - heard) / 10));
+        this.#info = await getJson("/v1/info");
         if (!this.#info.settled) continue;
-        this.#spread = await ask(`/v1/members/${this.#subject}/spread`);
+        this.#spread = await getJson(`/v1/members/${this.#subject}/spread`);
         isKnown = this.#spread.known === this.#spread.asked || performance.now() - heard > SPREAD_TIMEOUT;
       } while (!isKnown || heard !== this.#changed);
     } catch {
@@ -57,7 +58,7 @@ export class Summary {
   }
 
   async refresh() {
-    this.#info = await ask("/v1/info");
+    this.#info = await getJson("/v1/info");
     this.show();
   }
 
@@ -67,20 +68,20 @@ export class Summary {
   }
 
   show() {
-    say(find("summary"), this.#sentence());
+    setText(find("summary"), this.#sentence());
     const info = this.#info;
     if (!info) return;
-    say(find("agreement"), this.#agreement());
-    say(find("place"), `${info.cluster || "unnamed cluster"}, seen by ${info.name}`);
+    setText(find("agreement"), this.#agreement());
+    setText(find("place"), `${info.cluster || "unnamed cluster"}, seen by ${info.name}`);
     const { suspect = 0, dead = 0 } = info.members;
     document.title = `${suspect + dead ? "(!) " : ""}${info.cluster || "gossip"}`;
-    const trips = this.#cluster.inState("up").flatMap(({ rtt_ms: rtt }) => (rtt === undefined ? [] : [rtt]));
-    const middle = trips.sort((a, b) => a - b)[Math.floor(trips.length / 2)];
-    say(find("health"), health(info));
-    say(find("backoff"), backoff(info));
-    say(find("round-trip"), middle === undefined ? "–" : `${middle.toFixed(1)} ms`);
-    say(find("uptime"), duration(info.uptime_s));
-    say(find("address"), info.address);
+    const rtts = this.#cluster.inState("up").flatMap(({ rtt_ms: rtt }) => (rtt === undefined ? [] : [rtt]));
+    const median = rtts.sort((a, b) => a - b)[Math.floor(rtts.length / 2)];
+    setText(find("health"), health(info));
+    setText(find("backoff"), backoff(info));
+    setText(find("round-trip"), median === undefined ? "–" : `${median.toFixed(1)} ms`);
+    setText(find("uptime"), duration(info.uptime_s));
+    setText(find("address"), info.address);
   }
 
   #sentence() {
@@ -113,11 +114,11 @@ export class Summary {
     if (!this.#info.settled) return "The cluster is still converging.";
     const others = this.#cluster.inState("up", "leaving").length - 1;
     if (others < 1) return "If you expected other members, check the agent's log.";
-    return `The cluster has converged, as seen by this agent. ${this.#news()}`;
+    return `The cluster has converged, as seen by this agent. ${this.#propagation()}`;
   }
 
   /** Describes how fast the last change reached the other members. */
-  #news() {
+  #propagation() {
     if (!(this.#spread?.known > 1)) return "";
     const { member, asked, known, took_ms: took } = this.#spread;
     const others = known === asked ? `all ${known} other members` : `${known} of ${asked} other members`;

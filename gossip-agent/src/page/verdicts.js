@@ -1,7 +1,7 @@
 // Members that are suspect or dead, and why; and everything about one member.
 
 import { GLYPHS } from "./cluster.js";
-import { count, el, facts, fill, find, lasting, list, say } from "./dom.js";
+import { count, el, facts, fill, find, lasting, list, setText } from "./dom.js";
 
 /** Number of failure cards above the map, on a phone and elsewhere. */
 const FEW = 3;
@@ -81,10 +81,10 @@ export async function openMember(cluster, id) {
   if (!isAccused) return;
   try {
     const verdict = await cluster.why(id);
-    say(why, sentence(verdict));
-    say(evidence, verdict.text);
+    setText(why, sentence(verdict));
+    setText(evidence, verdict.text);
   } catch (error) {
-    say(why, error.message);
+    setText(why, error.message);
   }
 }
 
