@@ -97,7 +97,7 @@ pub(super) async fn distance(
         }
         [_] => format!(
             "the RTT between {one} and {other} is unknown: both need a `zone` tag, and zones are \
-             measured a few seconds after a change, unless a member runs the first release"
+             measured a few seconds after a change, unless a member runs 0.1.0"
         ),
         [] => format!("no live member is named {other}: see `gossip members`"),
         _ => format!("several members match {other}: use an id instead"),

@@ -191,7 +191,7 @@ mod tests {
         assert_eq!(read(file.path()).unwrap().name.as_deref(), Some("a"));
     }
 
-    /// The first release read this file, which has all of its settings.
+    /// Release 0.1.0 read this file, which has all of its settings.
     #[test]
     fn settings_of_the_first_release_are_known() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/agent.toml");

@@ -124,7 +124,7 @@ impl Gossip {
         self.engine().command_node(|node, now| node.remove_tag(now, key))
     }
 
-    /// Replaces this node's metadata, including any tags, and gossips the change to all members.
+    /// Replaces this node's metadata, including its name and other tags, and gossips the change to all members.
     ///
     /// # Errors
     ///
@@ -706,8 +706,8 @@ impl Gossip {
     /// - a remaining member has its shared keys, and all live members have its topic messages;
     /// - enough members know that it is leaving.
     ///
-    /// Calls, sends and keys get at most 92% of the timeout. The result resolves once the sockets are closed and the
-    /// files are written.
+    /// Calls, sends and keys get at most 92% of the timeout, which restarts while a buffered burst of messages drains.
+    /// The result resolves once the sockets are closed and the files are written.
     ///
     /// # Cancel safety
     ///

@@ -1,4 +1,4 @@
-//! Keys files without a history, as the first release wrote them, bring no removed key back and lose no other.
+//! Keys files without a history, as 0.1.0 wrote them, bring no removed key back and lose no other.
 
 use std::time::Duration;
 
