@@ -224,7 +224,6 @@ fn headline(state: &State, event: &Event) -> String {
         "member-refuted" => "refuted the suspicion",
         "member-failed" => "is dead",
         "member-left" => "left",
-        "member-forgotten" => "was removed from the member list",
         _ => return sanitize(&event.text),
     };
     let name = event.member.as_ref().map(|member| state.name(member));
