@@ -8,10 +8,9 @@
 //! ```
 
 mod member;
-mod namespace;
 mod network;
 mod progress;
-#[expect(dead_code, reason = "no rules are loaded outside of the routers")]
+#[expect(dead_code, reason = "all commands run in other namespaces")]
 #[path = "../hosts/shell.rs"]
 mod shell;
 mod stream;

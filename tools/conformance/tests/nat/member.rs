@@ -8,8 +8,8 @@ use std::{env, thread};
 
 use gossip_tokio::Swarm;
 use gossip_tokio::swarm::{Event, Events, Update};
+use testkit::namespace::Namespace;
 
-use crate::namespace::Namespace;
 use crate::network::SEED;
 
 /// Environment variable of a member's process: `seed` or `joiner`.
@@ -39,8 +39,8 @@ impl Member {
         number: usize,
         reports: Sender<(usize, Instant, Report)>,
     ) -> Self {
-        let mut command = namespace.enter();
-        command.arg(env::current_exe().expect("this program has a path")).env(ROLE, role);
+        let mut command = namespace.command(env::current_exe().expect("this program has a path"));
+        command.env(ROLE, role);
         let mut process =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it starts");
         let lines = BufReader::new(process.stdout.take().expect("it is piped")).lines();

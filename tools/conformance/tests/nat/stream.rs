@@ -29,7 +29,7 @@ struct Move {
     member: usize,
     /// Number of payloads that the member has before it.
     after: usize,
-    apply: fn(&Network, usize),
+    apply: fn(&Network, usize) -> Result<(), testkit::namespace::Error>,
 }
 
 const MOVES: [Move; 2] = [
@@ -40,7 +40,7 @@ const MOVES: [Move; 2] = [
 type Reports = Receiver<(usize, Instant, Report)>;
 
 pub(crate) fn run() -> Result<(), Failed> {
-    let network = Network::new(JOINERS);
+    let network = Network::new(JOINERS)?;
     let (sender, reports) = channel();
     let _seed = Member::start(&network.internet, "seed", JOINERS, sender.clone());
     let start = |(number, host)| Member::start(host, "joiner", number, sender.clone());
@@ -80,7 +80,7 @@ fn follow(network: &Network, reports: &Reports, start: Instant) -> Vec<Progress>
         for Move { member, after, apply, .. } in MOVES {
             if !members[member].has_moved && members[member].delivered() >= after {
                 members[member].moves();
-                apply(network, member);
+                apply(network, member).unwrap();
             }
         }
     }

@@ -2,7 +2,6 @@
 
 mod deliveries;
 mod member;
-mod namespace;
 mod network;
 mod output;
 mod process;

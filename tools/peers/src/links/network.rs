@@ -4,8 +4,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use clap::ValueEnum;
 use serde::Serialize;
+use testkit::namespace::Namespace;
 
-use super::namespace::Namespace;
 use super::uplink::{Counters, INTERFACE, Uplink};
 use super::{MEMBERS, PUBLISHER};
 use crate::Error;
@@ -32,7 +32,7 @@ pub(super) struct Network {
 impl Network {
     pub(super) fn new(uplink: Uplink, limited: Limited) -> Result<Self, Error> {
         let switch = Namespace::new()?;
-        switch.run("ip", "link add name bridge0 up type bridge")?;
+        switch.run("ip link add name bridge0 up type bridge")?;
         let hosts = (0..MEMBERS).map(|member| attach(&switch, member)).collect::<Result<_, _>>()?;
         let network = Self { hosts, limited, _switch: switch };
         network.limited_hosts().try_for_each(|host| uplink.limit(host))?;
@@ -57,11 +57,9 @@ impl Network {
 /// Creates a member's namespace and connects it to the bridge.
 fn attach(switch: &Namespace, member: u8) -> Result<Namespace, Error> {
     let host = Namespace::new()?;
-    let (port, pid) = (format!("port{member}"), host.pid());
-    switch
-        .run("ip", &format!("link add name {port} type veth peer name {INTERFACE} netns {pid}"))?;
-    switch.run("ip", &format!("link set dev {port} master bridge0 up"))?;
-    host.run("ip", &format!("address add {}/24 dev {INTERFACE}", address(member).ip()))?;
-    host.run("ip", &format!("link set dev {INTERFACE} up"))?;
+    let port = format!("port{member}");
+    switch.connect(&port, &host, INTERFACE)?;
+    switch.run(&format!("ip link set dev {port} master bridge0"))?;
+    host.run(&format!("ip address add {}/24 dev {INTERFACE}", address(member).ip()))?;
     Ok(host)
 }

@@ -1,8 +1,8 @@
 //! A member's uplink: a token bucket filter (`tc tbf`) on its interface, and its counters.
 
 use serde::Deserialize;
+use testkit::namespace::Namespace;
 
-use super::namespace::Namespace;
 use crate::Error;
 
 /// The name of each member's interface.
@@ -36,7 +36,7 @@ impl Uplink {
         let bucket = format!("rate {}mbit burst {burst} limit {limit}", self.mbit);
         // A second bucket of one frame makes tbf split GSO packets, so it queues and drops single frames.
         let peak = format!("peakrate 1gbit mtu {FRAME}");
-        host.run("tc", &format!("qdisc add dev {INTERFACE} root tbf {bucket} {peak}")).map(drop)
+        host.run(&format!("tc qdisc add dev {INTERFACE} root tbf {bucket} {peak}")).map(drop)
     }
 }
 
@@ -53,7 +53,7 @@ pub(super) struct Counters {
 
 impl Counters {
     pub(super) fn read(host: &Namespace) -> Result<Self, Error> {
-        let output = host.run("tc", &format!("-statistics -json qdisc show dev {INTERFACE}"))?;
+        let output = host.run(&format!("tc -statistics -json qdisc show dev {INTERFACE}"))?;
         let [counters] = serde_json::from_slice::<[Self; 1]>(&output)?;
         Ok(counters)
     }
