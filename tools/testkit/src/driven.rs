@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::{
-    Address, Delivery, Event, Incarnation, Instant, Member, Node, NodeId, Order, Reject, Request,
-    RequestId, Scope, Stats, Topic,
+    Address, ConnectionOutcome, Delivery, Event, Incarnation, Instant, Member, Node, NodeId, Order,
+    Reject, Request, RequestId, Scope, Stats, Topic,
 };
 
 /// Number of bytes that every datagram and frame reserves for encryption.
@@ -15,6 +15,13 @@ const CHECK: usize = 4;
 
 /// Length of an envelope.
 const ENVELOPE: usize = 9;
+
+/// The smallest MTU. Up to [`MIN_ENCRYPTED_MTU`], datagrams reserve nothing for encryption and stay within it.
+const MIN_MTU: usize = 116;
+pub(crate) const MIN_ENCRYPTED_MTU: usize = 156;
+
+/// Number of bytes at the start of a frame that name its sender.
+const FRAME_HEADER: usize = 17;
 
 /// Number of outputs of one call that counts as endless.
 const MAX_OUTPUTS: usize = 200_000;
@@ -35,6 +42,7 @@ pub enum Input<A = u32> {
     Request { from: A, frame: Vec<u8> },
     Reply { id: RequestId, frame: Vec<u8> },
     Failed { id: RequestId },
+    Connection { id: RequestId, outcome: ConnectionOutcome },
     Timeout,
     Join { seeds: Vec<A> },
     SetSeeds { seeds: Vec<A> },
@@ -125,6 +133,7 @@ impl<A: Address> Driven<A> {
         let before = (*self.node.stats(), self.node.fingerprint());
         let outputs = self.apply_unchecked(now, input);
         self.check_node(now, input);
+        self.check_requests(input, &outputs);
         if outputs.result.is_err() {
             self.check_refused(&before, &outputs);
         }
@@ -174,6 +183,7 @@ impl<A: Address> Driven<A> {
                 node.handle_request_failed(now, *id);
                 self.in_flight.retain(|known| known != id);
             }
+            Input::Connection { id, outcome } => node.handle_connection(now, *id, *outcome),
             Input::Timeout => node.handle_timeout(now),
             Input::Join { seeds } => {
                 node.join(now, seeds.iter().cloned());
@@ -227,7 +237,7 @@ impl<A: Address> Driven<A> {
         let config = self.node.config();
         for (_, bytes) in &outputs.transmits {
             assert!(
-                bytes.len() <= config.datagram_budget - unused(bytes),
+                bytes.len() <= MIN_MTU.max(config.datagram_budget - unused(bytes)),
                 "a datagram above its budget"
             );
         }
@@ -270,6 +280,29 @@ impl<A: Address> Driven<A> {
         // Equal fingerprints mean equal tables.
         if self.fingerprint != Some(self.node.fingerprint()) {
             self.check_members();
+        }
+    }
+
+    /// Checks what a driver that pools connections reads from the node.
+    fn check_requests(&self, input: &Input<A>, outputs: &Outputs<A>) {
+        let node = &self.node;
+        for (request, _) in &outputs.requests {
+            assert!(node.request_info(request.id).is_some(), "a new request is not in flight");
+        }
+        match input {
+            Input::Failed { id } => assert!(node.request_info(*id).is_none()),
+            Input::Reply { id, .. } if outputs.result.is_ok() => {
+                assert!(node.request_info(*id).is_none());
+            }
+            Input::Request { frame, .. } => {
+                let sender =
+                    |len: usize| node.frame_sender(&frame[..len.min(frame.len())]).map(Member::id);
+                let named = sender(frame.len());
+                assert_ne!(named, Some(node.local().id()));
+                assert_eq!(named, sender(FRAME_HEADER));
+                assert!((0..FRAME_HEADER).filter_map(sender).all(|early| Some(early) == named));
+            }
+            _ => {}
         }
     }
 

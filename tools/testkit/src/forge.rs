@@ -36,6 +36,10 @@ pub mod kind {
     pub const STANDING: u8 = 0x70;
     pub const KEY: u8 = 0x80;
     pub const KEY_WANT: u8 = 0x81;
+    pub const PIECE_WANT: u8 = 0x84;
+    pub const PIECE: u8 = 0x85;
+    pub const IMPORT: u8 = 0x86;
+    pub const IMPORT_STATUS: u8 = 0x87;
     pub const COPY: u8 = 0x90;
     pub const RECEIVED: u8 = 0x91;
     pub const HAVE: u8 = 0x92;
@@ -43,6 +47,8 @@ pub mod kind {
     pub const STABILITY_ANSWER: u8 = 0x95;
     pub const ASK: u8 = 0x93;
     pub const HEADS: u8 = 0x96;
+    pub const QUESTION: u8 = 0xa0;
+    pub const ANSWER: u8 = 0xa1;
 }
 
 /// The phases of a claim.

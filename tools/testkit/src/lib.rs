@@ -21,3 +21,4 @@ pub mod net;
 pub mod populate;
 #[cfg(feature = "fuzz")]
 pub mod swarm;
+pub mod tamper;

@@ -4,10 +4,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use gossip_core::{
-    Config, Epoch, Event, Instant, KeyRing, Local, Member, Node, NodeId, Request, Status,
+    Config, ConnectionOutcome, Epoch, Event, Instant, KeyRing, Local, Member, Node, NodeId,
+    Request, Status,
 };
 
-use super::driven::{Driven, Input, Outputs};
+use super::driven::{Driven, Input, MIN_ENCRYPTED_MTU, Outputs};
+use crate::forge::Forge;
+use crate::tamper::Tamper;
 
 /// The name of the cluster. The stored inputs contain its tag.
 pub const CLUSTER: &str = "fuzz";
@@ -23,6 +26,9 @@ const REQUEST_RTT: Duration = Duration::from_millis(300);
 
 /// Maximum number of datagrams in flight, and of requests. The network loses more.
 const MAX_IN_FLIGHT: usize = 256;
+
+/// The smallest MTU for keys and topics.
+const MIN_FULL_MTU: usize = 244;
 
 /// A host: a node in the network.
 #[derive(Clone)]
@@ -104,11 +110,18 @@ pub struct Net {
     pub keeps_events: bool,
     /// Changes each datagram and frame on its way. Its first argument is the sender's address.
     pub rewrite: fn(u32, &mut Vec<u8>),
+    /// The edits that wait for a message of their kind.
+    pub tampers: Vec<Tamper>,
+    /// The kinds of the messages that were edited.
+    pub edited: Vec<u8>,
+    /// How connections to an unreachable node end, if the drivers report connections. An accepted one hangs.
+    pub unreachable: Option<ConnectionOutcome>,
     /// The hosts that have neither keys nor topics from their next restart on.
     pub light: Vec<usize>,
     /// Number of datagrams sent since a time, for at most a second.
     sent: (Instant, u32),
-    config: Config,
+    /// The configuration of hosts that restart.
+    pub config: Config,
     keyring: KeyRing,
 }
 
@@ -134,8 +147,13 @@ fn node_with_keys(
     let local = local.key_ring(keyring.clone());
     let mut seed = [epoch as u8; 32];
     seed[..4].copy_from_slice(&address.to_le_bytes());
-    let builder = Node::builder(local, config.clone()).seal();
-    let builder = if is_light { builder } else { builder.keys().topics() };
+    let mut builder = Node::builder(local, config.clone());
+    if config.datagram_budget >= MIN_ENCRYPTED_MTU {
+        builder = builder.seal();
+    }
+    if config.datagram_budget >= MIN_FULL_MTU && !is_light {
+        builder = builder.keys().topics();
+    }
     Driven::new(now, builder.build(now, seed).unwrap())
 }
 
@@ -167,6 +185,9 @@ impl Net {
             checked: true,
             keeps_events: false,
             rewrite: |_, _| (),
+            tampers: Vec::new(),
+            edited: Vec::new(),
+            unreachable: None,
             light: Vec::new(),
             sent: (now, 0),
             config: config.clone(),
@@ -227,16 +248,41 @@ impl Net {
         }
         let (due, life) = (self.now + REQUEST_RTT, at.life);
         for (to, mut bytes) in outputs.transmits.drain(..) {
-            (self.rewrite)(from, &mut bytes);
+            self.edit(from, &mut bytes);
             self.send(from, to, bytes);
         }
         for (request, mut frame) in outputs.requests.drain(..) {
-            (self.rewrite)(from, &mut frame);
+            self.edit(from, &mut frame);
             self.requests.push_back(PendingRequest { due, host, life, request, frame });
         }
         self.packets.drain(..self.packets.len().saturating_sub(MAX_IN_FLIGHT));
         self.requests.drain(..self.requests.len().saturating_sub(MAX_IN_FLIGHT));
         Some(outputs)
+    }
+
+    /// Runs a command on the node of a host and sends its outputs. Returns `None` if the host is down.
+    pub fn command<R>(
+        &mut self,
+        host: usize,
+        command: impl FnOnce(&mut Node<u32>, Instant) -> R,
+    ) -> Option<R> {
+        if !self.hosts[host].up {
+            return None;
+        }
+        let result = command(&mut self.hosts[host].driven.node, self.now);
+        self.apply(host, &Input::Timeout);
+        Some(result)
+    }
+
+    /// Applies the rewrite and the matching edits to a datagram or frame.
+    fn edit(&mut self, from: u32, packet: &mut Vec<u8>) {
+        (self.rewrite)(from, packet);
+        self.tampers.retain(|tamper| {
+            let Some(edited) = tamper.apply(Forge::new(CLUSTER), packet) else { return true };
+            *packet = edited;
+            self.edited.push(tamper.kind);
+            false
+        });
     }
 
     /// Sends a datagram.
@@ -371,10 +417,18 @@ impl Net {
         let from = *self.hosts[host].driven.node.local().address();
         let Request { id, to, .. } = request;
         let receiver = self.host_at(to).filter(|_| !self.is_isolated(from, to));
+        if let Some(unreachable) = self.unreachable {
+            let outcome =
+                if receiver.is_some() { ConnectionOutcome::Accepted } else { unreachable };
+            self.apply(host, &Input::Connection { id, outcome });
+            if receiver.is_none() && outcome == ConnectionOutcome::Accepted {
+                return;
+            }
+        }
         let answer = receiver.and_then(|host| self.apply(host, &Input::Request { from, frame }));
         let input = match answer.filter(|answer| answer.result.is_ok()) {
             Some(Outputs { reply: mut frame, .. }) => {
-                (self.rewrite)(to, &mut frame);
+                self.edit(to, &mut frame);
                 Input::Reply { id, frame }
             }
             None => Input::Failed { id },

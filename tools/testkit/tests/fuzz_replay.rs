@@ -2,6 +2,7 @@
 
 use std::alloc::System;
 use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -9,9 +10,14 @@ use arbitrary::{Arbitrary, Unstructured};
 use gossip_core::{Epoch, Stats};
 use gossip_driver::streams::WireError;
 use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+use testkit::forge::kind::{ANSWER, QUESTION};
 use testkit::fuzz::cluster::{self, cluster};
+use testkit::fuzz::connections::{self, connections};
 use testkit::fuzz::datagram::{Counts, counts, datagram, seeds};
+use testkit::fuzz::exchanges::{self, exchanges};
 use testkit::fuzz::frames::{self, frames};
+use testkit::fuzz::keys_file::{self, keys_file};
+use testkit::fuzz::leases::leases;
 use testkit::fuzz::node_ops::{self, node_ops};
 use testkit::fuzz::reconcile::{self, reconcile};
 use testkit::fuzz::sealed::sealed;
@@ -281,4 +287,63 @@ fn stored_snapshot_files_are_intact_or_damaged() {
     assert!(members.clone().any(|address| address.is_ipv4()));
     assert!(members.any(|address| address.is_ipv6()));
     assert!(intact.iter().any(|snapshot| snapshot.epoch > Epoch::MAX));
+}
+
+#[test]
+fn stored_keys_files_are_restored_or_refused_in_every_way() {
+    use keys_file::Outcome::{Damaged, Exceeds, Malformed, Restored};
+
+    let _guard = lock_heap();
+    let runs: Vec<_> = corpus("keys_file").iter().map(|input| keys_file(input)).collect();
+    for outcome in [Damaged, Malformed, Restored(3), Exceeds("keys.max"), Exceeds("keys.max_bytes")]
+    {
+        assert!(runs.contains(&outcome), "{outcome:?}");
+    }
+}
+
+#[test]
+fn stored_connections_are_reused_and_end_in_every_way() {
+    use connections::Outcome::{Client, Server};
+
+    let _guard = lock_heap();
+    let runs: Vec<_> = corpus("connections").iter().map(|input| connections(input)).collect();
+    assert!(runs.iter().any(|run| matches!(run, Client { dialed: 2.., reused: 2.., failed: 2.. })));
+    assert!(runs.iter().any(|run| matches!(run, Server { kept_alive: 20, error: None, .. })));
+    assert!(runs.iter().any(|run| matches!(run, Server { has_last_reply: true, .. })));
+    // A truncated frame, an oversized one, and an unreadable one from a non-member.
+    for kind in [ErrorKind::UnexpectedEof, ErrorKind::InvalidData, ErrorKind::Other] {
+        assert!(runs.iter().any(|run| matches!(run, Server { error, .. } if *error == Some(kind))));
+    }
+}
+
+#[test]
+fn stored_exchanges_use_every_mtu_and_edit_every_kind() {
+    let _guard = lock_heap();
+    let runs: Vec<_> = corpus("exchanges").iter().map(|input| exchanges(input)).collect();
+    for mtu in exchanges::MTUS {
+        assert!(runs.iter().any(|run| run.mtu == mtu), "MTU {mtu}");
+    }
+    for kind in exchanges::KINDS {
+        assert!(runs.iter().any(|run| run.edited.contains(&kind)), "kind {kind:#x}");
+    }
+    assert!(runs.iter().any(|run| run.edited.is_empty()), "no run had to converge");
+    assert!(runs.iter().any(|run| run.has_response));
+    assert!(runs.iter().any(|run| run.has_refused_call));
+    assert!(runs.iter().any(|run| run.has_refused_key));
+    assert!(runs.iter().any(|run| run.has_presumed_death));
+    assert!(runs.iter().any(|run| run.has_backoff));
+}
+
+#[test]
+fn stored_lease_requests_get_every_decision() {
+    let _guard = lock_heap();
+    let runs: Vec<_> = corpus("leases").iter().map(|input| leases(input)).collect();
+    // Decision 3 takes more than a thousand leases.
+    for decision in [0, 1, 2, 4, 5] {
+        assert!(runs.iter().any(|run| run.decisions.contains(&decision)), "decision {decision}");
+    }
+    for kind in [QUESTION, ANSWER] {
+        assert!(runs.iter().any(|run| run.edited.contains(&kind)), "kind {kind:#x}");
+    }
+    assert!(runs.iter().any(|run| run.edited.is_empty() && run.acquired > 1 && run.lost > 0));
 }

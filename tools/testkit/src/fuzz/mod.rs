@@ -6,8 +6,13 @@
 
 mod bounds;
 pub mod cluster;
+pub mod connections;
 pub mod datagram;
+mod edits;
+pub mod exchanges;
 pub mod frames;
+pub mod keys_file;
+pub mod leases;
 mod life;
 pub mod node_ops;
 mod prepared;

@@ -9,7 +9,7 @@ use gossip_driver::{Snapshot, SnapshotError};
 use super::bounds;
 
 /// The checksum at the end of a file.
-const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
+pub(super) const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 
 /// Length of the shortest encoded address: family, IPv4 address and port.
 const MIN_ADDRESS_LEN: usize = 6;
@@ -64,7 +64,7 @@ fn load(bytes: &[u8]) -> Option<Snapshot> {
 }
 
 /// Returns a folder for files: in memory where the system has one, because that is 50 times as fast.
-fn folder() -> PathBuf {
+pub(super) fn folder() -> PathBuf {
     let memory = PathBuf::from("/dev/shm");
     if memory.is_dir() { memory } else { env::temp_dir() }
 }

@@ -410,7 +410,7 @@ fn check_nothing_lingers(node: &Node<u32>) {
     assert_eq!(keys.bytes(), bytes.sum::<usize>());
 }
 
-fn check_quotas(node: &Node<u32>, config: &KeysConfig) {
+pub(super) fn check_quotas(node: &Node<u32>, config: &KeysConfig) {
     let keys = node.keys();
     // A node takes more from others than it writes itself, and has as many tombstones.
     assert!(keys.iter().count() <= 9 * config.max as usize / 8);
