@@ -148,6 +148,21 @@ pub enum Scenario {
     /// the next 30 is at most 1.5 times the steady traffic. It also fails if members with no shared link between them
     /// mark each other as dead. --svg plots the link load of the first run that does not recover, or else of the first
     /// run. The incident starts at 30 s, and the load exceeds 100% while a queue fills.
+    ///
+    /// --load adds application traffic, and in a quarter of the runs a joining site. From the deadline on:
+    ///
+    /// With `keys`, every member must have every key.
+    ///
+    /// With `topics` (2 to 5 publishers, 16 B to 20 kB), every message must reach every member within 5 s, without gaps
+    /// or `Busy`. Each earlier message must have been delivered or reported as a gap.
+    ///
+    /// With `all`, both apply, every call must succeed, and a lease with 2 to 4 candidates must be held if a quorum and a
+    /// candidate survive. Two holders fail the run at any time.
+    ///
+    /// The backlog that extends the deadline is one copy per zone, or one per remote member without zone tags. Each run
+    /// prints each workload's recovery time, the gaps per member, and three loads per link: the `budget` that it was
+    /// sized for, the measured `steady` load and the `final` one. `before the incident` marks a check that the steady
+    /// load already failed.
     Recovery(recovery::Recovery),
     /// CPU cost of encryption (wall clock).
     Seal(seal::Seal),
