@@ -86,7 +86,8 @@ export class Chart {
       return { cards: [face, title, more], names: [face, title], dots: [face] }[size];
     });
     if (isFromEvent && before && before !== status) {
-      tile.animate?.([{ outlineColor: "currentColor" }, { outlineColor: "transparent" }], { duration: prefersReducedMotion() ? 0 : 1600 });
+      const duration = prefersReducedMotion() ? 0 : 1600;
+      tile.animate?.([{ outlineColor: "currentColor" }, { outlineColor: "transparent" }], { duration });
     }
   }
 

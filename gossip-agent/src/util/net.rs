@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr};
 use gossip_tokio::AmbiguousHost;
 use tokio::net::lookup_host;
 
-/// Resolves a listen address, using the default port if it has none.
+/// Resolves an address, using the default port if it has none.
 pub(crate) async fn resolve(address: &str, default_port: u16) -> io::Result<Vec<SocketAddr>> {
     if address.parse::<u16>().is_ok() {
         // The system would parse the number as an IP address.

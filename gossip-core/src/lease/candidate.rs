@@ -10,8 +10,9 @@
 //! A refused candidate retries on an offer, when the refusals show that a quorum may grant, or when the holder's key
 //! disappears. The last two let the voters skip a waiter that has crashed.
 //!
-//! A candidate with a ticket retries immediately after an offer, a missed quorum, a split first vote or a stale token
-//! from its clock. Other retries add a jitter of up to two RTTs, a range of 1/16 to 1/4 of the duration.
+//! A candidate with a ticket retries immediately after an offer, a first missed quorum, a split first vote or a stale
+//! token from its clock. Other refusals add a random delay of up to two RTTs. That bound is clamped to between 1/16 and
+//! 1/4 of the duration.
 
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;

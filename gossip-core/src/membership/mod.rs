@@ -13,8 +13,8 @@
 //!
 //! A *component*, such as the failure detector, has its own timers and mutates only itself. It sees shared state
 //! through a [`Context`] and queues whatever it needs from others as an [`Effect`], so a unit test can assert the
-//! complete list of effects. Components that pings do not touch are in a `CachedTimer`: they are boxed, and only their deadlines
-//! stay with the hot fields.
+//! complete list of effects. Components that pings do not touch are in a `CachedTimer`: they are boxed, and only
+//! their deadlines stay with the hot fields.
 //!
 //! Each folder that has wire messages uses the same files: `message.rs` parses them, `handle.rs` acts on them, and
 //! `encode.rs` writes the drafts.

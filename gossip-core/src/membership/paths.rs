@@ -42,7 +42,7 @@ impl PathStats {
         self.timeouts = 0;
     }
 
-    /// Like [`on_rtt_sample`](Self::on_answer), for a broadcast packet within a zone.
+    /// Like [`on_rtt_sample`](Self::on_rtt_sample), for a broadcast packet within a zone.
     pub(crate) fn on_zone_rtt_sample(&mut self, rtt: Duration) {
         self.zone_rtt.sample(rtt);
         self.timeouts = 0;

@@ -56,7 +56,7 @@ impl Replication {
         self.reconciler.on_timeout(cx, view);
     }
 
-    /// Records the digest of a member's records.
+    /// Handles a peer's digest.
     pub(crate) fn on_digest<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,

@@ -43,8 +43,9 @@ pub(crate) struct WarningFilter {
     has_warned_of_full_hubs: bool,
     /// The sources of foreign datagrams with the kind of the reason, and the time of the warning.
     foreign: BoundedMap<(SocketAddr, Discriminant<Reject>), Instant>,
-    /// The hosts of refused connections with the reason, and the time of the warning, for each [`Side`].
+    /// When a refused connection to each host was last reported, by reason.
     refused_dialed: BoundedMap<(IpAddr, String), Instant>,
+    /// The same for connections from each host.
     refused_accepted: BoundedMap<(IpAddr, String), Instant>,
     /// Whether the node has warned that no seed dials it.
     has_warned_of_no_dial: bool,

@@ -20,13 +20,13 @@ impl Diagnosis {
         Self { threshold: duration / 4, sent_at: now, woke: now, was_suspended: false }
     }
 
-    /// Notes that this process is running, which it should be once per [`TICK`].
+    /// Records that this process is running, which it should be once per [`TICK`].
     pub(super) fn on_wake(&mut self, now: Moment) {
         self.was_suspended |= now.since(self.woke) > TICK + self.threshold;
         self.woke = now;
     }
 
-    /// Notes the response to a renewal that was sent at `sent_at`.
+    /// Records the response to a renewal that was sent at `sent_at`.
     pub(super) fn on_response(&mut self, sent_at: Moment) {
         self.sent_at = sent_at;
         // The request may predate the suspension.

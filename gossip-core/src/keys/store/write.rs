@@ -167,10 +167,10 @@ impl Store {
         ttl: Option<u64>,
     ) -> Result<Option<KeyChange>, Refusal> {
         let writer_id = self.writer_id(scope);
-        let stored = self.find(writer_id, key).map_or(0, |slot| self.records.slot(slot).stamp);
+        let previous = self.find(writer_id, key).map_or(0, |slot| self.records.slot(slot).stamp);
         let stamp = match scope {
-            Scope::Own => self.next_own_version(stored),
-            Scope::Shared => self.clock.tick(now, stored).ok_or(Refusal::Implausible)?,
+            Scope::Own => self.next_own_version(previous),
+            Scope::Shared => self.clock.tick(now, previous).ok_or(Refusal::Implausible)?,
         };
         let record = self.own_record(scope, stamp, key, value, ttl);
         if scope == Scope::Shared && self.clock.needs_new_name(stamp) {

@@ -7,7 +7,7 @@
 //!
 //! Retransmissions back off exponentially. After four consecutive timeouts, the round abandons the sweep and tries
 //! other peers. After a fifth, or after two failed sweeps, it lowers its quorum to the confirmations that it has, but
-//! not below one.
+//! not below one. A node whose store overflows keeps its quorum, except in a hand-over.
 
 use core::time::Duration;
 

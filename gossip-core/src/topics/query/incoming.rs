@@ -188,7 +188,7 @@ impl IncomingQueries {
     }
 
     /// Ends the queries of a requester that has died or left. If that was a false positive, a retry reopens the query.
-    /// A retried call is declined instead, because the application may have dropped it meanwhile.
+    /// A call that was still open is declined instead, because the application may have dropped it meanwhile.
     pub(super) fn on_gone(&mut self, now: Instant, requester: NodeId) {
         self.waiting.retain(|flow| flow.from == requester, |_| false);
         for (query, entry) in self.entries.iter_mut() {

@@ -1,7 +1,7 @@
 //! The bodies of the fuzz targets: plain functions that `cargo fuzz` runs on its own inputs, and
 //! `cargo test` on a stored corpus. That of `liar` is [`crate::liar`], because `gossip-lab` runs it too.
 //!
-//! They check how much a node allocates, so a program that calls them makes `stats_alloc::INSTRUMENTED_SYSTEM` its
+//! Some check how much a node allocates, so a program that calls them makes `stats_alloc::INSTRUMENTED_SYSTEM` its
 //! global allocator.
 
 mod bounds;
