@@ -16,8 +16,10 @@ const CHECK: usize = 4;
 /// Length of an envelope.
 const ENVELOPE: usize = 9;
 
-/// The smallest MTU. Up to [`MIN_ENCRYPTED_MTU`], datagrams reserve nothing for encryption and stay within it.
+/// The smallest MTU. The reserve for encryption never reduces a datagram's limit below it.
 const MIN_MTU: usize = 116;
+
+/// The smallest MTU for encryption.
 pub(crate) const MIN_ENCRYPTED_MTU: usize = 156;
 
 /// Number of bytes at the start of a frame that name its sender.
@@ -44,6 +46,7 @@ pub enum Input<A = u32> {
     Failed { id: RequestId },
     Connection { id: RequestId, outcome: ConnectionOutcome },
     Timeout,
+    Drain,
     Join { seeds: Vec<A> },
     SetSeeds { seeds: Vec<A> },
     SetMeta { meta: Vec<u8> },
@@ -60,7 +63,7 @@ pub enum Input<A = u32> {
 
 impl<A> Input<A> {
     /// Returns the number of bytes from other nodes.
-    pub(crate) fn len(&self) -> usize {
+    pub fn received_bytes(&self) -> usize {
         match self {
             Self::Datagram { bytes, .. } => bytes.len(),
             Self::Request { frame, .. } | Self::Reply { frame, .. } => frame.len(),
@@ -160,7 +163,7 @@ impl<A: Address> Driven<A> {
         self.late |= due.is_some_and(|due| due < now);
         self.now = now;
         self.calls += 1;
-        self.received += input.len();
+        self.received += input.received_bytes();
     }
 
     fn call(&mut self, now: Instant, input: &Input<A>, reply: &mut Vec<u8>) -> Result<(), Reject> {
@@ -172,6 +175,7 @@ impl<A: Address> Driven<A> {
             Input::Request { from, frame } => {
                 return node.handle_request(now, from, &mut frame.clone(), reply);
             }
+            Input::Drain => {}
             Input::Reply { id, frame } => {
                 let result = node.handle_reply(now, *id, &mut frame.clone());
                 if result.is_ok() {

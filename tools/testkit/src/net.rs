@@ -270,7 +270,7 @@ impl Net {
             return None;
         }
         let result = command(&mut self.hosts[host].driven.node, self.now);
-        self.apply(host, &Input::Timeout);
+        self.apply(host, &Input::Drain);
         Some(result)
     }
 

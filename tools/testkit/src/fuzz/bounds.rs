@@ -34,7 +34,7 @@ pub(crate) fn apply<A: Address>(
     let (outputs, allocated) = allocated(|| host.apply(now, input));
     let sent: usize = outputs.transmits.iter().map(|(_, bytes)| bytes.len()).sum();
     let members = host.node.members().count();
-    let limit = CALL + PER_MEMBER * members + PER_BYTE * (input.len() + sent);
+    let limit = CALL + PER_MEMBER * members + PER_BYTE * (input.received_bytes() + sent);
     assert!(allocated <= limit, "a call allocated {allocated} bytes");
     outputs
 }

@@ -126,11 +126,16 @@ fn peers_push_keys_to_a_node_that_cannot_connect() {
         net.run_for(20 * SECOND, true);
         net.apply(host, &Input::Join { seeds: vec![0] });
     }
-    // With the 1.6 s that the bytes would take at 20 Mbit/s, this stays below 8 s.
-    let deadline = net.now + 6 * SECOND;
+    net.hosts[NEWCOMER].driven.log = Some(Vec::new());
+    let deadline = net.now + 8 * SECOND;
     while net.nodes().any(|node| node.keys().records() < 1_000) {
         net.requests.retain(|request| request.to() == NEWCOMER as u32);
         net.step(true);
         assert!(net.now <= deadline);
     }
+    // `Net` has no bandwidth limit, so add the time that a downlink of 20 Mbit/s would take.
+    let inputs = net.hosts[NEWCOMER].driven.log.iter().flatten();
+    let bytes: usize = inputs.map(|(_, input)| input.received_bytes()).sum();
+    let done = net.now + Duration::from_secs_f64(8.0 * bytes as f64 / 20e6);
+    assert!(done <= deadline, "{bytes} bytes arrive by {done:?}, not by {deadline:?}");
 }
