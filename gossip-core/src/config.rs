@@ -256,8 +256,8 @@ pub struct DetectorConfig {
     pub suspicion_max_mult: u8,
     /// The highest (worst) [local health score](crate::Node::health). Range: 0 to 32.
     ///
-    /// A node with score `s` multiplies its timeouts by `s + 1`. Setting this to 0 disables Lifeguard's local health
-    /// awareness.
+    /// A node with score `s` multiplies its probe timeouts by up to `s + 1`. Setting this to 0 disables Lifeguard's
+    /// local health awareness.
     ///
     /// Presets: 8.
     pub max_local_health: u8,

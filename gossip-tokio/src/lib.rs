@@ -58,6 +58,27 @@
 //! file access block the runtime instead, so that they take no virtual time. Shutting down the runtime stops the node
 //! without leaving.
 //!
+//! # Testing
+//!
+//! Bind to port 0, and wait for a condition instead of sleeping:
+//!
+//! ```
+//! use gossip_tokio::Status;
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), gossip_tokio::Error> {
+//!     let node = || gossip_tokio::bind("127.0.0.1:0").cluster("leave test");
+//!     let first = node().start().await?;
+//!     let second = node().seeds([first.local_addr()]).start().await?;
+//!     first.until(|node| node.live_peer_count() == 1).await;
+//!
+//!     let id = second.id();
+//!     second.leave().await; // `shutdown` would simulate a crash
+//!     assert!(first.until(move |node| node.member(&id).is_some_and(|it| it.status() == Status::Left)).await);
+//!     Ok(())
+//! }
+//! ```
+//!
 //! # Errors and logging
 //!
 //! Socket and file errors do not stop a running node. It logs them with [tracing](https://docs.rs/tracing), at the

@@ -164,6 +164,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// is then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
     /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
     ///
+    /// Unreachable peers are skipped once one has confirmed, and so is a seed or a check for removals that fails.
     /// A seed that is itself still joining delays this by up to [`JoinConfig::timeout`](crate::JoinConfig::timeout).
     #[must_use]
     pub fn is_caught_up(self) -> bool {

@@ -18,9 +18,9 @@
 //! - **Slow start.** A peer's *window* limits its connections. It starts at [`INITIAL_WINDOW`], grows by one with each
 //!   reply while requests are queued, and shrinks when the server is busy or slow. A dead host thus takes few sockets,
 //!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
-//!   peer has neither connections nor queued requests.
-//! - **Stalls.** A request that outlasts `requests.timeout` keeps its connection until its own deadline, but no longer
-//!   counts towards the window, so it cannot block the queue.
+//!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
+//! - **Stalls.** A request with a long deadline keeps its connection. Once it has held it for `requests.timeout`, it no
+//!   longer counts towards the window, so it cannot block the queue.
 //! - **Probes** of the failure detector always dial and never queue, because the result of `connect` is evidence.
 //!
 //! The queues need no limit here, because the core limits its requests in flight.
@@ -34,7 +34,7 @@ use gossip_core::{Epoch, Instant, NodeId, Request};
 use super::frame::Trailer;
 use crate::wait::notifier::{Notifier, Notifiers};
 
-/// Time for which a client keeps an idle connection.
+/// Time for which a client keeps an idle connection. Servers wait twice as long, and gossip-sim models the same time.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A soft limit for all peers together. Above it, a dial closes the least recently used idle connections, if any.

@@ -163,6 +163,21 @@ impl Swarm {
     /// [`Order::None`].
     ///
     /// Returns `false` if the message was already validated or has become a gap, or if the member has stopped.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// # use gossip_driver::swarm::{Event, Swarm, Update, Verdict};
+    /// async fn relay_only_text(swarm: &Swarm) {
+    ///     let mut events = swarm.events();
+    ///     while let Some(update) = events.next().await {
+    ///         if let Update::Event(Event::Pending { ticket, message }) = update {
+    ///             let is_text = str::from_utf8(&message.payload).is_ok();
+    ///             swarm.judge(ticket, if is_text { Verdict::Accept } else { Verdict::Reject });
+    ///         }
+    ///     }
+    /// }
+    /// ```
     pub fn judge(&self, ticket: Ticket, verdict: Verdict) -> bool {
         self.member()
             .shared

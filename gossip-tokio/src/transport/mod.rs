@@ -106,6 +106,21 @@ pub trait Transport: Send + Sync + 'static {
     /// about the peer. Set no handshake timeout, because an early failure means that the peer closed the connection.
     ///
     /// The default implementation calls [`connect`](Self::connect) and reports nothing.
+    ///
+    /// # Examples
+    ///
+    /// ```
+    /// use std::{io, net::SocketAddr};
+    ///
+    /// use gossip_tokio::ConnectObserver;
+    /// use tokio::net::TcpStream;
+    ///
+    /// async fn connect_observed(to: SocketAddr, observer: ConnectObserver) -> io::Result<TcpStream> {
+    ///     let result = TcpStream::connect(to).await;
+    ///     observer.report(&result);
+    ///     result // a handshake follows here, with no timeout of its own
+    /// }
+    /// ```
     fn connect_observed(
         &self,
         to: SocketAddr,

@@ -32,7 +32,7 @@ impl ReplicatedKeys {
         if base.state.table.peer_count(Group::Keys) == 0 {
             return self.sync.state.search().is_none();
         }
-        barrier <= self.sync.passed_barrier && self.sync.state.has_joined()
+        barrier <= self.sync.passed_barrier && !self.sync.state.is_joining()
     }
 
     /// Returns whether the keys have converged: this node recently had its peers' keys, and they have its writes.

@@ -3,7 +3,8 @@
 //! In a quiet cluster, equal digests in pings show this at no extra cost. Under constant writes, digests rarely match,
 //! so the node runs a [`round`]: it pings a few peers, and [`sweep`]s each peer whose digest differs. A sweep checks
 //! off the trie subtree by subtree, and exchanges the keys that differ. A peer has *confirmed* once its digest was
-//! equal or its sweep is complete. This node then has every key that the peer had when the round began.
+//! equal or its sweep is complete. This node then has every key that the peer had when the round began. Failures can
+//! lower the quorums below to one.
 //!
 //! | Reason for a round | Starts | Peers that must confirm |
 //! | --- | --- | --- |
@@ -13,7 +14,7 @@
 //! | The node leaves, and hands over its shared keys. | At once | One that is staying |
 //!
 //! Except in a hand-over, a round also waits for its *required* peer, if it has one: the seed, or else the peer whose
-//! history pages are waiting. In a periodic round, that peer replaces the random one. A round without a barrier, a
+//! [`history`] pages are waiting. In a periodic round, that peer replaces the random one. A round without a barrier, a
 //! hand-over or a required peer is skipped if digests agree and no rumour is active, or if the store is overflowing.
 //!
 //! # Joining
@@ -132,7 +133,7 @@ impl Synchronizer {
     }
 
     /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round unless it
-    /// is a hand-over, since its confirmations are out of date.
+    /// is a hand-over, since its confirmations are out of date. Earlier equal digests count until one differs.
     pub(crate) fn fall_behind<A>(&mut self, cx: &Context<'_, A>) {
         self.state.become_stale();
         self.gateway.reset();

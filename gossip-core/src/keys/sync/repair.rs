@@ -9,7 +9,7 @@
 //! | Many keys, or descents had no effect | A descent, or a [transfer](crate::keys::transfer) | The [gateway](super::import) transfers them. |
 //! | A member offers to push many keys | This node declines, and pulls them. | This node declines, and the gateway pulls them. |
 //!
-//! All of these only offer [large values](crate::keys::values).
+//! [Large values](crate::keys::values) are only announced, and the receiver downloads them separately.
 
 use super::import::route_or_poll;
 use crate::id::{ShortId, ShortIds};

@@ -171,7 +171,7 @@ impl Round {
     }
 
     /// Advances as far as possible without waiting. The round does not finish before the `required` peer has confirmed,
-    /// which it asks last.
+    /// or the caller stops requiring it. That peer is asked last.
     pub(super) fn advance<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,

@@ -11,14 +11,15 @@
 //! | any phase | A fully joined seed reports that the cluster has keys. | `Fetching` |
 //! | `New`, `FindingSeed` | A fully joined seed reports that it has none. | `Joined` |
 //! | `FindingSeed` | All members are searching, or `join.timeout` has passed. | `Fetching` if one had keys, else `Joined` |
-//! | `Fetching` | The seed has equal keys, was swept, or is gone. | `Joined` |
+//! | `Fetching` | The seed has equal keys, was swept, is gone, or fails a round. | `Joined` |
 //! | any freshness | A seed is accepted, or a dead member returns. | `Stale` |
 //! | `Stale` | Three peers in a row have equal keys. | `Quiet` |
 //! | `Quiet` | A key changes, or a peer differs. | `Busy` |
 //! | any freshness | A round finishes with a confirmation. | `Busy` |
 //! | any freshness | A round is due, but peers agree and no rumour is active. | `Quiet` |
 //!
-//! A node in `FindingSeed` or `Fetching` is not caught up, is not settled, and passes no barrier.
+//! A node in `FindingSeed` or `Fetching` is not caught up, is not settled, and passes no barrier (except in `Fetching`
+//! once it has no peer left). A search does not time out while a member lacks the key-value protocol.
 
 use core::mem;
 
@@ -70,9 +71,9 @@ impl SyncState {
     pub(super) const NEW: Self =
         Self { phase: Phase::New, freshness: Freshness::Stale, needs_restamp: true };
 
-    /// Returns whether this node is neither searching for a seed nor waiting for its keys.
-    pub(super) fn has_joined(&self) -> bool {
-        matches!(self.phase, Phase::New | Phase::Joined)
+    /// Returns whether this node is searching for a seed or waiting for its keys.
+    pub(super) fn is_joining(&self) -> bool {
+        matches!(self.phase, Phase::FindingSeed { .. } | Phase::Fetching { .. })
     }
 
     pub(super) fn is_new(&self) -> bool {
@@ -117,7 +118,7 @@ impl SyncState {
     }
 
     pub(super) fn is_catching_up(&self) -> bool {
-        self.is_stale() || !self.has_joined()
+        self.is_stale() || self.is_joining()
     }
 
     /// Returns whether this node has its peers' keys, or had them recently.
@@ -127,10 +128,10 @@ impl SyncState {
             Freshness::Quiet => true,
             Freshness::Busy { trusted_until, .. } => now < trusted_until,
         };
-        self.has_joined() && (is_trusted || do_digests_agree)
+        !self.is_joining() && (is_trusted || do_digests_agree)
     }
 
-    /// Returns whether this node is caught up, and its writes have reached its peers.
+    /// Returns whether this node is caught up, and its writes have reached a peer.
     pub(super) fn is_settled(&self, now: Instant, is_quiet: bool) -> bool {
         let is_delivered = matches!(self.freshness, Freshness::Busy { is_delivered: true, .. });
         self.is_caught_up(now, is_quiet) && (is_delivered || is_quiet)

@@ -50,7 +50,7 @@ impl LocalHealth {
         }
     }
 
-    /// Records a pause of this process, or a failed probe with missing nacks.
+    /// Records a pause of this process, or a failed probe with missing nacks or without relays.
     pub(crate) fn on_degraded(&mut self, now: Instant) {
         self.degraded_until = now + DEGRADED_FOR;
     }

@@ -1,4 +1,4 @@
-//! Timing: every timeout of the failure detector, and the intervals of rumours and anti-entropy.
+//! Timing: the probe and suspicion timeouts, and the intervals of rumours and anti-entropy.
 //!
 //! # From a crash to its detection
 //!
@@ -90,8 +90,7 @@ impl Timing {
         self.probe_timeout * self.backoff.factor()
     }
 
-    /// Returns the probe interval with backoff. Search rounds, first probes and TCP pings use it, but regular probes do
-    /// not.
+    /// Returns the probe interval with backoff. Regular probes use the unscaled interval.
     pub(crate) fn retry_interval(&self) -> Duration {
         self.probe_interval * self.backoff.factor()
     }

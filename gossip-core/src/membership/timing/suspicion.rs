@@ -10,7 +10,7 @@
 //! The timeout follows Lifeguard. Its minimum is `suspicion_timeout` × max(1, log10 n) for n live members, but at least
 //! three probes. Its maximum is `suspicion_max_mult` times the minimum. It falls from the maximum with one accuser to
 //! the minimum with four, or with as many as the cluster has. With `Config::lan()`, 100 members and a short RTT, one to
-//! four accusers give 9 s, 5.25 s, 3.375 s and 1.5 s.
+//! four accusers give 9 s, 5.25 s, 3.375 s and 1.5 s. With the default detector, bystanders keep the maximum.
 
 use core::time::Duration;
 
