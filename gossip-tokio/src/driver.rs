@@ -31,7 +31,11 @@ pub(crate) async fn drive<E: Driven>(udp: Udp<E>, tcp: Option<TcpListener>, guar
     // Requests of this node, and the listener for those of other nodes.
     let mut tasks = JoinSet::new();
     if let Some((tcp, node)) = tcp.zip(engine.as_node()) {
-        tasks.spawn(requests::listen(Arc::clone(node), Guarded::new(tcp, &guard)));
+        let node = Arc::clone(node);
+        let tcp = Guarded::new(tcp, &guard);
+        tasks.spawn(async move {
+            requests::listen(&node, &tcp, requests::accept).await;
+        });
     }
     let mut outgoing = engine.as_node().map(Outgoing::new);
     let spawn_tasks = || {
@@ -44,33 +48,60 @@ pub(crate) async fn drive<E: Driven>(udp: Udp<E>, tcp: Option<TcpListener>, guar
     tasks.shutdown().await;
 }
 
+/// The datagram socket of a node: [`Udp`], or one on an in-memory network.
+pub(crate) trait Socket {
+    /// Sends a batch of datagrams. Returns whether there are more.
+    fn send(&mut self) -> bool;
+
+    /// Completes when the runtime knows of a datagram to read.
+    async fn readable(&mut self);
+
+    /// Reads a batch of the datagrams that the runtime knows of. Returns whether there may be more.
+    fn receive(&mut self) -> bool;
+
+    /// Like [`receive`](Self::receive), but also reads what the runtime has not noticed yet.
+    fn receive_unnoticed(&mut self) {
+        self.receive();
+    }
+
+    /// Returns when to retry a blocked send or a failed read.
+    fn deadline(&self) -> Option<std::time::Instant> {
+        None
+    }
+
+    /// Returns whether a stopping node should wait for a blocked send.
+    fn is_waiting(&self) -> bool {
+        false
+    }
+}
+
 /// Runs the loop of a node until it stops. `flush` passes on the output that does not leave by UDP, and returns whether
 /// there is more.
-pub(crate) async fn run<E: Driven>(
+pub(crate) async fn run<E: Driven, S: Socket>(
     engine: &Arc<E>,
-    mut udp: Option<Udp<E>>,
+    mut udp: Option<S>,
     mut flush: impl FnMut() -> bool,
 ) {
-    let mut flush = |udp: &mut Option<Udp<E>>| udp.as_mut().is_some_and(Udp::send) | flush();
+    let mut flush = |udp: &mut Option<S>| udp.as_mut().is_some_and(S::send) | flush();
     let mut woken = engine.link().woken();
     let mut timer = pin!(sleep_until(engine.poll_timeout().into()));
     loop {
         let mut has_more = flush(&mut udp);
         if engine.is_ending() {
             has_more = flush(&mut udp);
-            if !has_more && !udp.as_ref().is_some_and(|udp| udp.datagrams.is_waiting()) {
+            if !has_more && !udp.as_ref().is_some_and(S::is_waiting) {
                 return;
             }
         }
         let deadline = engine.poll_timeout();
-        let retry = udp.as_ref().and_then(|udp| udp.datagrams.deadline());
+        let retry = udp.as_ref().and_then(S::deadline);
         let next = retry.map_or(deadline, |retry| retry.min(deadline));
         move_timer(timer.as_mut(), next.into());
         // The order matters: an ack that has arrived comes before its deadline.
         let mut has_backlog = false;
         tokio::select! {
             biased;
-            () = readable(udp.as_ref()) => has_backlog = udp.as_mut().is_some_and(Udp::receive),
+            () = readable(udp.as_mut()) => has_backlog = udp.as_mut().is_some_and(S::receive),
             () = &mut woken => woken = engine.link().woken(),
             () = &mut timer => {}
             // Other tasks have their turn.
@@ -83,8 +114,7 @@ pub(crate) async fn run<E: Driven>(
             }
             // A busy runtime has not looked at the sockets for a while.
             match &mut udp {
-                // On Linux this reads past it.
-                Some(Udp { socket, datagrams }) => _ = read(socket, datagrams),
+                Some(udp) => udp.receive_unnoticed(),
                 // The readers of streams have their turn.
                 None => yield_now().await,
             }
@@ -105,19 +135,19 @@ fn move_timer(mut timer: Pin<&mut Sleep>, deadline: Instant) {
     }
 }
 
-/// Completes when there is a socket to read, and tokio knows of a datagram.
-async fn readable<E: Driven>(udp: Option<&Udp<E>>) {
-    match udp.filter(|udp| udp.datagrams.is_reading()) {
-        Some(udp) => _ = udp.socket.readable().await,
+/// Completes when there is a socket, and it is readable.
+async fn readable(udp: Option<&mut impl Socket>) {
+    match udp {
+        Some(udp) => udp.readable().await,
         None => pending().await,
     }
 }
 
 /// Lets in-flight datagrams arrive. A paused clock advances as soon as all tasks are idle, regardless of the network.
-async fn await_in_flight<E: Driven>(udp: &mut Option<Udp<E>>) {
+async fn await_in_flight(udp: &mut Option<impl Socket>) {
     for _ in 0..MAX_SIMULATED_HOPS {
         yield_now().await;
-        udp.as_mut().map(Udp::receive);
+        udp.as_mut().map(Socket::receive);
     }
 }
 
@@ -139,20 +169,41 @@ impl<E: Driven> Udp<E> {
     pub(crate) fn receive_only(self) -> Self {
         Self { datagrams: self.datagrams.receive_only(), ..self }
     }
+}
 
-    /// Sends datagrams. Returns whether there are more.
+impl<E: Driven> Socket for Udp<E> {
     fn send(&mut self) -> bool {
         self.datagrams.send(&self.socket)
     }
 
-    /// Reads if tokio knows of a datagram, and tells it if the socket is empty then. Returns whether there may be
-    /// more.
+    async fn readable(&mut self) {
+        if !self.datagrams.is_reading() {
+            return pending().await;
+        }
+        // An error shows again at the read.
+        let _ = self.socket.readable().await;
+    }
+
+    /// Also tells tokio if the socket is empty afterwards.
     fn receive(&mut self) -> bool {
         let Self { socket, datagrams } = self;
         let received = socket.try_io(Interest::READABLE, || {
             if read(socket, datagrams) { Ok(()) } else { Err(io::ErrorKind::WouldBlock.into()) }
         });
         received.is_ok()
+    }
+
+    /// Only on Linux does this read past tokio.
+    fn receive_unnoticed(&mut self) {
+        read(&self.socket, &mut self.datagrams);
+    }
+
+    fn deadline(&self) -> Option<std::time::Instant> {
+        self.datagrams.deadline()
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.datagrams.is_waiting()
     }
 }
 

@@ -76,8 +76,16 @@ pub(crate) fn sleep_until(deadline: Instant) -> Sleep {
     tokio::time::sleep_until(deadline.into())
 }
 
-/// Serves the requests of other nodes on plain TCP.
-pub(crate) async fn listen<E: Driven>(engine: Arc<Engine>, listener: Guarded<TcpListener, E>) {
+/// Serves the requests of other nodes on a listener that takes no datagram streams.
+pub(crate) async fn listen<'l, L, E, S, A>(
+    engine: &Arc<Engine>,
+    listener: &'l Guarded<L, E>,
+    accept: impl Fn(&'l L) -> A,
+) where
+    E: Driven,
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+    A: Future<Output = io::Result<(S, SocketAddr)>>,
+{
     let admit = |stream, from| {
         let served = engine.admit(from)?;
         let guard = Arc::clone(&listener.guard);
@@ -87,7 +95,7 @@ pub(crate) async fn listen<E: Driven>(engine: Arc<Engine>, listener: Guarded<Tcp
             }
         })
     };
-    accept_all(&engine, || accept(&listener.inner), admit).await;
+    accept_all(engine, || accept(&listener.inner), admit).await;
 }
 
 /// Accepts connections indefinitely, and runs a task for each that `admit` takes.

@@ -1,6 +1,5 @@
 //! The start and the tasks of a node with a transport.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gossip_driver::adapter::{Driven, DriverGuard, Engine, Options, PreparedStreams};
@@ -60,23 +59,8 @@ async fn send_over<T: Transport>(
     let mut streams = Streams::new(engine);
     let mut writers = JoinSet::new();
     let mut outgoing = Outgoing::new(engine);
-    let connect = |to: SocketAddr, observer| {
-        let transport = Arc::clone(transport);
-        async move { Ok(Io::new(transport.inner.connect_observed(to, observer).await?, T::is_reusable)) }
-    };
     let flush = || {
-        outgoing.flush(&mut tasks, connect);
-        while let Some(probe) = streams.poll_seed_probe() {
-            let transport = Arc::clone(transport);
-            tasks.spawn(async move {
-                let exchange = async {
-                    let stream = transport.inner.connect(probe.to).await?;
-                    probe.exchange(Io::new(stream, T::is_reusable)).await
-                };
-                let reply = async { timeout(probe.timeout, exchange).await? }.await;
-                probe.finish(reply);
-            });
-        }
+        flush_requests(&mut outgoing, &streams, transport, &mut tasks);
         while writers.try_join_next().is_some() {}
         streams.send(|writer| {
             let transport = Arc::clone(transport);
@@ -89,6 +73,30 @@ async fn send_over<T: Transport>(
     streams.close();
     let _ = timeout(QUEUE_TIMEOUT, async { while writers.join_next().await.is_some() {} }).await;
     writers.shutdown().await;
+}
+
+/// Makes the queued requests and seed probes over a transport.
+pub(crate) fn flush_requests<T: Transport>(
+    outgoing: &mut Outgoing,
+    streams: &Streams,
+    transport: &Arc<Guarded<T>>,
+    tasks: &mut JoinSet<()>,
+) {
+    outgoing.flush(tasks, |to, observer| {
+        let transport = Arc::clone(transport);
+        async move { Ok(Io::new(transport.inner.connect_observed(to, observer).await?, T::is_reusable)) }
+    });
+    while let Some(probe) = streams.poll_seed_probe() {
+        let transport = Arc::clone(transport);
+        tasks.spawn(async move {
+            let exchange = async {
+                let stream = transport.inner.connect(probe.to).await?;
+                probe.exchange(Io::new(stream, T::is_reusable)).await
+            };
+            let reply = async { timeout(probe.timeout, exchange).await? }.await;
+            probe.finish(reply);
+        });
+    }
 }
 
 /// Serves the connections of other nodes.
