@@ -106,7 +106,7 @@ pub use sim::{DetectionTimes, Sim, SimConfig, local};
 
 /// The network, event queue and random number generator behind [`Sim`], for simulating other state machines.
 pub mod raw {
-    pub use crate::network::{Links, Passage};
+    pub use crate::network::{LinkState, Links, Passage};
     pub use crate::random::{Chance, Random};
     pub use crate::timeline::Timeline;
 }

@@ -102,6 +102,7 @@
 
 mod driver;
 mod requests;
+mod task;
 #[cfg(feature = "test-util")]
 pub mod testing;
 mod transport;
@@ -194,20 +195,20 @@ pub fn start_swarm(options: swarm::Options) -> StartingSwarm {
 async fn spawn<H, E: Driven>(
     prepare: impl FnOnce() -> Pending<Result<Prepared<H, E>, Error>>,
 ) -> Result<H, Error> {
-    let runtime = runtime()?;
+    check_runtime()?;
     let Prepared { handle, guard, udp, tcp } = prepare().await?;
     let udp = driver::Udp::new(guard.engine(), udp).map_err(Error::System)?;
     let tcp = tcp.map(requests::listener).transpose().map_err(Error::System)?;
     let link = Arc::clone(guard.engine().link());
-    runtime.spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
+    tokio::spawn(link.watch_driver(driver::drive(udp, tcp, guard)));
     Ok(handle)
 }
 
-fn runtime() -> Result<Handle, Error> {
-    let runtime = Handle::try_current().map_err(|_| Error::NoRuntime)?;
+fn check_runtime() -> Result<(), Error> {
+    Handle::try_current().map_err(|_| Error::NoRuntime)?;
     // Panics in a runtime without time, before there is a node.
     drop(tokio::time::sleep(Duration::ZERO));
-    Ok(runtime)
+    Ok(())
 }
 
 fn now() -> std::time::Instant {

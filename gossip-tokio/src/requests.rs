@@ -14,6 +14,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 use tokio::time::{Sleep, sleep};
 
+use crate::task;
+
 /// A listener or a transport, which is dropped before its node counts as stopped.
 pub(crate) struct Guarded<T, E: Driven = Engine> {
     pub(crate) inner: T,
@@ -115,7 +117,9 @@ pub(crate) async fn accept_all<S, A, F>(
         match accept().await {
             Ok((stream, from)) => {
                 backoff.worked();
-                admit(stream, from).map(|task| serving.spawn(task));
+                if let Some(serve) = admit(stream, from) {
+                    task::spawn_in(&mut serving, serve);
+                }
             }
             Err(error) => {
                 engine.socket_error("accept", &error);
@@ -159,7 +163,7 @@ impl Outgoing {
                 request: dial.request().clone(),
             };
             let connecting = connect(dial.request().to, observer);
-            tasks.spawn(dial.run(connecting, sleep_until));
+            task::spawn_in(tasks, dial.run(connecting, sleep_until));
         }
     }
 }

@@ -27,6 +27,14 @@ impl Engine {
         }
     }
 
+    /// Leaves the node's files as they are from now on, to simulate a power loss. Requires the `test-util` feature.
+    #[cfg(feature = "test-util")]
+    pub fn abandon_files(&self) {
+        let mut state = self.shared.lock();
+        state.snapshot_writer = None;
+        state.keys_writer = None;
+    }
+
     /// Returns what to write, and where.
     fn next_snapshot(&self) -> Option<(PathBuf, Snapshot)> {
         let state = self.shared.lock();

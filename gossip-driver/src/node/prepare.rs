@@ -78,7 +78,7 @@ impl Options {
     ///
     /// Resolves to an [`Error`] for the reasons listed under [`Builder::start`](crate::Builder::start).
     pub fn prepare(self) -> Pending<Result<Prepared, Error>> {
-        if !self.is_bound || self.udp.is_some_and(|mode| mode != UdpMode::Send) {
+        if !self.is_bound || self.needs_transport() {
             return Pending::ready(Err(TransportError::Missing.into()));
         }
         self.prepare_by(Self::prepare_at)
@@ -91,6 +91,28 @@ impl Options {
     /// Resolves to an [`Error`] for the reasons listed under [`Builder::start`](crate::Builder::start).
     pub fn prepare_streams(self) -> Pending<Result<PreparedStreams, Error>> {
         self.prepare_by(Self::prepare_streams_at)
+    }
+
+    /// Like [`prepare`](Self::prepare), but opens no socket, because the adapter simulates UDP and TCP.
+    ///
+    /// The adapter must also take over the [seed probes](crate::streams::Streams::poll_seed_probe). Requires the
+    /// `test-util` feature.
+    ///
+    /// # Errors
+    ///
+    /// Resolves to an [`Error`] for the reasons listed under [`Builder::start`](crate::Builder::start).
+    #[cfg(feature = "test-util")]
+    pub fn prepare_in_memory(self) -> Pending<Result<(Gossip, DriverGuard), Error>> {
+        if self.needs_transport() {
+            return Pending::ready(Err(TransportError::Missing.into()));
+        }
+        self.prepare_by(|options, addresses| {
+            options.create(addresses.bind[0], UdpMode::Send, addresses)
+        })
+    }
+
+    fn needs_transport(&self) -> bool {
+        self.udp.is_some_and(|mode| mode != UdpMode::Send)
     }
 
     /// Returns `true` unless the node is [unbound](crate::Builder::unbound).

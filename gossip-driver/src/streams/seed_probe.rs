@@ -36,15 +36,20 @@ impl SeedProbe {
     /// Handles the reply or failure. If the node still has no peer, it emits a warning with the diagnosis.
     pub fn finish(self, reply: io::Result<Vec<u8>>) {
         let Self { to: seed, engine, .. } = self;
-        let is_alone = engine.read(|node| node.live_peer_count() == 0);
+        // The warnings are about datagram streams, which a node with simulated UDP does not have.
+        let should_warn = engine
+            .shared
+            .view(|state| !state.local_address.sends_udp && state.node.live_peer_count() == 0);
         match &reply {
-            Ok(reply) if is_alone && !reply.is_empty() && engine.streams.stats().incoming == 0 => {
+            Ok(reply)
+                if should_warn && !reply.is_empty() && engine.streams.stats().incoming == 0 =>
+            {
                 let advertised = engine.advertised();
                 engine.shared.update(|state, _| {
                     state.warnings.extend(state.warning_filter.on_not_dialed(seed, advertised));
                 });
             }
-            Err(error) if is_alone => {
+            Err(error) if should_warn => {
                 if let Some(reason) = refusal(error) {
                     engine.warn_of_connection(Side::Dialed, seed, reason);
                 }

@@ -65,9 +65,9 @@ pub struct LinkStats {
     pub tcp_bytes: u64,
 }
 
-/// A running link, unlimited by default. Times are microseconds.
-#[derive(Clone, Default)]
-pub(super) struct LinkState {
+/// One direction of a running [`Link`], which is unlimited by default. Times are microseconds, and must not decrease.
+#[derive(Clone, Debug, Default)]
+pub struct LinkState {
     queue: Option<Queue>,
     tcp: Option<TcpFlow>,
     stats: LinkStats,
@@ -76,7 +76,7 @@ pub(super) struct LinkState {
 impl LinkState {
     /// Changes the link. Queued packets keep their departure times, and a competing flow continues unless its RTT
     /// changes.
-    pub(super) fn set(&mut self, now: u64, link: Option<Link>) {
+    pub fn set(&mut self, now: u64, link: Option<Link>) {
         self.advance_tcp_flow(now);
         let earlier = self.queue.take();
         self.queue = link.map(|link| Queue::new(link.bits_per_second, micros(link.queue), earlier));
@@ -87,7 +87,7 @@ impl LinkState {
     }
 
     /// Offers a packet of `size` bytes. Returns when it has crossed the link, unless it is dropped.
-    pub(super) fn transmit(&mut self, now: u64, size: usize) -> Option<u64> {
+    pub fn transmit(&mut self, now: u64, size: usize) -> Option<u64> {
         self.advance_tcp_flow(now);
         let crossed = self.queue.as_mut().map_or(Some(now), |queue| queue.push(now, size));
         if crossed.is_some() {

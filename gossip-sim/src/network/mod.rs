@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use access::Accesses;
 pub use access::{Access, AccessStats};
-pub use link::{Link, LinkStats};
+pub use link::{Link, LinkState, LinkStats};
 use shared::SharedLinks;
 pub use shared::{SharedLink, SharedLinkStats};
 

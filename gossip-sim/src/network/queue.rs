@@ -2,7 +2,7 @@
 
 /// A queue that stores no packets: in FIFO order at a fixed rate, the departure time of a packet is
 /// known when it arrives.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Queue {
     bits_per_second: u64,
     /// The longest wait, in microseconds.

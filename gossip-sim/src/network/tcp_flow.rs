@@ -13,7 +13,7 @@ const PACKET: usize = 1_500;
 const INITIAL_WINDOW: f64 = 10.0;
 const MIN_WINDOW: f64 = 2.0;
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 struct Packet {
     /// When the sender learns the outcome.
     due: u64,
@@ -21,7 +21,7 @@ struct Packet {
 }
 
 /// The sender of the transfer. Times are microseconds.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(super) struct TcpFlow {
     rtt: u64,
     /// The time up to which the flow has run.

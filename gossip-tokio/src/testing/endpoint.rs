@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::io::{DuplexStream, duplex};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
-use tokio::time::sleep;
 
-use super::connection::relay;
-use super::links::{Link, Links};
+use super::connection::{handshake, relay};
+use super::links::Route;
+use super::lock;
+use super::switch::Switch;
 use crate::{ConnectObserver, Transport};
 
 /// The size of each send and receive buffer, in bytes.
@@ -19,64 +20,89 @@ const BUFFER: usize = 32 << 10;
 
 type Accepted = (DuplexStream, SocketAddr);
 
-/// Connects the endpoints of one network.
+#[derive(Debug)]
+struct Listener {
+    backlog: UnboundedSender<Accepted>,
+    /// A node without requests occupies its address, but takes no connections.
+    is_refusing: bool,
+}
+
+/// The listeners of one network, and the connections between them.
 #[derive(Debug, Default)]
-pub(super) struct Switch {
-    pub(super) links: Arc<Links>,
-    listeners: Mutex<BTreeMap<SocketAddr, UnboundedSender<Accepted>>>,
+pub(super) struct Endpoints {
+    listeners: Mutex<BTreeMap<SocketAddr, Listener>>,
     connections: Mutex<JoinSet<()>>,
 }
 
-impl Switch {
+impl Endpoints {
     /// Occupies an address until the endpoint is dropped.
-    pub(super) fn listen(self: &Arc<Self>, local: SocketAddr) -> io::Result<Endpoint> {
-        let mut listeners = self.listeners();
-        if listeners.get(&local).is_some_and(|listener| !listener.is_closed()) {
+    pub(super) fn listen(
+        self: &Arc<Self>,
+        switch: &Arc<Switch>,
+        local: SocketAddr,
+    ) -> io::Result<Endpoint> {
+        let mut listeners = lock(&self.listeners);
+        if listeners.get(&local).is_some_and(|listener| !listener.backlog.is_closed()) {
             return Err(ErrorKind::AddrInUse.into());
         }
-        let (listener, backlog) = unbounded_channel();
-        listeners.insert(local, listener);
-        Ok(Endpoint { switch: Arc::clone(self), local, backlog: backlog.into() })
+        let (backlog, accepted) = unbounded_channel();
+        listeners.insert(local, Listener { backlog, is_refusing: false });
+        Ok(Endpoint {
+            all: Arc::clone(self),
+            switch: Arc::clone(switch),
+            local,
+            backlog: accepted.into(),
+        })
+    }
+
+    /// Frees an address before its endpoint is dropped.
+    pub(super) fn release(&self, address: SocketAddr) {
+        lock(&self.listeners).remove(&address);
     }
 
     /// Returns the tasks of the open connections.
     pub(super) fn connections(&self) -> MutexGuard<'_, JoinSet<()>> {
-        let mut connections = self.connections.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut connections = lock(&self.connections);
         while connections.try_join_next().is_some() {}
         connections
     }
 
-    async fn connect(&self, from: SocketAddr, to: SocketAddr) -> io::Result<DuplexStream> {
-        let link = Link::new(from, to);
-        // The handshake takes one RTT.
-        sleep(2 * self.links.latency()).await;
-        self.links.up(link).await;
-        let listener = self.listeners().get(&to).cloned().ok_or(ErrorKind::ConnectionRefused)?;
-        let (dialed, near) = duplex(BUFFER);
-        let (far, accepted) = duplex(BUFFER);
-        listener.send((accepted, from)).or(Err(ErrorKind::ConnectionRefused))?;
-        self.connections().spawn(relay(Arc::clone(&self.links), link, near, far));
-        Ok(dialed)
-    }
-
-    fn listeners(&self) -> MutexGuard<'_, BTreeMap<SocketAddr, UnboundedSender<Accepted>>> {
-        self.listeners.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Passes a connection to the listener at its destination.
+    fn enqueue(&self, route: Route, stream: DuplexStream) -> Option<()> {
+        let listeners = lock(&self.listeners);
+        let listener = listeners.get(&route.to).filter(|listener| !listener.is_refusing)?;
+        listener.backlog.send((stream, route.from)).ok()
     }
 }
 
 /// The transport of one node.
 #[derive(Debug)]
 pub struct Endpoint {
+    all: Arc<Endpoints>,
     switch: Arc<Switch>,
     local: SocketAddr,
     backlog: tokio::sync::Mutex<UnboundedReceiver<Accepted>>,
+}
+
+impl Endpoint {
+    pub(super) fn refuse_connections(&self) {
+        if let Some(listener) = lock(&self.all.listeners).get_mut(&self.local) {
+            listener.is_refusing = true;
+        }
+    }
 }
 
 impl Transport for Endpoint {
     type Stream = DuplexStream;
 
     async fn connect(&self, to: SocketAddr) -> io::Result<DuplexStream> {
-        self.switch.connect(self.local, to).await
+        let route = Route { from: self.local, to };
+        let generation = handshake(&self.switch, route).await?;
+        let (dialed, near) = duplex(BUFFER);
+        let (far, accepted) = duplex(BUFFER);
+        self.all.enqueue(route, accepted).ok_or(ErrorKind::ConnectionRefused)?;
+        self.all.connections().spawn(relay(Arc::clone(&self.switch), route, generation, near, far));
+        Ok(dialed)
     }
 
     async fn connect_observed(

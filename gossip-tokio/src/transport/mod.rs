@@ -1,6 +1,6 @@
 //! Gossip over connections: plain TCP, TLS, or those of the application.
 
-mod node;
+pub(crate) mod node;
 mod streams;
 mod tcp;
 #[cfg(feature = "tls")]

@@ -11,21 +11,21 @@ use tokio::time::timeout;
 use super::{Transport, streams};
 use crate::driver::{self, Udp};
 use crate::requests::{self, Guarded, Io, Outgoing};
-use crate::{Error, Gossip};
+use crate::{Error, Gossip, task};
 
 /// Prepares a node, lets `open` make its transport, and spawns its driver.
-pub(super) async fn spawn<T: Transport>(
+pub(crate) async fn spawn<T: Transport>(
     options: Options,
     open: impl FnOnce(&mut PreparedStreams) -> Result<T, Error>,
 ) -> Result<Gossip, Error> {
-    let runtime = crate::runtime()?;
+    crate::check_runtime()?;
     let mut prepared =
         options.time(crate::now).pausable(crate::is_paused).prepare_streams().await?;
     let transport = open(&mut prepared)?;
     let PreparedStreams { handle, guard, mode, udp, .. } = prepared;
     let udp = udp.map(|udp| Udp::new(guard.engine(), udp)).transpose().map_err(Error::System)?;
     let link = Arc::clone(guard.engine().link());
-    runtime.spawn(link.watch_driver(drive(mode, udp, transport, guard)));
+    task::spawn(link.watch_driver(drive(mode, udp, transport, guard)));
     Ok(handle)
 }
 
@@ -35,7 +35,7 @@ async fn drive<T: Transport>(mode: UdpMode, udp: Option<Udp>, transport: T, guar
     let engine = guard.engine();
     let transport = Arc::new(Guarded::new(transport, &guard));
     let mut tasks = JoinSet::new();
-    tasks.spawn(listen(Arc::clone(engine), Arc::clone(&transport)));
+    task::spawn_in(&mut tasks, listen(Arc::clone(engine), Arc::clone(&transport)));
     if mode == UdpMode::Send {
         let mut outgoing = Outgoing::new(engine);
         let spawn_tasks = || {
@@ -64,7 +64,10 @@ async fn send_over<T: Transport>(
         while writers.try_join_next().is_some() {}
         streams.send(|writer| {
             let transport = Arc::clone(transport);
-            writers.spawn(async move { streams::write(&transport.inner, writer).await });
+            task::spawn_in(
+                &mut writers,
+                async move { streams::write(&transport.inner, writer).await },
+            );
         })
     };
     driver::run(engine, udp, flush).await;
@@ -88,7 +91,7 @@ pub(crate) fn flush_requests<T: Transport>(
     });
     while let Some(probe) = streams.poll_seed_probe() {
         let transport = Arc::clone(transport);
-        tasks.spawn(async move {
+        task::spawn_in(tasks, async move {
             let exchange = async {
                 let stream = transport.inner.connect(probe.to).await?;
                 probe.exchange(Io::new(stream, T::is_reusable)).await

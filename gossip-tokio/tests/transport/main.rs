@@ -5,6 +5,8 @@ mod certificates;
 mod custom;
 mod evidence;
 mod faults;
+mod hosts;
+mod links;
 mod network;
 mod nodes;
 mod options;

@@ -13,7 +13,11 @@ use crate::nodes::{address, cluster, node};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns both ends of a new connection, or `None` if the dial hangs.
-async fn connect(network: &Network, from: u8, to: u8) -> Option<(DuplexStream, DuplexStream)> {
+pub(crate) async fn connect(
+    network: &Network,
+    from: u8,
+    to: u8,
+) -> Option<(DuplexStream, DuplexStream)> {
     let dialer = network.listen(address(from)).unwrap();
     let listener = network.listen(address(to)).unwrap();
     let dialed = timeout(TIMEOUT, dialer.connect(address(to))).await.ok()?;

@@ -15,6 +15,11 @@ pub(crate) fn node(network: &Network, number: u8) -> Builder {
     network.bind(address(number)).cluster("memory").seeds([address(1)])
 }
 
+/// Like [`node`], but with UDP.
+pub(crate) fn udp_node(network: &Network, number: u8) -> Builder {
+    network.bind_udp(address(number)).cluster("memory").seeds([address(1)])
+}
+
 /// Starts nodes, and waits until they know each other.
 pub(crate) async fn start_all(builders: impl IntoIterator<Item = Builder>) -> Vec<Gossip> {
     let nodes = try_join_all(builders.into_iter().map(Builder::start)).await.unwrap();
@@ -25,4 +30,9 @@ pub(crate) async fn start_all(builders: impl IntoIterator<Item = Builder>) -> Ve
 /// Starts nodes 1 to `size`, and waits until they know each other.
 pub(crate) async fn cluster(network: &Network, size: u8) -> Vec<Gossip> {
     start_all((1..=size).map(|number| node(network, number))).await
+}
+
+/// Like [`cluster`], but with UDP.
+pub(crate) async fn udp_cluster(network: &Network, size: u8) -> Vec<Gossip> {
+    start_all((1..=size).map(|number| udp_node(network, number))).await
 }

@@ -1,0 +1,151 @@
+//! The packets in transit, which cross the links hop by hop in the order of their times.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+
+use super::links::{Hop, Links, Route, micros};
+
+/// The bytes of the IPv4 and UDP headers.
+const UDP_HEADERS: usize = 28;
+
+/// The bytes of the IPv4 and TCP headers.
+const TCP_HEADERS: usize = 40;
+
+/// The bounds of TCP's retransmission timeout, and the retransmissions after which it gives up, as on Linux.
+pub(super) const MIN_RTO: Duration = Duration::from_millis(200);
+const MAX_RTO: Duration = Duration::from_secs(120);
+const MAX_RETRANSMISSIONS: u32 = 15;
+
+/// A datagram and its source.
+pub(super) type Datagram = (SocketAddr, Vec<u8>);
+
+#[derive(Debug)]
+pub(super) enum Payload {
+    Datagram(Vec<u8>),
+    Segment(Segment),
+}
+
+/// A TCP segment, which is retransmitted until it arrives. Its connection keeps the bytes.
+#[derive(Debug)]
+pub(super) struct Segment {
+    len: usize,
+    /// The time that the sender needs to notice the next loss.
+    timeout: Duration,
+    retransmissions: u32,
+    arrived: oneshot::Sender<Ack>,
+}
+
+#[derive(Debug)]
+pub(super) struct Ack {
+    pub(super) len: usize,
+    pub(super) was_retransmitted: bool,
+    /// The time since the first transmission.
+    pub(super) delay: Duration,
+}
+
+/// Resolves once a segment has arrived, and fails if its sender gives up.
+pub(super) type Arrival = oneshot::Receiver<Ack>;
+
+impl Segment {
+    pub(super) fn new(len: usize, timeout: Duration) -> (Self, Arrival) {
+        let (arrived, arrival) = oneshot::channel();
+        (Self { len, timeout, retransmissions: 0, arrived }, arrival)
+    }
+
+    /// Returns the delay before the retransmission, if there is one.
+    fn on_loss(&mut self) -> Option<Duration> {
+        if self.retransmissions == MAX_RETRANSMISSIONS || self.arrived.is_closed() {
+            return None;
+        }
+        let delay = self.timeout;
+        self.timeout = (2 * delay).clamp(MIN_RTO, MAX_RTO);
+        self.retransmissions += 1;
+        Some(delay)
+    }
+}
+
+#[derive(Debug)]
+struct Packet {
+    route: Route,
+    payload: Payload,
+    sent_at: u64,
+    hops_crossed: usize,
+}
+
+/// Times are in microseconds.
+#[derive(Debug, Default)]
+pub(super) struct Packets {
+    /// The receive buffer of each UDP socket.
+    pub(super) sockets: BTreeMap<SocketAddr, mpsc::Sender<Datagram>>,
+    /// By the time at which each reaches its next hop, and a counter that keeps equal times in order.
+    in_transit: BTreeMap<(u64, u64), Packet>,
+    counter: u64,
+}
+
+impl Packets {
+    pub(super) fn send(&mut self, now: u64, links: &mut Links, route: Route, payload: Payload) {
+        // A queue must see its packets in the order of their times.
+        self.advance(now, links);
+        self.forward(now, links, Packet { route, payload, sent_at: now, hops_crossed: 0 });
+    }
+
+    /// Returns when to call [`advance`](Self::advance).
+    pub(super) fn deadline(&self) -> Option<u64> {
+        self.in_transit.first_key_value().map(|((at, _), _)| *at)
+    }
+
+    /// Moves all packets up to a time.
+    pub(super) fn advance(&mut self, now: u64, links: &mut Links) {
+        while let Some(entry) = self.in_transit.first_entry().filter(|it| it.key().0 <= now) {
+            let ((at, _), packet) = entry.remove_entry();
+            self.forward(at, links, packet);
+        }
+    }
+
+    /// Passes a packet to its next hop, or to its receiver.
+    fn forward(&mut self, now: u64, links: &mut Links, mut packet: Packet) {
+        let route = packet.route;
+        let Some(hop) = links.hops(route).nth(packet.hops_crossed) else {
+            return self.deliver(now, packet);
+        };
+        let size = match &packet.payload {
+            Payload::Datagram(_) if matches!(hop, Hop::Backbone) && links.is_cut(route) => return,
+            Payload::Datagram(bytes) => bytes.len() + UDP_HEADERS,
+            // Its connection waits at a cut.
+            Payload::Segment(segment) => segment.len + TCP_HEADERS,
+        };
+        if let Some(crossed) = links.cross(now, route, hop, size) {
+            packet.hops_crossed += 1;
+            self.schedule(crossed, packet);
+        } else if let Payload::Segment(segment) = &mut packet.payload
+            && let Some(delay) = segment.on_loss()
+        {
+            packet.hops_crossed = 0;
+            self.schedule(now + micros(delay), packet);
+        }
+    }
+
+    fn schedule(&mut self, at: u64, packet: Packet) {
+        self.counter += 1;
+        self.in_transit.insert((at, self.counter), packet);
+    }
+
+    fn deliver(&self, now: u64, Packet { route, payload, sent_at, .. }: Packet) {
+        match payload {
+            Payload::Datagram(bytes) => {
+                if let Some(socket) = self.sockets.get(&route.to) {
+                    // A full or closed socket drops it.
+                    let _ = socket.try_send((route.from, bytes));
+                }
+            }
+            Payload::Segment(Segment { len, retransmissions, arrived, .. }) => {
+                let delay = Duration::from_micros(now - sent_at);
+                // The connection may have ended.
+                let _ = arrived.send(Ack { len, was_retransmitted: retransmissions > 0, delay });
+            }
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! The state that the nodes of one network share, and the task that moves their packets on time.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, timeout_at};
+
+use super::host::Host;
+use super::links::{Links, Route, micros};
+use super::lock;
+use super::packets::{Packets, Payload};
+
+#[derive(Debug)]
+pub(super) struct Switch {
+    state: Mutex<State>,
+    origin: OnceLock<Instant>,
+    /// Not a `watch` channel, which wakes its receivers in random order.
+    links_changed: Notify,
+    deadline_advanced: Notify,
+}
+
+#[derive(Debug)]
+pub(super) struct State {
+    pub(super) links: Links,
+    pub(super) packets: Packets,
+    /// How often the network has forgotten its connections.
+    pub(super) generation: u64,
+    hosts: BTreeMap<SocketAddr, Arc<Host>>,
+    /// The task that moves the packets, while there are any.
+    timer: Option<JoinHandle<()>>,
+}
+
+impl Switch {
+    pub(super) fn new(seed: u64) -> Self {
+        let state = State {
+            links: Links::new(seed),
+            packets: Packets::default(),
+            generation: 0,
+            hosts: BTreeMap::new(),
+            timer: None,
+        };
+        Self {
+            state: Mutex::new(state),
+            origin: OnceLock::new(),
+            links_changed: Notify::new(),
+            deadline_advanced: Notify::new(),
+        }
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
+    }
+
+    fn origin(&self) -> Instant {
+        *self.origin.get_or_init(Instant::now)
+    }
+
+    /// Returns the time of the links and packets. The origin is the first packet, which is sent inside the runtime.
+    pub(super) fn now(&self) -> u64 {
+        self.origin.get().map_or(0, |origin| micros(origin.elapsed()))
+    }
+
+    pub(super) fn host(&self, address: SocketAddr) -> Arc<Host> {
+        Arc::clone(self.lock().hosts.entry(address).or_default())
+    }
+
+    /// Changes the links, and wakes the connections that wait at a cut.
+    pub(super) fn update_links(&self, change: impl FnOnce(&mut Links)) {
+        change(&mut self.lock().links);
+        self.links_changed.notify_waiters();
+    }
+
+    /// Waits until a route is not cut.
+    pub(super) async fn up(&self, route: Route) {
+        loop {
+            let changed = self.links_changed.notified();
+            if !self.lock().links.is_cut(route) {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    pub(super) fn send(self: &Arc<Self>, route: Route, payload: Payload) {
+        let State { links, packets, timer, .. } = &mut *self.lock();
+        let deadline = packets.deadline();
+        packets.send(micros(self.origin().elapsed()), links, route, payload);
+        // The task also ends with its runtime, which the network may outlive.
+        if timer.as_ref().is_none_or(JoinHandle::is_finished) {
+            *timer = Some(tokio::spawn(Arc::clone(self).move_packets()));
+        } else if deadline.is_none() || packets.deadline() < deadline {
+            self.deadline_advanced.notify_one();
+        }
+    }
+
+    async fn move_packets(self: Arc<Self>) {
+        while let Some(deadline) = self.advance() {
+            let deadline = self.origin() + Duration::from_micros(deadline);
+            let _ = timeout_at(deadline, self.deadline_advanced.notified()).await;
+        }
+    }
+
+    /// Moves the packets that are due. Returns the next deadline.
+    fn advance(&self) -> Option<u64> {
+        let State { links, packets, timer, .. } = &mut *self.lock();
+        packets.advance(self.now(), links);
+        if packets.deadline().is_none() {
+            *timer = None;
+        }
+        packets.deadline()
+    }
+}
