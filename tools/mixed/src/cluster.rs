@@ -196,6 +196,7 @@ macro_rules! release {
 release!(v0, first);
 release!(v1, second);
 release!(v2, third);
+release!(v3, fourth);
 release!(current, present);
 
 /// Creates a node of the current version without keys and topics.

@@ -1,4 +1,4 @@
-//! Clusters and swarms during a rolling upgrade, mixing the current core with 0.1.0, 0.1.1 and 0.1.2.
+//! Clusters and swarms during a rolling upgrade, mixing the current core with releases 0.1.0 to 0.1.3.
 
 #![cfg(test)]
 
@@ -7,9 +7,9 @@ mod swarm;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Events, Release, Streams, current, light, v0, v1, v2};
+use cluster::{Cluster, Events, Release, Streams, current, light, v0, v1, v2, v3};
 
-const RELEASES: [Release; 3] = [v0::node, v1::node, v2::node];
+const RELEASES: [Release; 4] = [v0::node, v1::node, v2::node, v3::node];
 const PRESENT: Release = current::node;
 
 #[test]

@@ -1,4 +1,4 @@
-//! Swarms that mix 0.1.1 or 0.1.2 with the current core, on a network with symmetric NAT and 1 ms latency.
+//! Swarms that mix a release from 0.1.1 on with the current core, on a network with symmetric NAT and 1 ms latency.
 
 use std::collections::HashMap;
 
@@ -60,6 +60,7 @@ macro_rules! release {
 
 release!(v1, second);
 release!(v2, third);
+release!(v3, fourth);
 release!(current, present);
 
 /// The lowest byte of an address is the index of its member.
@@ -124,7 +125,7 @@ impl Net {
     }
 }
 
-const RELEASES: [Release; 2] = [v1::member, v2::member];
+const RELEASES: [Release; 3] = [v1::member, v2::member, v3::member];
 
 /// Returns swarms in which half, all but one, or one of the members have upgraded from a release.
 fn mixes(old: Release) -> [impl Fn(u8) -> Release + Copy; 3] {
