@@ -6,7 +6,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine};
+use gossip_driver::adapter::{Datagrams, Driven, DriverGuard, Engine, Link};
 use tokio::io::Interest;
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::coop::consume_budget;
@@ -59,10 +59,8 @@ pub(crate) trait Socket {
     /// Reads a batch of the datagrams that the runtime knows of. Returns whether there may be more.
     fn receive(&mut self) -> bool;
 
-    /// Like [`receive`](Self::receive), but also reads what the runtime has not noticed yet.
-    fn receive_unnoticed(&mut self) {
-        self.receive();
-    }
+    /// Reads the datagrams that have arrived before a deadline, even if the runtime has not noticed them yet.
+    async fn catch_up(&mut self, link: &Link);
 
     /// Returns when to retry a blocked send or a failed read.
     fn deadline(&self) -> Option<std::time::Instant> {
@@ -109,14 +107,13 @@ pub(crate) async fn run<E: Driven, S: Socket>(
         }
         // A flood of datagrams must not delay deadlines.
         if engine.link().instant() >= deadline {
-            if engine.link().is_simulated() {
-                await_in_flight(&mut udp).await;
-            }
-            // A busy runtime has not looked at the sockets for a while.
             match &mut udp {
-                Some(udp) => udp.receive_unnoticed(),
-                // The readers of streams have their turn.
-                None => yield_now().await,
+                Some(udp) => udp.catch_up(engine.link()).await,
+                None => {
+                    await_in_flight(engine.link(), || {}).await;
+                    // The readers of streams have their turn.
+                    yield_now().await;
+                }
             }
             engine.handle_timeout();
         }
@@ -144,10 +141,13 @@ async fn readable(udp: Option<&mut impl Socket>) {
 }
 
 /// Lets in-flight datagrams arrive. A paused clock advances as soon as all tasks are idle, regardless of the network.
-async fn await_in_flight(udp: &mut Option<impl Socket>) {
+async fn await_in_flight(link: &Link, mut receive: impl FnMut()) {
+    if !link.is_simulated() {
+        return;
+    }
     for _ in 0..MAX_SIMULATED_HOPS {
         yield_now().await;
-        udp.as_mut().map(Socket::receive);
+        receive();
     }
 }
 
@@ -193,8 +193,9 @@ impl<E: Driven> Socket for Udp<E> {
         received.is_ok()
     }
 
-    /// Only on Linux does this read past tokio.
-    fn receive_unnoticed(&mut self) {
+    async fn catch_up(&mut self, link: &Link) {
+        await_in_flight(link, || _ = self.receive()).await;
+        // A busy runtime has not looked at the sockets for a while. On Linux this reads past it.
         read(&self.socket, &mut self.datagrams);
     }
 

@@ -97,6 +97,12 @@ impl Switch {
         }
     }
 
+    /// Moves the packets that are due, in case their timer fires after the caller's.
+    pub(super) fn deliver_due(&self) {
+        let State { links, packets, .. } = &mut *self.lock();
+        packets.advance(self.now(), links);
+    }
+
     async fn move_packets(self: Arc<Self>) {
         while let Some(deadline) = self.advance() {
             let deadline = self.origin() + Duration::from_micros(deadline);

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use gossip_core::Address;
-use gossip_driver::adapter::{Driven, Engine};
+use gossip_driver::adapter::{Driven, Engine, Link};
 use tokio::sync::mpsc;
 
 use super::links::Route;
@@ -66,5 +66,10 @@ impl Socket for UdpSocket {
             self.engine.handle_datagram(from, &mut bytes);
         }
         true
+    }
+
+    async fn catch_up(&mut self, _: &Link) {
+        self.switch.deliver_due();
+        self.receive();
     }
 }
