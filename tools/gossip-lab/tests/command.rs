@@ -184,6 +184,8 @@ fn nonsense_is_answered_with_one_line() {
         "liar --runs 0",
         "liar --runs 1 --trials 2",
         "links --runs 0",
+        "guarantees --of nothing",
+        "guarantees --of keys --check topics/order",
         "soak --seeds 0",
         "soak --seeds 1 --trials 2",
     ] {

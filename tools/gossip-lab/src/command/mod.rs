@@ -75,6 +75,18 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             };
             return run_seeds(options, scenario.runs, scenario.replay_arguments(), run);
         }
+        Scenario::Guarantees(scenario) => {
+            let run = |done: OnProgress<'_>| {
+                let report = scenario.run(options.seed, cores(), done)?;
+                if !options.json {
+                    report.failures().for_each(|line| println!("{line}"));
+                    report.explain_first_failure().inspect(|steps| println!("\n{steps}\n"));
+                    println!("{}", report.coverage_table());
+                }
+                report.summarize(options.json)
+            };
+            return run_seeds(options, scenario.runs, &scenario.replay_arguments(), run);
+        }
         _ => {}
     }
     let outcomes = trials(options)?;
@@ -181,6 +193,7 @@ fn name(scenario: &Scenario) -> &'static str {
         Scenario::Lease(_) => "lease",
         Scenario::Links(_) => "links",
         Scenario::Recovery(_) => "recovery",
+        Scenario::Guarantees(_) => "guarantees",
         Scenario::Swarm(_) => "swarm",
         Scenario::Zones(_) => "zones",
     }

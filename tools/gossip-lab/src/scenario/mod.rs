@@ -16,6 +16,7 @@ pub mod crash;
 pub mod delivery;
 pub mod detect;
 pub mod flow;
+pub mod guarantees;
 pub mod join;
 pub mod lease;
 pub mod liar;
@@ -164,6 +165,21 @@ pub enum Scenario {
     /// sized for, the measured `steady` load and the `final` one. `before the incident` marks a check that the steady
     /// load already failed.
     Recovery(recovery::Recovery),
+    /// Random tests of the guarantees on the whole stack: real nodes on an in-memory network.
+    ///
+    /// Each seed selects 2 to 30 members, their seeds and start times, a transport (UDP with streams, UDP alone or
+    /// streams alone), encryption, an MTU, up to three sites, and links of 1 to 100 Mbit/s. It adds open-loop loads,
+    /// either light ones or from a tenth to four times the capacity, with payloads of 8 B to 1 MiB. Up to four faults
+    /// follow: loss, partitions, pauses, broken connections, and members that leave, are killed or lose power, and
+    /// restart with or without their files. Two in five runs have none.
+    ///
+    /// The checks see only what applications see. Each quotes a sentence of docs/guarantees.md, or states a goal that
+    /// is not guaranteed yet, and skips the cases that a documented limit excuses. `failures` counts the runs that break
+    /// a check or panic, and the coverage shows how often each check applied.
+    ///
+    /// Without --json, the first failure is shrunk to the steps that it needs. To shrink another, pass its --seed and
+    /// --check with --runs 1.
+    Guarantees(guarantees::Guarantees),
     /// CPU cost of encryption (wall clock).
     Seal(seal::Seal),
     /// Staleness and traffic of key-value writes.
@@ -265,9 +281,12 @@ impl Scenario {
             Self::Store(scenario) => scenario.run(seed),
             Self::Zombie(scenario) => scenario.run(seed),
             Self::Swarm(scenario) => scenario.run(seed),
-            Self::Soak(_) | Self::Liar(_) | Self::Lease(_) | Self::Links(_) | Self::Recovery(_) => {
-                Err("this scenario consists of many runs".into())
-            }
+            Self::Soak(_)
+            | Self::Guarantees(_)
+            | Self::Liar(_)
+            | Self::Lease(_)
+            | Self::Links(_)
+            | Self::Recovery(_) => Err("this scenario consists of many runs".into()),
         }
     }
 

@@ -1,0 +1,233 @@
+//! The outcomes and the goodput of calls and reliable sends.
+
+use std::time::Duration;
+
+use gossip_tokio::direct::{CallError, SendError};
+
+use super::Sentence::{Goal, Guarantee};
+use super::progress::{Sample, Success, Undisturbed, latency_recovers};
+use super::{Check, Run, Verdict, each};
+use crate::scenario::guarantees::history::{Request, RequestError};
+use crate::scenario::guarantees::plan::{Fault, FaultKind, LoadKind};
+
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        name: "calls/duplicate",
+        sentence: Guarantee("Delivery is at-most-once and unordered"),
+        judge: requests_arrive_at_most_once,
+    },
+    Check {
+        name: "calls/outcome",
+        sentence: Guarantee("Success means that the payload is in the receiver's events queue."),
+        judge: outcomes_are_true,
+    },
+    Check {
+        name: "calls/timeout",
+        sentence: Guarantee("A request ends at its caller's timeout or when its member dies."),
+        judge: requests_end_in_time,
+    },
+    Check {
+        name: "calls/early-error",
+        sentence: Guarantee("Overload causes backpressure, not errors."),
+        judge: overload_fails_nothing_early,
+    },
+    Check {
+        name: "calls/loss",
+        sentence: Goal("Without a fault or overload, every call and reliable send succeeds."),
+        judge: nothing_fails_without_a_fault,
+    },
+    Check {
+        name: "calls/goodput",
+        sentence: Guarantee("Overload causes backpressure, not errors."),
+        judge: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(successes(run))),
+    },
+    Check {
+        name: "calls/starvation",
+        sentence: Guarantee(
+            "Slow calls on one topic do not block others, and callers are served round-robin.",
+        ),
+        judge: no_caller_starves,
+    },
+    Check {
+        name: "calls/reset",
+        sentence: Guarantee("If its connection fails, a call is retried"),
+        judge: calls_outlast_a_reset,
+    },
+    Check {
+        name: "calls/short-fault",
+        sentence: Goal(
+            "A reliable send outlasts a stale connection, a reset, a pause and a short outage.",
+        ),
+        judge: sends_outlast_a_short_fault,
+    },
+    Check {
+        name: "calls/latency-recovers",
+        sentence: Goal(
+            "Soon after a fault that filled no link, calls and reliable sends are as fast as before.",
+        ),
+        judge: requests_are_fast_again,
+    },
+];
+
+/// The longest short fault. A death takes over 2 s, and an attempt may go on for 10 s.
+const SHORT: Duration = Duration::from_secs(8);
+
+/// The time that a request needs after a fault: an attempt on a stale connection takes 10 s to fail.
+const RETRY: Duration = Duration::from_secs(15);
+
+/// How long a fault can affect later requests, through a connection that it has left stale.
+const AFTERMATH: Duration = Duration::from_secs(10);
+
+/// The share of the capacity up to which no request may fail.
+const SAFE_UTILIZATION: f64 = 0.5;
+
+impl Request {
+    fn kind(&self, run: &Run<'_>) -> LoadKind {
+        run.plan.loads[self.load].kind
+    }
+
+    fn deadline(&self, run: &Run<'_>) -> Duration {
+        self.begun + self.kind(run).request().expect("the load makes requests").1
+    }
+
+    fn succeeded_at(&self) -> Option<Duration> {
+        self.ended.filter(|(_, result)| result.is_ok()).map(|(at, _)| at)
+    }
+
+    fn describe(&self, run: &Run<'_>) -> String {
+        let kind = if matches!(self.kind(run), LoadKind::Call { .. }) { "call" } else { "send" };
+        let [from, to] = [self.process, self.to].map(|it| run.name(it));
+        let end = match self.ended {
+            None => "never ended".to_owned(),
+            Some((at, Ok(()))) => format!("succeeded after {:?}", at - self.begun),
+            Some((at, Err(RequestError::Call(error)))) => {
+                format!("failed with {error:?} after {:?}", at - self.begun)
+            }
+            Some((at, Err(RequestError::Send(error)))) => {
+                format!("failed with {error:?} after {:?}", at - self.begun)
+            }
+        };
+        format!("at {:?}, a {kind} from {from} to {to} {end}", self.begun)
+    }
+
+    fn complain_unless_ok(&self, run: &Run<'_>) -> Option<String> {
+        self.succeeded_at().is_none().then(|| self.describe(run))
+    }
+}
+
+fn undisturbed<'r>(run: &'r Run<'r>) -> Option<Undisturbed<'r>> {
+    Undisturbed::new(run, |kind| kind.request().is_some())
+}
+
+fn successes<'r>(run: &Run<'r>) -> impl Iterator<Item = Success> + use<'r> {
+    let success = |it: &Request| {
+        Some(Success { load: it.load, process: it.process, at: it.succeeded_at()?, part: 1.0 })
+    };
+    run.history.requests.iter().filter_map(success)
+}
+
+fn requests_arrive_at_most_once(run: &Run<'_>) -> Verdict {
+    each(&run.history.requests, |request| {
+        let arrivals = &request.arrivals;
+        (arrivals.len() > 1)
+            .then(|| format!("{}, and arrived at {arrivals:?}", request.describe(run)))
+    })
+}
+
+/// A success must have arrived, and an error that promises a safe retry must not.
+fn outcomes_are_true(run: &Run<'_>) -> Verdict {
+    let ended = run.history.requests.iter().filter_map(|it| Some((it, it.ended?)));
+    each(ended, |(request, (at, result))| {
+        let has_arrived = !request.arrivals.is_empty();
+        let is_wrong = match result {
+            // A receiver that stops may never read its queue.
+            Ok(()) => !has_arrived && run.process(request.to).runs(at, run.plan.end()),
+            Err(RequestError::Call(error)) => {
+                has_arrived && matches!(error, CallError::Command(_) | CallError::Leaving)
+            }
+            Err(RequestError::Send(error)) => has_arrived && error != SendError::Unconfirmed,
+        };
+        is_wrong.then(|| {
+            format!(
+                "{}, but {}",
+                request.describe(run),
+                if has_arrived { "arrived" } else { "did not arrive" }
+            )
+        })
+    })
+}
+
+fn requests_end_in_time(run: &Run<'_>) -> Verdict {
+    // Timers have a resolution of a millisecond.
+    let limit = |request: &Request| request.deadline(run) + Duration::from_millis(2);
+    let is_awake = |request: &&Request| {
+        let pause = FaultKind::Pause(run.process(request.process).member);
+        let runs = run.process(request.process).runs(request.begun, limit(request));
+        runs && !run.faults_during(request.begun, limit(request)).any(|fault| fault.kind == pause)
+    };
+    each(run.history.requests.iter().filter(is_awake), |request| {
+        request.ended.is_none_or(|(at, _)| at > limit(request)).then(|| request.describe(run))
+    })
+}
+
+fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
+    each(run.history.requests.iter().filter(|_| !run.has_faults()), |request| {
+        let is_early =
+            request.ended.is_some_and(|(at, result)| result.is_err() && at < request.deadline(run));
+        is_early.then(|| request.describe(run))
+    })
+}
+
+fn nothing_fails_without_a_fault(run: &Run<'_>) -> Verdict {
+    let applies = undisturbed(run).is_some_and(|it| it.utilization() <= SAFE_UTILIZATION);
+    each(run.history.requests.iter().filter(|_| applies), |request| request.complain_unless_ok(run))
+}
+
+fn no_caller_starves(run: &Run<'_>) -> Verdict {
+    let flows = run.history.requests.iter().map(|it| (it.load, it.process));
+    undisturbed(run).map_or(Ok(0), |it| it.starvation(flows, successes(run)))
+}
+
+/// Iterates over the requests of a light load that a fault can have affected, each with those faults. Their members
+/// run until the timeout.
+fn disturbed<'r>(run: &'r Run<'r>) -> impl Iterator<Item = (&'r Request, Vec<&'r Fault>)> {
+    let is_light = run.plan.is_light();
+    run.history.requests.iter().filter(move |_| is_light).filter_map(|request| {
+        let deadline = request.deadline(run);
+        // A fault after its end has not affected it.
+        let until = request.ended.map_or(deadline, |(at, _)| at);
+        let faults: Vec<_> = run.faults_during(request.begun - AFTERMATH, until).collect();
+        let both_run = [request.process, request.to]
+            .iter()
+            .all(|&it| run.process(it).runs(request.begun, deadline));
+        (both_run && !faults.is_empty()).then_some((request, faults))
+    })
+}
+
+fn calls_outlast_a_reset(run: &Run<'_>) -> Verdict {
+    let calls = disturbed(run).filter(|(request, faults)| {
+        let has_time = matches!(request.kind(run), LoadKind::Call { timeout, .. } if timeout > Duration::from_secs(4));
+        has_time && faults.iter().all(|fault| fault.kind == FaultKind::ResetConnections)
+    });
+    each(calls, |(request, _)| request.complain_unless_ok(run))
+}
+
+fn sends_outlast_a_short_fault(run: &Run<'_>) -> Verdict {
+    let sends = disturbed(run).filter(|(request, faults)| {
+        let start = faults.iter().map(|fault| fault.span.start).min().expect("there is a fault");
+        let end = faults.iter().map(|fault| fault.span.end).max().expect("there is a fault");
+        let has_time = end.max(request.begun) + RETRY <= request.deadline(run);
+        matches!(request.kind(run), LoadKind::Send { .. }) && end - start <= SHORT && has_time
+    });
+    each(sends, |(request, _)| request.complain_unless_ok(run))
+}
+
+fn requests_are_fast_again(run: &Run<'_>) -> Verdict {
+    let sample = |it: &Request| Sample {
+        from: it.process,
+        to: it.to,
+        begun: it.begun,
+        ended: it.succeeded_at(),
+    };
+    latency_recovers(run, run.history.requests.iter().map(sample))
+}

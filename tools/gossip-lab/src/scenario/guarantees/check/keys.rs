@@ -1,0 +1,269 @@
+//! Readiness, barriers and the convergence of keys.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::Sentence::{Goal, Guarantee};
+use super::progress::{Sample, latency_recovers};
+use super::{Check, Run, Verdict, each};
+
+const READY: &str =
+    "ready completes once the node has joined, converged and received the existing keys.";
+
+const BARRIER: &str = "it completes once three peers (or all, if fewer) have this node's earlier writes, and this node \
+                       has theirs. Once one peer acks, it skips unreachable or full peers.";
+
+pub(super) const CHECKS: &[Check] = &[
+    Check { name: "keys/ready-early", sentence: Guarantee(READY), judge: ready_has_the_keys },
+    Check { name: "keys/ready-never", sentence: Guarantee(READY), judge: ready_completes },
+    Check {
+        name: "keys/barrier-early",
+        sentence: Guarantee(BARRIER),
+        judge: barrier_has_its_copies,
+    },
+    Check { name: "keys/barrier-never", sentence: Guarantee(BARRIER), judge: barrier_completes },
+    Check {
+        name: "keys/monotonic",
+        sentence: Guarantee("Reads are monotonic per key until it is removed or expires"),
+        judge: reads_are_monotonic,
+    },
+    Check {
+        name: "keys/latency-recovers",
+        sentence: Goal("Soon after a fault that filled no link, writes spread as fast as before."),
+        judge: writes_spread_again,
+    },
+    Check {
+        name: "keys/convergence",
+        sentence: Guarantee(
+            "Once changes stop, nodes that can reach each other converge on the same members and keys",
+        ),
+        judge: stores_converge,
+    },
+];
+
+/// The default `join.timeout`, which bounds the wait for a seed that is still joining.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+
+const QUORUM: usize = 3;
+
+/// A time that never comes.
+const NEVER: Duration = Duration::MAX;
+
+/// Returns for each process and write when the process had that write or a later one of its key.
+///
+/// A watch does not report the removal of a key that its node never had, so a removal counts as known everywhere.
+fn arrivals(run: &Run<'_>) -> Vec<Vec<Duration>> {
+    let writes = &run.history.writes;
+    let removals = writes.iter().enumerate().filter(|(_, write)| write.is_removal);
+    let removals = removals.map(|(number, write)| (number, write.at));
+    let arrivals_at = |process: usize| {
+        let receipts = run.process(process).seen.writes.iter().map(|it| (it.operation, it.at));
+        let mut arrivals = vec![NEVER; writes.len()];
+        for (number, at) in receipts.chain(removals.clone()) {
+            let mut superseded = Some(number);
+            while let Some(number) = superseded.filter(|&it| arrivals[it] > at) {
+                arrivals[number] = at;
+                superseded = writes[number].previous;
+            }
+        }
+        arrivals
+    };
+    run.processes().map(arrivals_at).collect()
+}
+
+/// The existing keys are those that all ready processes had when the new one started.
+fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
+    let arrivals = arrivals(run);
+    let cases = run.processes().filter_map(|process| {
+        let started = run.process(process).started;
+        let ready = run.process(process).ready?;
+        let is_established = |it: usize| {
+            run.process(it).runs(started, started) && run.process(it).is_ready_by(started)
+        };
+        let established: Vec<_> =
+            run.processes().filter(|&it| it != process && is_established(it)).collect();
+        let is_existing =
+            |write: usize| established.iter().all(|&it| arrivals[it][write] < started);
+        let has_source = established.iter().any(|&it| run.process(it).runs(started, ready));
+        let writes = run.history.writes.iter().enumerate();
+        let existing: Vec<_> = writes
+            .filter(|(number, write)| !write.is_removal && is_existing(*number))
+            .map(|(number, _)| number)
+            .collect();
+        let applies = has_source
+            && !existing.is_empty()
+            && !may_start_afresh(run, process, ready, &established);
+        applies.then_some((process, ready, existing))
+    });
+    each(cases, |(process, ready, existing)| {
+        let missing = existing.iter().filter(|&&write| arrivals[process][write] > ready).count();
+        let name = run.name(process);
+        (missing > 0).then(|| {
+            format!(
+                "at {ready:?}, {name} was ready without {missing} of {} earlier writes",
+                existing.len()
+            )
+        })
+    })
+}
+
+/// Returns whether the seeds of a process allow it to be ready as part of a new cluster.
+fn may_start_afresh(run: &Run<'_>, process: usize, ready: Duration, established: &[usize]) -> bool {
+    let started = run.process(process).started;
+    let joining_seeds = |of: usize| {
+        let seeds = run.plan.seeds_of(run.process(of).member);
+        run.processes().filter(move |&it| {
+            let seed = run.process(it);
+            let is_around =
+                seed.started <= ready && seed.stopped.is_none_or(|(at, _)| at >= started);
+            it != of && seeds.contains(&seed.member) && is_around && !established.contains(&it)
+        })
+    };
+    let mut chain = vec![process];
+    let mut next = 0;
+    while let Some(&link) = chain.get(next) {
+        let new: Vec<_> = joining_seeds(link).filter(|it| !chain.contains(it)).collect();
+        chain.extend(new);
+        next += 1;
+    }
+    // A node without other seeds is ready at once, and mutual seeds do not wait for each other.
+    let has_founder = chain.iter().any(|&link| {
+        let member = run.process(link).member;
+        let has_no_seed =
+            run.plan.seeds_of(member) == (member..member + 1) && !run.process(link).is_restored;
+        has_no_seed || joining_seeds(link).any(|seed| joining_seeds(seed).any(|it| it == link))
+    });
+    let has_waited = chain.iter().any(|&link| run.process(link).started + JOIN_TIMEOUT <= ready);
+    let has_met_cluster = established.iter().any(|&it| run.lists_as_live(process, it, ready));
+    has_founder || (has_waited && (chain.len() > 1 || !has_met_cluster))
+}
+
+fn ready_completes(run: &Run<'_>) -> Verdict {
+    each(run.survivors().filter(|&it| run.has_final_peer(it)), |process| {
+        let is_waiting = run.process(process).ready.is_none();
+        is_waiting.then(|| format!("{} is not ready at {:?}", run.name(process), run.plan.end()))
+    })
+}
+
+/// A peer is reachable if its path has been clear since the first peer had the writes, which is before the first ack.
+fn barrier_has_its_copies(run: &Run<'_>) -> Verdict {
+    let writes = &run.history.writes;
+    // When each process had a write and all earlier ones of its writer.
+    let mut complete = arrivals(run);
+    for times in &mut complete {
+        let mut latest = vec![Duration::ZERO; run.history.processes.len()];
+        for (time, write) in times.iter_mut().zip(writes) {
+            *time = latest[write.process].max(*time);
+            latest[write.process] = *time;
+        }
+    }
+    let passed = run.history.barriers.iter().filter_map(|it| Some((it.write, it.passed?)));
+    each(
+        passed.filter(|&(write, at)| run.process(writes[write].process).runs(at, at)),
+        |(write, passed)| {
+            let writer = writes[write].process;
+            let begun = writes[write].at;
+            let peers = run.processes().filter(|&it| it != writer);
+            let copies = peers.clone().filter(|&it| complete[it][write] <= passed).count();
+            if copies >= QUORUM {
+                return None;
+            }
+            let first = peers
+                .clone()
+                .map(|it| complete[it][write])
+                .min()
+                .unwrap_or(NEVER)
+                .clamp(begun, passed);
+            let is_reachable = |peer| {
+                let is_listed =
+                    [begun, passed].iter().all(|&at| run.lists_as_live(writer, peer, at));
+                is_listed
+                    && run.process(peer).is_ready_by(begun)
+                    && run.is_clear(writer, peer, first, passed)
+            };
+            let reachable = peers.filter(|&it| is_reachable(it)).count();
+            (copies < reachable).then(|| {
+            let name = run.name(writer);
+            format!("at {passed:?}, a barrier that {name} began at {begun:?} passed with {copies} copies and {reachable} reachable peers")
+        })
+        },
+    )
+}
+
+fn barrier_completes(run: &Run<'_>) -> Verdict {
+    let barriers = run.history.barriers.iter().map(|it| (run.history.writes[it.write], it.passed));
+    // A lone survivor passes no barrier.
+    each(barriers.filter(|(write, _)| run.has_final_peer(write.process)), |(write, passed)| {
+        let name = || run.name(write.process);
+        passed.is_none().then(|| {
+            format!(
+                "a barrier that {} began at {:?} has not passed at {:?}",
+                name(),
+                write.at,
+                run.plan.end()
+            )
+        })
+    })
+}
+
+fn reads_are_monotonic(run: &Run<'_>) -> Verdict {
+    let writes = &run.history.writes;
+    let mut latest = BTreeMap::new();
+    let receipts = run
+        .processes()
+        .flat_map(|it| run.process(it).seen.writes.iter().map(move |receipt| (it, receipt)));
+    each(receipts, |(process, receipt)| {
+        let key = writes[receipt.operation].key;
+        let before = latest.insert((process, key), receipt.operation)?;
+        (receipt.operation < before).then(|| {
+            let what = if writes[before].is_removal { "its removal" } else { "a newer value" };
+            format!(
+                "at {:?}, {} read an old value of key {key} after {what}",
+                receipt.at,
+                run.name(process)
+            )
+        })
+    })
+}
+
+fn writes_spread_again(run: &Run<'_>) -> Verdict {
+    let arrivals = &arrivals(run);
+    let writes = run.history.writes.iter().enumerate().filter(|(_, write)| !write.is_removal);
+    let samples = writes.flat_map(|(number, write)| {
+        let readers = run
+            .processes()
+            .filter(|&to| to != write.process && run.process(to).is_ready_by(write.at));
+        readers.map(move |to| {
+            let ended = Some(arrivals[to][number]).filter(|&at| at != NEVER);
+            Sample { from: write.process, to, begun: write.at, ended }
+        })
+    });
+    latency_recovers(run, samples)
+}
+
+/// Each process must end with the latest write of each key that a process of its cluster has seen.
+fn stores_converge(run: &Run<'_>) -> Verdict {
+    let writes = &run.history.writes;
+    let store_of = |process: usize| {
+        let receipts = run.process(process).seen.writes.iter();
+        receipts.map(|it| (writes[it.operation].key, it.operation)).collect::<BTreeMap<_, _>>()
+    };
+    let stores: Vec<_> = run.processes().map(store_of).collect();
+    let cases = run.survivors().flat_map(|process| {
+        let known: BTreeSet<_> = run.final_peers(process).flat_map(|peer| &stores[peer]).collect();
+        known.into_iter().map(move |(key, write)| (process, key, *write))
+    });
+    each(cases, |(process, key, write)| {
+        let own = stores[process].get(key).copied();
+        let is_removed = || writes.iter().any(|it| it.is_removal && it.key == *key);
+        let problem = match own {
+            Some(own) if own >= write => return None,
+            Some(_) if writes[write].is_removal => "still has the removed",
+            Some(_) => "has an old value of",
+            // If a peer still has the key, that is its own case.
+            None if is_removed() => return None,
+            None => "lacks",
+        };
+        Some(format!("at the end, {} {problem} key {key}", run.name(process)))
+    })
+}

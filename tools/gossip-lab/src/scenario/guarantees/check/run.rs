@@ -1,0 +1,122 @@
+//! The questions about a finished run that several checks ask.
+
+use std::time::Duration;
+
+use crate::scenario::guarantees::history::{History, Listed, Process};
+use crate::scenario::guarantees::plan::{Fault, FaultKind, Plan, Transport};
+
+/// Loss from which nodes may back off, and the time for which they may do so afterwards.
+const HEAVY_LOSS: f64 = 0.1;
+const BACKOFF: Duration = Duration::from_secs(60);
+
+pub(crate) struct Run<'r> {
+    pub(super) plan: &'r Plan,
+    pub(super) history: &'r History,
+    /// For each process that survives, the lowest one that it can find.
+    clusters: Vec<Option<usize>>,
+}
+
+impl<'r> Run<'r> {
+    pub(crate) fn new(plan: &'r Plan, history: &'r History) -> Self {
+        let processes = &history.processes;
+        let mut clusters: Vec<_> =
+            (0..processes.len()).map(|it| processes[it].survives().then_some(it)).collect();
+        // Survivors find each other through their seeds, and through the members that they have heard of.
+        for (one, process) in processes.iter().enumerate() {
+            let seeds = plan.seeds_of(process.member);
+            let seeds = (0..processes.len()).filter(|&it| seeds.contains(&processes[it].member));
+            for other in seeds.chain(process.seen.members.iter().map(|change| change.process)) {
+                if let (Some(a), Some(b)) = (clusters[one], clusters[other]) {
+                    let merged = clusters.iter_mut().flatten().filter(|it| **it == a.max(b));
+                    merged.for_each(|it| *it = a.min(b));
+                }
+            }
+        }
+        Self { plan, history, clusters }
+    }
+
+    pub(super) fn process(&self, process: usize) -> &'r Process {
+        &self.history.processes[process]
+    }
+
+    pub(super) fn processes(&self) -> impl Iterator<Item = usize> + Clone + use<> {
+        0..self.history.processes.len()
+    }
+
+    pub(super) fn survivors(&self) -> impl Iterator<Item = usize> {
+        self.processes().filter(|&it| self.process(it).survives())
+    }
+
+    /// Returns whether both survive and must end up in one cluster.
+    pub(super) fn are_together(&self, one: usize, other: usize) -> bool {
+        self.clusters[one].is_some() && self.clusters[one] == self.clusters[other]
+    }
+
+    /// Iterates over the other processes that must end up in one cluster with this one.
+    pub(super) fn final_peers(&self, process: usize) -> impl Iterator<Item = usize> {
+        self.processes().filter(move |&it| it != process && self.are_together(process, it))
+    }
+
+    pub(super) fn has_final_peer(&self, process: usize) -> bool {
+        self.final_peers(process).next().is_some()
+    }
+
+    /// Names a process for a complaint.
+    pub(super) fn name(&self, process: usize) -> String {
+        let Process { member, started, .. } = self.process(process);
+        if *started == self.plan.start_of(*member) {
+            format!("member {member}")
+        } else {
+            format!("member {member} (restarted at {started:?})")
+        }
+    }
+
+    pub(super) fn lists_as_live(&self, observer: usize, process: usize, at: Duration) -> bool {
+        let changes = &self.process(observer).seen.members;
+        let earlier = &changes[..changes.partition_point(|change| change.at <= at)];
+        let id = self.process(process).id;
+        let latest = earlier.iter().rfind(|change| self.process(change.process).id == id);
+        latest.is_some_and(|change| change.process == process && change.listed == Listed::Live)
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        !self.plan.faults.is_empty()
+    }
+
+    pub(super) fn first_fault(&self) -> Option<Duration> {
+        self.plan.faults.iter().map(|fault| fault.span.start).min()
+    }
+
+    pub(super) fn faults_during(
+        &self,
+        from: Duration,
+        to: Duration,
+    ) -> impl Iterator<Item = &'r Fault> + Clone + use<'r> {
+        self.plan.faults.iter().filter(move |fault| fault.overlaps(from, to))
+    }
+
+    /// Returns whether two processes run, and no fault affects them or the path between them, during this time.
+    pub(super) fn is_clear(&self, one: usize, other: usize, from: Duration, to: Duration) -> bool {
+        let [a, b] = [one, other].map(|process| self.process(process).member);
+        let affects = |fault: &Fault| match &fault.kind {
+            FaultKind::Loss(_) => true,
+            FaultKind::Partition(members) => members.contains(&a) != members.contains(&b),
+            &FaultKind::Cut(x, y) => (x, y) == (a, b) || (y, x) == (a, b),
+            &FaultKind::Pause(member) => member == a || member == b,
+            FaultKind::ResetConnections | FaultKind::ForgetConnections => {
+                self.plan.transport == Transport::StreamsAlone
+            }
+            FaultKind::Stop { .. } => false,
+        };
+        let run = [one, other].iter().all(|&process| self.process(process).runs(from, to));
+        run && !self.faults_during(from, to).any(affects)
+    }
+
+    /// Returns whether the guarantees allow a backoff at this time, because of congestion or heavy loss.
+    pub(super) fn may_back_off(&self, at: Duration) -> bool {
+        let is_heavy_loss =
+            |fault: &Fault| matches!(fault.kind, FaultKind::Loss(loss) if loss > HEAVY_LOSS);
+        !self.plan.is_light()
+            || self.faults_during(at.saturating_sub(BACKOFF), at).any(is_heavy_loss)
+    }
+}

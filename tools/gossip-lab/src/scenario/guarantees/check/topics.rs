@@ -1,0 +1,169 @@
+//! The order, the losses and the goodput of topics.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Sentence::{Goal, Guarantee};
+use super::progress::{Sample, Success, Undisturbed, latency_recovers};
+use super::{Check, Run, Verdict, each};
+use crate::scenario::guarantees::history::Message;
+use crate::scenario::guarantees::plan::LoadKind;
+
+pub(super) const CHECKS: &[Check] = &[
+    Check {
+        name: "topics/order",
+        sentence: Guarantee("Delivery is at-most-once and per-publisher FIFO within a topic."),
+        judge: messages_are_in_order,
+    },
+    Check {
+        name: "topics/silent-loss",
+        sentence: Guarantee(
+            "A subscriber receives each message or a gap that covers it, across packet loss, partitions, pauses and \
+             publisher restarts, unless every process that knew of the message has exited.",
+        ),
+        judge: losses_are_gaps,
+    },
+    Check {
+        name: "topics/loss",
+        sentence: Goal("Without a fault, every accepted message arrives."),
+        judge: nothing_is_lost_without_a_fault,
+    },
+    Check {
+        name: "topics/goodput",
+        sentence: Goal("Under overload, the goodput of topics stays at 80% or more of its peak."),
+        judge: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(deliveries(run))),
+    },
+    Check {
+        name: "topics/starvation",
+        sentence: Goal("Under overload, no topic or publisher starves."),
+        judge: no_topic_starves,
+    },
+    Check {
+        name: "topics/latency-recovers",
+        sentence: Goal(
+            "Soon after a fault that filled no link, messages arrive as fast as before.",
+        ),
+        judge: |run| latency_recovers(run, owed(run).map(|it| it.sample())),
+    },
+];
+
+/// "The cutoff is approximate" for messages from around a node's start.
+const CUTOFF: Duration = Duration::from_secs(1);
+
+/// "A burst that needs over 7.5 s delays the publisher's other topics."
+const LONGEST_FAIR_BURST_SECONDS: f64 = 7.5;
+
+fn undisturbed<'r>(run: &'r Run<'r>) -> Option<Undisturbed<'r>> {
+    Undisturbed::new(run, |kind| kind == LoadKind::Publish)
+}
+
+/// An accepted message, and another process that had subscribed to it.
+struct Owed {
+    message: Message,
+    sequence: u64,
+    subscriber: usize,
+    arrived: Option<Duration>,
+    /// Whether the publisher or a receiver ends up in the subscriber's cluster.
+    is_remembered: bool,
+}
+
+impl Owed {
+    fn sample(&self) -> Sample {
+        Sample {
+            from: self.message.process,
+            to: self.subscriber,
+            begun: self.message.begun,
+            ended: self.arrived,
+        }
+    }
+
+    fn describe(&self, run: &Run<'_>) -> String {
+        let [publisher, subscriber] =
+            [self.message.process, self.subscriber].map(|it| run.name(it));
+        format!(
+            "{subscriber} did not receive the message that {publisher} published at {:?}",
+            self.message.begun
+        )
+    }
+}
+
+fn owed<'r>(run: &'r Run<'r>) -> impl Iterator<Item = Owed> {
+    let messages = &run.history.messages;
+    let mut arrivals = vec![Vec::new(); messages.len()];
+    for process in run.processes() {
+        for receipt in &run.process(process).seen.messages {
+            arrivals[receipt.operation].push((process, receipt.at));
+        }
+    }
+    let accepted = messages
+        .iter()
+        .zip(arrivals)
+        .filter_map(|(it, arrivals)| Some((*it, it.accepted?.1, arrivals)));
+    accepted.flat_map(move |(message, sequence, arrivals)| {
+        let has_subscribed = move |it: &usize| {
+            *it != message.process && run.process(*it).is_ready_by(message.begun - CUTOFF)
+        };
+        run.processes().filter(has_subscribed).map(move |subscriber| {
+            let arrived = arrivals.iter().find(|(it, _)| *it == subscriber).map(|(_, at)| *at);
+            let mut knowing = arrivals.iter().map(|(it, _)| *it).chain([message.process]);
+            let is_remembered = knowing.any(|it| run.are_together(it, subscriber));
+            Owed { message, sequence, subscriber, arrived, is_remembered }
+        })
+    })
+}
+
+fn deliveries<'r>(run: &'r Run<'r>) -> impl Iterator<Item = Success> {
+    let part = 1.0 / (run.plan.members() - 1) as f64;
+    owed(run).filter_map(move |Owed { message, arrived, .. }| {
+        Some(Success { load: message.load, process: message.process, at: arrived?, part })
+    })
+}
+
+fn messages_are_in_order(run: &Run<'_>) -> Verdict {
+    let mut latest = BTreeMap::new();
+    let receipts = run
+        .processes()
+        .flat_map(|it| run.process(it).seen.messages.iter().map(move |receipt| (it, receipt)));
+    each(receipts, |(subscriber, receipt)| {
+        let message = run.history.messages[receipt.operation];
+        let before =
+            latest.insert((subscriber, message.process, message.load), receipt.operation)?;
+        (receipt.operation <= before).then(|| {
+            let [subscriber, publisher] = [subscriber, message.process].map(|it| run.name(it));
+            format!(
+                "at {:?}, {subscriber} received a message of {publisher} again or out of order",
+                receipt.at
+            )
+        })
+    })
+}
+
+fn losses_are_gaps(run: &Run<'_>) -> Verdict {
+    each(owed(run).filter(|it| it.is_remembered), |owed| {
+        let publisher = run.process(owed.message.process).id;
+        let mut gaps = run
+            .process(owed.subscriber)
+            .seen
+            .gaps
+            .iter()
+            .filter(|gap| gap.load == owed.message.load);
+        let covers =
+            |(origin, first, last)| origin == publisher && (first..=last).contains(&owed.sequence);
+        let is_silent = owed.arrived.is_none() && !gaps.any(|gap| gap.range.is_none_or(covers));
+        is_silent.then(|| format!("{}, nor a gap", owed.describe(run)))
+    })
+}
+
+fn nothing_is_lost_without_a_fault(run: &Run<'_>) -> Verdict {
+    if undisturbed(run).is_none() || !run.plan.carries_initial_bursts() {
+        return Ok(0);
+    }
+    each(owed(run), |owed| owed.arrived.is_none().then(|| owed.describe(run)))
+}
+
+fn no_topic_starves(run: &Run<'_>) -> Verdict {
+    let has_short_bursts = run.plan.initial_burst_seconds() <= LONGEST_FAIR_BURST_SECONDS;
+    let Some(undisturbed) = undisturbed(run).filter(|_| has_short_bursts) else { return Ok(0) };
+    let flows = run.history.messages.iter().map(|it| (it.load, it.process));
+    undisturbed.starvation(flows, deliveries(run))
+}

@@ -1,0 +1,159 @@
+//! A plan as text: the cluster, and one line per step.
+
+use std::fmt::{self, Display, Formatter};
+use std::time::Duration;
+
+use super::{
+    DEFAULT_MTU, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Restart, SERVER, Seeds, Stop,
+    Target, Transport,
+};
+
+impl Display for Plan {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        writeln!(f, "    network: {}", self.network())?;
+        write!(f, "    nodes: {}", self.nodes())?;
+        let mut steps = vec![(Duration::ZERO, start(self.founders, 0))];
+        steps.extend(self.newcomers.map(|group| (group.at, start(group, self.founders.count))));
+        steps.extend(self.loads.iter().map(|load| (load.span.start, self.load(load))));
+        steps.extend(self.faults.iter().map(|fault| (fault.span.start, fault.to_string())));
+        steps.sort_by_key(|(at, _)| *at);
+        steps.iter().try_for_each(|(at, step)| {
+            write!(f, "\n    at {}s: {step}", at.as_millis() as f64 / 1e3)
+        })
+    }
+}
+
+impl Plan {
+    fn network(&self) -> String {
+        let mut parts =
+            vec![format!("{} per host", self.host_link), format!("latency {:?}", self.latency)];
+        if !self.jitter.is_zero() {
+            parts.push(format!("jitter {:?}", self.jitter));
+        }
+        if let Some(sites) = self.sites {
+            let site_of = Vec::from_iter((0..self.members()).map(|member| self.site_of(member)));
+            parts
+                .push(format!("members at sites {site_of:?}, which are {:?} apart", sites.latency));
+            parts.extend(sites.link.map(|link| format!("{link} per site")));
+        }
+        parts.join(", ")
+    }
+
+    fn nodes(&self) -> String {
+        let mut parts = vec![String::from(match self.transport {
+            Transport::UdpWithStreams => "UDP with streams",
+            Transport::UdpAlone => "UDP alone",
+            Transport::StreamsAlone => "streams alone",
+        })];
+        if self.is_encrypted {
+            parts.push("encrypted".into());
+        }
+        if self.mtu != DEFAULT_MTU {
+            parts.push(format!("MTU {}", self.mtu));
+        }
+        if self.sites.is_some_and(|sites| sites.has_zone_tags) {
+            parts.push("zone tags".into());
+        }
+        if self.voters > 0 {
+            parts.push(format!("voting: {}", range(0, self.voters)));
+        }
+        parts.join(", ")
+    }
+
+    fn load(&self, load: &Load) -> String {
+        let Load { members, size, rate, .. } = load;
+        let what = match load.kind {
+            LoadKind::Tag => "changes a tag".into(),
+            LoadKind::Write => format!("writes a key of {size} B"),
+            LoadKind::Publish => format!("publishes {size} B"),
+            LoadKind::Call { to, timeout, work, is_download } => {
+                let direction = if is_download { "for" } else { "with" };
+                format!("calls {to} {direction} {size} B (handler {work:?}, timeout {timeout:?})")
+            }
+            LoadKind::Send { to, timeout } => {
+                format!("sends {size} B to {to} (timeout {timeout:?})")
+            }
+            LoadKind::Lease { hold } => format!("holds a lease for {hold:?}, up to"),
+        };
+        let each = if members.len() > 1 { "each of " } else { "" };
+        let members = range(members.start, members.len());
+        let ramp = if load.has_ramp { " with a ramp" } else { "" };
+        let percent = 100.0 * self.utilization(load);
+        let duration = load.duration();
+        format!(
+            "{each}{members} {what} {rate} times per second ({percent:.0}% load), for {duration:?}{ramp}"
+        )
+    }
+}
+
+fn range(first: usize, count: usize) -> String {
+    match count {
+        1 => format!("member {first}"),
+        _ => format!("members {first} to {}", first + count - 1),
+    }
+}
+
+fn start(group: Group, first: usize) -> String {
+    let members = range(first, group.count);
+    let spacing = match group.spacing {
+        Duration::ZERO => String::new(),
+        spacing => format!(", {spacing:?} apart"),
+    };
+    let seeds = match group.seeds {
+        Seeds::Shared(count) => range(0, count),
+        Seeds::Chained(fanout) => {
+            format!("a chain from member 0, in which each is the seed of the next {fanout}")
+        }
+    };
+    let gone = if group.has_gone_seed { ", and one that is gone" } else { "" };
+    format!("start {members}{spacing}; seeds: {seeds}{gone}")
+}
+
+impl Display for Rate {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{} Mbit/s and a queue of {:?}", self.mbit, self.queue)
+    }
+}
+
+impl Display for Target {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Server => write!(f, "member {SERVER}"),
+            Self::Next => f.write_str("the next member"),
+        }
+    }
+}
+
+impl Display for Fault {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        let duration = self.span.end - self.span.start;
+        match &self.kind {
+            FaultKind::Loss(loss) => {
+                write!(f, "lose {:.1}% of the packets for {duration:?}", 100.0 * loss)
+            }
+            FaultKind::Partition(members) => {
+                write!(f, "partition members {members:?} for {duration:?}")
+            }
+            FaultKind::Cut(one, other) => {
+                write!(f, "cut member {one} from {other} for {duration:?}")
+            }
+            FaultKind::Pause(member) => write!(f, "pause member {member} for {duration:?}"),
+            FaultKind::ResetConnections => f.write_str("reset all connections"),
+            FaultKind::ForgetConnections => f.write_str("silently forget all connections"),
+            FaultKind::Stop { members, how, restart } => {
+                match how {
+                    Stop::Leave => write!(f, "let members {members:?} leave"),
+                    Stop::Kill => write!(f, "kill members {members:?}"),
+                    Stop::PowerOff => write!(f, "power off members {members:?}"),
+                }?;
+                let state = match restart {
+                    None => return Ok(()),
+                    Some(Restart::FromFiles) => "their files",
+                    Some(Restart::SameId) => "the same ids but no files",
+                    Some(Restart::NewId) => "new ids",
+                };
+                write!(f, ", and restart them {duration:?} later with {state}")
+            }
+        }
+    }
+}

@@ -1,0 +1,295 @@
+//! The plan of a run, as plain data: a cluster, and the loads and faults that it goes through.
+
+mod capacity;
+mod describe;
+mod draw;
+mod shrink;
+
+use std::ops::Range;
+use std::time::Duration;
+
+pub(super) use self::shrink::shrink;
+
+/// The time of the first steps. By then the founders have been idle for ten seconds.
+pub(super) const FORMED: Duration = Duration::from_secs(35);
+
+/// The default `datagram_budget`.
+const DEFAULT_MTU: usize = 1_200;
+
+/// The member that serves the calls of all others.
+const SERVER: usize = 1;
+
+/// Members are numbered from 0, the founders first. Times count from the start of the run.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Plan {
+    /// The RNG seed of the network, the nodes and the applications.
+    pub(super) seed: u64,
+    pub(super) transport: Transport,
+    pub(super) is_encrypted: bool,
+    pub(super) mtu: usize,
+    /// The one-way latency within a site.
+    pub(super) latency: Duration,
+    pub(super) jitter: Duration,
+    pub(super) host_link: Rate,
+    pub(super) sites: Option<Sites>,
+    /// The first members are the voters for leases.
+    pub(super) voters: usize,
+    pub(super) founders: Group,
+    pub(super) newcomers: Option<Group>,
+    pub(super) loads: Vec<Load>,
+    pub(super) faults: Vec<Fault>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Transport {
+    UdpWithStreams,
+    UdpAlone,
+    StreamsAlone,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Rate {
+    pub(super) mbit: f64,
+    pub(super) queue: Duration,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Sites {
+    pub(super) count: usize,
+    /// Whether the newcomers have the last site to themselves. All other members are spread evenly.
+    pub(super) is_last_new: bool,
+    pub(super) latency: Duration,
+    /// The link that connects each site to the others.
+    pub(super) link: Option<Rate>,
+    pub(super) has_zone_tags: bool,
+}
+
+/// Members that start one after the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Group {
+    pub(super) at: Duration,
+    pub(super) count: usize,
+    pub(super) spacing: Duration,
+    pub(super) seeds: Seeds,
+    /// Whether each also names an address at which no node runs.
+    pub(super) has_gone_seed: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Seeds {
+    /// All name this many of the first founders.
+    Shared(usize),
+    /// The first of the group names member 0, and each is the seed of this many later ones.
+    Chained(usize),
+}
+
+/// Operations that begin at a fixed rate, whether or not the earlier ones have ended.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Load {
+    pub(super) span: Range<Duration>,
+    pub(super) kind: LoadKind,
+    pub(super) members: Range<usize>,
+    pub(super) size: usize,
+    /// Operations per second and member.
+    pub(super) rate: f64,
+    /// Whether the rate rises from zero during the first third.
+    pub(super) has_ramp: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum LoadKind {
+    Tag,
+    /// Sets, rewrites and removes shared keys, and waits for barriers.
+    Write,
+    /// Publishes on a topic of its own.
+    Publish,
+    /// The size is that of the response if `is_download`, and otherwise that of the call.
+    Call {
+        to: Target,
+        timeout: Duration,
+        work: Duration,
+        is_download: bool,
+    },
+    Send {
+        to: Target,
+        timeout: Duration,
+    },
+    /// Acquires a lease of its own, and holds it for this long.
+    Lease {
+        hold: Duration,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    /// The [`SERVER`], for everybody.
+    Server,
+    /// The founder with the next number.
+    Next,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Fault {
+    /// It is empty for a fault that takes no time. For a stop, it ends with the restart.
+    pub(super) span: Range<Duration>,
+    pub(super) kind: FaultKind,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum FaultKind {
+    Loss(f64),
+    /// Separates these members from all others.
+    Partition(Vec<usize>),
+    Cut(usize, usize),
+    Pause(usize),
+    ResetConnections,
+    ForgetConnections,
+    Stop {
+        members: Vec<usize>,
+        how: Stop,
+        restart: Option<Restart>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stop {
+    Leave,
+    Kill,
+    PowerOff,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Restart {
+    FromFiles,
+    SameId,
+    NewId,
+}
+
+impl Plan {
+    pub(super) fn members(&self) -> usize {
+        self.founders.count + self.newcomers.map_or(0, |group| group.count)
+    }
+
+    /// Returns the group of a member, and the number of that group's first member.
+    fn group_of(&self, member: usize) -> (Group, usize) {
+        match self.newcomers {
+            Some(group) if member >= self.founders.count => (group, self.founders.count),
+            _ => (self.founders, 0),
+        }
+    }
+
+    pub(super) fn start_of(&self, member: usize) -> Duration {
+        let (group, first) = self.group_of(member);
+        group.at + group.spacing * (member - first) as u32
+    }
+
+    pub(super) fn seeds_of(&self, member: usize) -> Range<usize> {
+        let (group, first) = self.group_of(member);
+        match group.seeds {
+            Seeds::Shared(count) => 0..count.min(self.founders.count),
+            Seeds::Chained(_) if member == first => 0..1,
+            Seeds::Chained(fanout) => {
+                let seed = first + (member - first - 1) / fanout;
+                seed..seed + 1
+            }
+        }
+    }
+
+    pub(super) fn has_gone_seed(&self, member: usize) -> bool {
+        self.group_of(member).0.has_gone_seed
+    }
+
+    pub(super) fn site_of(&self, member: usize) -> usize {
+        match self.sites {
+            None => 0,
+            Some(Sites { count, is_last_new: false, .. }) => member % count,
+            Some(Sites { count, .. }) if member >= self.founders.count => count - 1,
+            Some(Sites { count, .. }) => member % (count - 1),
+        }
+    }
+
+    pub(super) fn target_of(&self, member: usize, target: Target) -> usize {
+        match target {
+            Target::Server => SERVER,
+            Target::Next => (member + 1) % self.founders.count,
+        }
+    }
+
+    /// Returns whether a member saves files, because it restarts from them.
+    pub(super) fn has_files(&self, member: usize) -> bool {
+        self.faults.iter().any(|fault| match &fault.kind {
+            FaultKind::Stop { members, restart: Some(Restart::FromFiles), .. } => {
+                members.contains(&member)
+            }
+            _ => false,
+        })
+    }
+
+    /// Returns when the last member has started and the last fault has ended.
+    pub(super) fn last_change(&self) -> Duration {
+        let faults = self.faults.iter().map(|fault| fault.span.end);
+        faults.fold(self.start_of(self.members() - 1).max(FORMED), Duration::max)
+    }
+
+    /// Returns when the run ends. By then the cluster has had the time to recover, and half a minute at rest.
+    pub(super) fn end(&self) -> Duration {
+        let loads = self.loads.iter().map(|load| load.span.end + load.kind.longest_operation());
+        let quiet = loads.fold(self.last_change(), Duration::max);
+        quiet + self.recovery_time() + Duration::from_secs(30)
+    }
+}
+
+impl Load {
+    pub(super) fn duration(&self) -> Duration {
+        self.span.end - self.span.start
+    }
+
+    /// Returns the number of members that make operations. A server does not call itself.
+    pub(super) fn active(&self) -> usize {
+        let has_server = matches!(self.kind.request(), Some((Target::Server, _)))
+            && self.members.contains(&SERVER);
+        self.members.len() - usize::from(has_server)
+    }
+
+    fn ramp_seconds(&self) -> f64 {
+        if self.has_ramp { self.duration().as_secs_f64() / 3.0 } else { 0.0 }
+    }
+
+    /// Returns the number of operations of each member.
+    pub(super) fn operations(&self) -> f64 {
+        self.rate * (self.duration().as_secs_f64() - self.ramp_seconds() / 2.0)
+    }
+
+    /// Returns when a member has begun this number of operations.
+    pub(super) fn due(&self, operations: f64) -> Duration {
+        let ramp = self.ramp_seconds();
+        let at_full_rate = operations / self.rate;
+        let seconds = if at_full_rate < ramp / 2.0 {
+            (2.0 * ramp * at_full_rate).sqrt()
+        } else {
+            at_full_rate + ramp / 2.0
+        };
+        self.span.start + Duration::from_secs_f64(seconds)
+    }
+}
+
+impl LoadKind {
+    /// Returns the target and the timeout of a call or a send.
+    pub(super) fn request(self) -> Option<(Target, Duration)> {
+        match self {
+            Self::Call { to, timeout, .. } | Self::Send { to, timeout } => Some((to, timeout)),
+            _ => None,
+        }
+    }
+
+    fn longest_operation(self) -> Duration {
+        self.request().map_or(Duration::ZERO, |(_, timeout)| timeout)
+    }
+}
+
+impl Fault {
+    /// Returns whether the fault lasts at some time from `from` to `to`.
+    pub(super) fn overlaps(&self, from: Duration, to: Duration) -> bool {
+        self.span.start <= to && from <= self.span.end
+    }
+}

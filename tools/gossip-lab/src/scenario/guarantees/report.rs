@@ -1,0 +1,147 @@
+//! The results of many runs: their failures, the first one shrunk, and how often each check applied.
+
+use comfy_table::{CellAlignment, Table, presets};
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::plan::{Plan, shrink};
+use super::{Check, Subject, Verdicts, judge};
+use crate::scenario::soak::Failure;
+use crate::scenario::{Curve, Error, Outcome};
+
+/// The verdicts of all runs.
+pub struct Report {
+    pub(super) subject: Subject,
+    pub(super) checks: Vec<&'static Check>,
+    /// By seed.
+    pub(super) runs: Vec<(u64, Verdicts)>,
+}
+
+/// How often one check applied.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Coverage {
+    /// The runs in which it judged at least one case.
+    pub applied: usize,
+    /// The cases in the runs in which it held, such as messages or pairs of members.
+    pub cases: usize,
+    /// The runs in which it did not hold.
+    pub failures: usize,
+}
+
+/// A broken check in one run, or a panic.
+struct Finding<'r> {
+    seed: u64,
+    check: Option<&'static Check>,
+    complaint: &'r str,
+}
+
+#[derive(Serialize)]
+struct Figures {
+    runs: usize,
+    /// The runs that broke a check or panicked.
+    failures: usize,
+}
+
+impl Report {
+    fn findings(&self) -> impl Iterator<Item = Finding<'_>> {
+        self.runs.iter().flat_map(|&(seed, ref verdicts)| match verdicts {
+            Err(panic) => vec![Finding { seed, check: None, complaint: panic }],
+            Ok(verdicts) => {
+                let verdicts = self.checks.iter().zip(verdicts);
+                let broken =
+                    verdicts.filter_map(|(&check, verdict)| Some((check, verdict.as_ref().err()?)));
+                broken
+                    .map(|(check, complaint)| Finding { seed, check: Some(check), complaint })
+                    .collect()
+            }
+        })
+    }
+
+    /// Iterates over one line for each check that a run broke, and for each panic.
+    pub fn failures(&self) -> impl Iterator<Item = String> {
+        self.findings().map(|it| format!("seed {}: {}", it.seed, it.line()))
+    }
+
+    /// Iterates over the checks and how often each applied.
+    pub fn coverage(&self) -> impl Iterator<Item = (&'static Check, Coverage)> {
+        self.checks.iter().enumerate().map(|(index, &check)| {
+            let mut coverage = Coverage::default();
+            for verdicts in self.runs.iter().filter_map(|(_, verdicts)| verdicts.as_ref().ok()) {
+                let verdict = &verdicts[index];
+                coverage.applied += usize::from(*verdict != Ok(0));
+                coverage.cases += verdict.as_ref().unwrap_or(&0);
+                coverage.failures += usize::from(verdict.is_err());
+            }
+            (check, coverage)
+        })
+    }
+
+    /// Formats the coverage as a table.
+    #[must_use]
+    pub fn coverage_table(&self) -> String {
+        let mut table = Table::new();
+        table.load_style(presets::UTF8_FULL_CONDENSED);
+        table.set_header(["check", "applied in runs", "failed in runs", "cases that held"]);
+        for (check, Coverage { applied, cases, failures }) in self.coverage() {
+            table.add_row([
+                check.name.to_owned(),
+                applied.to_string(),
+                failures.to_string(),
+                cases.to_string(),
+            ]);
+        }
+        table.column_iter_mut().skip(1).for_each(|it| it.set_cell_alignment(CellAlignment::Right));
+        table.to_string()
+    }
+
+    /// Shrinks the first failure, which takes many more runs, and describes it with its steps.
+    #[must_use]
+    pub fn explain_first_failure(&self) -> Option<String> {
+        let Finding { seed, check, .. } = self.findings().next()?;
+        let checks = Vec::from_iter(check);
+        let complaint = |plan: &Plan| match (judge(plan, &checks), check) {
+            (Ok(mut verdicts), _) => verdicts.pop()?.err(),
+            (Err(panic), None) => Some(panic),
+            (Err(_), Some(_)) => None,
+        };
+        let plan = shrink(Plan::draw(seed, self.subject), |plan| complaint(plan).is_some());
+        let complaint =
+            complaint(&plan).unwrap_or_else(|| "the failure does not repeat".to_owned());
+        let broken =
+            check.map_or("panics".to_owned(), |it| format!("breaks {} ({})", it.sentence, it.name));
+        Some(format!("Seed {seed} {broken}.\nShrunk to:\n{plan}\nResult: {complaint}"))
+    }
+
+    /// Returns the figures of all runs together, optionally with the coverage, and the first failure.
+    ///
+    /// # Errors
+    ///
+    /// The figures cannot be serialised.
+    pub fn summarize(&self, with_coverage: bool) -> Result<(Outcome, Option<Failure>), Error> {
+        let mut failed: Vec<_> = self.findings().map(|it| it.seed).collect();
+        failed.dedup();
+        let mut outcome = Outcome::new(
+            Figures { runs: self.runs.len(), failures: failed.len() },
+            Curve::default(),
+        )?;
+        if with_coverage {
+            let entry = |(check, coverage): (&Check, _)| {
+                (check.name.to_owned(), serde_json::json!(coverage))
+            };
+            outcome.figures.insert(
+                "coverage".into(),
+                Value::Object(Map::from_iter(self.coverage().map(entry))),
+            );
+        }
+        Ok((outcome, self.findings().next().map(|it| Failure { seed: it.seed, what: it.line() })))
+    }
+}
+
+impl Finding<'_> {
+    fn line(&self) -> String {
+        match self.check {
+            Some(check) => format!("{}: {}", check.name, self.complaint),
+            None => self.complaint.to_owned(),
+        }
+    }
+}

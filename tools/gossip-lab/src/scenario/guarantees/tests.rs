@@ -1,0 +1,97 @@
+//! The checks that hold, on a few seeds, and the explanation of a failure.
+
+use std::time::Duration;
+
+use super::check::{Run, Sentence};
+use super::plan::{FaultKind, Plan, Transport, shrink};
+use super::{Check, Report, Subject, cluster, judge};
+
+/// The checks that some runs still break.
+const FAILING: &[&str] = &[
+    "members/false-death",
+    "members/detection-recovers",
+    "members/latency-recovers",
+    "keys/ready-early",
+    "keys/barrier-early",
+    "keys/latency-recovers",
+    "topics/loss",
+    "topics/goodput",
+    "topics/starvation",
+    "topics/latency-recovers",
+    "calls/early-error",
+    "calls/goodput",
+    "calls/starvation",
+    "calls/short-fault",
+];
+
+/// Iterates over the plans of a subject that take about a second in a debug build.
+fn cheap_plans(subject: Subject) -> impl Iterator<Item = Plan> {
+    (1..).map(move |seed| Plan::draw(seed, subject)).filter(|plan| {
+        let cost: f64 = plan.loads.iter().map(|load| plan.cost(load)).sum();
+        plan.members() <= 5 && cost <= 4_000.0 && plan.end() <= Duration::from_secs(200)
+    })
+}
+
+#[test]
+fn checks_hold_on_a_few_seeds() {
+    let checks: Vec<_> = Check::of(Subject::All).filter(|it| !FAILING.contains(&it.name)).collect();
+    for subject in Subject::EACH {
+        let runs =
+            cheap_plans(subject).take(2).map(|plan| (plan.seed, judge(&plan, &checks))).collect();
+        let report = Report { subject, checks: checks.clone(), runs };
+        assert_eq!(report.failures().next(), None, "{subject:?}");
+    }
+}
+
+#[test]
+fn run_with_loss_and_jitter_repeats_exactly() {
+    let has_loss = |plan: &Plan| plan.faults.iter().any(|it| matches!(it.kind, FaultKind::Loss(_)));
+    let plan = cheap_plans(Subject::All)
+        .find(|plan| {
+            has_loss(plan) && !plan.jitter.is_zero() && plan.transport == Transport::UdpWithStreams
+        })
+        .unwrap();
+    assert!(cluster::run(&plan) == cluster::run(&plan));
+}
+
+#[test]
+fn plan_shrinks_to_what_its_failure_needs() {
+    let is_pause = |kind: &FaultKind| matches!(kind, FaultKind::Pause(_));
+    let fails =
+        |plan: &Plan| plan.members() >= 3 && plan.faults.iter().any(|it| is_pause(&it.kind));
+    for plan in (1..200).map(|seed| Plan::draw(seed, Subject::All)).filter(fails) {
+        let plan = shrink(plan, fails);
+        assert_eq!((plan.members(), plan.faults.len(), plan.loads.len()), (3, 1, 0), "{plan}");
+        assert_eq!(
+            (plan.transport, plan.sites, plan.is_encrypted),
+            (Transport::UdpWithStreams, None, false)
+        );
+        assert!(matches!(plan.faults[0].kind, FaultKind::Pause(0..3)), "{plan}");
+    }
+}
+
+#[test]
+fn failure_is_explained_by_its_sentence_and_its_steps() {
+    static PLANTED: Check = Check {
+        name: "members/planted",
+        sentence: Sentence::Goal("Nothing happens."),
+        judge: |_: &Run<'_>| Err("something happened".into()),
+    };
+    let plan = cheap_plans(Subject::Members).next().unwrap();
+    let runs = vec![(plan.seed, Ok(vec![Err("at first".into())]))];
+    let report = Report { subject: Subject::Members, checks: vec![&PLANTED], runs };
+    assert_eq!(
+        Vec::from_iter(report.failures()),
+        [format!("seed {}: members/planted: at first", plan.seed)]
+    );
+    let explanation = report.explain_first_failure().unwrap();
+    let lines: Vec<_> = explanation.lines().collect();
+    assert!(
+        lines[0].ends_with("breaks the goal \"Nothing happens.\" (members/planted)."),
+        "{explanation}"
+    );
+    assert_eq!(
+        lines[4..],
+        ["    at 0s: start members 0 to 1; seeds: member 0", "Result: something happened"]
+    );
+}
