@@ -63,6 +63,7 @@ impl Chance {
     ///
     /// Panics if `probability` is not between 0 and 1.
     #[must_use]
+    #[track_caller]
     pub fn new(probability: f64) -> Self {
         assert!((0.0..=1.0).contains(&probability), "{probability} is not a probability");
         Self((probability * (1_u64 << 32) as f64) as u64)

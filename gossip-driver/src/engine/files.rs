@@ -27,7 +27,8 @@ impl Engine {
         }
     }
 
-    /// Leaves the node's files as they are from now on, to simulate a power loss. Requires the `test-util` feature.
+    /// Leaves the node's files as they are from now on, to simulate a power loss. Not part of the public API.
+    #[doc(hidden)]
     #[cfg(feature = "test-util")]
     pub fn abandon_files(&self) {
         let mut state = self.shared.lock();

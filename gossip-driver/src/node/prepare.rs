@@ -95,12 +95,8 @@ impl Options {
 
     /// Like [`prepare`](Self::prepare), but opens no socket, because the adapter simulates UDP and TCP.
     ///
-    /// The adapter must also take over the [seed probes](crate::streams::Streams::poll_seed_probe). Requires the
-    /// `test-util` feature.
-    ///
-    /// # Errors
-    ///
-    /// Resolves to an [`Error`] for the reasons listed under [`Builder::start`](crate::Builder::start).
+    /// The adapter must also take over the seed probes. Not part of the public API.
+    #[doc(hidden)]
     #[cfg(feature = "test-util")]
     pub fn prepare_in_memory(self) -> Pending<Result<(Gossip, DriverGuard), Error>> {
         if self.needs_transport() {

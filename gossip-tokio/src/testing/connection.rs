@@ -8,50 +8,56 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, split};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::links::Route;
-use super::packets::{Ack, Arrival, MIN_RTO, Payload, Segment};
+use super::packets::{Ack, Payload, Segment};
 use super::switch::Switch;
 use super::window::{MSS, Window};
 
 /// Time for which bytes wait at a cut. After that the connection stays open and silent, as with TCP's longest backoff.
 const RETRANSMISSION_LIMIT: Duration = Duration::from_secs(1);
 
-/// The first retransmission timeout of a handshake.
+/// The retransmission timeouts (RTO), and the retransmissions after which TCP gives up, as on Linux.
 const SYN_RTO: Duration = Duration::from_secs(1);
+const MIN_RTO: Duration = Duration::from_millis(200);
+const MAX_RTO: Duration = Duration::from_secs(120);
+const MAX_RETRANSMISSIONS: usize = 15;
 
 /// The bytes of a segment in flight. An empty one marks their end.
-type InFlight = (Vec<u8>, Arrival);
+type InFlight = (Vec<u8>, Transmission);
 
 /// One direction of a connection.
 struct Flow<'s> {
     switch: &'s Arc<Switch>,
     route: Route,
-    /// The switch's generation at the handshake.
-    generation: u64,
+    /// How often the network had forgotten its connections at the handshake.
+    times_forgotten: u64,
 }
 
-/// Exchanges SYN and SYN-ACK, and waits until the route is not cut. Returns the switch's generation.
+/// Exchanges SYN and SYN-ACK, and waits until the route is not cut. Returns how often the network has
+/// forgotten its connections.
 pub(super) async fn handshake(switch: &Arc<Switch>, route: Route) -> io::Result<u64> {
     for route in [route, route.reverse()] {
-        transmit(switch, route, 0, SYN_RTO).await.or(Err(ErrorKind::TimedOut))?;
+        let syn = Transmission::start(switch, route, 0, None, SYN_RTO);
+        syn.complete(switch, route).await.ok_or(ErrorKind::TimedOut)?;
     }
     switch.up(route).await;
-    Ok(switch.lock().generation)
+    Ok(switch.lock().times_forgotten)
 }
 
 /// Moves bytes between two streams until both directions have ended.
 pub(super) async fn relay(
     switch: Arc<Switch>,
     route: Route,
-    generation: u64,
+    times_forgotten: u64,
     near: DuplexStream,
     far: DuplexStream,
 ) {
     let (from_near, to_near) = split(near);
     let (from_far, to_far) = split(far);
-    let flow = |route| Flow { switch: &switch, route, generation };
+    let flow = |route| Flow { switch: &switch, route, times_forgotten };
     // A direction fails when its receiver is dropped, whose last bytes must still arrive.
     let _ = tokio::join!(
         flow(route).forward(from_near, to_far),
@@ -98,11 +104,12 @@ impl Flow<'_> {
             }
             window.on_send(len);
             // More segments follow a full one, and their acks reveal its loss.
-            let timeout = if len == MSS { rtt } else { rtt + MIN_RTO };
-            let arrival = transmit(self.switch, self.route, len, timeout);
+            let fast_retransmit = (len == MSS).then_some(rtt);
+            let transmission =
+                Transmission::start(self.switch, self.route, len, fast_retransmit, rtt + MIN_RTO);
             last_sent = Some(Instant::now());
             // If the receiver has failed, this future is dropped next.
-            let _ = segments.send((buffer[..len].to_vec(), arrival));
+            let _ = segments.send((buffer[..len].to_vec(), transmission));
             if len == 0 {
                 return Ok(());
             }
@@ -118,9 +125,9 @@ impl Flow<'_> {
     ) -> io::Result<()> {
         let receiver = self.switch.host(self.route.to);
         loop {
-            let (bytes, arrival) = in_flight.recv().await.expect("the sender is alive");
-            let ack = match arrival.await {
-                Ok(ack) if self.passes().await => ack,
+            let (bytes, transmission) = in_flight.recv().await.expect("the sender is alive");
+            let ack = match transmission.complete(self.switch, self.route).await {
+                Some(ack) if self.passes().await => ack,
                 _ => return Err(receiver_dropped(&mut to).await),
             };
             receiver.running().await;
@@ -136,15 +143,45 @@ impl Flow<'_> {
     /// Waits at a cut. Returns `false` if the connection has fallen silent.
     async fn passes(&self) -> bool {
         let is_up = timeout(RETRANSMISSION_LIMIT, self.switch.up(self.route)).await.is_ok();
-        is_up && self.switch.lock().generation == self.generation
+        is_up && self.switch.lock().times_forgotten == self.times_forgotten
     }
 }
 
-/// Sends a segment of `len` bytes, whose first loss the sender notices after `timeout`.
-fn transmit(switch: &Arc<Switch>, route: Route, len: usize, timeout: Duration) -> Arrival {
-    let (segment, arrival) = Segment::new(len, timeout);
-    switch.send(route, Payload::Segment(segment));
-    arrival
+/// A segment that has been sent.
+struct Transmission {
+    len: usize,
+    sent_at: Instant,
+    rto: Duration,
+    arrival: oneshot::Receiver<Ack>,
+}
+
+impl Transmission {
+    fn start(
+        switch: &Arc<Switch>,
+        route: Route,
+        len: usize,
+        fast_retransmit: Option<Duration>,
+        rto: Duration,
+    ) -> Self {
+        let (arrived, arrival) = oneshot::channel();
+        switch.send(route, Payload::Segment(Segment { len, fast_retransmit, arrived }));
+        Self { len, sent_at: Instant::now(), rto, arrival }
+    }
+
+    /// Waits for the arrival, and retransmits after each timeout. Returns `None` if TCP gives up.
+    ///
+    /// A connection calls this for one segment at a time, so each ack clocks out the next overdue retransmission.
+    async fn complete(mut self, switch: &Arc<Switch>, route: Route) -> Option<Ack> {
+        for retransmissions in 0..=MAX_RETRANSMISSIONS {
+            if let Ok(mut ack) = self.arrival.await {
+                ack.was_retransmitted |= retransmissions > 0;
+                return Some(ack);
+            }
+            sleep_until(self.sent_at + self.rto).await;
+            self = Self::start(switch, route, self.len, None, MAX_RTO.min(2 * self.rto));
+        }
+        None
+    }
 }
 
 /// Waits until the receiver is dropped, without sending it anything. A stream reveals that only by a failed write.

@@ -97,11 +97,17 @@ impl Transport for Endpoint {
 
     async fn connect(&self, to: SocketAddr) -> io::Result<DuplexStream> {
         let route = Route { from: self.local, to };
-        let generation = handshake(&self.switch, route).await?;
+        let times_forgotten = handshake(&self.switch, route).await?;
         let (dialed, near) = duplex(BUFFER);
         let (far, accepted) = duplex(BUFFER);
         self.all.enqueue(route, accepted).ok_or(ErrorKind::ConnectionRefused)?;
-        self.all.connections().spawn(relay(Arc::clone(&self.switch), route, generation, near, far));
+        self.all.connections().spawn(relay(
+            Arc::clone(&self.switch),
+            route,
+            times_forgotten,
+            near,
+            far,
+        ));
         Ok(dialed)
     }
 

@@ -32,7 +32,7 @@ impl Route {
 }
 
 /// One stage of a route. A rate limit is given by its index.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Hop {
     Uplink(usize),
     /// The unlimited middle of the network, which has the latency and the loss.
@@ -149,10 +149,15 @@ impl Links {
         limits.filter(move |&index| !self.limits[index].group.contains(&route.to))
     }
 
-    pub(super) fn hops(&self, route: Route) -> impl Iterator<Item = Hop> {
+    /// Returns the hop after the `last` one that a packet has crossed. Limits may have been added since.
+    pub(super) fn next_hop(&self, route: Route, last: Option<Hop>) -> Option<Hop> {
         let uplinks = self.uplinks(route).map(Hop::Uplink);
         let downlinks = self.uplinks(route.reverse()).rev().map(Hop::Downlink);
-        uplinks.chain([Hop::Backbone]).chain(downlinks)
+        let mut hops = uplinks.chain([Hop::Backbone]).chain(downlinks);
+        match last {
+            None => hops.next(),
+            Some(last) => hops.skip_while(|hop| *hop != last).nth(1),
+        }
     }
 
     pub(super) fn is_limited(&self, route: Route) -> bool {

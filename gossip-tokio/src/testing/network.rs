@@ -36,7 +36,7 @@ const INITIAL_WALL_CLOCK: Duration = Duration::from_secs(1_893_456_000);
 /// | Stop a host | [`pause`](Self::pause), [`power_off`](Self::power_off) |
 ///
 /// Connections follow a model of TCP, with a handshake, retransmissions and a congestion window of up to 64 KiB. Their
-/// segments share the loss and the queues with datagrams, but their acks are free.
+/// segments share the loss and the queues with datagrams, but their acks take neither bandwidth nor time.
 ///
 /// # Repeatability
 ///
@@ -97,8 +97,10 @@ impl Network {
         self.builder(parse(address), false)
     }
 
-    /// Like [`bind`](Self::bind), but the node sends datagrams and uses connections only for requests, as after
-    /// [`gossip_tokio::bind`](crate::bind).
+    /// Like [`bind`](Self::bind), but the node uses UDP and TCP, as one from [`gossip_tokio::bind`](crate::bind) does.
+    ///
+    /// Its connections carry only reliable sends, calls and responses above about 1 kB, bulk transfers and some probes.
+    /// A smaller call therefore does not notice a broken connection.
     ///
     /// For UDP alone, turn off [`requests.enabled`](gossip_core::RequestsConfig::enabled). Use the same method for all
     /// nodes of a cluster.
@@ -174,12 +176,13 @@ impl Network {
     /// # Panics
     ///
     /// Panics if `probability` is not between 0 and 1.
+    #[track_caller]
     pub fn set_loss(&self, probability: f64) {
         let loss = Chance::new(probability);
         self.switch.lock().links.loss = loss;
     }
 
-    /// Limits the link between these addresses and all others, or lifts that limit with `None`.
+    /// Limits the link between these addresses and all others. `None` lifts the limit of the same addresses.
     ///
     /// Each direction has the whole rate and a drop-tail queue of its own. Pass one address for a host's link, or
     /// several for the link that a site shares. A packet crosses every limit between its sender and its receiver.
@@ -200,7 +203,7 @@ impl Network {
         link: Option<Link>,
     ) {
         let group = addresses.into_iter().map(parse).collect();
-        self.switch.lock().links.set_rate_limit(self.switch.now(), group, link);
+        self.switch.advance().links.set_rate_limit(self.switch.now(), group, link);
     }
 
     /// Closes all open connections at both ends, as a restarting proxy does. Bytes in flight are lost.
@@ -212,16 +215,17 @@ impl Network {
     ///
     /// Neither end is told. New connections and datagrams are unaffected.
     pub fn forget_connections(&self) {
-        self.switch.lock().generation += 1;
+        self.switch.lock().times_forgotten += 1;
     }
 
     /// Pauses the process at an address until [`resume`](Self::resume), as SIGSTOP does.
     ///
-    /// Neither its node nor the tasks from [`spawn`](Self::spawn) run, while its clocks keep going. Its host still
-    /// accepts connections, and buffers their bytes and 256 datagrams. To imitate a frozen VM, also
+    /// Neither its node nor the tasks from [`spawn`](Self::spawn) run, and they find afterwards that time has passed.
+    /// The host still accepts connections, and buffers their bytes and 256 datagrams. To imitate a frozen VM, also
     /// [`partition`](Self::partition) it.
     ///
-    /// Other tasks can still use the node's handle, but nothing is sent and the node cannot stop until it resumes.
+    /// Other tasks can still use the node's handle, but until it resumes, nothing is sent, no operation times out and
+    /// the node cannot stop. The pause also applies to a node that starts at the address meanwhile.
     #[track_caller]
     pub fn pause(&self, address: impl ToString) {
         self.switch.host(parse(address)).pause();
@@ -236,7 +240,8 @@ impl Network {
     /// Cuts the power of the host at an address, until the next node starts there.
     ///
     /// Its node stops without saving its files, and the tasks from [`spawn`](Self::spawn) are aborted. Unlike after
-    /// [`shutdown`](crate::Gossip::shutdown), the host neither closes nor refuses connections.
+    /// [`shutdown`](crate::Gossip::shutdown), the host neither closes nor refuses connections. Its earlier connections
+    /// can stay silent even after the next start, as behind a stateful firewall.
     #[track_caller]
     pub fn power_off(&self, address: impl ToString) {
         let address = parse(address);
@@ -248,7 +253,8 @@ impl Network {
     /// Spawns a task of your application on the host at an address, where [`pause`](Self::pause) and
     /// [`power_off`](Self::power_off) affect it.
     ///
-    /// Tasks that it starts with [`tokio::spawn`] belong to no host.
+    /// The task is independent of the node, so it can start one, and it outlives a
+    /// [`shutdown`](crate::Gossip::shutdown). Tasks that it starts with [`tokio::spawn`] belong to no host.
     ///
     /// # Panics
     ///

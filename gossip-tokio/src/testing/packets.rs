@@ -14,11 +14,6 @@ const UDP_HEADERS: usize = 28;
 /// The bytes of the IPv4 and TCP headers.
 const TCP_HEADERS: usize = 40;
 
-/// The bounds of TCP's retransmission timeout, and the retransmissions after which it gives up, as on Linux.
-pub(super) const MIN_RTO: Duration = Duration::from_millis(200);
-const MAX_RTO: Duration = Duration::from_secs(120);
-const MAX_RETRANSMISSIONS: u32 = 15;
-
 /// A datagram and its source.
 pub(super) type Datagram = (SocketAddr, Vec<u8>);
 
@@ -28,14 +23,13 @@ pub(super) enum Payload {
     Segment(Segment),
 }
 
-/// A TCP segment, which is retransmitted until it arrives. Its connection keeps the bytes.
+/// A TCP segment. Its connection keeps the bytes, and learns of its loss when `arrived` is dropped.
 #[derive(Debug)]
 pub(super) struct Segment {
-    len: usize,
-    /// The time that the sender needs to notice the next loss.
-    timeout: Duration,
-    retransmissions: u32,
-    arrived: oneshot::Sender<Ack>,
+    pub(super) len: usize,
+    /// The time after which a first loss is repaired, if the acks of later segments reveal it.
+    pub(super) fast_retransmit: Option<Duration>,
+    pub(super) arrived: oneshot::Sender<Ack>,
 }
 
 #[derive(Debug)]
@@ -46,33 +40,13 @@ pub(super) struct Ack {
     pub(super) delay: Duration,
 }
 
-/// Resolves once a segment has arrived, and fails if its sender gives up.
-pub(super) type Arrival = oneshot::Receiver<Ack>;
-
-impl Segment {
-    pub(super) fn new(len: usize, timeout: Duration) -> (Self, Arrival) {
-        let (arrived, arrival) = oneshot::channel();
-        (Self { len, timeout, retransmissions: 0, arrived }, arrival)
-    }
-
-    /// Returns the delay before the retransmission, if there is one.
-    fn on_loss(&mut self) -> Option<Duration> {
-        if self.retransmissions == MAX_RETRANSMISSIONS || self.arrived.is_closed() {
-            return None;
-        }
-        let delay = self.timeout;
-        self.timeout = (2 * delay).clamp(MIN_RTO, MAX_RTO);
-        self.retransmissions += 1;
-        Some(delay)
-    }
-}
-
 #[derive(Debug)]
 struct Packet {
     route: Route,
     payload: Payload,
     sent_at: u64,
-    hops_crossed: usize,
+    last_hop: Option<Hop>,
+    is_retransmission: bool,
 }
 
 /// Times are in microseconds.
@@ -89,7 +63,11 @@ impl Packets {
     pub(super) fn send(&mut self, now: u64, links: &mut Links, route: Route, payload: Payload) {
         // A queue must see its packets in the order of their times.
         self.advance(now, links);
-        self.forward(now, links, Packet { route, payload, sent_at: now, hops_crossed: 0 });
+        self.forward(
+            now,
+            links,
+            Packet { route, payload, sent_at: now, last_hop: None, is_retransmission: false },
+        );
     }
 
     /// Returns when to call [`advance`](Self::advance).
@@ -108,22 +86,23 @@ impl Packets {
     /// Passes a packet to its next hop, or to its receiver.
     fn forward(&mut self, now: u64, links: &mut Links, mut packet: Packet) {
         let route = packet.route;
-        let Some(hop) = links.hops(route).nth(packet.hops_crossed) else {
+        let Some(hop) = links.next_hop(route, packet.last_hop) else {
             return self.deliver(now, packet);
         };
         let size = match &packet.payload {
-            Payload::Datagram(_) if matches!(hop, Hop::Backbone) && links.is_cut(route) => return,
+            Payload::Datagram(_) if hop == Hop::Backbone && links.is_cut(route) => return,
             Payload::Datagram(bytes) => bytes.len() + UDP_HEADERS,
             // Its connection waits at a cut.
             Payload::Segment(segment) => segment.len + TCP_HEADERS,
         };
         if let Some(crossed) = links.cross(now, route, hop, size) {
-            packet.hops_crossed += 1;
+            packet.last_hop = Some(hop);
             self.schedule(crossed, packet);
         } else if let Payload::Segment(segment) = &mut packet.payload
-            && let Some(delay) = segment.on_loss()
+            && let Some(delay) = segment.fast_retransmit.take()
         {
-            packet.hops_crossed = 0;
+            packet.last_hop = None;
+            packet.is_retransmission = true;
             self.schedule(now + micros(delay), packet);
         }
     }
@@ -133,7 +112,8 @@ impl Packets {
         self.in_transit.insert((at, self.counter), packet);
     }
 
-    fn deliver(&self, now: u64, Packet { route, payload, sent_at, .. }: Packet) {
+    fn deliver(&self, now: u64, packet: Packet) {
+        let Packet { route, payload, sent_at, is_retransmission, .. } = packet;
         match payload {
             Payload::Datagram(bytes) => {
                 if let Some(socket) = self.sockets.get(&route.to) {
@@ -141,10 +121,10 @@ impl Packets {
                     let _ = socket.try_send((route.from, bytes));
                 }
             }
-            Payload::Segment(Segment { len, retransmissions, arrived, .. }) => {
+            Payload::Segment(Segment { len, arrived, .. }) => {
                 let delay = Duration::from_micros(now - sent_at);
                 // The connection may have ended.
-                let _ = arrived.send(Ack { len, was_retransmitted: retransmissions > 0, delay });
+                let _ = arrived.send(Ack { len, was_retransmitted: is_retransmission, delay });
             }
         }
     }

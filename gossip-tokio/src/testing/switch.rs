@@ -1,8 +1,9 @@
 //! The state that the nodes of one network share, and the task that moves their packets on time.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -20,7 +21,7 @@ pub(super) struct Switch {
     origin: OnceLock<Instant>,
     /// Not a `watch` channel, which wakes its receivers in random order.
     links_changed: Notify,
-    deadline_advanced: Notify,
+    due_sooner: Notify,
 }
 
 #[derive(Debug)]
@@ -28,10 +29,11 @@ pub(super) struct State {
     pub(super) links: Links,
     pub(super) packets: Packets,
     /// How often the network has forgotten its connections.
-    pub(super) generation: u64,
+    pub(super) times_forgotten: u64,
     hosts: BTreeMap<SocketAddr, Arc<Host>>,
-    /// The task that moves the packets, while there are any.
-    timer: Option<JoinHandle<()>>,
+    /// The tasks that move the packets, while there are any. Each sending thread has one, so that nodes on separate
+    /// runtimes do not depend on each other's.
+    timers: HashMap<ThreadId, JoinHandle<()>>,
 }
 
 impl Switch {
@@ -39,15 +41,15 @@ impl Switch {
         let state = State {
             links: Links::new(seed),
             packets: Packets::default(),
-            generation: 0,
+            times_forgotten: 0,
             hosts: BTreeMap::new(),
-            timer: None,
+            timers: HashMap::new(),
         };
         Self {
             state: Mutex::new(state),
             origin: OnceLock::new(),
             links_changed: Notify::new(),
-            deadline_advanced: Notify::new(),
+            due_sooner: Notify::new(),
         }
     }
 
@@ -86,37 +88,39 @@ impl Switch {
     }
 
     pub(super) fn send(self: &Arc<Self>, route: Route, payload: Payload) {
-        let State { links, packets, timer, .. } = &mut *self.lock();
+        let State { links, packets, timers, .. } = &mut *self.lock();
         let deadline = packets.deadline();
         packets.send(micros(self.origin().elapsed()), links, route, payload);
-        // The task also ends with its runtime, which the network may outlive.
-        if timer.as_ref().is_none_or(JoinHandle::is_finished) {
-            *timer = Some(tokio::spawn(Arc::clone(self).move_packets()));
-        } else if deadline.is_none() || packets.deadline() < deadline {
-            self.deadline_advanced.notify_one();
+        if deadline.is_none() || packets.deadline() < deadline {
+            self.due_sooner.notify_waiters();
+        }
+        let thread = thread::current().id();
+        // A task also ends with its runtime, which the network may outlive.
+        if timers.get(&thread).is_none_or(JoinHandle::is_finished) {
+            timers.insert(thread, tokio::spawn(Arc::clone(self).move_packets(thread)));
         }
     }
 
-    /// Moves the packets that are due, in case their timer fires after the caller's.
-    pub(super) fn deliver_due(&self) {
-        let State { links, packets, .. } = &mut *self.lock();
+    /// Moves the packets that are due, and returns the state as of now.
+    pub(super) fn advance(&self) -> MutexGuard<'_, State> {
+        let mut state = self.lock();
+        let State { links, packets, .. } = &mut *state;
         packets.advance(self.now(), links);
+        state
     }
 
-    async fn move_packets(self: Arc<Self>) {
-        while let Some(deadline) = self.advance() {
-            let deadline = self.origin() + Duration::from_micros(deadline);
-            let _ = timeout_at(deadline, self.deadline_advanced.notified()).await;
+    async fn move_packets(self: Arc<Self>, thread: ThreadId) {
+        loop {
+            let due_sooner = self.due_sooner.notified();
+            let deadline = {
+                let mut state = self.advance();
+                let Some(deadline) = state.packets.deadline() else {
+                    state.timers.remove(&thread);
+                    return;
+                };
+                self.origin() + Duration::from_micros(deadline)
+            };
+            let _ = timeout_at(deadline, due_sooner).await;
         }
-    }
-
-    /// Moves the packets that are due. Returns the next deadline.
-    fn advance(&self) -> Option<u64> {
-        let State { links, packets, timer, .. } = &mut *self.lock();
-        packets.advance(self.now(), links);
-        if packets.deadline().is_none() {
-            *timer = None;
-        }
-        packets.deadline()
     }
 }

@@ -69,7 +69,8 @@ impl Socket for UdpSocket {
     }
 
     async fn catch_up(&mut self, _: &Link) {
-        self.switch.deliver_due();
+        // The timer of the packets may fire after the node's, in the same millisecond.
+        drop(self.switch.advance());
         self.receive();
     }
 }

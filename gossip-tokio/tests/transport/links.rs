@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt;
 use gossip_tokio::testing::{Link, Network};
-use gossip_tokio::{Delivery, Event, Gossip, MessageEvent, Update};
+use gossip_tokio::{Delivery, Event, Gossip, MessageEvent, Transport, Update};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -162,4 +163,37 @@ async fn forgotten_connection_is_silent_and_a_reset_one_ends() {
     network.reset_connections();
     assert!(far.read_u8().await.is_err());
     assert!(near.write_u8(7).await.is_err());
+}
+
+#[tokio::test(start_paused = true)]
+async fn connection_makes_progress_through_a_queue_of_one_packet() {
+    let network = Network::new(1);
+    network.set_rate_limit([address(1)], Some(Link::mbit(1.0).queue(10 * MS)));
+    let goodput = transfer(&network, 1, 2).await;
+    assert!(goodput > 0.08, "{goodput}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_rate_limit_does_not_send_a_packet_in_flight_back() {
+    let network = Network::new(1);
+    network.set_latency(40 * MS);
+    let (mut near, mut far) = connect(&network, 1, 2).await.unwrap();
+    let begin = Instant::now();
+    near.write_u8(7).await.unwrap();
+    sleep(20 * MS).await;
+    network.set_rate_limit([address(1)], Some(Link::mbit(1.0)));
+    far.read_u8().await.unwrap();
+    assert_eq!(begin.elapsed(), 40 * MS);
+}
+
+#[test]
+fn idle_runtime_does_not_hold_up_the_packets_of_another() {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    let network = Network::new(1);
+    let idle = runtime();
+    let dialer = network.listen(address(1)).unwrap();
+    // It sends the first packet, and is then never driven again.
+    assert!(idle.block_on(async { dialer.connect(address(2)).now_or_never() }).is_none());
+    let other = std::thread::spawn(move || runtime().block_on(connect(&network, 3, 4)).is_some());
+    assert!(other.join().unwrap());
 }
