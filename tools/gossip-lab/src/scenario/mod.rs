@@ -177,8 +177,8 @@ pub enum Scenario {
     /// is not guaranteed yet, and skips the cases that a documented limit excuses. `failures` counts the runs that break
     /// a check or panic, and the coverage shows how often each check applied.
     ///
-    /// Without --json, the first failure is shrunk to the steps that it needs. To shrink another, pass its --seed and
-    /// --check with --runs 1.
+    /// Without --json, the first failure is shrunk to the steps that it needs. To shrink another, keep --of, and pass
+    /// its --seed and --check with --runs 1.
     Guarantees(guarantees::Guarantees),
     /// CPU cost of encryption (wall clock).
     Seal(seal::Seal),

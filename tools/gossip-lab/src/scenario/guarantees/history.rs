@@ -55,8 +55,6 @@ pub(super) struct MemberChange {
 pub(super) enum Listed {
     Live,
     Dead,
-    /// Dead only in the view of an isolated node.
-    PresumedDead,
     Left,
 }
 
@@ -103,8 +101,8 @@ pub(super) struct Message {
     pub(super) process: usize,
     pub(super) load: usize,
     pub(super) begun: Duration,
-    /// When `publish` succeeded, and the sequence number.
-    pub(super) accepted: Option<(Duration, u64)>,
+    /// The sequence number, once `publish` has succeeded.
+    pub(super) sequence: Option<u64>,
 }
 
 /// A call or a reliable send.

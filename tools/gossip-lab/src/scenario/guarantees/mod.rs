@@ -1,7 +1,7 @@
 //! Random tests of `docs/guarantees.md` on the whole stack: real `Gossip` handles on an in-memory network.
 //!
 //! A seed gives a `Plan`. The cluster carries it out in virtual time, while an application beside each node records a
-//! `History`. Each [`Check`] then judges the two, and a plan that breaks one is shrunk.
+//! `History`. Each [`Check`] then evaluates the two, and a plan that breaks one is shrunk.
 
 mod app;
 mod check;
@@ -87,17 +87,17 @@ impl Guarantees {
         }
         let verdicts = in_parallel(self.runs, threads, |number| {
             let _done = CallOnDrop(&done);
-            judge(&Plan::draw(first.wrapping_add(number), self.of), &checks)
+            evaluate(&Plan::draw(first.wrapping_add(number), self.of), &checks)
         });
         let seeds = (0..).map(|number| first.wrapping_add(number));
         Ok(Report { subject: self.of, checks, runs: seeds.zip(verdicts).collect() })
     }
 }
 
-fn judge(plan: &Plan, checks: &[&Check]) -> Verdicts {
+fn evaluate(plan: &Plan, checks: &[&Check]) -> Verdicts {
     panics::catch(|| {
         let history = cluster::run(plan);
         let run = Run::new(plan, &history);
-        checks.iter().map(|check| (check.judge)(&run)).collect()
+        checks.iter().map(|check| (check.evaluate)(&run)).collect()
     })
 }

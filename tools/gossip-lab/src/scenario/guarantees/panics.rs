@@ -36,7 +36,7 @@ mod tests {
     fn panic_in_a_detached_task_fails_the_run() {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let result = catch(|| {
-            runtime.block_on(async { _ = tokio::spawn(async { panic!("planted") }).await })
+            runtime.block_on(async { _ = tokio::spawn(async { panic!("planted") }).await });
         });
         assert!(result.unwrap_err().ends_with("planted"));
         assert_eq!(catch(|| 7), Ok(7));

@@ -5,7 +5,7 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use super::plan::{Plan, shrink};
-use super::{Check, Subject, Verdicts, judge};
+use super::{Check, Subject, Verdicts, evaluate};
 use crate::scenario::soak::Failure;
 use crate::scenario::{Curve, Error, Outcome};
 
@@ -20,7 +20,7 @@ pub struct Report {
 /// How often one check applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Coverage {
-    /// The runs in which it judged at least one case.
+    /// The runs in which it examined at least one case.
     pub applied: usize,
     /// The cases in the runs in which it held, such as messages or pairs of members.
     pub cases: usize,
@@ -32,7 +32,7 @@ pub struct Coverage {
 struct Finding<'r> {
     seed: u64,
     check: Option<&'static Check>,
-    complaint: &'r str,
+    violation: &'r str,
 }
 
 #[derive(Serialize)]
@@ -43,23 +43,24 @@ struct Figures {
 }
 
 impl Report {
-    fn findings(&self) -> impl Iterator<Item = Finding<'_>> {
-        self.runs.iter().flat_map(|&(seed, ref verdicts)| match verdicts {
-            Err(panic) => vec![Finding { seed, check: None, complaint: panic }],
-            Ok(verdicts) => {
-                let verdicts = self.checks.iter().zip(verdicts);
-                let broken =
-                    verdicts.filter_map(|(&check, verdict)| Some((check, verdict.as_ref().err()?)));
-                broken
-                    .map(|(check, complaint)| Finding { seed, check: Some(check), complaint })
-                    .collect()
+    fn findings(&self) -> Vec<Finding<'_>> {
+        let mut findings = Vec::new();
+        for &(seed, ref verdicts) in &self.runs {
+            if let Err(panic) = verdicts {
+                findings.push(Finding { seed, check: None, violation: panic });
             }
-        })
+            for (&check, verdict) in self.checks.iter().zip(verdicts.iter().flatten()) {
+                if let Err(violation) = verdict {
+                    findings.push(Finding { seed, check: Some(check), violation });
+                }
+            }
+        }
+        findings
     }
 
     /// Iterates over one line for each check that a run broke, and for each panic.
     pub fn failures(&self) -> impl Iterator<Item = String> {
-        self.findings().map(|it| format!("seed {}: {}", it.seed, it.line()))
+        self.findings().into_iter().map(|it| format!("seed {}: {}", it.seed, it.line()))
     }
 
     /// Iterates over the checks and how often each applied.
@@ -81,7 +82,7 @@ impl Report {
     pub fn coverage_table(&self) -> String {
         let mut table = Table::new();
         table.load_style(presets::UTF8_FULL_CONDENSED);
-        table.set_header(["check", "applied in runs", "failed in runs", "cases that held"]);
+        table.set_header(["check", "applied in runs", "failed in runs", "cases in passing runs"]);
         for (check, Coverage { applied, cases, failures }) in self.coverage() {
             table.add_row([
                 check.name.to_owned(),
@@ -97,34 +98,35 @@ impl Report {
     /// Shrinks the first failure, which takes many more runs, and describes it with its steps.
     #[must_use]
     pub fn explain_first_failure(&self) -> Option<String> {
-        let Finding { seed, check, .. } = self.findings().next()?;
+        let Finding { seed, check, .. } = self.findings().into_iter().next()?;
         let checks = Vec::from_iter(check);
-        let complaint = |plan: &Plan| match (judge(plan, &checks), check) {
+        let violation = |plan: &Plan| match (evaluate(plan, &checks), check) {
             (Ok(mut verdicts), _) => verdicts.pop()?.err(),
             (Err(panic), None) => Some(panic),
             (Err(_), Some(_)) => None,
         };
-        let plan = shrink(Plan::draw(seed, self.subject), |plan| complaint(plan).is_some());
-        let complaint =
-            complaint(&plan).unwrap_or_else(|| "the failure does not repeat".to_owned());
+        let plan = shrink(Plan::draw(seed, self.subject), |plan| violation(plan).is_some());
+        let violation =
+            violation(&plan).unwrap_or_else(|| "the failure does not repeat".to_owned());
         let broken =
             check.map_or("panics".to_owned(), |it| format!("breaks {} ({})", it.sentence, it.name));
-        Some(format!("Seed {seed} {broken}.\nShrunk to:\n{plan}\nResult: {complaint}"))
+        Some(format!("Seed {seed} {broken}.\nShrunk to:\n{plan}\nResult: {violation}"))
     }
 
-    /// Returns the figures of all runs together, optionally with the coverage, and the first failure.
+    /// Returns the figures of all runs together, optionally with the coverage and the failures, and the first failure.
     ///
     /// # Errors
     ///
     /// The figures cannot be serialised.
-    pub fn summarize(&self, with_coverage: bool) -> Result<(Outcome, Option<Failure>), Error> {
-        let mut failed: Vec<_> = self.findings().map(|it| it.seed).collect();
+    pub fn summarize(&self, with_details: bool) -> Result<(Outcome, Option<Failure>), Error> {
+        let mut failed: Vec<_> = self.findings().into_iter().map(|it| it.seed).collect();
         failed.dedup();
         let mut outcome = Outcome::new(
             Figures { runs: self.runs.len(), failures: failed.len() },
             Curve::default(),
         )?;
-        if with_coverage {
+        if with_details {
+            outcome.figures.insert("violations".into(), self.failures().collect());
             let entry = |(check, coverage): (&Check, _)| {
                 (check.name.to_owned(), serde_json::json!(coverage))
             };
@@ -133,15 +135,18 @@ impl Report {
                 Value::Object(Map::from_iter(self.coverage().map(entry))),
             );
         }
-        Ok((outcome, self.findings().next().map(|it| Failure { seed: it.seed, what: it.line() })))
+        Ok((
+            outcome,
+            self.findings().into_iter().next().map(|it| Failure { seed: it.seed, what: it.line() }),
+        ))
     }
 }
 
 impl Finding<'_> {
     fn line(&self) -> String {
         match self.check {
-            Some(check) => format!("{}: {}", check.name, self.complaint),
-            None => self.complaint.to_owned(),
+            Some(check) => format!("{}: {}", check.name, self.violation),
+            None => self.violation.to_owned(),
         }
     }
 }

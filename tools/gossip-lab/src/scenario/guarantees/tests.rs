@@ -1,10 +1,8 @@
 //! The checks that hold, on a few seeds, and the explanation of a failure.
 
-use std::time::Duration;
-
 use super::check::{Run, Sentence};
 use super::plan::{FaultKind, Plan, Transport, shrink};
-use super::{Check, Report, Subject, cluster, judge};
+use super::{Check, Report, Subject, cluster, evaluate};
 
 /// The checks that some runs still break.
 const FAILING: &[&str] = &[
@@ -26,9 +24,9 @@ const FAILING: &[&str] = &[
 
 /// Iterates over the plans of a subject that take about a second in a debug build.
 fn cheap_plans(subject: Subject) -> impl Iterator<Item = Plan> {
-    (1..).map(move |seed| Plan::draw(seed, subject)).filter(|plan| {
+    (1..10_000).map(move |seed| Plan::draw(seed, subject)).filter(|plan| {
         let cost: f64 = plan.loads.iter().map(|load| plan.cost(load)).sum();
-        plan.members() <= 5 && cost <= 4_000.0 && plan.end() <= Duration::from_secs(200)
+        plan.members() as u64 * plan.end().as_secs() <= 700 && cost <= 4_000.0
     })
 }
 
@@ -36,10 +34,17 @@ fn cheap_plans(subject: Subject) -> impl Iterator<Item = Plan> {
 fn checks_hold_on_a_few_seeds() {
     let checks: Vec<_> = Check::of(Subject::All).filter(|it| !FAILING.contains(&it.name)).collect();
     for subject in Subject::EACH {
-        let runs =
-            cheap_plans(subject).take(2).map(|plan| (plan.seed, judge(&plan, &checks))).collect();
+        let runs = cheap_plans(subject)
+            .take(2)
+            .map(|plan| (plan.seed, evaluate(&plan, &checks)))
+            .collect();
         let report = Report { subject, checks: checks.clone(), runs };
         assert_eq!(report.failures().next(), None, "{subject:?}");
+        let is_own = |check: &Check| Check::of(subject).any(|it| it.name == check.name);
+        assert!(
+            report.coverage().any(|(check, it)| is_own(check) && it.applied > 0),
+            "{subject:?}"
+        );
     }
 }
 
@@ -75,7 +80,7 @@ fn failure_is_explained_by_its_sentence_and_its_steps() {
     static PLANTED: Check = Check {
         name: "members/planted",
         sentence: Sentence::Goal("Nothing happens."),
-        judge: |_: &Run<'_>| Err("something happened".into()),
+        evaluate: |_: &Run<'_>| Err("something happened".into()),
     };
     let plan = cheap_plans(Subject::Members).next().unwrap();
     let runs = vec![(plan.seed, Ok(vec![Err("at first".into())]))];

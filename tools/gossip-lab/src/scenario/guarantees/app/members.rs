@@ -32,7 +32,6 @@ impl App {
 
     fn note_member(&self, member: &Member) {
         let listed = match member.status() {
-            Status::Dead if member.is_presumed_dead() => Listed::PresumedDead,
             Status::Dead => Listed::Dead,
             Status::Left => Listed::Left,
             _ => Listed::Live,

@@ -44,13 +44,13 @@ impl Job {
                 process: app.process,
                 load: self.number,
                 begun: app.now(),
-                accepted: None,
+                sequence: None,
             };
             let number = push(&mut app.history().messages, message);
             let Ok(sequence) = topic.publish(payload::encode(number, self.load.size)).await else {
                 return;
             };
-            app.history().messages[number].accepted = Some((app.now(), sequence));
+            app.history().messages[number].sequence = Some(sequence);
         }
     }
 }

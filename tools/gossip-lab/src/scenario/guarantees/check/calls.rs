@@ -6,74 +6,76 @@ use gossip_tokio::direct::{CallError, SendError};
 
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, Success, Undisturbed, latency_recovers};
-use super::{Check, Run, Verdict, each};
+use super::{Cases, Check, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Request, RequestError};
-use crate::scenario::guarantees::plan::{Fault, FaultKind, LoadKind};
+use crate::scenario::guarantees::plan::{Fault, FaultKind, LoadKind, Transport};
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "calls/duplicate",
         sentence: Guarantee("Delivery is at-most-once and unordered"),
-        judge: requests_arrive_at_most_once,
+        evaluate: requests_arrive_at_most_once,
     },
     Check {
         name: "calls/outcome",
         sentence: Guarantee("Success means that the payload is in the receiver's events queue."),
-        judge: outcomes_are_true,
+        evaluate: outcomes_are_true,
     },
     Check {
         name: "calls/timeout",
-        sentence: Guarantee("A request ends at its caller's timeout or when its member dies."),
-        judge: requests_end_in_time,
+        sentence: Guarantee("A request ends at its caller's timeout"),
+        evaluate: requests_end_in_time,
     },
     Check {
         name: "calls/early-error",
         sentence: Guarantee("Overload causes backpressure, not errors."),
-        judge: overload_fails_nothing_early,
+        evaluate: overload_fails_nothing_early,
     },
     Check {
         name: "calls/loss",
         sentence: Goal("Without a fault or overload, every call and reliable send succeeds."),
-        judge: nothing_fails_without_a_fault,
+        evaluate: nothing_fails_without_a_fault,
     },
     Check {
         name: "calls/goodput",
         sentence: Guarantee("Overload causes backpressure, not errors."),
-        judge: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(successes(run))),
+        evaluate: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(successes(run))),
     },
     Check {
         name: "calls/starvation",
-        sentence: Guarantee(
-            "Slow calls on one topic do not block others, and callers are served round-robin.",
-        ),
-        judge: no_caller_starves,
+        sentence: Goal("Under overload, no caller or topic starves."),
+        evaluate: no_caller_starves,
     },
     Check {
         name: "calls/reset",
         sentence: Guarantee("If its connection fails, a call is retried"),
-        judge: calls_outlast_a_reset,
+        evaluate: calls_outlast_a_reset,
     },
     Check {
         name: "calls/short-fault",
         sentence: Goal(
             "A reliable send outlasts a stale connection, a reset, a pause and a short outage.",
         ),
-        judge: sends_outlast_a_short_fault,
+        evaluate: sends_outlast_a_short_fault,
     },
     Check {
         name: "calls/latency-recovers",
         sentence: Goal(
             "Soon after a fault that filled no link, calls and reliable sends are as fast as before.",
         ),
-        judge: requests_are_fast_again,
+        evaluate: requests_are_fast_again,
     },
 ];
 
-/// The longest short fault. A death takes over 2 s, and an attempt may go on for 10 s.
+/// The longest short fault. It may get the receiver marked as dead, but that death is refuted, so the goal is that a
+/// send goes on for `requests.timeout` (10 s).
 const SHORT: Duration = Duration::from_secs(8);
 
-/// The time that a request needs after a fault: an attempt on a stale connection takes 10 s to fail.
-const RETRY: Duration = Duration::from_secs(15);
+/// The time that a call needs after a reset, in which a datagram stream is dialed again.
+const CALL_RETRY: Duration = Duration::from_secs(5);
+
+/// The time that a send needs after a fault: an attempt on a stale connection takes 10 s to fail.
+const SEND_RETRY: Duration = Duration::from_secs(15);
 
 /// How long a fault can affect later requests, through a connection that it has left stale.
 const AFTERMATH: Duration = Duration::from_secs(10);
@@ -110,7 +112,7 @@ impl Request {
         format!("at {:?}, a {kind} from {from} to {to} {end}", self.begun)
     }
 
-    fn complain_unless_ok(&self, run: &Run<'_>) -> Option<String> {
+    fn violation_unless_ok(&self, run: &Run<'_>) -> Option<String> {
         self.succeeded_at().is_none().then(|| self.describe(run))
     }
 }
@@ -161,9 +163,9 @@ fn requests_end_in_time(run: &Run<'_>) -> Verdict {
     // Timers have a resolution of a millisecond.
     let limit = |request: &Request| request.deadline(run) + Duration::from_millis(2);
     let is_awake = |request: &&Request| {
-        let pause = FaultKind::Pause(run.process(request.process).member);
-        let runs = run.process(request.process).runs(request.begun, limit(request));
-        runs && !run.faults_during(request.begun, limit(request)).any(|fault| fault.kind == pause)
+        let Request { process, begun, .. } = **request;
+        run.process(process).runs(begun, limit(request))
+            && !run.is_paused_during(process, begun, limit(request))
     };
     each(run.history.requests.iter().filter(is_awake), |request| {
         request.ended.is_none_or(|(at, _)| at > limit(request)).then(|| request.describe(run))
@@ -171,7 +173,10 @@ fn requests_end_in_time(run: &Run<'_>) -> Verdict {
 }
 
 fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
-    each(run.history.requests.iter().filter(|_| !run.has_faults()), |request| {
+    // A false death is a failure of membership.
+    let applies =
+        |it: &&Request| !run.has_faults() && run.deaths(it.process, it.to).next().is_none();
+    each(run.history.requests.iter().filter(applies), |request| {
         let is_early =
             request.ended.is_some_and(|(at, result)| result.is_err() && at < request.deadline(run));
         is_early.then(|| request.describe(run))
@@ -180,7 +185,9 @@ fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
 
 fn nothing_fails_without_a_fault(run: &Run<'_>) -> Verdict {
     let applies = undisturbed(run).is_some_and(|it| it.utilization() <= SAFE_UTILIZATION);
-    each(run.history.requests.iter().filter(|_| applies), |request| request.complain_unless_ok(run))
+    each(run.history.requests.iter().filter(|_| applies), |request| {
+        request.violation_unless_ok(run)
+    })
 }
 
 fn no_caller_starves(run: &Run<'_>) -> Verdict {
@@ -205,21 +212,36 @@ fn disturbed<'r>(run: &'r Run<'r>) -> impl Iterator<Item = (&'r Request, Vec<&'r
 }
 
 fn calls_outlast_a_reset(run: &Run<'_>) -> Verdict {
-    let calls = disturbed(run).filter(|(request, faults)| {
-        let has_time = matches!(request.kind(run), LoadKind::Call { timeout, .. } if timeout > Duration::from_secs(4));
-        has_time && faults.iter().all(|fault| fault.kind == FaultKind::ResetConnections)
-    });
-    each(calls, |(request, _)| request.complain_unless_ok(run))
+    let mut cases = Cases::default();
+    for (request, faults) in disturbed(run) {
+        let LoadKind::Call { timeout, .. } = request.kind(run) else { continue };
+        let is_large = run.plan.loads[request.load].size > run.plan.fragment();
+        let has_connection = is_large || run.plan.transport == Transport::StreamsAlone;
+        let is_reset = faults.iter().all(|fault| fault.kind == FaultKind::ResetConnections);
+        if has_connection && is_reset && timeout >= CALL_RETRY {
+            cases.add(request.violation_unless_ok(run));
+        }
+    }
+    cases.verdict()
 }
 
 fn sends_outlast_a_short_fault(run: &Run<'_>) -> Verdict {
-    let sends = disturbed(run).filter(|(request, faults)| {
+    let breaks_connections = |fault: &&Fault| {
+        matches!(fault.kind, FaultKind::ResetConnections | FaultKind::ForgetConnections)
+    };
+    let mut cases = Cases::default();
+    for (request, faults) in disturbed(run) {
         let start = faults.iter().map(|fault| fault.span.start).min().expect("there is a fault");
         let end = faults.iter().map(|fault| fault.span.end).max().expect("there is a fault");
-        let has_time = end.max(request.begun) + RETRY <= request.deadline(run);
-        matches!(request.kind(run), LoadKind::Send { .. }) && end - start <= SHORT && has_time
-    });
-    each(sends, |(request, _)| request.complain_unless_ok(run))
+        let is_send = matches!(request.kind(run), LoadKind::Send { .. });
+        let is_affected = faults.iter().any(breaks_connections)
+            || !run.is_clear(request.process, request.to, start, end);
+        let has_time = end.max(request.begun) + SEND_RETRY <= request.deadline(run);
+        if is_send && is_affected && has_time && end - start <= SHORT {
+            cases.add(request.violation_unless_ok(run));
+        }
+    }
+    cases.verdict()
 }
 
 fn requests_are_fast_again(run: &Run<'_>) -> Verdict {

@@ -5,39 +5,40 @@ use std::time::Duration;
 
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
-use super::{Check, Run, Verdict, each};
+use super::{Cases, Check, Run, Verdict, each};
+use crate::scenario::guarantees::history::{Process, Write};
 
 const READY: &str =
     "ready completes once the node has joined, converged and received the existing keys.";
 
-const BARRIER: &str = "it completes once three peers (or all, if fewer) have this node's earlier writes, and this node \
-                       has theirs. Once one peer acks, it skips unreachable or full peers.";
+const BARRIER: &str = "it completes once three peers (or all, if fewer) have this node's earlier writes … Once one \
+                       peer acks, it skips unreachable or full peers.";
 
 pub(super) const CHECKS: &[Check] = &[
-    Check { name: "keys/ready-early", sentence: Guarantee(READY), judge: ready_has_the_keys },
-    Check { name: "keys/ready-never", sentence: Guarantee(READY), judge: ready_completes },
+    Check { name: "keys/ready-early", sentence: Guarantee(READY), evaluate: ready_has_the_keys },
+    Check { name: "keys/ready-never", sentence: Guarantee(READY), evaluate: ready_completes },
     Check {
         name: "keys/barrier-early",
         sentence: Guarantee(BARRIER),
-        judge: barrier_has_its_copies,
+        evaluate: barrier_has_its_copies,
     },
-    Check { name: "keys/barrier-never", sentence: Guarantee(BARRIER), judge: barrier_completes },
+    Check { name: "keys/barrier-never", sentence: Guarantee(BARRIER), evaluate: barrier_completes },
     Check {
         name: "keys/monotonic",
-        sentence: Guarantee("Reads are monotonic per key until it is removed or expires"),
-        judge: reads_are_monotonic,
+        sentence: Guarantee("Reads are monotonic per key … Removed keys do not reappear"),
+        evaluate: reads_are_monotonic,
     },
     Check {
         name: "keys/latency-recovers",
         sentence: Goal("Soon after a fault that filled no link, writes spread as fast as before."),
-        judge: writes_spread_again,
+        evaluate: writes_spread_again,
     },
     Check {
         name: "keys/convergence",
         sentence: Guarantee(
             "Once changes stop, nodes that can reach each other converge on the same members and keys",
         ),
-        judge: stores_converge,
+        evaluate: stores_converge,
     },
 ];
 
@@ -74,37 +75,37 @@ fn arrivals(run: &Run<'_>) -> Vec<Vec<Duration>> {
 /// The existing keys are those that all ready processes had when the new one started.
 fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
     let arrivals = arrivals(run);
-    let cases = run.processes().filter_map(|process| {
+    let mut cases = Cases::default();
+    for process in run.processes() {
         let started = run.process(process).started;
-        let ready = run.process(process).ready?;
-        let is_established = |it: usize| {
-            run.process(it).runs(started, started) && run.process(it).is_ready_by(started)
-        };
-        let established: Vec<_> =
-            run.processes().filter(|&it| it != process && is_established(it)).collect();
-        let is_existing =
-            |write: usize| established.iter().all(|&it| arrivals[it][write] < started);
+        let Some(ready) = run.process(process).ready else { continue };
+        let is_established =
+            |other: &Process| other.runs(started, started) && other.is_ready_by(started);
+        let established = Vec::from_iter(
+            run.processes().filter(|&it| it != process && is_established(run.process(it))),
+        );
         let has_source = established.iter().any(|&it| run.process(it).runs(started, ready));
-        let writes = run.history.writes.iter().enumerate();
-        let existing: Vec<_> = writes
-            .filter(|(number, write)| !write.is_removal && is_existing(*number))
-            .map(|(number, _)| number)
-            .collect();
-        let applies = has_source
-            && !existing.is_empty()
-            && !may_start_afresh(run, process, ready, &established);
-        applies.then_some((process, ready, existing))
-    });
-    each(cases, |(process, ready, existing)| {
-        let missing = existing.iter().filter(|&&write| arrivals[process][write] > ready).count();
-        let name = run.name(process);
-        (missing > 0).then(|| {
-            format!(
-                "at {ready:?}, {name} was ready without {missing} of {} earlier writes",
-                existing.len()
-            )
-        })
-    })
+        if !has_source || may_start_afresh(run, process, ready, &established) {
+            continue;
+        }
+        let mut existing = 0;
+        let mut missing = 0;
+        for (number, write) in run.history.writes.iter().enumerate() {
+            if !write.is_removal && established.iter().all(|&it| arrivals[it][number] < started) {
+                existing += 1;
+                missing += usize::from(arrivals[process][number] > ready);
+            }
+        }
+        if existing > 0 {
+            let name = run.name(process);
+            cases.add((missing > 0).then(|| {
+                format!(
+                    "at {ready:?}, {name} was ready without {missing} of {existing} earlier writes"
+                )
+            }));
+        }
+    }
+    cases.verdict()
 }
 
 /// Returns whether the seeds of a process allow it to be ready as part of a new cluster.
@@ -139,7 +140,14 @@ fn may_start_afresh(run: &Run<'_>, process: usize, ready: Duration, established:
 }
 
 fn ready_completes(run: &Run<'_>) -> Verdict {
-    each(run.survivors().filter(|&it| run.has_final_peer(it)), |process| {
+    // "A node that reaches no seed is converged, but not ready", unless a member of the cluster finds it.
+    let finds_cluster = |process: usize| {
+        let Process { member, started, .. } = *run.process(process);
+        let is_seed = |peer: &Process| run.plan.seeds_of(member).contains(&peer.member);
+        let mut peers = run.final_peers(process).map(|it| run.process(it));
+        peers.any(|peer| is_seed(peer) || peer.is_ready_by(started))
+    };
+    each(run.survivors().filter(|&it| finds_cluster(it)), |process| {
         let is_waiting = run.process(process).ready.is_none();
         is_waiting.then(|| format!("{} is not ready at {:?}", run.name(process), run.plan.end()))
     })
@@ -157,37 +165,30 @@ fn barrier_has_its_copies(run: &Run<'_>) -> Verdict {
             latest[write.process] = *time;
         }
     }
-    let passed = run.history.barriers.iter().filter_map(|it| Some((it.write, it.passed?)));
-    each(
-        passed.filter(|&(write, at)| run.process(writes[write].process).runs(at, at)),
-        |(write, passed)| {
-            let writer = writes[write].process;
-            let begun = writes[write].at;
-            let peers = run.processes().filter(|&it| it != writer);
-            let copies = peers.clone().filter(|&it| complete[it][write] <= passed).count();
-            if copies >= QUORUM {
-                return None;
-            }
-            let first = peers
-                .clone()
-                .map(|it| complete[it][write])
-                .min()
-                .unwrap_or(NEVER)
-                .clamp(begun, passed);
-            let is_reachable = |peer| {
-                let is_listed =
-                    [begun, passed].iter().all(|&at| run.lists_as_live(writer, peer, at));
-                is_listed
-                    && run.process(peer).is_ready_by(begun)
-                    && run.is_clear(writer, peer, first, passed)
-            };
-            let reachable = peers.filter(|&it| is_reachable(it)).count();
-            (copies < reachable).then(|| {
-            let name = run.name(writer);
-            format!("at {passed:?}, a barrier that {name} began at {begun:?} passed with {copies} copies and {reachable} reachable peers")
-        })
-        },
-    )
+    let mut cases = Cases::default();
+    for barrier in &run.history.barriers {
+        let Write { process: writer, at: begun, .. } = writes[barrier.write];
+        let Some(passed) = barrier.passed.filter(|&at| run.process(writer).runs(at, at)) else {
+            continue;
+        };
+        let peers = run.processes().filter(|&it| it != writer);
+        let times = peers.clone().map(|it| complete[it][barrier.write]);
+        let copies = times.clone().filter(|&at| at <= passed).count();
+        let first_copy = times.min().unwrap_or(NEVER).clamp(begun, passed);
+        let is_reachable = |peer: usize| {
+            let is_listed =
+                run.lists_as_live(writer, peer, begun) && run.lists_as_live(writer, peer, passed);
+            is_listed
+                && run.process(peer).is_ready_by(begun)
+                && run.is_clear(writer, peer, first_copy, passed)
+        };
+        let needed = peers.filter(|&it| is_reachable(it)).take(QUORUM).count();
+        cases.add((copies < needed).then(|| {
+            let barrier = format!("a barrier that {} began at {begun:?}", run.name(writer));
+            format!("at {passed:?}, {barrier} passed with {copies} of {needed} copies")
+        }));
+    }
+    cases.verdict()
 }
 
 fn barrier_completes(run: &Run<'_>) -> Verdict {

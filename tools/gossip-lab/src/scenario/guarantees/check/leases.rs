@@ -11,31 +11,31 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "leases/exclusion",
         sentence: Guarantee("At most one member holds a lease at a time"),
-        judge: tenures_do_not_overlap,
+        evaluate: tenures_do_not_overlap,
     },
     Check {
         name: "leases/token",
         sentence: Guarantee("each new holder gets a greater fencing token"),
-        judge: tokens_increase,
+        evaluate: tokens_increase,
     },
     Check {
         name: "leases/loss",
         sentence: Guarantee("A holder that reaches a quorum keeps its lease"),
-        judge: holders_keep_their_lease,
+        evaluate: holders_keep_their_lease,
     },
     Check {
         name: "leases/starvation",
         sentence: Guarantee(
             "A waiter is overtaken at most twice by each other member, once its request reaches the voters.",
         ),
-        judge: waiters_take_turns,
+        evaluate: waiters_take_turns,
     },
     Check {
         name: "leases/vacancy",
         sentence: Goal(
             "While a quorum of voters responds, a lease with waiters gets a holder within three durations.",
         ),
-        judge: vacancies_end,
+        evaluate: vacancies_end,
     },
 ];
 

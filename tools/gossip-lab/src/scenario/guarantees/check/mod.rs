@@ -24,12 +24,12 @@ pub struct Check {
     /// The subject and a word for the property, as in `keys/ready-early`.
     pub name: &'static str,
     pub(super) sentence: Sentence,
-    pub(super) judge: fn(&Run<'_>) -> Verdict,
+    pub(super) evaluate: fn(&Run<'_>) -> Verdict,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Sentence {
-    /// A quotation of `docs/guarantees.md`, without its markup.
+    /// A quotation of `docs/guarantees.md`, without its markup. An ellipsis marks an omission.
     Guarantee(&'static str),
     /// A sentence that the guarantees will gain once the check holds.
     Goal(&'static str),
@@ -54,20 +54,38 @@ impl Display for Sentence {
     }
 }
 
-/// Judges cases, each of which gives its complaint or `None`.
-fn each<T>(
-    cases: impl IntoIterator<Item = T>,
-    mut complaint: impl FnMut(T) -> Option<String>,
-) -> Verdict {
-    let mut count = 0;
-    let mut broken = 0;
-    let mut first = None;
-    for case in cases {
-        count += 1;
-        if let Some(complaint) = complaint(case) {
-            broken += 1;
-            first.get_or_insert(complaint);
+/// The cases to which a check has applied so far.
+#[derive(Default)]
+struct Cases {
+    count: usize,
+    broken: usize,
+    first: Option<String>,
+}
+
+impl Cases {
+    /// Adds a case, with its violation if it has one.
+    fn add(&mut self, violation: Option<String>) {
+        self.count += 1;
+        if let Some(violation) = violation {
+            self.broken += 1;
+            self.first.get_or_insert(violation);
         }
     }
-    first.map_or(Ok(count), |first| Err(format!("{first} ({broken} of {count} cases)")))
+
+    fn verdict(self) -> Verdict {
+        let Self { count, broken, first } = self;
+        first.map_or(Ok(count), |first| Err(format!("{first} ({broken} of {count} cases)")))
+    }
+}
+
+/// Checks each of some cases.
+fn each<T>(
+    items: impl IntoIterator<Item = T>,
+    mut violation: impl FnMut(T) -> Option<String>,
+) -> Verdict {
+    let mut cases = Cases::default();
+    for item in items {
+        cases.add(violation(item));
+    }
+    cases.verdict()
 }

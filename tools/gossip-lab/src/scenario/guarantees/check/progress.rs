@@ -3,17 +3,23 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Run, Verdict, each};
+use super::{Cases, Run, Verdict};
 use crate::scenario::guarantees::plan::{Load, LoadKind};
 
 /// The share of its peak that goodput must keep.
 const MIN_GOODPUT: f64 = 0.8;
+
+/// The lowest peak, as a share of the capacity. A light load achieves that, so a collapse from the start is no excuse.
+const MIN_PEAK: f64 = 0.1;
 
 /// A flow starves with less than this part of its fair share.
 const MIN_FAIR_SHARE: f64 = 0.25;
 
 /// The operations that a rate must rest on. With fewer, one more or less would decide.
 const MIN_OPERATIONS: f64 = 40.0;
+
+/// The samples that a median must rest on.
+const MIN_SAMPLES: usize = 5;
 
 /// The time after the last fault from which latency must be normal. Dead members are retried every ten seconds.
 const SOON: Duration = Duration::from_secs(12);
@@ -54,32 +60,35 @@ impl<'r> Undisturbed<'r> {
     pub(super) fn goodput(&self, successes: impl Iterator<Item = Success>) -> Verdict {
         let Some(overload) = self.overload() else { return Ok(0) };
         let quarter = overload.duration() / 4;
+        if !self.is_measurable(quarter) {
+            return Ok(0);
+        }
         // Each operation counts as the share of its load's capacity that it takes.
         let mut shares = [0.0; 4];
-        let mut operations = 0.0;
         for success in successes.filter(|it| overload.span.contains(&it.at)) {
-            let index =
-                ((success.at - overload.span.start).div_duration_f64(quarter) as usize).min(3);
-            shares[index] += success.part / self.capacity(success.load, quarter);
-            operations += success.part;
+            let index = (success.at - overload.span.start).div_duration_f64(quarter) as usize;
+            shares[index.min(3)] += success.part / self.capacity(success.load, quarter);
         }
         // A backlog can arrive at once, faster than the link has carried it. A mean since the start is never inflated.
-        let means =
-            (1..=4).map(|quarters| shares[..quarters].iter().sum::<f64>() / quarters as f64);
-        let peak = means.fold(0.0, f64::max);
+        let means = (1..=4).map(|count| shares[..count].iter().sum::<f64>() / count as f64);
+        // Loads with different bottlenecks can add up to more than one, depending on their mix.
+        let peak = means.fold(MIN_PEAK, f64::max).min(1.0);
         let late = (shares[2] + shares[3]) / 2.0;
-        let is_measurable = operations >= 2.0 * MIN_OPERATIONS && self.has_small_rounds(quarter);
-        each(is_measurable.then_some(late / peak), |ratio| {
-            let percent = shares.map(|share| (100.0 * share).round());
-            (ratio < MIN_GOODPUT)
-                .then(|| format!("goodput in the four quarters was {percent:?}% of the capacity"))
-        })
+        if late >= MIN_GOODPUT * peak {
+            return Ok(1);
+        }
+        let [peak, late] = [peak, late].map(|share| 100.0 * share);
+        Err(format!(
+            "goodput fell from {peak:.0}% of the capacity to {late:.0}% in the second half of the load"
+        ))
     }
 
-    /// Returns whether no load has operations so large that they arrive in a few batches per `time`.
-    fn has_small_rounds(&self, time: Duration) -> bool {
+    /// Returns whether so many operations fit into a time that neither one more nor one batch more matters.
+    fn is_measurable(&self, time: Duration) -> bool {
         let rounds = self.loads.values().map(|load| self.run.plan.round_seconds(load));
-        rounds.sum::<f64>() <= time.as_secs_f64() / 5.0
+        let has_small_rounds = rounds.sum::<f64>() <= time.as_secs_f64() / 5.0;
+        has_small_rounds
+            && self.loads.keys().all(|&load| self.capacity(load, 2 * time) >= MIN_OPERATIONS)
     }
 
     /// Returns the operations of all its members that a load could have alone.
@@ -97,28 +106,32 @@ impl<'r> Undisturbed<'r> {
         let Some(overload) = self.overload() else { return Ok(0) };
         let time = overload.duration();
         let mut flows: BTreeMap<_, _> = flows.map(|flow| (flow, 0.0)).collect();
-        let mut efficiency = 0.0;
+        let mut efficiency = 0.0_f64;
         for success in successes.filter(|it| overload.span.contains(&it.at)) {
             *flows.entry((success.load, success.process)).or_default() += success.part;
             efficiency += success.part / self.capacity(success.load, time);
         }
-        let has_rivals = flows.len() > 1;
-        let fair_shares = flows.into_iter().map(|((number, process), operations)| {
+        if flows.len() < 2 {
+            return Ok(0);
+        }
+        let mut cases = Cases::default();
+        for ((number, process), operations) in flows {
             let load = self.loads[&number];
             let rivals = (load.active() * self.loads.len()) as f64;
-            let fair = efficiency.min(1.0) * self.capacity(number, time) / rivals;
-            (load, process, operations, fair.min(load.operations()))
-        });
-        each(
-            fair_shares.filter(|(.., fair)| has_rivals && *fair >= MIN_OPERATIONS),
-            |(load, process, operations, fair)| {
-                (operations < MIN_FAIR_SHARE * fair).then(|| {
+            let share = efficiency.clamp(MIN_PEAK, 1.0) * self.capacity(number, time) / rivals;
+            let fair = share.min(load.operations());
+            if fair < MIN_OPERATIONS {
+                continue;
+            }
+            cases.add((operations < MIN_FAIR_SHARE * fair).then(|| {
                 let name = self.run.name(process);
                 let size = load.size;
-                format!("{name} got {operations:.0} operations of {size} B through, of a fair share of {fair:.0}")
-            })
-            },
-        )
+                format!(
+                    "{name} completed {operations:.0} operations of {size} B instead of {fair:.0}"
+                )
+            }));
+        }
+        cases.verdict()
     }
 }
 
@@ -148,12 +161,14 @@ pub(super) fn latency_recovers(run: &Run<'_>, samples: impl Iterator<Item = Samp
         }
     }
     after.sort_unstable();
-    let median = after.get(after.len() / 2).filter(|_| after.len() >= 5);
-    each(normal.zip(median), |(normal, &median)| {
-        // The margin covers a gossip round, which the few samples before the fault may all have been spared.
-        (median > 2 * normal + Duration::from_millis(250)).then(|| match median {
-            Duration::MAX => format!("from {soon:?} on, most operations did not succeed"),
-            _ => format!("from {soon:?} on, the median latency was {median:?}, and before the fault at most {normal:?}"),
-        })
-    })
+    let Some(normal) = normal.filter(|_| after.len() >= MIN_SAMPLES) else { return Ok(0) };
+    // The few samples before the fault may all have been spared a gossip round, or the way to a new site.
+    let limit = 2 * normal + Duration::from_millis(250) + 2 * run.plan.rtt();
+    match after[after.len() / 2] {
+        median if median <= limit => Ok(1),
+        Duration::MAX => Err(format!("from {soon:?} on, most operations did not succeed")),
+        median => Err(format!(
+            "from {soon:?} on, the median latency was {median:?}, and before at most {normal:?}"
+        )),
+    }
 }

@@ -12,23 +12,26 @@ const BACKOFF: Duration = Duration::from_secs(60);
 pub(crate) struct Run<'r> {
     pub(super) plan: &'r Plan,
     pub(super) history: &'r History,
-    /// For each process that survives, the lowest one that it can find.
+    /// For each process that survives, the process that stands for its final cluster.
     clusters: Vec<Option<usize>>,
 }
 
 impl<'r> Run<'r> {
     pub(crate) fn new(plan: &'r Plan, history: &'r History) -> Self {
         let processes = &history.processes;
-        let mut clusters: Vec<_> =
-            (0..processes.len()).map(|it| processes[it].survives().then_some(it)).collect();
+        let mut clusters = Vec::new();
+        for (number, process) in processes.iter().enumerate() {
+            clusters.push(process.survives().then_some(number));
+        }
         // Survivors find each other through their seeds, and through the members that they have heard of.
         for (one, process) in processes.iter().enumerate() {
             let seeds = plan.seeds_of(process.member);
             let seeds = (0..processes.len()).filter(|&it| seeds.contains(&processes[it].member));
-            for other in seeds.chain(process.seen.members.iter().map(|change| change.process)) {
-                if let (Some(a), Some(b)) = (clusters[one], clusters[other]) {
-                    let merged = clusters.iter_mut().flatten().filter(|it| **it == a.max(b));
-                    merged.for_each(|it| *it = a.min(b));
+            let known = process.seen.members.iter().map(|change| change.process);
+            for other in seeds.chain(known) {
+                let (Some(kept), Some(merged)) = (clusters[one], clusters[other]) else { continue };
+                for cluster in clusters.iter_mut().filter(|it| **it == Some(merged)) {
+                    *cluster = Some(kept);
                 }
             }
         }
@@ -61,7 +64,7 @@ impl<'r> Run<'r> {
         self.final_peers(process).next().is_some()
     }
 
-    /// Names a process for a complaint.
+    /// Names a process for a violation.
     pub(super) fn name(&self, process: usize) -> String {
         let Process { member, started, .. } = self.process(process);
         if *started == self.plan.start_of(*member) {
@@ -95,6 +98,27 @@ impl<'r> Run<'r> {
         self.plan.faults.iter().filter(move |fault| fault.overlaps(from, to))
     }
 
+    pub(super) fn is_paused_during(&self, process: usize, from: Duration, to: Duration) -> bool {
+        let pause = FaultKind::Pause(self.process(process).member);
+        self.faults_during(from, to).any(|fault| fault.kind == pause)
+    }
+
+    /// Returns when both processes had started.
+    pub(super) fn both_started(&self, one: usize, other: usize) -> Duration {
+        self.process(one).started.max(self.process(other).started)
+    }
+
+    /// Iterates over the times at which an observer marked a process as dead.
+    pub(super) fn deaths(
+        &self,
+        observer: usize,
+        victim: usize,
+    ) -> impl Iterator<Item = Duration> + use<'r> {
+        let changes = self.process(observer).seen.members.iter();
+        let deaths = changes.filter(move |it| it.process == victim && it.listed == Listed::Dead);
+        deaths.map(|death| death.at)
+    }
+
     /// Returns whether two processes run, and no fault affects them or the path between them, during this time.
     pub(super) fn is_clear(&self, one: usize, other: usize, from: Duration, to: Duration) -> bool {
         let [a, b] = [one, other].map(|process| self.process(process).member);
@@ -113,6 +137,8 @@ impl<'r> Run<'r> {
     }
 
     /// Returns whether the guarantees allow a backoff at this time, because of congestion or heavy loss.
+    ///
+    /// They also allow one after a partition. That is not excused here, because recovery from it is the goal.
     pub(super) fn may_back_off(&self, at: Duration) -> bool {
         let is_heavy_loss =
             |fault: &Fault| matches!(fault.kind, FaultKind::Loss(loss) if loss > HEAVY_LOSS);

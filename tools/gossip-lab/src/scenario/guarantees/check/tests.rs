@@ -61,11 +61,17 @@ fn crash(at: u64) -> Fault {
     fault(at, at, FaultKind::Stop { members: vec![3], how: Stop::Kill, restart: None })
 }
 
-/// Returns a cluster of four with a light load of each kind.
+/// Returns a cluster of four with a light load of each kind. The calls need connections.
 fn working(until: u64) -> Plan {
     let lease = LoadKind::Lease { hold: Duration::from_millis(300) };
     let kinds = [LoadKind::Tag, LoadKind::Write, LoadKind::Publish, CALL, SEND, lease];
-    Plan { voters: 3, loads: kinds.map(|kind| load(kind, until, 8, 0.5)).into(), ..idle(4) }
+    Plan {
+        voters: 3,
+        loads: kinds
+            .map(|kind| load(kind, until, if kind == CALL { 1_100 } else { 8 }, 0.5))
+            .into(),
+        ..idle(4)
+    }
 }
 
 type Sample = LazyLock<(Plan, History)>;
@@ -148,11 +154,12 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         "members/detection" => (&CRASH, delay_detection),
         "members/detection-recovers" => (&FAULTY, delay_detection),
         "members/latency-recovers" => (&FAULTY, |it| {
-            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.tag_changes)
+            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.tag_changes);
         }),
-        "members/traffic-recovers" => {
-            (&CALM, |it| it.processes[0].seen.traffic.last_mut().unwrap().1 += 30_000)
-        }
+        "members/traffic-recovers" => (&CALM, |it| {
+            let samples = it.processes[0].seen.traffic.iter_mut();
+            samples.for_each(|(at, bytes)| *bytes += 1_000 * at.as_secs().saturating_sub(50));
+        }),
         "members/convergence" => {
             (&CRASH, |it| it.processes[0].seen.members.retain(|it| it.listed == Listed::Live))
         }
@@ -165,7 +172,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         "keys/barrier-never" => (&CALM, |it| it.barriers[0].passed = None),
         "keys/monotonic" => (&CALM, |it| it.processes[3].seen.writes.reverse()),
         "keys/latency-recovers" => (&FAULTY, |it| {
-            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.writes)
+            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.writes);
         }),
         "keys/convergence" => (&CALM, |it| _ = it.processes[3].seen.writes.pop()),
 
@@ -184,7 +191,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
             }
         }),
         "topics/latency-recovers" => (&FAULTY, |it| {
-            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.messages)
+            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.messages);
         }),
 
         "calls/duplicate" => (&CALM, |it| it.requests[0].arrivals.push(seconds(50))),
@@ -193,18 +200,21 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         "calls/early-error" => (&BUSY_CALLS, |it| fail_early(&mut it.requests[0])),
         "calls/loss" => (&CALM, |it| fail_early(&mut it.requests[0])),
         "calls/goodput" => (&BUSY_CALLS, |it| {
-            it.requests.iter_mut().filter(|it| it.ended.unwrap().0 > HALF_TIME).for_each(fail_early)
+            it.requests
+                .iter_mut()
+                .filter(|it| it.ended.unwrap().0 > HALF_TIME)
+                .for_each(fail_early);
         }),
         "calls/starvation" => (&BUSY_CALLS, |it| {
-            it.requests.iter_mut().filter(|it| it.process == 0).for_each(fail_early)
+            it.requests.iter_mut().filter(|it| it.process == 0).for_each(fail_early);
         }),
         "calls/reset" => (&FAULTY, |it| fail_early(request(it, 3, 53))),
         "calls/short-fault" => (&FAULTY, |it| {
-            request(it, 4, 41).ended =
-                Some((seconds(44), Err(RequestError::Send(SendError::Unconfirmed))));
+            request(it, 4, 53).ended =
+                Some((seconds(56), Err(RequestError::Send(SendError::Unconfirmed))));
         }),
         "calls/latency-recovers" => (&FAULTY, |it| {
-            it.requests.iter_mut().filter(|it| it.begun > RECOVERED).for_each(fail_early)
+            it.requests.iter_mut().filter(|it| it.begun > RECOVERED).for_each(fail_early);
         }),
 
         "leases/exclusion" => (&CALM, |it| tenure(it, 0).last_held = Some(seconds(45))),
@@ -221,12 +231,12 @@ fn each_check_notices_a_planted_fault() {
     for check in Check::of(Subject::All) {
         let (sample, plant) = planted(check.name);
         let (plan, history) = &**sample;
-        let verdict = (check.judge)(&Run::new(plan, history));
+        let verdict = (check.evaluate)(&Run::new(plan, history));
         assert!(matches!(verdict, Ok(1..)), "{}: {verdict:?}", check.name);
 
         let mut history = history.clone();
         plant(&mut history);
-        let verdict = (check.judge)(&Run::new(plan, &history));
+        let verdict = (check.evaluate)(&Run::new(plan, &history));
         assert!(verdict.is_err(), "{} misses the fault: {verdict:?}", check.name);
     }
 }
@@ -242,7 +252,9 @@ fn quotations_are_in_the_guarantees_and_goals_are_not() {
     let text = Vec::from_iter(text.replace(['*', '`', '['], "").split_whitespace()).join(" ");
     for check in Check::of(Subject::All) {
         match check.sentence {
-            Sentence::Guarantee(sentence) => assert!(text.contains(sentence), "{sentence}"),
+            Sentence::Guarantee(sentence) => {
+                assert!(sentence.split(" … ").all(|part| text.contains(part)), "{sentence}");
+            }
             Sentence::Goal(sentence) => assert!(!text.contains(sentence), "{sentence}"),
         }
     }

@@ -13,7 +13,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "topics/order",
         sentence: Guarantee("Delivery is at-most-once and per-publisher FIFO within a topic."),
-        judge: messages_are_in_order,
+        evaluate: messages_are_in_order,
     },
     Check {
         name: "topics/silent-loss",
@@ -21,29 +21,29 @@ pub(super) const CHECKS: &[Check] = &[
             "A subscriber receives each message or a gap that covers it, across packet loss, partitions, pauses and \
              publisher restarts, unless every process that knew of the message has exited.",
         ),
-        judge: losses_are_gaps,
+        evaluate: losses_are_gaps,
     },
     Check {
         name: "topics/loss",
         sentence: Goal("Without a fault, every accepted message arrives."),
-        judge: nothing_is_lost_without_a_fault,
+        evaluate: nothing_is_lost_without_a_fault,
     },
     Check {
         name: "topics/goodput",
         sentence: Goal("Under overload, the goodput of topics stays at 80% or more of its peak."),
-        judge: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(deliveries(run))),
+        evaluate: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(deliveries(run))),
     },
     Check {
         name: "topics/starvation",
         sentence: Goal("Under overload, no topic or publisher starves."),
-        judge: no_topic_starves,
+        evaluate: no_topic_starves,
     },
     Check {
         name: "topics/latency-recovers",
         sentence: Goal(
             "Soon after a fault that filled no link, messages arrive as fast as before.",
         ),
-        judge: |run| latency_recovers(run, owed(run).map(|it| it.sample())),
+        evaluate: |run| latency_recovers(run, owed(run).into_iter().map(|it| it.sample())),
     },
 ];
 
@@ -87,34 +87,32 @@ impl Owed {
     }
 }
 
-fn owed<'r>(run: &'r Run<'r>) -> impl Iterator<Item = Owed> {
-    let messages = &run.history.messages;
-    let mut arrivals = vec![Vec::new(); messages.len()];
+fn owed(run: &Run<'_>) -> Vec<Owed> {
+    let mut arrivals = vec![BTreeMap::new(); run.history.messages.len()];
     for process in run.processes() {
         for receipt in &run.process(process).seen.messages {
-            arrivals[receipt.operation].push((process, receipt.at));
+            arrivals[receipt.operation].insert(process, receipt.at);
         }
     }
-    let accepted = messages
-        .iter()
-        .zip(arrivals)
-        .filter_map(|(it, arrivals)| Some((*it, it.accepted?.1, arrivals)));
-    accepted.flat_map(move |(message, sequence, arrivals)| {
-        let has_subscribed = move |it: &usize| {
-            *it != message.process && run.process(*it).is_ready_by(message.begun - CUTOFF)
-        };
-        run.processes().filter(has_subscribed).map(move |subscriber| {
-            let arrived = arrivals.iter().find(|(it, _)| *it == subscriber).map(|(_, at)| *at);
-            let mut knowing = arrivals.iter().map(|(it, _)| *it).chain([message.process]);
+    let mut owed = Vec::new();
+    for (&message, arrivals) in run.history.messages.iter().zip(arrivals) {
+        let Some(sequence) = message.sequence else { continue };
+        for subscriber in run.processes().filter(|&it| it != message.process) {
+            if !run.process(subscriber).is_ready_by(message.begun - CUTOFF) {
+                continue;
+            }
+            let mut knowing = arrivals.keys().copied().chain([message.process]);
             let is_remembered = knowing.any(|it| run.are_together(it, subscriber));
-            Owed { message, sequence, subscriber, arrived, is_remembered }
-        })
-    })
+            let arrived = arrivals.get(&subscriber).copied();
+            owed.push(Owed { message, sequence, subscriber, arrived, is_remembered });
+        }
+    }
+    owed
 }
 
 fn deliveries<'r>(run: &'r Run<'r>) -> impl Iterator<Item = Success> {
     let part = 1.0 / (run.plan.members() - 1) as f64;
-    owed(run).filter_map(move |Owed { message, arrived, .. }| {
+    owed(run).into_iter().filter_map(move |Owed { message, arrived, .. }| {
         Some(Success { load: message.load, process: message.process, at: arrived?, part })
     })
 }
@@ -139,7 +137,7 @@ fn messages_are_in_order(run: &Run<'_>) -> Verdict {
 }
 
 fn losses_are_gaps(run: &Run<'_>) -> Verdict {
-    each(owed(run).filter(|it| it.is_remembered), |owed| {
+    each(owed(run).into_iter().filter(|it| it.is_remembered), |owed| {
         let publisher = run.process(owed.message.process).id;
         let mut gaps = run
             .process(owed.subscriber)
@@ -155,7 +153,10 @@ fn losses_are_gaps(run: &Run<'_>) -> Verdict {
 }
 
 fn nothing_is_lost_without_a_fault(run: &Run<'_>) -> Verdict {
-    if undisturbed(run).is_none() || !run.plan.carries_initial_bursts() {
+    let Some(undisturbed) = undisturbed(run) else { return Ok(0) };
+    // "An even slower member gets gaps."
+    let outruns_a_member = run.plan.has_slow_members() && undisturbed.utilization() > 1.0;
+    if outruns_a_member || !run.plan.carries_initial_bursts() {
         return Ok(0);
     }
     each(owed(run), |owed| owed.arrived.is_none().then(|| owed.describe(run)))

@@ -19,6 +19,7 @@ const REQUESTS_PER_PEER: f64 = 16.0;
 const REQUEST_BYTES_PER_PEER: f64 = 1_048_576.0;
 const SEND_BUFFER_FRAGMENTS: usize = 768;
 const RETRANSMIT_BUFFER_SECONDS: f64 = 30.0;
+const SLOWEST_MEMBER: f64 = 800_000.0;
 
 /// The copies of a small write that each member sends and receives, counting adverts and barriers.
 const COPIES_PER_WRITE: f64 = 4.0;
@@ -39,7 +40,8 @@ impl Plan {
         2 * (latency + self.jitter + Duration::from_millis(1))
     }
 
-    fn fragment(&self) -> usize {
+    /// Returns the largest payload that fits into one datagram.
+    pub(crate) fn fragment(&self) -> usize {
         self.mtu - DATAGRAM_OVERHEAD
     }
 
@@ -60,14 +62,25 @@ impl Plan {
         site.map_or(host, |link| host.min(link.bytes_per_second() / site_copies))
     }
 
+    /// Returns the copies of a message or a large value that cross a site's link.
+    fn remote_copies(&self) -> f64 {
+        match self.sites {
+            Some(sites) if sites.has_zone_tags => sites.count as f64 - 1.0,
+            _ => self.members() as f64 - 1.0,
+        }
+    }
+
+    /// Returns whether a site's link makes remote members slower than local ones, and too slow for a publisher to wait.
+    pub(crate) fn has_slow_members(&self) -> bool {
+        let remote = self.bottleneck(1.0, self.remote_copies());
+        remote < self.host_link.bytes_per_second().min(SLOWEST_MEMBER)
+    }
+
     /// Returns the seconds for which one operation of each member of a load occupies the bottleneck.
     pub(crate) fn round_seconds(&self, load: &Load) -> f64 {
         let active = load.active() as f64;
         let peers = self.members() as f64 - 1.0;
-        let remote_copies = match self.sites {
-            Some(sites) if sites.has_zone_tags => sites.count as f64 - 1.0,
-            _ => peers,
-        };
+        let remote_copies = self.remote_copies();
         let bytes_per_second = match load.kind {
             LoadKind::Publish => self.bottleneck(1.0, remote_copies),
             LoadKind::Write if load.size > self.fragment() => self.bottleneck(1.0, remote_copies),
@@ -76,7 +89,10 @@ impl Plan {
             }
             LoadKind::Call { to, .. } | LoadKind::Send { to, .. } => match to {
                 Target::Server => self.bottleneck(1.0, 1.0),
-                Target::Next => self.bottleneck(1.0 / active, 1.0),
+                Target::Next => {
+                    let callers_per_callee = load.active().div_ceil(self.founders.count) as f64;
+                    self.bottleneck(callers_per_callee / active, 1.0)
+                }
             },
         };
         active * self.wire_bytes(load) / bytes_per_second
@@ -145,7 +161,7 @@ impl Plan {
     pub(super) fn recovery_time(&self) -> Duration {
         let has_loss = self.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Loss(_)));
         if self.is_light() && !has_loss {
-            return Duration::from_secs(40);
+            return Duration::from_secs(5);
         }
         // "Membership recovers from overload within two minutes", and "a slow link only delays keys".
         Duration::from_secs(120 + 4 * self.store_seconds() as u64)

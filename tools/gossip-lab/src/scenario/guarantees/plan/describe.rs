@@ -71,14 +71,14 @@ impl Plan {
                 format!("calls {to} {direction} {size} B (handler {work:?}, timeout {timeout:?})")
             }
             LoadKind::Send { to, timeout } => {
-                format!("sends {size} B to {to} (timeout {timeout:?})")
+                format!("sends {size} B reliably to {to} (timeout {timeout:?})")
             }
             LoadKind::Lease { hold } => format!("holds a lease for {hold:?}, up to"),
         };
         let each = if members.len() > 1 { "each of " } else { "" };
         let members = range(members.start, members.len());
         let ramp = if load.has_ramp { " with a ramp" } else { "" };
-        let percent = 100.0 * self.utilization(load);
+        let percent = (100.0 * self.utilization(load)).ceil();
         let duration = load.duration();
         format!(
             "{each}{members} {what} {rate} times per second ({percent:.0}% load), for {duration:?}{ramp}"

@@ -33,7 +33,22 @@ const THRESHOLDS: [usize; 8] =
 const HEAVY_BUDGET: f64 = 200_000.0;
 const LIGHT_BUDGET: f64 = 10_000.0;
 
-/// The choices that hold while the rest is drawn again for exceeding the budget, which would otherwise favour easy runs.
+type DrawFault = fn(&mut Dice, &Plan) -> FaultKind;
+
+const FAULT_KINDS: [DrawFault; 10] = [
+    |dice, _| FaultKind::Loss(dice.scale(0.01, 0.3)),
+    |dice, plan| FaultKind::Partition(vec![dice.member(plan)]),
+    |dice, plan| FaultKind::Partition(dice.some_members(plan)),
+    Dice::cut,
+    |dice, plan| FaultKind::Pause(dice.member(plan)),
+    |_, _| FaultKind::ResetConnections,
+    |_, _| FaultKind::ForgetConnections,
+    |dice, plan| dice.stop(plan, Stop::Leave),
+    |dice, plan| dice.stop(plan, Stop::Kill),
+    |dice, plan| dice.stop(plan, Stop::PowerOff),
+];
+
+/// The choices that hold while a plan over the budget is drawn again, which would otherwise favour easy runs.
 #[derive(Clone, Copy)]
 struct Outline {
     subject: Subject,
@@ -108,7 +123,7 @@ impl Dice {
 
     fn outline(&mut self, subject: Subject) -> Outline {
         let subject = if subject == Subject::All { self.pick(&Subject::EACH) } else { subject };
-        // Membership and joins depend on the size of a cluster. Loads depend on the links, and cost more in a large one.
+        // Membership and joins depend on a cluster's size. Loads depend on the links, and cost more in a large one.
         let members = match subject {
             Subject::Members | Subject::Keys => 2 + self.below(29),
             _ => self.scale(1.5, 30.4).round() as usize,
@@ -178,7 +193,7 @@ impl Dice {
 
     /// Adds the faults, and sets the time of the newcomers. Each begins during or after the one before.
     fn add_faults(&mut self, plan: &mut Plan, outline: Outline) {
-        let kinds: Vec<usize> = (0..1 + self.below(3)).map(|_| self.below(FAULT_KINDS)).collect();
+        let kinds: Vec<_> = (0..1 + self.below(3)).map(|_| self.pick(&FAULT_KINDS)).collect();
         let count = outline.faults;
         let newcomers_turn = self.below(count + 1);
         let mut previous = FORMED + Duration::from_secs(5)..FORMED + Duration::from_secs(10);
@@ -208,32 +223,8 @@ impl Dice {
         self.pick(&[previous.start, previous.end]) + self.millis(50, 15_000)
     }
 
-    /// Draws a fault of one of the [`FAULT_KINDS`].
-    fn fault(&mut self, plan: &Plan, kind: usize, at: Duration) -> Fault {
-        let kind = match kind {
-            0 => FaultKind::Loss(self.scale(0.01, 0.3)),
-            1 => FaultKind::Partition(vec![self.member(plan)]),
-            2 => FaultKind::Partition(self.some_members(plan)),
-            3 => {
-                let one = self.member(plan);
-                FaultKind::Cut(one, (one + 1 + self.below(plan.members() - 1)) % plan.members())
-            }
-            4 => FaultKind::Pause(self.member(plan)),
-            5 => FaultKind::ResetConnections,
-            6 => FaultKind::ForgetConnections,
-            _ => {
-                let restart = self.pick(&[Restart::FromFiles, Restart::SameId, Restart::NewId]);
-                FaultKind::Stop {
-                    members: if self.chance(0.8) {
-                        vec![self.member(plan)]
-                    } else {
-                        self.some_members(plan)
-                    },
-                    how: [Stop::Leave, Stop::Kill, Stop::PowerOff][kind - 7],
-                    restart: self.chance(0.6).then_some(restart),
-                }
-            }
-        };
+    fn fault(&mut self, plan: &Plan, draw_kind: DrawFault, at: Duration) -> Fault {
+        let kind = draw_kind(self, plan);
         let duration = match kind {
             FaultKind::ResetConnections
             | FaultKind::ForgetConnections
@@ -245,22 +236,38 @@ impl Dice {
         Fault { span: at..at + duration, kind }
     }
 
+    fn cut(&mut self, plan: &Plan) -> FaultKind {
+        let one = self.member(plan);
+        let distance = 1 + self.below(plan.members() - 1);
+        FaultKind::Cut(one, (one + distance) % plan.members())
+    }
+
+    fn stop(&mut self, plan: &Plan, how: Stop) -> FaultKind {
+        let members =
+            if self.chance(0.8) { vec![self.member(plan)] } else { self.some_members(plan) };
+        let restart = self.pick(&[Restart::FromFiles, Restart::SameId, Restart::NewId]);
+        FaultKind::Stop { members, how, restart: self.chance(0.6).then_some(restart) }
+    }
+
     fn add_loads(&mut self, plan: &mut Plan, outline: Outline) {
         let focus = outline.subject;
         // Heavy loads share one span, so that their goodput adds up.
         let busy = FORMED..FORMED + self.millis(10_000, 60_000);
+        // Membership and leases fill no link themselves, and must hold beside a load that does.
+        let main = match focus {
+            Subject::Members | Subject::Leases => {
+                self.pick(&[Subject::Keys, Subject::Topics, Subject::Calls])
+            }
+            _ => focus,
+        };
         for subject in Subject::EACH {
+            let can_fill_links = !matches!(subject, Subject::Members | Subject::Leases);
+            let is_heavy = subject == main || (can_fill_links && self.chance(0.05));
+            let mut utilization = outline.utilization.filter(|_| is_heavy);
             let count = match subject {
                 Subject::Topics | Subject::Calls if subject == focus => 1 + self.below(2),
-                _ => usize::from(subject == focus || self.chance(0.25)),
+                _ => usize::from(subject == focus || utilization.is_some() || self.chance(0.2)),
             };
-            // Membership and leases fill no link themselves, and must hold beside the loads that do.
-            let may_be_heavy = match (subject, focus) {
-                (Subject::Members | Subject::Leases, _) => false,
-                (_, Subject::Members | Subject::Leases) => true,
-                _ => subject == focus || self.chance(0.2),
-            };
-            let mut utilization = outline.utilization.filter(|_| may_be_heavy);
             for _ in 0..count {
                 let load = match utilization {
                     Some(utilization) => self.heavy_load(plan, subject, busy.clone(), utilization),
@@ -362,8 +369,6 @@ impl Dice {
         self.pick(&[threshold - distance, threshold + 1 + distance]).min(max)
     }
 }
-
-const FAULT_KINDS: usize = 10;
 
 /// Rounds to two significant digits, which keeps a plan readable.
 fn round(number: f64) -> f64 {

@@ -154,6 +154,7 @@ pub(super) enum FaultKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stop {
     Leave,
+    /// The process exits without leaving. It saves its files, and its host refuses connections.
     Kill,
     PowerOff,
 }
@@ -227,15 +228,19 @@ impl Plan {
 
     /// Returns when the last member has started and the last fault has ended.
     pub(super) fn last_change(&self) -> Duration {
-        let faults = self.faults.iter().map(|fault| fault.span.end);
+        let faults = self.faults.iter().map(Fault::latest_end);
         faults.fold(self.start_of(self.members() - 1).max(FORMED), Duration::max)
     }
 
-    /// Returns when the run ends. By then the cluster has had the time to recover, and half a minute at rest.
+    /// Returns when the loads and faults have ended, and the cluster has had the time to recover.
+    pub(super) fn rest(&self) -> Duration {
+        let loads = self.loads.iter().map(|load| load.span.end + load.backlog());
+        loads.fold(self.last_change(), Duration::max) + self.recovery_time()
+    }
+
+    /// Returns when the run ends, which leaves time for gaps, and for many retries of dead members.
     pub(super) fn end(&self) -> Duration {
-        let loads = self.loads.iter().map(|load| load.span.end + load.kind.longest_operation());
-        let quiet = loads.fold(self.last_change(), Duration::max);
-        quiet + self.recovery_time() + Duration::from_secs(30)
+        self.rest() + Duration::from_secs(60)
     }
 }
 
@@ -249,6 +254,15 @@ impl Load {
         let has_server = matches!(self.kind.request(), Some((Target::Server, _)))
             && self.members.contains(&SERVER);
         self.members.len() - usize::from(has_server)
+    }
+
+    /// Returns the longest time for which operations may go on after the last has begun.
+    fn backlog(&self) -> Duration {
+        match self.kind {
+            LoadKind::Call { timeout, .. } | LoadKind::Send { timeout, .. } => timeout,
+            LoadKind::Lease { hold } => hold * self.active() as u32,
+            _ => Duration::ZERO,
+        }
     }
 
     fn ramp_seconds(&self) -> f64 {
@@ -281,15 +295,21 @@ impl LoadKind {
             _ => None,
         }
     }
-
-    fn longest_operation(self) -> Duration {
-        self.request().map_or(Duration::ZERO, |(_, timeout)| timeout)
-    }
 }
 
 impl Fault {
+    /// Returns the end, which a leave can delay by the default `leave_timeout`.
+    fn latest_end(&self) -> Duration {
+        match self.kind {
+            FaultKind::Stop { how: Stop::Leave, .. } => {
+                self.span.end.max(self.span.start + Duration::from_secs(5))
+            }
+            _ => self.span.end,
+        }
+    }
+
     /// Returns whether the fault lasts at some time from `from` to `to`.
     pub(super) fn overlaps(&self, from: Duration, to: Duration) -> bool {
-        self.span.start <= to && from <= self.span.end
+        self.span.start <= to && from <= self.latest_end()
     }
 }
