@@ -35,14 +35,13 @@ const LIGHT_BUDGET: f64 = 10_000.0;
 
 type DrawFault = fn(&mut Dice, &Plan) -> FaultKind;
 
-const FAULT_KINDS: [DrawFault; 10] = [
+const FAULT_KINDS: [DrawFault; 9] = [
     |dice, _| FaultKind::Loss(dice.scale(0.01, 0.3)),
     |dice, plan| FaultKind::Partition(vec![dice.member(plan)]),
     |dice, plan| FaultKind::Partition(dice.some_members(plan)),
     Dice::cut,
     |dice, plan| FaultKind::Pause(dice.member(plan)),
-    |_, _| FaultKind::ResetConnections,
-    |_, _| FaultKind::ForgetConnections,
+    Dice::break_connections,
     |dice, plan| dice.stop(plan, Stop::Leave),
     |dice, plan| dice.stop(plan, Stop::Kill),
     |dice, plan| dice.stop(plan, Stop::PowerOff),
@@ -193,7 +192,11 @@ impl Dice {
 
     /// Adds the faults, and sets the time of the newcomers. Each begins during or after the one before.
     fn add_faults(&mut self, plan: &mut Plan, outline: Outline) {
-        let kinds: Vec<_> = (0..1 + self.below(3)).map(|_| self.pick(&FAULT_KINDS)).collect();
+        let mut kinds: Vec<_> = (0..1 + self.below(3)).map(|_| self.pick(&FAULT_KINDS)).collect();
+        // Requests depend on their connections.
+        if outline.subject == Subject::Calls && self.chance(0.4) {
+            kinds.push(Dice::break_connections);
+        }
         let count = outline.faults;
         let newcomers_turn = self.below(count + 1);
         let mut previous = FORMED + Duration::from_secs(5)..FORMED + Duration::from_secs(10);
@@ -240,6 +243,10 @@ impl Dice {
         let one = self.member(plan);
         let distance = 1 + self.below(plan.members() - 1);
         FaultKind::Cut(one, (one + distance) % plan.members())
+    }
+
+    fn break_connections(&mut self, _: &Plan) -> FaultKind {
+        self.pick(&[FaultKind::ResetConnections, FaultKind::ForgetConnections])
     }
 
     fn stop(&mut self, plan: &Plan, how: Stop) -> FaultKind {
@@ -339,7 +346,15 @@ impl Dice {
             Subject::Members | Subject::All => LoadKind::Tag,
             Subject::Keys => LoadKind::Write,
             Subject::Topics => LoadKind::Publish,
-            Subject::Leases => LoadKind::Lease { hold: self.millis(1, 3_000) },
+            Subject::Leases => {
+                // Only a long hold needs renewals. The run waits until every member has had its last turn.
+                let hold = if self.chance(0.5) {
+                    self.millis(1, 3_000)
+                } else {
+                    self.millis(4_000, 20_000)
+                };
+                LoadKind::Lease { hold: hold.min(Duration::from_secs(150 / plan.members() as u64)) }
+            }
             Subject::Calls => {
                 let to = self.pick(&[Target::Server, Target::Next]);
                 // A short timeout shows an overload, and a long one can outlast a fault.
