@@ -79,8 +79,13 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             let run = |done: OnProgress<'_>| {
                 let report = scenario.run(options.seed, cores(), done)?;
                 if !options.json {
+                    if scenario.runs == 1 {
+                        println!("{}", scenario.describe(options.seed));
+                    }
                     report.failures().for_each(|line| println!("{line}"));
-                    report.explain_first_failure().inspect(|steps| println!("\n{steps}\n"));
+                    if let Some(explanation) = report.explain_first_failure() {
+                        println!("\n{explanation}\n");
+                    }
                     println!("{}", report.coverage_table());
                 }
                 report.summarize(options.json)

@@ -73,6 +73,12 @@ impl Guarantees {
         format!("guarantees --of {}{check} --runs 1", subject.get_name())
     }
 
+    /// Describes the cluster, the loads and the faults that a seed selects.
+    #[must_use]
+    pub fn describe(&self, seed: u64) -> String {
+        format!("Seed {seed} runs:\n{}", Plan::draw(seed, self.of))
+    }
+
     /// Runs all seeds from `first` on in several threads. Calls `done` after each.
     ///
     /// # Errors
