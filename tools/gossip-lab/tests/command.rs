@@ -140,17 +140,14 @@ fn line_of_a_random_link_names_the_arguments_that_repeat_it() {
 
 #[test]
 fn guarantees_count_runs_and_failures_and_show_a_single_plan() {
-    let arguments = "guarantees --of members --check members/convergence --runs 1 --seed SEED";
+    let arguments = "guarantees --of leases --check leases/token --runs 1 --seed 128";
     let object: Value =
         serde_json::from_slice(&run(&format!("{arguments} --json")).stdout).unwrap();
     assert_eq!((&object["runs"], &object["failures"]), (&1.into(), &0.into()), "{object}");
-    assert_eq!(object["coverage"]["members/convergence"]["applied"], 1, "{object}");
+    assert_eq!(object["coverage"]["leases/token"]["applied"], 1, "{object}");
 
     let text = String::from_utf8(run(arguments).stdout).unwrap();
-    assert!(
-        text.contains("at 0s: start members 0 to ") && text.contains("members/convergence"),
-        "{text}"
-    );
+    assert!(text.contains("at 0s: start members 0 to ") && text.contains("leases/token"), "{text}");
 }
 
 #[test]

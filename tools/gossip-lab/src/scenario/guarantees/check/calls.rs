@@ -88,6 +88,10 @@ impl Request {
         run.plan.loads[self.load].kind
     }
 
+    fn is_call(&self, run: &Run<'_>) -> bool {
+        matches!(self.kind(run), LoadKind::Call { .. })
+    }
+
     fn deadline(&self, run: &Run<'_>) -> Duration {
         self.begun + self.kind(run).request().expect("the load makes requests").1
     }
@@ -97,7 +101,7 @@ impl Request {
     }
 
     fn describe(&self, run: &Run<'_>) -> String {
-        let kind = if matches!(self.kind(run), LoadKind::Call { .. }) { "call" } else { "send" };
+        let kind = if self.is_call(run) { "call" } else { "send" };
         let [from, to] = [self.process, self.to].map(|it| run.name(it));
         let end = match self.ended {
             None => "never ended".to_owned(),
@@ -130,10 +134,18 @@ fn successes<'r>(run: &Run<'r>) -> impl Iterator<Item = Success> + use<'r> {
 
 fn requests_arrive_at_most_once(run: &Run<'_>) -> Verdict {
     each(&run.history.requests, |request| {
-        let arrivals = &request.arrivals;
-        (arrivals.len() > 1)
-            .then(|| format!("{}, and arrived at {arrivals:?}", request.describe(run)))
+        let [first, second, ..] = request.arrivals[..] else { return None };
+        let is_excused = request.is_call(run) && is_forgotten(run, request.to, first, second);
+        (!is_excused)
+            .then(|| format!("{}, and arrived at {first:?} and {second:?}", request.describe(run)))
     })
+}
+
+/// A callee "deduplicates its last 4,096 calls for a minute".
+fn is_forgotten(run: &Run<'_>, callee: usize, first: Duration, second: Duration) -> bool {
+    let calls = run.history.requests.iter().filter(|it| it.to == callee && it.is_call(run));
+    let between = calls.flat_map(|it| &it.arrivals).filter(|at| (first..=second).contains(at));
+    second - first > Duration::from_secs(60) || between.count() > 4_096
 }
 
 /// A success must have arrived, and an error that promises a safe retry must not.
@@ -233,7 +245,7 @@ fn sends_outlast_a_short_fault(run: &Run<'_>) -> Verdict {
     for (request, faults) in disturbed(run) {
         let start = faults.iter().map(|fault| fault.span.start).min().expect("there is a fault");
         let end = faults.iter().map(|fault| fault.span.end).max().expect("there is a fault");
-        let is_send = matches!(request.kind(run), LoadKind::Send { .. });
+        let is_send = !request.is_call(run);
         let is_affected = faults.iter().any(breaks_connections)
             || !run.is_clear(request.process, request.to, start, end);
         let has_time = end.max(request.begun) + SEND_RETRY <= request.deadline(run);

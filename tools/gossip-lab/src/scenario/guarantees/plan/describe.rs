@@ -12,8 +12,9 @@ impl Display for Plan {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         writeln!(f, "    network: {}", self.network())?;
         write!(f, "    nodes: {}", self.nodes())?;
-        let mut steps = vec![(Duration::ZERO, start(self.founders, 0))];
-        steps.extend(self.newcomers.map(|group| (group.at, start(group, self.founders.count))));
+        let mut steps = vec![(Duration::ZERO, self.start(self.founders, 0))];
+        steps
+            .extend(self.newcomers.map(|group| (group.at, self.start(group, self.founders.count))));
         steps.extend(self.loads.iter().map(|load| (load.span.start, self.load(load))));
         steps.extend(self.faults.iter().map(|fault| (fault.span.start, fault.to_string())));
         steps.sort_by_key(|(at, _)| *at);
@@ -60,6 +61,22 @@ impl Plan {
         parts.join(", ")
     }
 
+    fn start(&self, group: Group, first: usize) -> String {
+        let members = range(first, group.count);
+        let spacing = match group.spacing {
+            Duration::ZERO => String::new(),
+            spacing => format!(", {spacing:?} apart"),
+        };
+        let seeds = match group.seeds {
+            Seeds::Shared(_) => range(0, self.seeds_of(first).len()),
+            Seeds::Chained(fanout) => {
+                format!("a chain from member 0, in which each is the seed of the next {fanout}")
+            }
+        };
+        let gone = if group.has_gone_seed { ", and one that is gone" } else { "" };
+        format!("start {members}{spacing}; seeds: {seeds}{gone}")
+    }
+
     fn load(&self, load: &Load) -> String {
         let Load { members, size, rate, .. } = load;
         let what = match load.kind {
@@ -91,22 +108,6 @@ fn range(first: usize, count: usize) -> String {
         1 => format!("member {first}"),
         _ => format!("members {first} to {}", first + count - 1),
     }
-}
-
-fn start(group: Group, first: usize) -> String {
-    let members = range(first, group.count);
-    let spacing = match group.spacing {
-        Duration::ZERO => String::new(),
-        spacing => format!(", {spacing:?} apart"),
-    };
-    let seeds = match group.seeds {
-        Seeds::Shared(count) => range(0, count),
-        Seeds::Chained(fanout) => {
-            format!("a chain from member 0, in which each is the seed of the next {fanout}")
-        }
-    };
-    let gone = if group.has_gone_seed { ", and one that is gone" } else { "" };
-    format!("start {members}{spacing}; seeds: {seeds}{gone}")
 }
 
 impl Display for Rate {

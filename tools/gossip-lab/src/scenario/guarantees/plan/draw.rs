@@ -195,7 +195,7 @@ impl Dice {
         let mut kinds: Vec<_> = (0..1 + self.below(3)).map(|_| self.pick(&FAULT_KINDS)).collect();
         // Requests depend on their connections.
         if outline.subject == Subject::Calls && self.chance(0.4) {
-            kinds.push(Dice::break_connections);
+            kinds.push(Self::break_connections);
         }
         let count = outline.faults;
         let newcomers_turn = self.below(count + 1);
