@@ -9,10 +9,10 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, ReadHalf, WriteHalf, split};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
 use super::links::Route;
-use super::packets::{Ack, Payload, Segment};
+use super::packets::{Ack, Content, Payload, Segment};
 use super::switch::Switch;
 use super::window::{MSS, Window};
 
@@ -23,7 +23,11 @@ const RETRANSMISSION_LIMIT: Duration = Duration::from_secs(1);
 const SYN_RTO: Duration = Duration::from_secs(1);
 const MIN_RTO: Duration = Duration::from_millis(200);
 const MAX_RTO: Duration = Duration::from_secs(120);
+const MAX_SYN_RETRANSMISSIONS: usize = 6;
 const MAX_RETRANSMISSIONS: usize = 15;
+
+/// The resolution of tokio's timers.
+const TICK: Duration = Duration::from_millis(1);
 
 /// The bytes of a segment in flight. An empty one marks their end.
 type InFlight = (Vec<u8>, Transmission);
@@ -39,10 +43,8 @@ struct Flow<'s> {
 /// Exchanges SYN and SYN-ACK, and waits until the route is not cut. Returns how often the network has
 /// forgotten its connections.
 pub(super) async fn handshake(switch: &Arc<Switch>, route: Route) -> io::Result<u64> {
-    for route in [route, route.reverse()] {
-        let syn = Transmission::start(switch, route, 0, None, SYN_RTO);
-        syn.complete(switch, route).await.ok_or(ErrorKind::TimedOut)?;
-    }
+    let syn = Transmission::start(switch, route, Content::Syn, None, SYN_RTO);
+    syn.complete(switch, route).await.ok_or(ErrorKind::TimedOut)?;
     switch.up(route).await;
     Ok(switch.lock().times_forgotten)
 }
@@ -105,8 +107,14 @@ impl Flow<'_> {
             window.on_send(len);
             // More segments follow a full one, and their acks reveal its loss.
             let fast_retransmit = (len == MSS).then_some(rtt);
-            let transmission =
-                Transmission::start(self.switch, self.route, len, fast_retransmit, rtt + MIN_RTO);
+            let content = Content::Bytes(len);
+            let transmission = Transmission::start(
+                self.switch,
+                self.route,
+                content,
+                fast_retransmit,
+                rtt + MIN_RTO,
+            );
             last_sent = Some(Instant::now());
             // If the receiver has failed, this future is dropped next.
             let _ = segments.send((buffer[..len].to_vec(), transmission));
@@ -149,7 +157,7 @@ impl Flow<'_> {
 
 /// A segment that has been sent.
 struct Transmission {
-    len: usize,
+    content: Content,
     sent_at: Instant,
     rto: Duration,
     arrival: oneshot::Receiver<Ack>,
@@ -159,28 +167,48 @@ impl Transmission {
     fn start(
         switch: &Arc<Switch>,
         route: Route,
-        len: usize,
+        content: Content,
         fast_retransmit: Option<Duration>,
         rto: Duration,
     ) -> Self {
         let (arrived, arrival) = oneshot::channel();
-        switch.send(route, Payload::Segment(Segment { len, fast_retransmit, arrived }));
-        Self { len, sent_at: Instant::now(), rto, arrival }
+        switch.send(route, Payload::Segment(Segment { content, fast_retransmit, arrived }));
+        Self { content, sent_at: Instant::now(), rto, arrival }
     }
 
     /// Waits for the arrival, and retransmits after each timeout. Returns `None` if TCP gives up.
     ///
     /// A connection calls this for one segment at a time, so each ack clocks out the next overdue retransmission.
     async fn complete(mut self, switch: &Arc<Switch>, route: Route) -> Option<Ack> {
-        for retransmissions in 0..=MAX_RETRANSMISSIONS {
-            if let Ok(mut ack) = self.arrival.await {
+        let is_syn = self.content == Content::Syn;
+        let limit = if is_syn { MAX_SYN_RETRANSMISSIONS } else { MAX_RETRANSMISSIONS };
+        let mut retransmissions = 0;
+        loop {
+            if let Some(mut ack) = self.arrival(switch, route).await {
                 ack.was_retransmitted |= retransmissions > 0;
                 return Some(ack);
             }
             sleep_until(self.sent_at + self.rto).await;
-            self = Self::start(switch, route, self.len, None, MAX_RTO.min(2 * self.rto));
+            if retransmissions == limit {
+                return None;
+            }
+            retransmissions += 1;
+            self = Self::start(switch, route, self.content, None, MAX_RTO.min(2 * self.rto));
         }
-        None
+    }
+
+    /// Waits until the segment has arrived or is lost.
+    ///
+    /// The switch's timer may belong to another runtime that is idle, so this also moves the packets now and then.
+    async fn arrival(&mut self, switch: &Switch, route: Route) -> Option<Ack> {
+        let mut delay = switch.lock().links.latency_of(route);
+        loop {
+            if let Ok(result) = timeout_at(self.sent_at + delay, &mut self.arrival).await {
+                return result.ok();
+            }
+            drop(switch.advance());
+            delay = TICK.max(2 * self.sent_at.elapsed());
+        }
     }
 }
 

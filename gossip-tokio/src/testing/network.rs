@@ -103,7 +103,7 @@ impl Network {
     /// A smaller call therefore does not notice a broken connection.
     ///
     /// For UDP alone, turn off [`requests.enabled`](gossip_core::RequestsConfig::enabled). Use the same method for all
-    /// nodes of a cluster.
+    /// nodes of a cluster, and run them on one runtime.
     #[track_caller]
     pub fn bind_udp(&self, address: impl ToString) -> Builder {
         self.builder(parse(address), true)

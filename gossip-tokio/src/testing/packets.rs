@@ -26,10 +26,27 @@ pub(super) enum Payload {
 /// A TCP segment. Its connection keeps the bytes, and learns of its loss when `arrived` is dropped.
 #[derive(Debug)]
 pub(super) struct Segment {
-    pub(super) len: usize,
+    pub(super) content: Content,
     /// The time after which a first loss is repaired, if the acks of later segments reveal it.
     pub(super) fast_retransmit: Option<Duration>,
     pub(super) arrived: oneshot::Sender<Ack>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Content {
+    /// It counts as arrived once its SYN-ACK has.
+    Syn,
+    SynAck,
+    Bytes(usize),
+}
+
+impl Content {
+    fn len(self) -> usize {
+        match self {
+            Self::Syn | Self::SynAck => 0,
+            Self::Bytes(len) => len,
+        }
+    }
 }
 
 #[derive(Debug)]
@@ -49,6 +66,12 @@ struct Packet {
     is_retransmission: bool,
 }
 
+impl Packet {
+    fn new(sent_at: u64, route: Route, payload: Payload) -> Self {
+        Self { route, payload, sent_at, last_hop: None, is_retransmission: false }
+    }
+}
+
 /// Times are in microseconds.
 #[derive(Debug, Default)]
 pub(super) struct Packets {
@@ -63,11 +86,7 @@ impl Packets {
     pub(super) fn send(&mut self, now: u64, links: &mut Links, route: Route, payload: Payload) {
         // A queue must see its packets in the order of their times.
         self.advance(now, links);
-        self.forward(
-            now,
-            links,
-            Packet { route, payload, sent_at: now, last_hop: None, is_retransmission: false },
-        );
+        self.forward(now, links, Packet::new(now, route, payload));
     }
 
     /// Returns when to call [`advance`](Self::advance).
@@ -87,13 +106,13 @@ impl Packets {
     fn forward(&mut self, now: u64, links: &mut Links, mut packet: Packet) {
         let route = packet.route;
         let Some(hop) = links.next_hop(route, packet.last_hop) else {
-            return self.deliver(now, packet);
+            return self.deliver(now, links, packet);
         };
         let size = match &packet.payload {
             Payload::Datagram(_) if hop == Hop::Backbone && links.is_cut(route) => return,
             Payload::Datagram(bytes) => bytes.len() + UDP_HEADERS,
             // Its connection waits at a cut.
-            Payload::Segment(segment) => segment.len + TCP_HEADERS,
+            Payload::Segment(segment) => segment.content.len() + TCP_HEADERS,
         };
         if let Some(crossed) = links.cross(now, route, hop, size) {
             packet.last_hop = Some(hop);
@@ -112,7 +131,7 @@ impl Packets {
         self.in_transit.insert((at, self.counter), packet);
     }
 
-    fn deliver(&self, now: u64, packet: Packet) {
+    fn deliver(&mut self, now: u64, links: &mut Links, packet: Packet) {
         let Packet { route, payload, sent_at, is_retransmission, .. } = packet;
         match payload {
             Payload::Datagram(bytes) => {
@@ -121,7 +140,13 @@ impl Packets {
                     let _ = socket.try_send((route.from, bytes));
                 }
             }
-            Payload::Segment(Segment { len, arrived, .. }) => {
+            // Answering here keeps the SYN-ACK from waiting for a timer tick.
+            Payload::Segment(syn @ Segment { content: Content::Syn, .. }) => {
+                let payload = Payload::Segment(Segment { content: Content::SynAck, ..syn });
+                self.forward(now, links, Packet::new(now, route.reverse(), payload));
+            }
+            Payload::Segment(Segment { content, arrived, .. }) => {
+                let len = content.len();
                 let delay = Duration::from_micros(now - sent_at);
                 // The connection may have ended.
                 let _ = arrived.send(Ack { len, was_retransmitted: is_retransmission, delay });

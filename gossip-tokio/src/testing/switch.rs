@@ -1,9 +1,8 @@
 //! The state that the nodes of one network share, and the task that moves their packets on time.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
-use std::thread::{self, ThreadId};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -31,9 +30,8 @@ pub(super) struct State {
     /// How often the network has forgotten its connections.
     pub(super) times_forgotten: u64,
     hosts: BTreeMap<SocketAddr, Arc<Host>>,
-    /// The tasks that move the packets, while there are any. Each sending thread has one, so that nodes on separate
-    /// runtimes do not depend on each other's.
-    timers: HashMap<ThreadId, JoinHandle<()>>,
+    /// The task that moves the packets, while there are any.
+    timer: Option<JoinHandle<()>>,
 }
 
 impl Switch {
@@ -43,7 +41,7 @@ impl Switch {
             packets: Packets::default(),
             times_forgotten: 0,
             hosts: BTreeMap::new(),
-            timers: HashMap::new(),
+            timer: None,
         };
         Self {
             state: Mutex::new(state),
@@ -88,16 +86,15 @@ impl Switch {
     }
 
     pub(super) fn send(self: &Arc<Self>, route: Route, payload: Payload) {
-        let State { links, packets, timers, .. } = &mut *self.lock();
+        let State { links, packets, timer, .. } = &mut *self.lock();
         let deadline = packets.deadline();
         packets.send(micros(self.origin().elapsed()), links, route, payload);
         if deadline.is_none() || packets.deadline() < deadline {
             self.due_sooner.notify_waiters();
         }
-        let thread = thread::current().id();
-        // A task also ends with its runtime, which the network may outlive.
-        if timers.get(&thread).is_none_or(JoinHandle::is_finished) {
-            timers.insert(thread, tokio::spawn(Arc::clone(self).move_packets(thread)));
+        // The task also ends with its runtime, which the network may outlive.
+        if timer.as_ref().is_none_or(JoinHandle::is_finished) {
+            *timer = Some(tokio::spawn(Arc::clone(self).move_packets()));
         }
     }
 
@@ -109,13 +106,13 @@ impl Switch {
         state
     }
 
-    async fn move_packets(self: Arc<Self>, thread: ThreadId) {
+    async fn move_packets(self: Arc<Self>) {
         loop {
             let due_sooner = self.due_sooner.notified();
             let deadline = {
                 let mut state = self.advance();
                 let Some(deadline) = state.packets.deadline() else {
-                    state.timers.remove(&thread);
+                    state.timer = None;
                     return;
                 };
                 self.origin() + Duration::from_micros(deadline)

@@ -148,6 +148,15 @@ async fn lost_handshake_is_repeated_after_a_second() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn handshake_takes_one_rtt_even_if_the_latency_falls_between_timer_ticks() {
+    let network = Network::new(1);
+    network.set_latency(3 * MS / 2);
+    let begin = Instant::now();
+    connect(&network, 1, 2).await.unwrap();
+    assert_eq!(begin.elapsed(), 3 * MS);
+}
+
+#[tokio::test(start_paused = true)]
 async fn forgotten_connection_is_silent_and_a_reset_one_ends() {
     let network = Network::new(1);
     let (mut near, mut far) = connect(&network, 1, 2).await.unwrap();
@@ -187,13 +196,16 @@ async fn new_rate_limit_does_not_send_a_packet_in_flight_back() {
 }
 
 #[test]
-fn idle_runtime_does_not_hold_up_the_packets_of_another() {
-    let runtime = || tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+fn idle_runtime_does_not_hold_up_the_connections_of_another() {
+    let runtime = || {
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        builder.enable_time().start_paused(true).build().unwrap()
+    };
     let network = Network::new(1);
     let idle = runtime();
     let dialer = network.listen(address(1)).unwrap();
     // It sends the first packet, and is then never driven again.
     assert!(idle.block_on(async { dialer.connect(address(2)).now_or_never() }).is_none());
-    let other = std::thread::spawn(move || runtime().block_on(connect(&network, 3, 4)).is_some());
-    assert!(other.join().unwrap());
+    let transfer = async { timeout(TIMEOUT, transfer(&network, 3, 4)).await };
+    assert!(runtime().block_on(transfer).is_ok());
 }
