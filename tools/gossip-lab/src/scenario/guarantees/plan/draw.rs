@@ -53,6 +53,8 @@ struct Outline {
     subject: Subject,
     members: usize,
     faults: usize,
+    /// Whether a member crashes after those faults.
+    has_last_crash: bool,
     /// The utilization by the first heavy load of each subject, if there are heavy loads.
     utilization: Option<f64>,
 }
@@ -128,15 +130,19 @@ impl Dice {
             _ => self.scale(1.5, 30.4).round() as usize,
         };
         let faults = if self.chance(0.4) { 0 } else { 1 + self.below(4) };
+        // Only a crash shows how fast detection is, and whether it has recovered.
+        let has_last_crash =
+            subject == Subject::Members && self.chance(if faults == 0 { 0.3 } else { 0.8 });
         // Without a fault or a heavy load, little can go wrong. Readiness is tested by a large store.
         let is_busy = self.chance(match (faults, subject) {
-            (0, _) => 0.9,
+            (0, _) if !has_last_crash => 0.9,
             (_, Subject::Keys) => 0.7,
             _ => 0.25,
         });
         let utilization =
             if self.chance(0.35) { self.scale(0.1, 1.0) } else { self.scale(1.0, 4.0) };
-        Outline { subject, members, faults, utilization: is_busy.then_some(utilization) }
+        let utilization = is_busy.then_some(utilization);
+        Outline { subject, members, faults, has_last_crash, utilization }
     }
 
     fn cluster(&mut self, seed: u64, outline: Outline) -> Plan {
@@ -213,8 +219,7 @@ impl Dice {
                 plan.faults.push(fault);
             }
         }
-        // Only a crash shows whether detection has recovered.
-        if outline.subject == Subject::Members && self.chance(if count == 0 { 0.3 } else { 0.8 }) {
+        if outline.has_last_crash {
             let at = plan.last_change() + self.millis(3_100, 10_000);
             let how = self.pick(&[Stop::Kill, Stop::PowerOff]);
             let kind = FaultKind::Stop { members: vec![self.member(plan)], how, restart: None };
