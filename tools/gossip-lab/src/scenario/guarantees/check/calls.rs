@@ -143,9 +143,11 @@ fn requests_arrive_at_most_once(run: &Run<'_>) -> Verdict {
 
 /// A callee "deduplicates its last 4,096 calls for a minute".
 fn is_forgotten(run: &Run<'_>, callee: usize, first: Duration, second: Duration) -> bool {
+    // A call that its caller cancels takes a place there too, although the application never sees it.
+    let is_between =
+        |call: &Request| call.begun <= second && call.ended.is_none_or(|(at, _)| at >= first);
     let calls = run.history.requests.iter().filter(|it| it.to == callee && it.is_call(run));
-    let between = calls.flat_map(|it| &it.arrivals).filter(|at| (first..=second).contains(at));
-    second - first > Duration::from_secs(60) || between.count() > 4_096
+    second - first > Duration::from_secs(60) || calls.filter(|it| is_between(it)).count() > 4_096
 }
 
 /// A success must have arrived, and an error that promises a safe retry must not.
@@ -185,13 +187,12 @@ fn requests_end_in_time(run: &Run<'_>) -> Verdict {
 }
 
 fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
-    // A false death is a failure of membership.
-    let applies =
-        |it: &&Request| !run.has_faults() && run.deaths(it.process, it.to).next().is_none();
-    each(run.history.requests.iter().filter(applies), |request| {
-        let is_early =
-            request.ended.is_some_and(|(at, result)| result.is_err() && at < request.deadline(run));
-        is_early.then(|| request.describe(run))
+    each(run.history.requests.iter().filter(|_| !run.has_faults()), |request| {
+        let (at, result) = request.ended?;
+        // A false death is a failure of membership.
+        let mut deaths = run.deaths(request.process, request.to);
+        let is_death = deaths.any(|death| (request.begun..=at).contains(&death));
+        (result.is_err() && at < request.deadline(run) && !is_death).then(|| request.describe(run))
     })
 }
 

@@ -11,8 +11,8 @@ use crate::scenario::guarantees::history::{Process, Write};
 const READY: &str =
     "ready completes once the node has joined, converged and received the existing keys.";
 
-const BARRIER: &str = "it completes once three peers (or all, if fewer) have this node's earlier writes … Once one \
-                       peer acks, it skips unreachable or full peers.";
+const BARRIER: &str = "it completes once three peers (or all, if fewer) have this node's earlier writes, and this \
+                       node has theirs. Once one peer acks, it skips unreachable or full peers.";
 
 pub(super) const CHECKS: &[Check] = &[
     Check { name: "keys/ready-early", sentence: Guarantee(READY), evaluate: ready_has_the_keys },
@@ -20,7 +20,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "keys/barrier-early",
         sentence: Guarantee(BARRIER),
-        evaluate: barrier_has_its_copies,
+        evaluate: barrier_has_its_peers,
     },
     Check { name: "keys/barrier-never", sentence: Guarantee(BARRIER), evaluate: barrier_completes },
     Check {
@@ -153,28 +153,50 @@ fn ready_completes(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// A peer is reachable if its path has been clear since the first peer had the writes, which is before the first ack.
-fn barrier_has_its_copies(run: &Run<'_>) -> Verdict {
-    let writes = &run.history.writes;
-    // When each process had a write and all earlier ones of its writer.
-    let mut complete = arrivals(run);
-    for times in &mut complete {
-        let mut latest = vec![Duration::ZERO; run.history.processes.len()];
-        for (time, write) in times.iter_mut().zip(writes) {
-            *time = latest[write.process].max(*time);
-            latest[write.process] = *time;
+/// When each process had a write together with all earlier ones of its writer.
+struct Prefixes {
+    arrivals: Vec<Vec<Duration>>,
+    writes_of: Vec<Vec<usize>>,
+}
+
+impl Prefixes {
+    fn new(run: &Run<'_>) -> Self {
+        let mut writes_of = vec![Vec::<usize>::new(); run.history.processes.len()];
+        let mut arrivals = arrivals(run);
+        for (number, write) in run.history.writes.iter().enumerate() {
+            if let Some(&previous) = writes_of[write.process].last() {
+                for times in &mut arrivals {
+                    times[number] = times[number].max(times[previous]);
+                }
+            }
+            writes_of[write.process].push(number);
         }
+        Self { arrivals, writes_of }
     }
+
+    /// Returns when a reader had everything that a writer had written by the time of the write `last`.
+    fn arrival(&self, reader: usize, writer: usize, last: usize) -> Duration {
+        let writes = &self.writes_of[writer];
+        let earlier = &writes[..writes.partition_point(|&it| it <= last)];
+        earlier.last().map_or(Duration::ZERO, |&it| self.arrivals[reader][it])
+    }
+}
+
+/// A peer is reachable if its path has been clear since the first peer had the writes, which is before the first ack.
+fn barrier_has_its_peers(run: &Run<'_>) -> Verdict {
+    let prefixes = Prefixes::new(run);
     let mut cases = Cases::default();
     for barrier in &run.history.barriers {
-        let Write { process: writer, at: begun, .. } = writes[barrier.write];
+        let Write { process: writer, at: begun, .. } = run.history.writes[barrier.write];
         let Some(passed) = barrier.passed.filter(|&at| run.process(writer).runs(at, at)) else {
             continue;
         };
         let peers = run.processes().filter(|&it| it != writer);
-        let times = peers.clone().map(|it| complete[it][barrier.write]);
-        let copies = times.clone().filter(|&at| at <= passed).count();
-        let first_copy = times.min().unwrap_or(NEVER).clamp(begun, passed);
+        let sent = |peer: usize| prefixes.arrival(peer, writer, barrier.write);
+        let received = |peer: usize| prefixes.arrival(writer, peer, barrier.write);
+        let copies = peers.clone().filter(|&it| sent(it) <= passed);
+        let synced = copies.clone().filter(|&it| received(it) <= passed).count();
+        let first_copy = copies.clone().map(sent).min().unwrap_or(passed).max(begun);
         let is_reachable = |peer: usize| {
             let is_listed =
                 run.lists_as_live(writer, peer, begun) && run.lists_as_live(writer, peer, passed);
@@ -183,9 +205,13 @@ fn barrier_has_its_copies(run: &Run<'_>) -> Verdict {
                 && run.is_clear(writer, peer, first_copy, passed)
         };
         let needed = peers.filter(|&it| is_reachable(it)).take(QUORUM).count();
-        cases.add((copies < needed).then(|| {
+        cases.add((synced < needed).then(|| {
             let barrier = format!("a barrier that {} began at {begun:?}", run.name(writer));
-            format!("at {passed:?}, {barrier} passed with {copies} of {needed} copies")
+            let result = match copies.count() {
+                copies if copies < needed => format!("{copies} of {needed} copies"),
+                _ => format!("the writes of {synced} of {needed} peers"),
+            };
+            format!("at {passed:?}, {barrier} passed with {result}")
         }));
     }
     cases.verdict()

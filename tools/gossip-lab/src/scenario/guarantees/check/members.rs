@@ -63,11 +63,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-/// The longest detection time, besides ten RTTs. The benchmarks' worst is 5.5 s, in a cluster of five.
-const DETECTION: Duration = Duration::from_secs(6);
+/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 5` takes up to 5.6 s, and larger clusters less.
+const DETECTION: Duration = Duration::from_millis(6_500);
 
-/// The same after a fault. Flap damping adds up to 3 s to the usual 3 to 5 s, for a member that has refuted suspicions.
-const DAMPED_DETECTION: Duration = Duration::from_secs(8);
+/// What flap damping adds after a fault, for a member that has refuted suspicions.
+const DAMPING: Duration = Duration::from_secs(3);
 
 /// The time after a fault from which detection must be normal.
 const SOON: Duration = Duration::from_secs(3);
@@ -95,7 +95,10 @@ fn no_false_death(
 }
 
 fn no_death_without_a_fault(run: &Run<'_>) -> Verdict {
-    no_false_death(run, FORMED, |_, _, _| !run.has_faults())
+    let first_fault = run.first_fault().unwrap_or(Duration::MAX);
+    let cases = no_false_death(run, FORMED, |_, _, at| at < first_fault)?;
+    // The few seconds before a fault do not count as coverage.
+    Ok(if run.has_faults() { 0 } else { cases })
 }
 
 /// Covers the time until the faults add up to more than the detector tolerates.
@@ -126,7 +129,8 @@ fn no_death_of_a_bystander(run: &Run<'_>) -> Verdict {
 
 /// Checks the crashes that happen alone: either as the first fault, or soon after the earlier ones have ended.
 fn crashes_are_detected(run: &Run<'_>, is_after_a_fault: bool) -> Verdict {
-    let limit = if is_after_a_fault { DAMPED_DETECTION } else { DETECTION } + 10 * run.plan.rtt();
+    let damping = if is_after_a_fault { DAMPING } else { Duration::ZERO };
+    let limit = DETECTION + damping + 10 * run.plan.rtt();
     let mut cases = Cases::default();
     for victim in run.processes() {
         let Some((at, Stop::Kill | Stop::PowerOff)) = run.process(victim).stopped else { continue };
@@ -174,7 +178,10 @@ fn must_detect(
     let others = Vec::from_iter(run.processes().filter(|&it| it != victim && is_peer(it)));
     // Of only two live members, each marks the other as dead.
     let is_lone_survivor = !others.is_empty() && !others.into_iter().any(runs);
-    runs(observer) && run.process(observer).is_ready_by(at) && is_peer(victim) && !is_lone_survivor
+    // An observer that the victim lists as dead has not yet rejoined after a partition.
+    let has_joined =
+        run.process(observer).is_ready_by(at) && run.lists_as_live(victim, observer, at);
+    runs(observer) && has_joined && is_peer(victim) && !is_lone_survivor
 }
 
 fn tags_spread_again(run: &Run<'_>) -> Verdict {

@@ -72,14 +72,15 @@ impl<'r> Undisturbed<'r> {
         // A backlog can arrive at once, faster than the link has carried it. A mean since the start is never inflated.
         let means = (1..=4).map(|count| shares[..count].iter().sum::<f64>() / count as f64);
         // Loads with different bottlenecks can add up to more than one, depending on their mix.
-        let peak = means.fold(MIN_PEAK, f64::max).min(1.0);
+        let highest = if self.loads.len() > 1 { 1.0 } else { f64::INFINITY };
+        let peak = means.fold(0.0, f64::max).min(highest);
         let late = (shares[2] + shares[3]) / 2.0;
-        if late >= MIN_GOODPUT * peak {
+        if late >= MIN_GOODPUT * peak.max(MIN_PEAK) {
             return Ok(1);
         }
         let [peak, late] = [peak, late].map(|share| 100.0 * share);
         Err(format!(
-            "goodput fell from {peak:.0}% of the capacity to {late:.0}% in the second half of the load"
+            "goodput peaked at {peak:.0}% of the capacity, and was {late:.0}% in the second half of the load"
         ))
     }
 
@@ -119,7 +120,9 @@ impl<'r> Undisturbed<'r> {
             let load = self.loads[&number];
             let rivals = (load.active() * self.loads.len()) as f64;
             let share = efficiency.clamp(MIN_PEAK, 1.0) * self.capacity(number, time) / rivals;
-            let fair = share.min(load.operations());
+            // Its rivals may fill the queues, so that its few open operations take longer.
+            let limit = self.run.plan.open_limit(load, self.run.plan.loaded_rtt());
+            let fair = share.min(load.operations()).min(limit * time.as_secs_f64());
             if fair < MIN_OPERATIONS {
                 continue;
             }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_tokio::direct::{CallError, SendError};
 
-use super::{Check, Run, Sentence};
+use super::{Check, Run, Sentence, Verdict};
 use crate::scenario::guarantees::history::{
     Gap, History, Listed, MemberChange, Receipt, Request, RequestError, Tenure,
 };
@@ -230,15 +230,51 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
 fn each_check_notices_a_planted_fault() {
     for check in Check::of(Subject::All) {
         let (sample, plant) = planted(check.name);
-        let (plan, history) = &**sample;
-        let verdict = (check.evaluate)(&Run::new(plan, history));
-        assert!(matches!(verdict, Ok(1..)), "{}: {verdict:?}", check.name);
-
-        let mut history = history.clone();
-        plant(&mut history);
-        let verdict = (check.evaluate)(&Run::new(plan, &history));
-        assert!(verdict.is_err(), "{} misses the fault: {verdict:?}", check.name);
+        let before = verdict(check.name, sample, |_| ());
+        assert!(matches!(before, Ok(1..)), "{}: {before:?}", check.name);
+        let after = verdict(check.name, sample, plant);
+        assert!(after.is_err(), "{} misses the fault: {after:?}", check.name);
     }
+}
+
+/// Returns the verdict of a check on a changed sample.
+fn verdict(name: &str, sample: &Sample, change: impl FnOnce(&mut History)) -> Verdict {
+    let (plan, history) = &**sample;
+    let mut history = history.clone();
+    change(&mut history);
+    let check = Check::of(Subject::All).find(|it| it.name == name).unwrap();
+    (check.evaluate)(&Run::new(plan, &history))
+}
+
+#[test]
+fn death_before_the_first_fault_is_false() {
+    let death_at = |at| verdict("members/false-death", &FAULTY, |it| mark_as_dead(it, seconds(at)));
+    assert!(death_at(40).is_err());
+    assert_eq!(death_at(42), Ok(0));
+}
+
+#[test]
+fn barrier_needs_the_writes_of_its_peers_too() {
+    let miss_the_peers = |History { processes, writes, barriers, .. }: &mut History| {
+        barriers.retain(|it| writes[it.write].process == 0);
+        processes[0].seen.writes.retain(|it| writes[it.operation].process == 0);
+    };
+    let violation = verdict("keys/barrier-early", &CALM, miss_the_peers).unwrap_err();
+    assert!(violation.contains("passed with the writes of"), "{violation}");
+}
+
+#[test]
+fn duplicate_call_is_excused_only_beyond_the_window_of_the_callee() {
+    let duplicate_after = |others: usize| {
+        verdict("calls/duplicate", &BUSY_CALLS, |history| {
+            history.requests.truncate(1);
+            let cancelled = Request { arrivals: Vec::new(), ..history.requests[0].clone() };
+            history.requests[0].arrivals.push(seconds(50));
+            history.requests.extend(vec![cancelled; others]);
+        })
+    };
+    assert!(duplicate_after(4_095).is_err());
+    assert!(duplicate_after(4_096).is_ok());
 }
 
 #[test]

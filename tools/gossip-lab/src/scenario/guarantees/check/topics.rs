@@ -31,7 +31,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "topics/goodput",
         sentence: Goal("Under overload, the goodput of topics stays at 80% or more of its peak."),
-        evaluate: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(deliveries(run))),
+        evaluate: goodput_holds,
     },
     Check {
         name: "topics/starvation",
@@ -154,12 +154,21 @@ fn losses_are_gaps(run: &Run<'_>) -> Verdict {
 
 fn nothing_is_lost_without_a_fault(run: &Run<'_>) -> Verdict {
     let Some(undisturbed) = undisturbed(run) else { return Ok(0) };
-    // "An even slower member gets gaps."
-    let outruns_a_member = run.plan.has_slow_members() && undisturbed.utilization() > 1.0;
-    if outruns_a_member || !run.plan.carries_initial_bursts() {
+    if !run.plan.carries_initial_bursts() {
         return Ok(0);
     }
-    each(owed(run), |owed| owed.arrived.is_none().then(|| owed.describe(run)))
+    // "An even slower member gets gaps."
+    let outruns_other_sites = run.plan.has_slow_members() && undisturbed.utilization() > 1.0;
+    let site = |process: usize| run.plan.site_of(run.process(process).member);
+    let is_excused =
+        |it: &Owed| outruns_other_sites && site(it.subscriber) != site(it.message.process);
+    let owed = owed(run).into_iter().filter(|it| !is_excused(it));
+    each(owed, |owed| owed.arrived.is_none().then(|| owed.describe(run)))
+}
+
+fn goodput_holds(run: &Run<'_>) -> Verdict {
+    let undisturbed = undisturbed(run).filter(|_| run.plan.carries_initial_bursts());
+    undisturbed.map_or(Ok(0), |it| it.goodput(deliveries(run)))
 }
 
 fn no_topic_starves(run: &Run<'_>) -> Verdict {

@@ -40,6 +40,12 @@ impl Plan {
         2 * (latency + self.jitter + Duration::from_millis(1))
     }
 
+    /// Returns the RTT if a host's queue and a site's queue are full in each direction.
+    pub(crate) fn loaded_rtt(&self) -> Duration {
+        let site = self.sites.and_then(|sites| sites.link);
+        self.rtt() + 2 * (self.host_link.queue + site.map_or(Duration::ZERO, |link| link.queue))
+    }
+
     /// Returns the largest payload that fits into one datagram.
     pub(crate) fn fragment(&self) -> usize {
         self.mtu - DATAGRAM_OVERHEAD
@@ -100,9 +106,14 @@ impl Plan {
 
     /// Returns the highest rate of a load that the links and the limits on open operations allow.
     pub(crate) fn capacity(&self, load: &Load) -> f64 {
-        let rtt = self.rtt().as_secs_f64();
+        self.open_limit(load, self.rtt()).min(1.0 / self.round_seconds(load))
+    }
+
+    /// Returns the highest rate of a load that the limits on open operations allow at an RTT.
+    pub(crate) fn open_limit(&self, load: &Load, rtt: Duration) -> f64 {
+        let rtt = rtt.as_secs_f64();
         let requests = REQUESTS_PER_PEER.min((REQUEST_BYTES_PER_PEER / load.size as f64).max(1.0));
-        let limit = match load.kind {
+        match load.kind {
             LoadKind::Call { work, .. } => {
                 let admitted = CALLS_ADMITTED_PER_TOPIC / load.active() as f64;
                 let calls = CALLS_PER_CALLEE_AND_TOPIC.min(admitted) / (rtt + work.as_secs_f64());
@@ -110,8 +121,7 @@ impl Plan {
             }
             LoadKind::Send { .. } => requests / rtt,
             _ => f64::INFINITY,
-        };
-        limit.min(1.0 / self.round_seconds(load))
+        }
     }
 
     /// Returns the rate of a load as a multiple of its capacity.
