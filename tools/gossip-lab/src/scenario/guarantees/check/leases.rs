@@ -95,6 +95,10 @@ fn reaches_quorum(run: &Run<'_>, process: usize, from: Duration, to: Duration) -
 }
 
 fn holders_keep_their_lease(run: &Run<'_>) -> Verdict {
+    // The duration "must be at least eight RTTs", and full queues lengthen the RTT.
+    if !run.plan.is_light() && DURATION < 8 * run.plan.loaded_rtt() {
+        return Ok(0);
+    }
     let tenures = tenures(run).into_iter().filter(|(turn, tenure, last_held)| {
         let from = tenure.acquired - DURATION;
         let to = *last_held + DURATION;
