@@ -203,7 +203,9 @@ impl Network {
         link: Option<Link>,
     ) {
         let group = addresses.into_iter().map(parse).collect();
-        self.switch.advance().links.set_rate_limit(self.switch.now(), group, link);
+        let mut state = self.switch.advance();
+        let now = state.now();
+        state.links.set_rate_limit(now, group, link);
     }
 
     /// Closes all open connections at both ends, as a restarting proxy does. Bytes in flight are lost.

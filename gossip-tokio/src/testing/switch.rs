@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
@@ -17,7 +17,6 @@ use super::packets::{Packets, Payload};
 #[derive(Debug)]
 pub(super) struct Switch {
     state: Mutex<State>,
-    origin: OnceLock<Instant>,
     /// Not a `watch` channel, which wakes its receivers in random order.
     links_changed: Notify,
     due_sooner: Notify,
@@ -30,8 +29,17 @@ pub(super) struct State {
     /// How often the network has forgotten its connections.
     pub(super) times_forgotten: u64,
     hosts: BTreeMap<SocketAddr, Arc<Host>>,
+    /// When the first packet was sent. Unlike the network's creation, that happens inside a runtime.
+    origin: Option<Instant>,
     /// The task that moves the packets, while there are any.
     timer: Option<JoinHandle<()>>,
+}
+
+impl State {
+    /// Returns the time of the links and packets.
+    pub(super) fn now(&self) -> u64 {
+        self.origin.map_or(0, |origin| micros(origin.elapsed()))
+    }
 }
 
 impl Switch {
@@ -41,27 +49,14 @@ impl Switch {
             packets: Packets::default(),
             times_forgotten: 0,
             hosts: BTreeMap::new(),
+            origin: None,
             timer: None,
         };
-        Self {
-            state: Mutex::new(state),
-            origin: OnceLock::new(),
-            links_changed: Notify::new(),
-            due_sooner: Notify::new(),
-        }
+        Self { state: Mutex::new(state), links_changed: Notify::new(), due_sooner: Notify::new() }
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, State> {
         lock(&self.state)
-    }
-
-    fn origin(&self) -> Instant {
-        *self.origin.get_or_init(Instant::now)
-    }
-
-    /// Returns the time of the links and packets. The origin is the first packet, which is sent inside the runtime.
-    pub(super) fn now(&self) -> u64 {
-        self.origin.get().map_or(0, |origin| micros(origin.elapsed()))
     }
 
     pub(super) fn host(&self, address: SocketAddr) -> Arc<Host> {
@@ -86,9 +81,13 @@ impl Switch {
     }
 
     pub(super) fn send(self: &Arc<Self>, route: Route, payload: Payload) {
-        let State { links, packets, timer, .. } = &mut *self.lock();
+        let State { links, packets, origin, timer, .. } = &mut *self.lock();
+        let now = Instant::now();
+        let origin = origin.get_or_insert(now);
+        // The paused clock of another runtime can be ahead of this one.
+        *origin = now.min(*origin);
         let deadline = packets.deadline();
-        packets.send(micros(self.origin().elapsed()), links, route, payload);
+        packets.send(micros(now - *origin), links, route, payload);
         if deadline.is_none() || packets.deadline() < deadline {
             self.due_sooner.notify_waiters();
         }
@@ -101,8 +100,9 @@ impl Switch {
     /// Moves the packets that are due, and returns the state as of now.
     pub(super) fn advance(&self) -> MutexGuard<'_, State> {
         let mut state = self.lock();
+        let now = state.now();
         let State { links, packets, .. } = &mut *state;
-        packets.advance(self.now(), links);
+        packets.advance(now, links);
         state
     }
 
@@ -111,11 +111,11 @@ impl Switch {
             let due_sooner = self.due_sooner.notified();
             let deadline = {
                 let mut state = self.advance();
-                let Some(deadline) = state.packets.deadline() else {
+                let Some((origin, deadline)) = state.origin.zip(state.packets.deadline()) else {
                     state.timer = None;
                     return;
                 };
-                self.origin() + Duration::from_micros(deadline)
+                origin + Duration::from_micros(deadline)
             };
             let _ = timeout_at(deadline, due_sooner).await;
         }

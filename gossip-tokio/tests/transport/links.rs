@@ -204,7 +204,8 @@ fn idle_runtime_does_not_hold_up_the_connections_of_another() {
     let network = Network::new(1);
     let idle = runtime();
     let dialer = network.listen(address(1)).unwrap();
-    // It sends the first packet, and is then never driven again.
+    // Its clock runs ahead. It sends the first packet, and is then never driven again.
+    idle.block_on(async { sleep(2 * TIMEOUT).await });
     assert!(idle.block_on(async { dialer.connect(address(2)).now_or_never() }).is_none());
     let transfer = async { timeout(TIMEOUT, transfer(&network, 3, 4)).await };
     assert!(runtime().block_on(transfer).is_ok());
