@@ -144,8 +144,11 @@ fn requests_arrive_at_most_once(run: &Run<'_>) -> Verdict {
 /// A callee "deduplicates its last 4,096 calls for a minute".
 fn is_forgotten(run: &Run<'_>, callee: usize, first: Duration, second: Duration) -> bool {
     // A call that its caller cancels takes a place there too, although the application never sees it.
-    let is_between =
-        |call: &Request| call.begun <= second && call.ended.is_none_or(|(at, _)| at >= first);
+    let cancellations = first.saturating_sub(run.plan.loaded_rtt())..=second;
+    let is_between = |call: &Request| {
+        call.arrivals.iter().any(|at| (first..=second).contains(at))
+            || call.ended.is_some_and(|(at, result)| result.is_err() && cancellations.contains(&at))
+    };
     let calls = run.history.requests.iter().filter(|it| it.to == callee && it.is_call(run));
     second - first > Duration::from_secs(60) || calls.filter(|it| is_between(it)).count() > 4_096
 }

@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use gossip_tokio::Snapshot;
+
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
 use super::{Cases, Check, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Process, Write};
+use crate::scenario::guarantees::plan::Stop;
 
 const READY: &str =
     "ready completes once the node has joined, converged and received the existing keys.";
@@ -131,12 +134,24 @@ fn may_start_afresh(run: &Run<'_>, process: usize, ready: Duration, established:
     let has_founder = chain.iter().any(|&link| {
         let member = run.process(link).member;
         let has_no_seed =
-            run.plan.seeds_of(member) == (member..member + 1) && !run.process(link).is_restored;
+            run.plan.seeds_of(member) == (member..member + 1) && !has_saved_peers(run, link);
         has_no_seed || joining_seeds(link).any(|seed| joining_seeds(seed).any(|it| it == link))
     });
     let has_waited = chain.iter().any(|&link| run.process(link).started + JOIN_TIMEOUT <= ready);
     let has_met_cluster = established.iter().any(|&it| run.lists_as_live(process, it, ready));
     has_founder || (has_waited && (chain.len() > 1 || !has_met_cluster))
+}
+
+/// Returns whether a process starts from a snapshot that must name a peer.
+fn has_saved_peers(run: &Run<'_>, process: usize) -> bool {
+    let Process { member, is_restored, .. } = *run.process(process);
+    let previous = (0..process).rfind(|&it| run.process(it).member == member);
+    let Some(previous) = previous.filter(|_| is_restored) else { return false };
+    let saved = match run.process(previous).stopped.expect("it has restarted") {
+        (at, Stop::PowerOff) => at - Snapshot::PERIOD,
+        (at, _) => at,
+    };
+    run.processes().any(|peer| peer != previous && run.lists_as_live(previous, peer, saved))
 }
 
 fn ready_completes(run: &Run<'_>) -> Verdict {

@@ -71,8 +71,9 @@ impl<'r> Undisturbed<'r> {
         }
         // A backlog can arrive at once, faster than the link has carried it. A mean since the start is never inflated.
         let means = (1..=4).map(|count| shares[..count].iter().sum::<f64>() / count as f64);
-        // Loads with different bottlenecks can add up to more than one, depending on their mix.
-        let highest = if self.loads.len() > 1 { 1.0 } else { f64::INFINITY };
+        // Operations with different bottlenecks, such as local and remote ones, add up depending on their mix.
+        let has_site_link = self.run.plan.sites.is_some_and(|sites| sites.link.is_some());
+        let highest = if self.loads.len() > 1 || has_site_link { 1.0 } else { f64::INFINITY };
         let peak = means.fold(0.0, f64::max).min(highest);
         let late = (shares[2] + shares[3]) / 2.0;
         if late >= MIN_GOODPUT * peak.max(MIN_PEAK) {

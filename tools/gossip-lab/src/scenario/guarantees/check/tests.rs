@@ -7,7 +7,7 @@ use gossip_tokio::direct::{CallError, SendError};
 
 use super::{Check, Run, Sentence, Verdict};
 use crate::scenario::guarantees::history::{
-    Gap, History, Listed, MemberChange, Receipt, Request, RequestError, Tenure,
+    Gap, History, Listed, MemberChange, Process, Receipt, Request, RequestError, Seen, Tenure,
 };
 use crate::scenario::guarantees::plan::{
     FORMED, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Seeds, Stop, Target, Transport,
@@ -265,16 +265,42 @@ fn barrier_needs_the_writes_of_its_peers_too() {
 
 #[test]
 fn duplicate_call_is_excused_only_beyond_the_window_of_the_callee() {
-    let duplicate_after = |others: usize| {
+    let duplicate_beside = |others: usize, others_fail_at: u64| {
         verdict("calls/duplicate", &BUSY_CALLS, |history| {
             history.requests.truncate(1);
-            let cancelled = Request { arrivals: Vec::new(), ..history.requests[0].clone() };
+            let ended = Some((seconds(others_fail_at), Err(RequestError::Call(CallError::Gone))));
+            let other = Request { ended, arrivals: Vec::new(), ..history.requests[0].clone() };
             history.requests[0].arrivals.push(seconds(50));
-            history.requests.extend(vec![cancelled; others]);
+            history.requests.extend(vec![other; others]);
         })
     };
-    assert!(duplicate_after(4_095).is_err());
-    assert!(duplicate_after(4_096).is_ok());
+    assert!(duplicate_beside(4_096, 45).is_ok());
+    assert!(duplicate_beside(4_095, 45).is_err());
+    assert!(duplicate_beside(4_096, 55).is_err(), "the others still wait at their caller");
+}
+
+#[test]
+fn restarted_node_without_seeds_may_be_ready_at_once_only_if_it_saved_no_peer() {
+    let restart_after = |time_with_peers: Duration| {
+        verdict("keys/ready-early", &CALM, |history| {
+            let stopped = seconds(50);
+            let first = &mut history.processes[0];
+            first.stopped = Some((stopped, Stop::PowerOff));
+            first.seen.members.iter_mut().for_each(|it| it.at = stopped - time_with_peers);
+            let started = seconds(51);
+            let second = Process {
+                started,
+                is_restored: true,
+                ready: Some(started),
+                stopped: None,
+                seen: Seen::default(),
+                ..first.clone()
+            };
+            history.processes.push(second);
+        })
+    };
+    assert!(restart_after(seconds(1)).is_ok());
+    assert!(restart_after(seconds(10)).is_err());
 }
 
 #[test]
