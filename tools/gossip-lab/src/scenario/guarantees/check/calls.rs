@@ -200,10 +200,11 @@ fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
 }
 
 fn nothing_fails_without_a_fault(run: &Run<'_>) -> Verdict {
-    let applies = undisturbed(run).is_some_and(|it| it.utilization() <= SAFE_UTILIZATION);
-    each(run.history.requests.iter().filter(|_| applies), |request| {
-        request.violation_unless_ok(run)
-    })
+    let undisturbed = undisturbed(run).filter(|it| it.utilization() <= SAFE_UTILIZATION);
+    let Some(undisturbed) = undisturbed else { return Ok(0) };
+    // While one large payload fills the link, a request with a short timeout meets an overload.
+    let has_time = |it: &&Request| undisturbed.has_small_rounds(it.deadline(run) - it.begun);
+    each(run.history.requests.iter().filter(has_time), |request| request.violation_unless_ok(run))
 }
 
 fn no_caller_starves(run: &Run<'_>) -> Verdict {

@@ -50,6 +50,12 @@ impl<'r> Undisturbed<'r> {
         self.loads.values().map(|load| self.run.plan.utilization(load)).sum()
     }
 
+    /// Returns whether one operation of each member and load takes only a small part of this time.
+    pub(super) fn has_small_rounds(&self, time: Duration) -> bool {
+        let rounds = self.loads.values().map(|load| self.run.plan.round_seconds(load));
+        rounds.sum::<f64>() <= time.as_secs_f64() / 5.0
+    }
+
     /// Returns one of the loads, which share their span, if they exceed the capacity of a cluster that does not change.
     fn overload(&self) -> Option<&'r Load> {
         let is_overloaded = self.utilization() > 1.0 && self.run.plan.newcomers.is_none();
@@ -87,9 +93,7 @@ impl<'r> Undisturbed<'r> {
 
     /// Returns whether so many operations fit into a time that neither one more nor one batch more matters.
     fn is_measurable(&self, time: Duration) -> bool {
-        let rounds = self.loads.values().map(|load| self.run.plan.round_seconds(load));
-        let has_small_rounds = rounds.sum::<f64>() <= time.as_secs_f64() / 5.0;
-        has_small_rounds
+        self.has_small_rounds(time)
             && self.loads.keys().all(|&load| self.capacity(load, 2 * time) >= MIN_OPERATIONS)
     }
 
