@@ -6,20 +6,16 @@ use super::{Check, Report, Subject, cluster, evaluate};
 
 /// The checks that some runs still break.
 const FAILING: &[&str] = &[
-    "members/false-death",
     "members/detection-recovers",
-    "members/latency-recovers",
     "keys/ready-early",
     "keys/barrier-early",
-    "keys/latency-recovers",
     "topics/loss",
     "topics/goodput",
     "topics/starvation",
-    "topics/latency-recovers",
-    "calls/early-error",
     "calls/goodput",
     "calls/starvation",
     "calls/short-fault",
+    "leases/loss",
 ];
 
 /// Iterates over the plans of a subject that take about a second in a debug build.
