@@ -34,9 +34,9 @@ pub(super) struct Process {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Seen {
     pub(super) members: Vec<MemberChange>,
-    pub(super) tag_changes: Vec<Receipt>,
-    pub(super) writes: Vec<Receipt>,
-    pub(super) messages: Vec<Receipt>,
+    pub(super) tag_changes: Vec<Arrival>,
+    pub(super) writes: Vec<Arrival>,
+    pub(super) messages: Vec<Arrival>,
     pub(super) gaps: Vec<Gap>,
     /// The bytes that the node had sent at each multiple of [`TRAFFIC_INTERVAL`].
     pub(super) traffic: Vec<(Duration, u64)>,
@@ -58,9 +58,9 @@ pub(super) enum Listed {
     Left,
 }
 
-/// The arrival of an operation at a process.
+/// When an operation reached a process.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Receipt {
+pub(super) struct Arrival {
     pub(super) at: Duration,
     pub(super) operation: usize,
 }

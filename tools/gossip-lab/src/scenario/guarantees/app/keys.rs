@@ -4,7 +4,7 @@ use gossip_tokio::keys::KeyChange;
 use gossip_tokio::{CommandError, Scope};
 
 use super::{App, Job, payload, push};
-use crate::scenario::guarantees::history::{Barrier, Receipt, Write};
+use crate::scenario::guarantees::history::{Arrival, Barrier, Write};
 use crate::scenario::guarantees::plan::LoadKind;
 
 const PREFIX: &str = "k";
@@ -24,7 +24,7 @@ impl App {
                     KeyChange::Removed { key, .. } => app.removal_of(&key),
                     _ => continue,
                 };
-                app.record(|seen, at| seen.writes.push(Receipt { at, operation }));
+                app.record(|seen, at| seen.writes.push(Arrival { at, operation }));
             }
         });
     }

@@ -5,7 +5,7 @@ use tokio::time::sleep_until;
 
 use super::{App, Job, process_of, push};
 use crate::scenario::guarantees::history::{
-    Listed, MemberChange, Receipt, TRAFFIC_INTERVAL, TagChange,
+    Arrival, Listed, MemberChange, TRAFFIC_INTERVAL, TagChange,
 };
 
 /// The tag with the number of a member's latest change.
@@ -39,7 +39,7 @@ impl App {
         let change = member.tag(CHANGE_TAG).map(|tag| tag.parse().expect("it is a number"));
         self.record(|seen, at| {
             seen.members.push(MemberChange { at, process: process_of(member), listed });
-            seen.tag_changes.extend(change.map(|operation| Receipt { at, operation }));
+            seen.tag_changes.extend(change.map(|operation| Arrival { at, operation }));
         });
     }
 

@@ -3,7 +3,7 @@
 use gossip_tokio::topics::TopicUpdate;
 
 use super::{App, Job, payload, push, topic};
-use crate::scenario::guarantees::history::{Gap, Message, Receipt};
+use crate::scenario::guarantees::history::{Arrival, Gap, Message};
 use crate::scenario::guarantees::plan::LoadKind;
 
 impl App {
@@ -24,7 +24,7 @@ impl App {
         self.record(|seen, at| match update {
             TopicUpdate::Message(message) => {
                 let operation = payload::decode(&message.payload, |_| size);
-                seen.messages.push(Receipt { at, operation });
+                seen.messages.push(Arrival { at, operation });
             }
             TopicUpdate::Gap { origin, first, last } => {
                 seen.gaps.push(Gap { load, range: Some((origin, first, last)) });

@@ -61,9 +61,9 @@ fn arrivals(run: &Run<'_>) -> Vec<Vec<Duration>> {
     let removals = writes.iter().enumerate().filter(|(_, write)| write.is_removal);
     let removals = removals.map(|(number, write)| (number, write.at));
     let arrivals_at = |process: usize| {
-        let receipts = run.process(process).seen.writes.iter().map(|it| (it.operation, it.at));
+        let seen = run.process(process).seen.writes.iter().map(|it| (it.operation, it.at));
         let mut arrivals = vec![NEVER; writes.len()];
-        for (number, at) in receipts.chain(removals.clone()) {
+        for (number, at) in seen.chain(removals.clone()) {
             let mut superseded = Some(number);
             while let Some(number) = superseded.filter(|&it| arrivals[it] > at) {
                 arrivals[number] = at;
@@ -251,17 +251,17 @@ fn barrier_completes(run: &Run<'_>) -> Verdict {
 fn reads_are_monotonic(run: &Run<'_>) -> Verdict {
     let writes = &run.history.writes;
     let mut latest = BTreeMap::new();
-    let receipts = run
+    let seen = run
         .processes()
-        .flat_map(|it| run.process(it).seen.writes.iter().map(move |receipt| (it, receipt)));
-    each(receipts, |(process, receipt)| {
-        let key = writes[receipt.operation].key;
-        let before = latest.insert((process, key), receipt.operation)?;
-        (receipt.operation < before).then(|| {
+        .flat_map(|it| run.process(it).seen.writes.iter().map(move |arrival| (it, arrival)));
+    each(seen, |(process, arrival)| {
+        let key = writes[arrival.operation].key;
+        let before = latest.insert((process, key), arrival.operation)?;
+        (arrival.operation < before).then(|| {
             let what = if writes[before].is_removal { "its removal" } else { "a newer value" };
             format!(
                 "at {:?}, {} read an old value of key {key} after {what}",
-                receipt.at,
+                arrival.at,
                 run.name(process)
             )
         })
@@ -287,8 +287,8 @@ fn writes_spread_again(run: &Run<'_>) -> Verdict {
 fn stores_converge(run: &Run<'_>) -> Verdict {
     let writes = &run.history.writes;
     let store_of = |process: usize| {
-        let receipts = run.process(process).seen.writes.iter();
-        receipts.map(|it| (writes[it.operation].key, it.operation)).collect::<BTreeMap<_, _>>()
+        let seen = run.process(process).seen.writes.iter();
+        seen.map(|it| (writes[it.operation].key, it.operation)).collect::<BTreeMap<_, _>>()
     };
     let stores: Vec<_> = run.processes().map(store_of).collect();
     let cases = run.survivors().flat_map(|process| {

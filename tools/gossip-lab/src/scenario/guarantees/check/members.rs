@@ -63,11 +63,11 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 5` takes up to 5.6 s, and larger clusters less.
+/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 5 --trials 300` takes up to 5.6 s.
 const DETECTION: Duration = Duration::from_millis(6_500);
 
-/// What flap damping adds after a fault, for a member that has refuted suspicions.
-const DAMPING: Duration = Duration::from_secs(3);
+/// An allowance for the detector's flap delay, which postpones the suspicion timeout of a member that has refuted.
+const FLAP_DELAY: Duration = Duration::from_secs(3);
 
 /// The time after a fault from which detection must be normal.
 const SOON: Duration = Duration::from_secs(3);
@@ -129,8 +129,8 @@ fn no_death_of_a_bystander(run: &Run<'_>) -> Verdict {
 
 /// Checks the crashes that happen alone: either as the first fault, or soon after the earlier ones have ended.
 fn crashes_are_detected(run: &Run<'_>, is_after_a_fault: bool) -> Verdict {
-    let damping = if is_after_a_fault { DAMPING } else { Duration::ZERO };
-    let limit = DETECTION + damping + 10 * run.plan.rtt();
+    let flap_delay = if is_after_a_fault { FLAP_DELAY } else { Duration::ZERO };
+    let limit = DETECTION + flap_delay + 10 * run.plan.rtt();
     let mut cases = Cases::default();
     for victim in run.processes() {
         let Some((at, Stop::Kill | Stop::PowerOff)) = run.process(victim).stopped else { continue };
@@ -188,13 +188,13 @@ fn tags_spread_again(run: &Run<'_>) -> Verdict {
     let changes = &run.history.tag_changes;
     let samples = changes.iter().enumerate().flat_map(|(number, change)| {
         run.processes().filter(|&to| to != change.process).map(move |to| {
-            let receipts = &run.process(to).seen.tag_changes;
-            let later = &receipts[receipts.partition_point(|it| it.at < change.at)..];
+            let seen = &run.process(to).seen.tag_changes;
+            let later = &seen[seen.partition_point(|it| it.at < change.at)..];
             // A later change of the same member may overtake this one.
-            let receipt = later.iter().find(|it| {
+            let arrival = later.iter().find(|it| {
                 it.operation >= number && changes[it.operation].process == change.process
             });
-            Sample { from: change.process, to, begun: change.at, ended: receipt.map(|it| it.at) }
+            Sample { from: change.process, to, begun: change.at, ended: arrival.map(|it| it.at) }
         })
     });
     latency_recovers(run, samples.filter(|it| run.process(it.to).is_ready_by(it.begun)))

@@ -7,7 +7,7 @@ use gossip_tokio::direct::{CallError, SendError};
 
 use super::{Check, Run, Sentence, Verdict};
 use crate::scenario::guarantees::history::{
-    Gap, History, Listed, MemberChange, Process, Receipt, Request, RequestError, Seen, Tenure,
+    Arrival, Gap, History, Listed, MemberChange, Process, Request, RequestError, Seen, Tenure,
 };
 use crate::scenario::guarantees::plan::{
     FORMED, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Seeds, Stop, Target, Transport,
@@ -122,12 +122,9 @@ fn delay_detection(history: &mut History) {
     changes.find(|it| it.listed == Listed::Dead).unwrap().at += seconds(10);
 }
 
-fn delay_after_recovery(
-    history: &mut History,
-    receipts: fn(&mut History, usize) -> &mut Vec<Receipt>,
-) {
+fn delay_after_recovery(history: &mut History, seen: fn(&mut History, usize) -> &mut Vec<Arrival>) {
     for process in 0..history.processes.len() {
-        let late = receipts(history, process).iter_mut().filter(|it| it.at >= RECOVERED);
+        let late = seen(history, process).iter_mut().filter(|it| it.at >= RECOVERED);
         late.for_each(|it| it.at += seconds(1));
     }
 }

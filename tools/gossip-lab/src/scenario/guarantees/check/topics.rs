@@ -90,8 +90,8 @@ impl Owed {
 fn owed(run: &Run<'_>) -> Vec<Owed> {
     let mut arrivals = vec![BTreeMap::new(); run.history.messages.len()];
     for process in run.processes() {
-        for receipt in &run.process(process).seen.messages {
-            arrivals[receipt.operation].insert(process, receipt.at);
+        for arrival in &run.process(process).seen.messages {
+            arrivals[arrival.operation].insert(process, arrival.at);
         }
     }
     let mut owed = Vec::new();
@@ -119,18 +119,18 @@ fn deliveries<'r>(run: &'r Run<'r>) -> impl Iterator<Item = Success> {
 
 fn messages_are_in_order(run: &Run<'_>) -> Verdict {
     let mut latest = BTreeMap::new();
-    let receipts = run
+    let seen = run
         .processes()
-        .flat_map(|it| run.process(it).seen.messages.iter().map(move |receipt| (it, receipt)));
-    each(receipts, |(subscriber, receipt)| {
-        let message = run.history.messages[receipt.operation];
+        .flat_map(|it| run.process(it).seen.messages.iter().map(move |arrival| (it, arrival)));
+    each(seen, |(subscriber, arrival)| {
+        let message = run.history.messages[arrival.operation];
         let before =
-            latest.insert((subscriber, message.process, message.load), receipt.operation)?;
-        (receipt.operation <= before).then(|| {
+            latest.insert((subscriber, message.process, message.load), arrival.operation)?;
+        (arrival.operation <= before).then(|| {
             let [subscriber, publisher] = [subscriber, message.process].map(|it| run.name(it));
             format!(
                 "at {:?}, {subscriber} received a message of {publisher} again or out of order",
-                receipt.at
+                arrival.at
             )
         })
     })

@@ -174,7 +174,7 @@ impl Plan {
             return Duration::from_secs(5);
         }
         // "Membership recovers from overload within two minutes", and "a slow link only delays keys".
-        // Accepted messages leave the send buffers at the link's pace too, and their gaps come after that.
+        // Accepted messages leave the send buffers at the link's rate too, and their gaps come after that.
         let backlog_seconds = self.store_seconds() + self.initial_burst_seconds();
         Duration::from_secs(120 + 4 * backlog_seconds as u64)
     }
