@@ -54,6 +54,12 @@ const COALESCE_WINDOW: Duration = Duration::from_millis(1);
 /// The exception is a route through another interface or subnet of the host, where a peer may have no route back: the
 /// system chooses the source of connections, and of datagrams until the peer has sent to the advertised address. An
 /// address on a loopback or dummy interface is used on every route.
+///
+/// That choice is a guess, because a one-to-one NAT may forward only the host's private address. Until a peer on
+/// another host answers at the advertised address, the node therefore sends from both sources, except for its first
+/// datagram to each peer. If answers arrive only at other addresses, the system chooses the source of all new
+/// connections, and after 16 answers that of all datagrams. One answer at the advertised address confirms it until that
+/// address changes, so an outage or a dead peer changes nothing.
 #[derive(Debug)]
 pub struct Datagrams<E = Engine> {
     engine: Arc<E>,
@@ -211,6 +217,11 @@ impl<E: Driven> Datagrams<E> {
             self.reading.worked();
             if let Some(local) = to {
                 self.sources.arrived(from, local);
+                let only_default_works = self.sources.only_default_works();
+                self.engine
+                    .link()
+                    .only_default_source_works
+                    .store(only_default_works, Ordering::Relaxed);
             }
             // An empty datagram counts, too.
             let size = size.max(1);
@@ -291,7 +302,8 @@ fn sender(offload: Offload, socket: &Socket) -> impl FnMut(&Batch) -> io::Result
         }
         match offload.send_one(socket, first) {
             // The host may have lost the address or its route. The error for that varies by family and kernel.
-            Err(error) if is_refusal(&error) && first.from.is_some() => {
+            // A guess needs no second attempt, because its copy follows.
+            Err(error) if is_refusal(&error) && first.from.is_some_and(|from| !from.is_guess) => {
                 offload.send_one(socket, Segments { from: None, ..first })?;
                 Ok(Sent::WithoutSource { to: first.to })
             }

@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr, TcpStream};
 use std::ops::ControlFlow::{Break, Continue};
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use gossip_core::{Address, Status};
@@ -14,7 +15,7 @@ use crate::connections::incoming::Connections;
 use crate::connections::streams::outbound::Outbound;
 use crate::connections::streams::socket::limit_delay;
 use crate::sockets::dial;
-use crate::sockets::route::prefers_advertised;
+use crate::sockets::route::{leaves_host, prefers_advertised};
 use crate::wait::notifier::Notifier;
 use crate::wait::until_with_timer;
 use crate::warnings::filter::Side;
@@ -82,11 +83,18 @@ impl Engine {
 
     /// Returns an unconnected, non-blocking TCP socket that is tuned for a datagram stream to `to`.
     ///
+    /// It is bound to the advertised address if the host has it, unless that
+    /// [gets no answer](crate::streams#source-addresses).
+    ///
     /// # Errors
     ///
     /// Returns an error if the socket cannot be created or configured.
     pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
-        let socket = dial::open(&[self.advertised().ip(), self.local_addr().ip()], to)?;
+        let uses_default =
+            leaves_host(to) && self.with_outbound(|pool, now| pool.choose_source(now, to));
+        let bound = self.local_addr().ip();
+        let sources: &[_] = if uses_default { &[bound] } else { &[self.advertised().ip(), bound] };
+        let socket = dial::open(sources, to)?;
         limit_delay(&socket);
         Ok(socket.into())
     }
@@ -94,7 +102,8 @@ impl Engine {
     /// Returns an unconnected, non-blocking TCP socket with `TCP_NODELAY`, for requests to `to`.
     ///
     /// Peers recognise a member by its source address, so the socket is bound to the advertised address if the host has
-    /// it. On UDP, it has the same source as [datagrams](crate::Datagrams#source-addresses).
+    /// it, unless peers answer only another source. It follows [datagrams](crate::Datagrams#source-addresses) on UDP,
+    /// and otherwise [streams](crate::streams#source-addresses).
     ///
     /// # Errors
     ///
@@ -103,14 +112,14 @@ impl Engine {
         let advertised = self.advertised().ip();
         let bound = self.local_addr().ip();
         let sends_udp = self.shared.lock().local_address.sends_udp;
-        let sources: &[_] = if !sends_udp {
-            &[advertised, bound]
-        } else if !bound.is_unspecified() {
+        let only_default_works = self.link.only_default_source_works.load(Ordering::Relaxed)
+            || self.streams.outbound.lock().only_default_works();
+        let sources: &[_] = if only_default_works && leaves_host(to) {
             &[bound]
-        } else if prefers_advertised(advertised, to) {
-            &[advertised]
+        } else if !sends_udp || (bound.is_unspecified() && prefers_advertised(advertised, to)) {
+            &[advertised, bound]
         } else {
-            &[]
+            &[bound]
         };
         Ok(dial::open(sources, to)?.into())
     }

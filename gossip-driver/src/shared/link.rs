@@ -26,6 +26,8 @@ pub struct Link {
     pub(crate) local_addr: SocketAddr,
     pub(crate) clock: Clock,
     pub(crate) sockets: SocketStats,
+    /// Whether peers answer datagrams from the default source, but not those from the advertised address.
+    pub(crate) only_default_source_works: AtomicBool,
     /// Notified when there may be something to send, or when the driver should stop.
     wake: Notifier,
     pub(crate) woken: AtomicBool,
@@ -43,6 +45,7 @@ impl Link {
             local_addr,
             clock,
             sockets: SocketStats::default(),
+            only_default_source_works: AtomicBool::new(false),
             wake: Notifier::default(),
             woken: AtomicBool::new(false),
             budget: Arc::default(),

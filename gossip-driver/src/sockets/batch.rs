@@ -51,7 +51,7 @@ impl Batch {
     }
 
     /// Replaces the content by up to `limit` datagrams, which `poll` writes, each with the `source` for its receiver.
-    /// Returns whether `poll` may have more.
+    /// A guessed source adds a copy from the default source. Returns whether `poll` may have more.
     pub(crate) fn fill(
         &mut self,
         limit: usize,
@@ -65,7 +65,12 @@ impl Batch {
             let Some((len, to)) = poll(&mut self.bytes[start..][..self.budget]) else {
                 return false;
             };
-            self.datagrams.push(Slot { from: source(to), to, start, len });
+            let from = source(to);
+            self.datagrams.push(Slot { from, to, start, len });
+            if from.is_some_and(|from| from.is_guess) {
+                // The copy comes second, because a peer that detects replays accepts only the first to arrive.
+                self.datagrams.push(Slot { from: None, to, start, len });
+            }
             start += len;
         }
         true
@@ -90,7 +95,7 @@ impl Batch {
                 let before = pair[0];
                 let next = pair[1];
                 let fits = next.len <= size && next.start + next.len - start <= MAX_GSO_BYTES;
-                next.to == to && before.len == size && fits
+                next.to == to && next.from == from && before.len == size && fits
             };
             let count = 1 + rest.windows(2).take(max_segments - 1).take_while(follows).count();
             let last = rest[count - 1];
@@ -112,6 +117,7 @@ pub(crate) mod tests {
 
     use super::*;
     use crate::Engine;
+    use crate::sockets::sources::tests::source;
 
     /// Returns a batch of datagrams with these receivers and sizes. Each consists of its number.
     pub(crate) fn batch(datagrams: &[(SocketAddr, usize)]) -> Batch {
@@ -143,6 +149,14 @@ pub(crate) mod tests {
         let batch = batch(&datagrams.map(|(to, len)| (port(to), len)));
         assert_eq!(batch.segments(64).map(|group| group.count).collect::<Vec<_>>(), [3, 1, 1, 2]);
         assert_eq!(batch.segments(1).count(), datagrams.len());
+    }
+
+    #[test]
+    fn guessed_source_is_followed_by_a_copy() {
+        let guess = Some(Source { is_guess: true, ..source([192, 0, 2, 1]) });
+        let batch = batch_from(&[(port(1), 2), (port(1), 2)], |_| guess);
+        let sent = Vec::from_iter(batch.segments(64).map(|group| (group.from, group.bytes[0])));
+        assert_eq!(sent, [(guess, 0), (None, 0), (guess, 1), (None, 1)]);
     }
 
     proptest! {

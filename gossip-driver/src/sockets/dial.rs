@@ -9,7 +9,7 @@ use super::route::is_local;
 
 /// Opens a non-blocking socket for `to`, without connecting it.
 ///
-/// It is bound to the first of the `sources` that this host has. Without one the system chooses.
+/// It is bound to the first of the `sources` that this host has. Without one, or with a wildcard, the system chooses.
 pub(crate) fn open(sources: &[IpAddr], to: SocketAddr) -> io::Result<Socket> {
     let socket = Socket::new(Domain::for_address(to), Type::STREAM, None)?;
     socket.set_nonblocking(true)?;
@@ -31,5 +31,7 @@ pub(crate) fn open(sources: &[IpAddr], to: SocketAddr) -> io::Result<Socket> {
 fn can_reach(source: IpAddr, to: IpAddr) -> bool {
     // An IPv6 source cannot reach an IPv4-mapped address.
     let is_same_family = source.is_ipv4() == to.is_ipv4() && to == to.to_canonical();
-    is_same_family && (!source.is_loopback() || to.is_loopback() || is_local(to))
+    is_same_family
+        && !source.is_unspecified()
+        && (!source.is_loopback() || to.is_loopback() || is_local(to))
 }

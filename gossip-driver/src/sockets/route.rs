@@ -19,6 +19,11 @@ pub(crate) fn is_local(ip: IpAddr) -> bool {
     UdpSocket::bind((ip, 0)).is_ok()
 }
 
+/// Returns whether packets for `to` leave this host. Only those can meet a NAT or a source filter.
+pub(crate) fn leaves_host(to: SocketAddr) -> bool {
+    !to.ip().is_loopback() && default_source(to) != Some(to.ip())
+}
+
 /// Returns whether a node on a wildcard address must replace the default source for `to` with its `advertised` address.
 ///
 /// It must if the host has that address, unless the route leads into another of the host's networks. A peer there may
@@ -29,9 +34,7 @@ pub(crate) fn prefers_advertised(advertised: IpAddr, to: SocketAddr) -> bool {
         return false;
     }
     let Some(default) = default_source(to) else { return false };
-    default != advertised
-        && is_local(advertised)
-        && super::interfaces::can_replace(advertised, default, to.ip())
+    default != advertised && super::interfaces::can_replace(advertised, default, to.ip())
 }
 
 /// Other systems always choose the source for a wildcard address.

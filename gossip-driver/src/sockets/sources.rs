@@ -2,7 +2,8 @@
 //!
 //! The kernel picks a source by the route to the destination. A peer behind a NAT or stateful firewall only receives
 //! packets from the address it sent to, which may be a different one. The core knows no local addresses, so they are
-//! tracked here. A cluster node also sends from its advertised address to peers that have not sent to it.
+//! tracked here. A cluster node also sends from its advertised address to peers that have not sent to it, unless
+//! their answers show that only the default source gets through.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
@@ -10,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use gossip_core::Address;
 
-use super::route::prefers_advertised;
+use super::route::{leaves_host, prefers_advertised};
 
 /// Maximum number of tracked peers. Active peers are never evicted, so a further sender gets the right source address
 /// only for immediate replies.
@@ -22,12 +23,17 @@ const MAX_ARRIVALS: usize = 256;
 /// Time between two sweeps. Each removes the peers that have been silent since the last, as their NATs have by then.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(120);
 
+/// Number of misses after which a guess gives way. A peer that was given another address of the node causes a few.
+const MAX_MISSES: usize = 16;
+
 /// An address of this host, as the source of datagrams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Source {
     pub(crate) ip: IpAddr,
     /// The interface index of a link-local IPv6 address. Otherwise it is 0, which leaves the interface to the route.
     pub(crate) interface: u32,
+    /// Whether the network may drop this source, so that a copy must leave from the default source.
+    pub(crate) is_guess: bool,
 }
 
 /// The local address that each remote address last sent to.
@@ -42,8 +48,12 @@ pub(crate) struct Sources {
     advertised: Option<IpAddr>,
     /// The arrivals at other addresses of a node, such as one in a seed list. They hold for the next replies alone.
     unadvertised: Arrivals,
-    /// The results of [`prefers_advertised`] since the last sweep, because each takes several system calls.
-    routes: HashMap<IpAddr, bool>,
+    /// The first choice for each destination since the last sweep, because it takes several system calls.
+    routes: HashMap<IpAddr, Option<Source>>,
+    /// The datagrams that destinations of a guess have sent to other addresses than the advertised one. It is `None`
+    /// once one has sent to the advertised address, which confirms the guess. Silence counts for nothing, because an
+    /// outage or a dead peer looks the same from every source.
+    misses: Option<usize>,
     next_sweep: Instant,
     default_source: DefaultSource,
 }
@@ -59,6 +69,7 @@ impl Sources {
             advertised: None,
             unadvertised: Arrivals::default(),
             routes: HashMap::new(),
+            misses: Some(0),
             next_sweep: now + SWEEP_INTERVAL,
             default_source,
         }
@@ -67,7 +78,13 @@ impl Sources {
     /// Records that a datagram of `remote` has arrived at `local`.
     pub(crate) fn arrived(&mut self, remote: SocketAddr, local: Source) {
         let remote = remote.canonical();
-        if self.advertised.is_some_and(|advertised| advertised != local.ip) {
+        let is_unadvertised = self.advertised.is_some_and(|advertised| advertised != local.ip);
+        if let Some(misses) = self.misses
+            && let Some(Some(Source { is_guess: true, .. })) = self.routes.get(&remote.ip())
+        {
+            self.misses = is_unadvertised.then_some(MAX_MISSES.min(misses + 1));
+        }
+        if is_unadvertised {
             self.unadvertised.push(remote, local);
         } else if let Some(peer) = self.peers.get_mut(&remote) {
             peer.record_arrival(local, || (self.default_source)(remote));
@@ -98,9 +115,24 @@ impl Sources {
         if self.routes.len() > MAX_PEERS {
             self.routes.clear();
         }
+        let is_first = !self.routes.contains_key(&remote.ip());
+        let advertised = || Source { ip, interface: 0, is_guess: leaves_host(remote) };
         let route = self.routes.entry(remote.ip());
-        let is_preferred = *route.or_insert_with(|| prefers_advertised(ip, remote));
-        is_preferred.then_some(Source { ip, interface: 0 })
+        let mut source =
+            (*route.or_insert_with(|| prefers_advertised(ip, remote).then(advertised)))?;
+        match self.misses {
+            Some(MAX_MISSES) if source.is_guess => return None,
+            // A healthy network answers the first datagram, and thus sees no copy.
+            Some(0) if is_first => source.is_guess = false,
+            Some(_) => {}
+            None => source.is_guess = false,
+        }
+        Some(source)
+    }
+
+    /// Returns whether the destinations of a guess have answered, but never at the advertised address.
+    pub(crate) fn only_default_works(&self) -> bool {
+        self.misses > Some(0)
     }
 
     /// Records that the core has nothing more to send, so all arrivals have their replies.
@@ -122,6 +154,7 @@ impl Sources {
             self.peers.clear();
             self.routes.clear();
             self.arrivals.0.clear();
+            self.misses = Some(0);
         }
     }
 

@@ -23,6 +23,13 @@
 //! - **A new connection occupies a [`Served`](crate::adapter::Served) slot**, including during its handshake. It moves
 //!   to the pool once the core accepts one of its datagrams, so outsiders cannot evict a member's stream.
 //!
+//! # Source addresses
+//!
+//! Peers expect a stream from the advertised address, so [`stream_socket`](crate::Engine::stream_socket) binds it if it
+//! can. A one-to-one NAT may forward only the host's private address, though. While dials time out or have no route,
+//! they therefore alternate with the source that the system chooses. The first stream that another host acknowledges
+//! decides the source of all later connections, until the advertised address changes.
+//!
 //! # Limits
 //!
 //! | Resource | Limit |

@@ -82,7 +82,8 @@ impl Writer {
     ///
     /// This does not make the member suspect, because proxies close connections at will.
     pub fn disconnected(&self, result: &io::Result<()>) {
-        self.engine.with_outbound(|pool, now| pool.disconnected(now, self.id, result.is_err()));
+        let error = result.as_ref().err().map(io::Error::kind);
+        self.engine.with_outbound(|pool, now| pool.disconnected(now, self.id, error));
         if let Err(error) = result {
             self.engine.stream_failed(Side::Dialed, self.to(), error);
         }

@@ -1,6 +1,7 @@
 //! The pool of outgoing streams: when to dial, what to write and when to close.
 
 use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::time::{Duration, Instant};
@@ -35,6 +36,11 @@ pub(crate) struct Outbound {
     next_number: u64,
     /// The address of this node in each hello.
     sender: Option<SocketAddr>,
+    /// Whether the first stream that another host acknowledged had the default source. All later ones follow it, so an
+    /// outage or a dead peer changes nothing.
+    uses_default_source: Option<bool>,
+    /// When dials began to go unanswered.
+    silent_since: Option<Instant>,
     /// Whether the node has stopped, so that no datagram will follow.
     is_closing: bool,
     counters: StreamStats,
@@ -58,6 +64,8 @@ struct Stream {
 struct Connection {
     /// The address in its hello, once that is written.
     sender: Option<SocketAddr>,
+    /// Whether it has the default source, if it leads to another host.
+    uses_default_source: Option<bool>,
     ends: Instant,
     next_keepalive: Instant,
     /// When the connection counts as stalled, while a keepalive awaits its ack.
@@ -82,7 +90,9 @@ impl Outbound {
         to: SocketAddr,
         datagram: &[u8],
     ) -> Option<(StreamId, Notifier)> {
-        self.sender = Some(from);
+        if self.sender.replace(from) != Some(from) {
+            self.uses_default_source = None;
+        }
         let new = (!self.streams.contains_key(&to)).then(|| self.insert(now, to));
         let stream = self.streams.get_mut(&to).expect("it was there, or is inserted");
         if stream.queue.is_empty() {
@@ -153,10 +163,33 @@ impl Outbound {
         }
         stream.next_dial = now + DIAL_INTERVAL;
         let ends = now + MAX_AGE - Duration::from_secs(jitter);
-        stream.connection =
-            Some(Connection { sender: None, ends, next_keepalive: now, ack_due: None });
+        stream.connection = Some(Connection {
+            sender: None,
+            uses_default_source: None,
+            ends,
+            next_keepalive: now,
+            ack_due: None,
+        });
         self.counters.dialed += 1;
         Break(true)
+    }
+
+    /// Returns whether the current dial to another host uses the default source instead of the advertised address.
+    pub(crate) fn choose_source(&mut self, now: Instant, to: SocketAddr) -> bool {
+        // A timeout takes an odd number of seconds, so each redial has the other source. Taking turns by dial instead
+        // could give one of two seeds the same source every time.
+        let is_default_turn =
+            self.silent_since.is_some_and(|since| (now - since).as_secs().is_multiple_of(2));
+        let uses_default = self.uses_default_source.unwrap_or(is_default_turn);
+        if let Some(Stream { connection: Some(connection), .. }) = self.streams.get_mut(&to) {
+            connection.uses_default_source = Some(uses_default);
+        }
+        uses_default
+    }
+
+    /// Returns whether the streams have settled on the default source.
+    pub(crate) fn only_default_works(&self) -> bool {
+        self.uses_default_source == Some(true)
     }
 
     /// Breaks with the writer's next action, or continues with the time to poll again. Fills `chunk` for a write.
@@ -201,12 +234,17 @@ impl Outbound {
     pub(crate) fn acknowledged(&mut self, now: Instant, id: StreamId) {
         if let Some(Stream { connection: Some(connection), .. }) = self.stream(now, id) {
             connection.ack_due = None;
+            let answered = connection.uses_default_source;
+            self.uses_default_source = self.uses_default_source.or(answered);
         }
     }
 
     /// Records the end of a connection, or of its dial.
-    pub(crate) fn disconnected(&mut self, now: Instant, id: StreamId, has_failed: bool) {
-        self.counters.failed += u64::from(has_failed);
+    pub(crate) fn disconnected(&mut self, now: Instant, id: StreamId, error: Option<ErrorKind>) {
+        self.counters.failed += u64::from(error.is_some());
+        // A refusal is an answer. A source that the host lacks, which `ip_nonlocal_bind` lets it bind, has no route.
+        let is_silent = matches!(error, Some(ErrorKind::TimedOut | ErrorKind::NetworkUnreachable));
+        self.silent_since = is_silent.then_some(self.silent_since.unwrap_or(now));
         if let Some(stream) = self.stream(now, id) {
             stream.connection = None;
         }

@@ -26,13 +26,13 @@ pub(super) fn destination(message: &ControlMessageOwned) -> Option<Source> {
             // The destination in the header differs from the local address for broadcast and multicast.
             let is_unicast = info.ipi_addr.s_addr == info.ipi_spec_dst.s_addr;
             let ip = Ipv4Addr::from(info.ipi_addr.s_addr.to_ne_bytes());
-            is_unicast.then_some(Source { ip: ip.into(), interface: 0 })
+            is_unicast.then_some(Source { ip: ip.into(), interface: 0, is_guess: false })
         }
         ControlMessageOwned::Ipv6PacketInfo(info) => {
             let ip = Ipv6Addr::from(info.ipi6_addr.s6_addr);
             let is_unicast = !ip.is_multicast() && ip.to_ipv4_mapped().is_none();
             let interface = if ip.is_unicast_link_local() { info.ipi6_ifindex } else { 0 };
-            is_unicast.then_some(Source { ip: ip.into(), interface })
+            is_unicast.then_some(Source { ip: ip.into(), interface, is_guess: false })
         }
         _ => None,
     }

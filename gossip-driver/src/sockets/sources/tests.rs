@@ -5,7 +5,7 @@ use super::*;
 
 pub(crate) const fn source(ip: [u8; 4]) -> Source {
     let [a, b, c, d] = ip;
-    Source { ip: IpAddr::V4(Ipv4Addr::new(a, b, c, d)), interface: 0 }
+    Source { ip: IpAddr::V4(Ipv4Addr::new(a, b, c, d)), interface: 0, is_guess: false }
 }
 
 const FIRST: Source = source([192, 0, 2, 1]);
@@ -112,4 +112,68 @@ fn first_datagram_follows_the_advertised_address() {
         assert_eq!(sources.choose("127.0.0.9:7946".parse().unwrap()), expected);
         assert_eq!(sources.choose("[::1]:7946".parse().unwrap()), None);
     }
+}
+
+const GUESS: Source = Source { is_guess: true, ..SECOND };
+
+/// Returns the sources of a node that advertises [`SECOND`], and has sent from there to peers 1 and 2 on other hosts.
+fn guessing() -> Sources {
+    let mut sources = sources();
+    sources.advertise(SECOND.ip);
+    sources.routes.insert(remote(1).ip(), Some(GUESS));
+    sources.routes.insert(remote(2).ip(), Some(GUESS));
+    sources
+}
+
+/// Lets a peer send enough datagrams to the default source for a guess to give way.
+fn answer_at_default(sources: &mut Sources, number: usize) {
+    for _ in 0..MAX_MISSES {
+        reply(sources, number, FIRST);
+    }
+}
+
+#[test]
+fn guess_gives_way_if_only_the_default_source_is_answered() {
+    let mut sources = guessing();
+    assert_eq!(sources.choose(remote(1)), Some(GUESS));
+    assert!(!sources.only_default_works());
+
+    reply(&mut sources, 1, FIRST);
+    assert!(sources.only_default_works(), "connections follow at once");
+    assert_eq!(sources.choose(remote(1)), Some(GUESS), "the other answer may be under way");
+
+    answer_at_default(&mut sources, 1);
+    assert_eq!(sources.choose(remote(1)), None);
+    assert_eq!(sources.choose(remote(2)), None, "a new peer needs no trial");
+}
+
+#[test]
+fn answer_at_the_advertised_address_confirms_the_guess_for_good() {
+    let mut sources = guessing();
+    answer_at_default(&mut sources, 1);
+    reply(&mut sources, 1, SECOND);
+    assert_eq!(sources.choose(remote(2)), Some(SECOND));
+
+    answer_at_default(&mut sources, 2);
+    assert_eq!(sources.choose(remote(2)), Some(SECOND));
+    assert!(!sources.only_default_works());
+}
+
+#[test]
+fn strangers_and_local_peers_say_nothing_about_the_guess() {
+    let mut sources = guessing();
+    answer_at_default(&mut sources, 3);
+    assert!(!sources.only_default_works());
+
+    sources.routes.insert(remote(4).ip(), Some(SECOND));
+    sources.arrived(remote(4), SECOND);
+    assert_eq!(sources.choose(remote(1)), Some(GUESS));
+}
+
+#[test]
+fn new_advertised_address_gets_a_new_trial() {
+    let mut sources = guessing();
+    answer_at_default(&mut sources, 1);
+    sources.advertise(THIRD.ip);
+    assert!(!sources.only_default_works());
 }

@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 use gossip_driver::{Error, Gossip, Options};
 use tokio::runtime::Runtime;
 
-static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime starts"));
+pub(crate) static RUNTIME: LazyLock<Runtime> =
+    LazyLock::new(|| Runtime::new().expect("a runtime starts"));
 
 /// All adapters: tokio, smol, async-std and threads.
 pub(crate) const ALL: [fn(Options) -> Result<Gossip, Error>; 4] =

@@ -41,7 +41,7 @@ fn main() -> ExitCode {
     let mut arguments = Arguments::from_args();
     if arguments.list || env::var_os(INSIDE).is_some() {
         // The scenarios mostly wait.
-        arguments.test_threads.get_or_insert(scenarios::ALL.len() + 1);
+        arguments.test_threads.get_or_insert(scenarios::ALL.len() + 2);
         return libtest_mimic::run(&arguments, trials()).exit_code();
     }
     match shell::namespace() {
@@ -72,7 +72,11 @@ fn trials() -> Vec<Trial> {
         sources::source_is_advertised_within_its_network();
         Ok(())
     });
-    scenarios::ALL.iter().map(trial).chain([sources]).collect()
+    let nat = Trial::test("unanswered_source_gives_way_behind_nat", || {
+        sources::unanswered_source_gives_way_behind_nat();
+        Ok(())
+    });
+    scenarios::ALL.iter().map(trial).chain([sources, nat]).collect()
 }
 
 fn compare(name: &str, scenario: Scenario) {

@@ -8,6 +8,7 @@ use gossip_driver::{Builder, Event, Gossip, Member, MemberEvent, Update};
 
 use crate::adapters;
 use crate::shell;
+use crate::world::TIMEOUT;
 
 /// Environment variable of a host's process: its number.
 pub(crate) const HOST: &str = "GOSSIP_HOST";
@@ -21,12 +22,17 @@ pub(crate) const START: &str = "start";
 /// The command that starts a node on all addresses. Its arguments are the advertised address and a seed.
 pub(crate) const JOIN: &str = "join";
 
+/// Like [`JOIN`], with a transport as the first argument. The node then sends [`GREETING`] reliably to its seed.
+pub(crate) const GREET: &str = "greet";
+
+pub(crate) const GREETING: &[u8] = b"hello";
+
 /// Returns the number of this host, if the process is one.
 pub(crate) fn number() -> Option<usize> {
     env::var(HOST).ok()?.parse().ok()
 }
 
-/// Runs command lines, and the node after [`START`] or [`JOIN`], until the input ends.
+/// Runs command lines, and the node after [`START`], [`JOIN`] or [`GREET`], until the input ends.
 pub(crate) fn run(number: usize) -> ExitCode {
     println!("{HERE}");
     let mut node = None;
@@ -34,6 +40,7 @@ pub(crate) fn run(number: usize) -> ExitCode {
         match Vec::from_iter(line.split(' '))[..] {
             [START] => node = Some(start(number)),
             [JOIN, advertised, seed] => node = Some(join(advertised, seed)),
+            [GREET, transport, advertised, seed] => node = Some(greet(transport, advertised, seed)),
             _ => shell::run(&line),
         }
     }
@@ -44,6 +51,22 @@ pub(crate) fn run(number: usize) -> ExitCode {
 fn join(advertised: &str, seed: &str) -> Gossip {
     let builder = Builder::new("0.0.0.0:0", adapters::ALL[0]).config(Config::local());
     builder.advertise(advertised).seeds([seed]).start().expect("the node starts")
+}
+
+fn greet(transport: &str, advertised: &str, seed: &str) -> Gossip {
+    let node =
+        start_over(transport, gossip_tokio::bind("0.0.0.0:0").advertise(advertised).seeds([seed]));
+    node.ready(TIMEOUT).wait().expect("the node joins");
+    let seed = node.members().into_iter().find(|member| member.id() != node.id());
+    let seed = seed.expect("the seed is a member");
+    node.send_reliable(seed.id(), GREETING, TIMEOUT).wait().expect("the seed acks");
+    node
+}
+
+/// Starts a node that gossips over `udp` or `tcp`.
+pub(crate) fn start_over(transport: &str, builder: gossip_tokio::Builder) -> Gossip {
+    let builder = if transport == "tcp" { builder.over(gossip_tokio::Tcp::new()) } else { builder };
+    adapters::RUNTIME.block_on(async { builder.start().await }).expect("the node starts")
 }
 
 fn start(number: usize) -> Gossip {

@@ -2,10 +2,11 @@
 
 use std::net::{TcpListener, UdpSocket};
 
+use gossip_driver::{Event, MessageEvent, Update};
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 
 use crate::hosts::Host;
-use crate::node::JOIN;
+use crate::node::{GREET, GREETING, JOIN, start_over};
 use crate::shell;
 use crate::world::TIMEOUT;
 
@@ -55,5 +56,47 @@ pub(crate) fn source_is_advertised_within_its_network() {
         set_socket_timeout(&tcp, Timeout::Recv, Some(TIMEOUT)).unwrap();
         let (_, from) = tcp.accept().expect(case);
         assert_eq!(from.ip().to_string(), source, "TCP: {case}");
+    }
+}
+
+const ROUTER: &str = "ip address add 10.4.0.9/24 dev cloud
+    ip route add 203.0.113.7 via 10.4.0.1";
+
+/// A one-to-one NAT that forwards only packets from the private address.
+const NAT: &str = "table ip cloud {
+    chain inward {
+        type filter hook prerouting priority -300
+        iifname cloud ip saddr != 10.4.0.1 drop
+        iifname cloud ip saddr set 203.0.113.7
+    }
+    chain outward {
+        type filter hook postrouting priority 300
+        oifname cloud ip daddr set 10.4.0.1
+    }
+}";
+
+const HOST_BEHIND_NAT: &str = "ip link set lo up
+    ip link set eth0 up
+    ip address add 10.4.0.1/24 dev eth0
+    ip address add 203.0.113.7/32 dev lo";
+
+pub(crate) fn unanswered_source_gives_way_behind_nat() {
+    let (mut host, _output) = Host::spawn(0);
+    let id = host.process.id();
+    shell::run(&format!("ip link add name cloud up type veth peer name eth0 netns {id}"));
+    ROUTER.lines().for_each(shell::run);
+    shell::load(NAT);
+    host.send_command(HOST_BEHIND_NAT);
+    for transport in ["udp", "tcp"] {
+        let seed = start_over(transport, gossip_tokio::bind("10.4.0.9:0"));
+        let mut events = seed.events();
+        host.send_command(&format!("{GREET} {transport} 203.0.113.7 {}", seed.local_addr()));
+        loop {
+            let update = events.wait_timeout(TIMEOUT).expect(transport);
+            if let Update::Event(Event::Message(MessageEvent::Received { payload, .. })) = update {
+                assert_eq!(payload, GREETING);
+                break;
+            }
+        }
     }
 }

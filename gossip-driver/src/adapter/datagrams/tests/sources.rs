@@ -84,7 +84,10 @@ fn ipv6_segments_leave_from_the_called_address() {
     let Ok(caller) = UdpSocket::bind("[::1]:0") else { return };
     let socket = wildcards().last().unwrap();
     let from = called(&socket, &caller, Ipv6Addr::LOCALHOST);
-    assert_eq!(from, Some(Source { ip: Ipv6Addr::LOCALHOST.into(), interface: 0 }));
+    assert_eq!(
+        from,
+        Some(Source { ip: Ipv6Addr::LOCALHOST.into(), interface: 0, is_guess: false })
+    );
     let batch = batch_from(&[(caller.local_addr().unwrap(), 9); 3], |_| from);
     assert_eq!(send_batch(&socket, batch), 1);
     assert_eq!(next_from(&caller), (Ipv6Addr::LOCALHOST.into(), 9));

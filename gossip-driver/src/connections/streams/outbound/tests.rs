@@ -35,7 +35,7 @@ fn each_connection_has_one_hello_and_dials_are_a_second_apart() {
     let (mut pool, id) = connected(start);
     push(&mut pool, start, b"a");
     assert_eq!(written(&mut pool, start, id), b"\0\x01a");
-    pool.disconnected(start, id, true);
+    pool.disconnected(start, id, Some(ErrorKind::ConnectionReset));
     push(&mut pool, start + MILLISECOND, b"b");
     let later = start + DIAL_INTERVAL;
     assert_eq!(pool.poll_dial(start + MILLISECOND, id), Continue(later));
@@ -48,7 +48,7 @@ fn each_connection_has_one_hello_and_dials_are_a_second_apart() {
 fn peer_that_has_dialed_is_answered_at_once() {
     let now = Instant::now();
     let (mut pool, id) = connected(now);
-    pool.disconnected(now, id, true);
+    pool.disconnected(now, id, Some(ErrorKind::ConnectionReset));
     push(&mut pool, now, b"ack");
     pool.allow_dial(now, address(2));
     assert_eq!(pool.poll_dial(now, id), Break(true));
@@ -59,7 +59,7 @@ fn stream_without_fresh_datagrams_is_not_dialed_again() {
     let now = Instant::now();
     let (mut pool, id) = connected(now);
     push(&mut pool, now, b"stale");
-    pool.disconnected(now, id, true);
+    pool.disconnected(now, id, Some(ErrorKind::ConnectionReset));
     assert_eq!(pool.poll_dial(now + 2 * DIAL_INTERVAL, id), Break(false));
     assert!(!pool.contains(id));
     assert_eq!(pool.stats().datagrams_dropped, 1);
@@ -96,7 +96,7 @@ fn busy_streams_close_at_random_within_an_hour_and_lose_nothing() {
             pool.poll_write(at(minute), id, &mut Vec::new()) == Break(Action::Close)
         });
         let now = at(minute.unwrap());
-        pool.disconnected(now, id, false);
+        pool.disconnected(now, id, None);
         assert_eq!(pool.poll_dial(now, id), Break(true));
         assert!(written(&mut pool, now, id).ends_with(b"busy\0\0"));
         minute.unwrap()
@@ -112,7 +112,7 @@ fn new_address_needs_a_new_hello() {
     let (mut pool, id) = connected(now);
     pool.push(now, address(3), address(2), b"moved");
     assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(Action::Close));
-    pool.disconnected(now, id, false);
+    pool.disconnected(now, id, None);
     let later = now + DIAL_INTERVAL;
     assert_eq!(pool.poll_dial(later, id), Break(true));
     assert_eq!(written(&mut pool, later, id), b"\xff\x01\x06\x0a\0\0\x01\0\x03\0\x05moved\0\0");
@@ -141,7 +141,7 @@ fn closing_pool_writes_its_queues_first() {
     pool.close();
     assert_eq!(written(&mut pool, now, id), b"\0\x04last");
     assert_eq!(pool.poll_write(now, id, &mut Vec::new()), Break(Action::Close));
-    pool.disconnected(now, id, false);
+    pool.disconnected(now, id, None);
     assert_eq!(pool.poll_dial(now, id), Break(false));
 }
 
@@ -168,4 +168,73 @@ fn connection_without_an_ack_is_aborted() {
     let due = asked + STALL_TIMEOUT;
     assert_eq!(pool.poll_write(due - MILLISECOND, id, &mut Vec::new()), Continue(due));
     assert_eq!(pool.poll_write(due, id, &mut Vec::new()), Break(Action::Abort));
+}
+
+/// Queues a datagram from port 1 to `port`, and dials. Returns the stream, and whether it has the default source.
+fn dial(pool: &mut Outbound, now: Instant, port: usize) -> (StreamId, bool) {
+    let to = address(port);
+    pool.push(now, address(1), to, b"join");
+    let id = StreamId { to, number: pool.streams[&to].number };
+    assert_eq!(pool.poll_dial(now, id), Break(true));
+    (id, pool.choose_source(now, to))
+}
+
+/// Dials `port`, and lets the dial time out. Returns whether it had the default source.
+fn time_out(pool: &mut Outbound, now: &mut Instant, port: usize) -> bool {
+    let (id, uses_default) = dial(pool, *now, port);
+    *now += STALL_TIMEOUT;
+    pool.disconnected(*now, id, Some(ErrorKind::TimedOut));
+    uses_default
+}
+
+#[test]
+fn sources_alternate_until_one_is_acknowledged() {
+    let mut pool = Outbound::default();
+    let mut now = Instant::now();
+    assert!(!time_out(&mut pool, &mut now, 2));
+    assert!(time_out(&mut pool, &mut now, 2));
+    assert!(!time_out(&mut pool, &mut now, 2));
+    assert!(!pool.only_default_works());
+
+    let (id, uses_default) = dial(&mut pool, now, 2);
+    assert!(uses_default);
+    pool.acknowledged(now, id);
+    assert!(pool.only_default_works());
+    assert!(time_out(&mut pool, &mut now, 3), "a new peer needs no trial");
+    assert!(time_out(&mut pool, &mut now, 3));
+
+    pool.push(now, address(9), address(2), b"moved");
+    assert!(!pool.only_default_works(), "a new address gets a new trial");
+}
+
+#[test]
+fn acknowledged_source_outlasts_an_outage() {
+    let mut pool = Outbound::default();
+    let mut now = Instant::now();
+    let (id, _) = dial(&mut pool, now, 2);
+    pool.acknowledged(now, id);
+    assert!(!time_out(&mut pool, &mut now, 3));
+    assert!(!time_out(&mut pool, &mut now, 3));
+    assert!(!time_out(&mut pool, &mut now, 3));
+}
+
+#[test]
+fn refusal_returns_to_the_advertised_address() {
+    let mut pool = Outbound::default();
+    let mut now = Instant::now();
+    time_out(&mut pool, &mut now, 2);
+    let (id, uses_default) = dial(&mut pool, now, 2);
+    assert!(uses_default);
+    pool.disconnected(now, id, Some(ErrorKind::ConnectionRefused));
+    assert!(!time_out(&mut pool, &mut now, 3));
+}
+
+#[test]
+fn source_without_a_route_gives_way() {
+    let mut pool = Outbound::default();
+    let now = Instant::now();
+    let (id, _) = dial(&mut pool, now, 2);
+    pool.disconnected(now, id, Some(ErrorKind::NetworkUnreachable));
+    let (_, uses_default) = dial(&mut pool, now + 2 * DIAL_INTERVAL, 2);
+    assert!(uses_default);
 }
