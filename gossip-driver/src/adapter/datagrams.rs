@@ -58,7 +58,7 @@ const COALESCE_WINDOW: Duration = Duration::from_millis(1);
 /// That choice is a guess, because a one-to-one NAT may forward only the host's private address. Until a peer on
 /// another host answers at the advertised address, the node therefore sends from both sources, except for its first
 /// datagram to each peer. If answers arrive only at other addresses, the system chooses the source of all new
-/// connections, and after 16 answers that of all datagrams. One answer at the advertised address confirms it until that
+/// connections, and after 16 answers also for datagrams. One answer at the advertised address confirms it until that
 /// address changes, so an outage or a dead peer changes nothing.
 #[derive(Debug)]
 pub struct Datagrams<E = Engine> {

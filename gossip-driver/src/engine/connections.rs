@@ -90,8 +90,7 @@ impl Engine {
     ///
     /// Returns an error if the socket cannot be created or configured.
     pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
-        let uses_default =
-            leaves_host(to) && self.with_outbound(|pool, now| pool.choose_source(now, to));
+        let uses_default = leaves_host(to) && self.with_outbound(|pool, _| pool.choose_source(to));
         let bound = self.local_addr().ip();
         let sources: &[_] = if uses_default { &[bound] } else { &[self.advertised().ip(), bound] };
         let socket = dial::open(sources, to)?;

@@ -23,7 +23,8 @@ const MAX_ARRIVALS: usize = 256;
 /// Time between two sweeps. Each removes the peers that have been silent since the last, as their NATs have by then.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(120);
 
-/// Number of misses after which a guess gives way. A peer that was given another address of the node causes a few.
+/// Number of misses after which a guess falls back to the default source. A peer that was given another address of the
+/// node causes a few.
 const MAX_MISSES: usize = 16;
 
 /// An address of this host, as the source of datagrams.

@@ -26,9 +26,9 @@
 //! # Source addresses
 //!
 //! Peers expect a stream from the advertised address, so [`stream_socket`](crate::Engine::stream_socket) binds it if it
-//! can. A one-to-one NAT may forward only the host's private address, though. While dials time out or have no route,
-//! they therefore alternate with the source that the system chooses. The first stream that another host acknowledges
-//! decides the source of all later connections, until the advertised address changes.
+//! can. A one-to-one NAT may forward only the host's private address, though. While the dials to a peer time out or have
+//! no route, they therefore alternate with the source that the system chooses. Later connections start with the source
+//! that another host has acknowledged. An ack for the advertised address ends the alternation until that address changes.
 //!
 //! # Limits
 //!

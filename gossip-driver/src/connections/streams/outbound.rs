@@ -36,11 +36,9 @@ pub(crate) struct Outbound {
     next_number: u64,
     /// The address of this node in each hello.
     sender: Option<SocketAddr>,
-    /// Whether the first stream that another host acknowledged had the default source. All later ones follow it, so an
-    /// outage or a dead peer changes nothing.
+    /// Whether the streams that other hosts have acknowledged all had the default source. An ack for the advertised
+    /// address is final, so an outage or a dead peer then changes nothing.
     uses_default_source: Option<bool>,
-    /// When dials began to go unanswered.
-    silent_since: Option<Instant>,
     /// Whether the node has stopped, so that no datagram will follow.
     is_closing: bool,
     counters: StreamStats,
@@ -56,6 +54,8 @@ struct Stream {
     last_used: Instant,
     next_dial: Instant,
     connection: Option<Connection>,
+    /// Whether its last dial had the default source, if that got no answer.
+    unanswered_source: Option<bool>,
     /// Notified when its writer may have something to do.
     changed: Notifier,
 }
@@ -120,6 +120,7 @@ impl Outbound {
             last_used: now,
             next_dial: now,
             connection: None,
+            unanswered_source: None,
             changed: changed.clone(),
         };
         self.streams.insert(to, stream);
@@ -175,19 +176,23 @@ impl Outbound {
     }
 
     /// Returns whether the current dial to another host uses the default source instead of the advertised address.
-    pub(crate) fn choose_source(&mut self, now: Instant, to: SocketAddr) -> bool {
-        // A timeout takes an odd number of seconds, so each redial has the other source. Taking turns by dial instead
-        // could give one of two seeds the same source every time.
-        let is_default_turn =
-            self.silent_since.is_some_and(|since| (now - since).as_secs().is_multiple_of(2));
-        let uses_default = self.uses_default_source.unwrap_or(is_default_turn);
-        if let Some(Stream { connection: Some(connection), .. }) = self.streams.get_mut(&to) {
-            connection.uses_default_source = Some(uses_default);
-        }
+    pub(crate) fn choose_source(&mut self, to: SocketAddr) -> bool {
+        let preferred = self.uses_default_source;
+        let Some(Stream { connection: Some(connection), unanswered_source, .. }) =
+            self.streams.get_mut(&to)
+        else {
+            return preferred == Some(true);
+        };
+        let uses_default = match (preferred, *unanswered_source) {
+            (Some(false), _) | (None, None) => false,
+            (_, Some(had_default)) => !had_default,
+            (Some(true), None) => true,
+        };
+        connection.uses_default_source = Some(uses_default);
         uses_default
     }
 
-    /// Returns whether the streams have settled on the default source.
+    /// Returns whether only streams from the default source have been acknowledged.
     pub(crate) fn only_default_works(&self) -> bool {
         self.uses_default_source == Some(true)
     }
@@ -235,7 +240,9 @@ impl Outbound {
         if let Some(Stream { connection: Some(connection), .. }) = self.stream(now, id) {
             connection.ack_due = None;
             let answered = connection.uses_default_source;
-            self.uses_default_source = self.uses_default_source.or(answered);
+            if self.uses_default_source != Some(false) {
+                self.uses_default_source = answered.or(self.uses_default_source);
+            }
         }
     }
 
@@ -244,9 +251,9 @@ impl Outbound {
         self.counters.failed += u64::from(error.is_some());
         // A refusal is an answer. A source that the host lacks, which `ip_nonlocal_bind` lets it bind, has no route.
         let is_silent = matches!(error, Some(ErrorKind::TimedOut | ErrorKind::NetworkUnreachable));
-        self.silent_since = is_silent.then_some(self.silent_since.unwrap_or(now));
         if let Some(stream) = self.stream(now, id) {
-            stream.connection = None;
+            let source = stream.connection.take().and_then(|it| it.uses_default_source);
+            stream.unanswered_source = source.filter(|_| is_silent);
         }
     }
 

@@ -176,7 +176,7 @@ fn dial(pool: &mut Outbound, now: Instant, port: usize) -> (StreamId, bool) {
     pool.push(now, address(1), to, b"join");
     let id = StreamId { to, number: pool.streams[&to].number };
     assert_eq!(pool.poll_dial(now, id), Break(true));
-    (id, pool.choose_source(now, to))
+    (id, pool.choose_source(to))
 }
 
 /// Dials `port`, and lets the dial time out. Returns whether it had the default source.
@@ -201,10 +201,25 @@ fn sources_alternate_until_one_is_acknowledged() {
     pool.acknowledged(now, id);
     assert!(pool.only_default_works());
     assert!(time_out(&mut pool, &mut now, 3), "a new peer needs no trial");
-    assert!(time_out(&mut pool, &mut now, 3));
+    assert!(pool.only_default_works());
 
     pool.push(now, address(9), address(2), b"moved");
     assert!(!pool.only_default_works(), "a new address gets a new trial");
+}
+
+#[test]
+fn advertised_source_replaces_an_acknowledged_default() {
+    let mut pool = Outbound::default();
+    let mut now = Instant::now();
+    time_out(&mut pool, &mut now, 2);
+    let (tolerant, _) = dial(&mut pool, now, 2);
+    pool.acknowledged(now, tolerant);
+    assert!(time_out(&mut pool, &mut now, 3));
+    let (strict, uses_default) = dial(&mut pool, now, 3);
+    assert!(!uses_default);
+    pool.acknowledged(now, strict);
+    pool.acknowledged(now, tolerant);
+    assert!(!pool.only_default_works());
 }
 
 #[test]
@@ -226,11 +241,12 @@ fn refusal_returns_to_the_advertised_address() {
     let (id, uses_default) = dial(&mut pool, now, 2);
     assert!(uses_default);
     pool.disconnected(now, id, Some(ErrorKind::ConnectionRefused));
-    assert!(!time_out(&mut pool, &mut now, 3));
+    now += 2 * DIAL_INTERVAL;
+    assert!(!time_out(&mut pool, &mut now, 2));
 }
 
 #[test]
-fn source_without_a_route_gives_way() {
+fn source_without_a_route_falls_back() {
     let mut pool = Outbound::default();
     let now = Instant::now();
     let (id, _) = dial(&mut pool, now, 2);
