@@ -104,7 +104,13 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Direct(DirectMessage::Payload(it)) => {
             let direct::Payload { from, target_tag, bytes, number } = it;
-            fields.id("sender", &from);
+            match from {
+                direct::Sender::Id(id) => fields.id("sender", &id),
+                direct::Sender::Sequence(sequence) => {
+                    fields.fixed("slot", 8, sequence.slot);
+                    fields.fixed("sequence number", 8, sequence.number);
+                }
+            }
             fields.hash("target tag", target_tag);
             fields.bytes("payload", bytes);
             if number > 0 {

@@ -26,7 +26,7 @@ pub(crate) type Meta = SmallVec<[u8; 16]>;
 ///
 /// In a claim, the top two bits of the first byte flag the [`Group`]s that the member is not in. Older releases store,
 /// sign and forward that byte, whereas they would drop a new field.
-pub(crate) const VERSIONS: [u8; 2] = [0, 3];
+pub(crate) const VERSIONS: [u8; 2] = [0, 4];
 
 /// The lifecycle stage that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -118,6 +118,11 @@ impl<A, M> Claim<A, M> {
     /// Returns whether the member transfers large values in parts, acts as a gateway and reports its join status.
     pub(crate) fn supports_parts(&self) -> bool {
         self.minor_version() >= 3
+    }
+
+    /// Returns whether the member recognises the retry of a reliable payload.
+    pub(crate) fn deduplicates_payloads(&self) -> bool {
+        self.minor_version() >= 4
     }
 
     /// Returns whether the member, as a voter, queues the waiters for a lease.

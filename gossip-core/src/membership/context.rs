@@ -36,7 +36,7 @@ pub(crate) struct State<A> {
 }
 
 impl<A: Address> State<A> {
-    pub(crate) fn new(now: Instant, config: Config, table: Table<A>) -> Self {
+    pub(crate) fn new(now: Instant, config: Config, table: Table<A>, entropy: &[u8; 32]) -> Self {
         // Room for all the messages that one gap can hold back, or for two frames.
         let payload_bytes = config.broadcast.window_bytes.max(2 * config.requests.max_frame);
         Self {
@@ -45,7 +45,7 @@ impl<A: Address> State<A> {
             is_stopped: false,
             rules: Rules::of(&config),
             timing: Timing::new(&config),
-            transport: Transport::new(now, &config, &table),
+            transport: Transport::new(now, &config, &table, entropy),
             table,
             paths: PathStats::UNKNOWN,
             stats: Stats::default(),

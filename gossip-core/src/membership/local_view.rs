@@ -68,8 +68,9 @@ impl<A: Address> Membership<A> {
         true
     }
 
-    /// Emits the events for a change: first for the member's claim, then for its status.
+    /// Applies a change to the application's sends, and emits its events: first for the claim, then for the status.
     fn report(&mut self, id: NodeId, before: Option<Status>, visible: Option<Changes>) {
+        self.review_sends(id);
         let Some(slot) = self.state.table.get(&id) else { return };
         let member = slot.member.clone();
         let after = member.status();

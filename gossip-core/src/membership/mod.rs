@@ -93,6 +93,7 @@ use core::time::Duration;
 use claim::OwnClaim;
 use context::{Context, State};
 use detector::FailureDetector;
+use direct::delivered::DeliveredPayloads;
 use direct::limits::RateLimiter;
 use direct::recent::DedupCache;
 use effect::Effect;
@@ -114,6 +115,7 @@ pub(crate) struct Membership<A> {
     seeds: Seeds<A>,
     payload_limits: RateLimiter,
     recent_payloads: DedupCache,
+    delivered_payloads: DeliveredPayloads,
     /// The generation tag at the last [`Notice::NewGeneration`].
     generation: u32,
     table_full_reported: bool,
@@ -139,11 +141,12 @@ impl<A: Address> Membership<A> {
             seeds: Seeds::new(now, &config, entropy),
             payload_limits: RateLimiter::new(table.secret),
             recent_payloads: DedupCache::default(),
+            delivered_payloads: DeliveredPayloads::new(&config, table.secret),
             generation: table.local_tag(),
             table_full_reported: false,
             refuses_payloads: false,
             has_backlog: false,
-            state: State::new(now, config, table),
+            state: State::new(now, config, table, entropy),
         })
     }
 

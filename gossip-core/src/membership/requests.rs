@@ -1,12 +1,14 @@
-//! Completion of requests: replies and failures.
+//! Completion of requests: replies, retries and failures.
 
 use super::Membership;
+use super::context::State;
 use super::protocol::{Notice, Protocols};
 use super::repair::message::SyncEnd;
 use super::replication::exchange_by_datagram;
 use crate::replica::Set;
+use crate::transport::requests::reliable::ReliableSend;
 use crate::transport::requests::{Delivered, InFlight, RequestKind};
-use crate::{Address, ConnectionOutcome, Event, MessageEvent, RequestId};
+use crate::{Address, ConnectionOutcome, Event, MessageEvent, NodeId, RequestId};
 
 impl<A: Address> Membership<A> {
     pub(crate) fn on_connection(&mut self, id: RequestId, outcome: ConnectionOutcome) {
@@ -26,12 +28,20 @@ impl<A: Address> Membership<A> {
         end: Option<SyncEnd>,
         delivered: Delivered,
     ) {
+        // An earlier attempt may still arrive, so this refusal does not make a new send safe.
+        if let RequestKind::Payload(send) = &request.kind
+            && send.attempts.may_have_arrived
+            && !is_acked
+        {
+            return self.retry_request(protocols, request, ConnectionOutcome::Closed);
+        }
+        self.adjust_window(&request);
         let cx = &mut self.state.cx();
         match request.kind {
-            RequestKind::Payload { id, .. } if is_acked => {
+            RequestKind::Payload(ReliableSend { id, .. }) if is_acked => {
                 cx.emit(Event::Message(MessageEvent::Delivered { id }));
             }
-            RequestKind::Payload { id, .. } => {
+            RequestKind::Payload(ReliableSend { id, .. }) => {
                 cx.emit(Event::Message(MessageEvent::Refused { id }));
                 cx.emit(Event::Message(MessageEvent::Failed { id }));
             }
@@ -52,14 +62,46 @@ impl<A: Address> Membership<A> {
         }
     }
 
+    /// Retries a closed request if that is safe, and otherwise fails it.
+    pub(crate) fn retry_request(
+        &mut self,
+        protocols: &mut Protocols<'_, A>,
+        request: InFlight,
+        outcome: ConnectionOutcome,
+    ) {
+        let to = request.to;
+        match self.state.transport.requests.retry(self.state.now, request, outcome) {
+            Some(request) => self.on_request_failed(protocols, &request),
+            None => self.review_sends(to),
+        }
+    }
+
+    fn adjust_window(&mut self, request: &InFlight) {
+        let State { now, paths, transport, .. } = &mut self.state;
+        let Some(operation) = &request.operation else { return };
+        // A caller that waits for less than an RTT does not expect an ack.
+        let earliest_ack = operation.awaited.start + paths.rtt().smoothed().unwrap_or_default();
+        transport.requests.slots.windows.on_finished(
+            *now,
+            operation,
+            earliest_ack < operation.awaited.end,
+        );
+    }
+
+    pub(super) fn review_sends(&mut self, to: NodeId) {
+        let State { now, table, config, transport, .. } = &mut self.state;
+        transport.requests.review_sends(*now, table, to, config.requests.timeout);
+    }
+
     pub(crate) fn on_request_failed(
         &mut self,
         protocols: &mut Protocols<'_, A>,
         request: &InFlight,
     ) {
         self.state.stats.traffic.requests_failed += 1;
+        self.adjust_window(request);
         match request.kind {
-            RequestKind::Payload { id, .. } => {
+            RequestKind::Payload(ReliableSend { id, .. }) => {
                 self.emit(Event::Message(MessageEvent::Failed { id }));
             }
             RequestKind::Ping { .. } => {

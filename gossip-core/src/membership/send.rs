@@ -7,6 +7,7 @@ use crate::replica::Set;
 use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
 use crate::transport::outbox::Outgoing;
 use crate::transport::requests::RequestKind;
+use crate::transport::slots::{Traffic, Usage};
 use crate::transport::source::{Reply, Source, Via};
 use crate::{Address, Instant, NodeId};
 
@@ -37,24 +38,28 @@ impl<A: Address> Context<'_, A> {
             RequestKind::Ping { .. } => self.timing.retry_interval(),
             _ => self.config.requests.timeout,
         };
-        self.request_until(to, kind, self.now + timeout)
+        self.request_until(Usage::new(to, Traffic::Protocol, 0), kind, self.now + timeout, None)
     }
 
+    /// Starts a request with a deadline. If it has application data, its caller waits until `end`.
     pub(crate) fn request_until(
         &mut self,
-        to: NodeId,
+        usage: Usage,
         kind: RequestKind,
         deadline: Instant,
+        end: Option<Instant>,
     ) -> bool {
-        self.transport.requests.start(deadline, self.config, &mut self.stats.traffic, to, kind)
+        let awaited = end.map(|end| self.now..end);
+        let stats = &mut self.stats.traffic;
+        self.transport.requests.start(deadline, awaited, self.config, stats, usage, kind)
     }
 
     /// Starts a request for a query that ends at `end`, if there is room. A retry does not start a second one, which
     /// would compete with the first for the link.
-    pub(crate) fn request_once(&mut self, to: NodeId, kind: RequestKind, end: Instant) {
+    pub(crate) fn request_once(&mut self, usage: Usage, kind: RequestKind, end: Instant) {
         let requests = &self.transport.requests;
         if self.now < end
-            && requests.slots.find(to).is_ok()
+            && requests.slots.find(usage).is_ok()
             && !requests.kinds().any(|other| other.carries_the_same_as(&kind))
         {
             // A slow link needs a long attempt, and a stalled connection needs time for another.
@@ -66,11 +71,11 @@ impl<A: Address> Context<'_, A> {
                 RequestKind::Answer(_) => end.min(self.now + timeout),
                 _ => self.now + timeout,
             };
-            self.request_until(to, kind, deadline);
+            self.request_until(usage, kind, deadline, Some(end));
         }
     }
 
-    /// Fails the requests to a member that has died.
+    /// Fails the requests to a member that has died, except for probes and reliable sends.
     pub(super) fn fail_requests_to(&mut self, member: NodeId) {
         while let Some(request) = self.transport.requests.pop_to(member) {
             self.push(Effect::RequestFailed(request));

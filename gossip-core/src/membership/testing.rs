@@ -73,7 +73,7 @@ impl World {
         let cluster = HashKey::of_cluster("test");
         let secret = HashKey::new(1, 2);
         let table = Table::new(own, &config, cluster, secret);
-        let mut state = State::new(Instant::ORIGIN, config, table);
+        let mut state = State::new(Instant::ORIGIN, config, table, &[0; 32]);
         state.events = EventQueue::new(1 << 20, 1 << 30);
         Self(state)
     }

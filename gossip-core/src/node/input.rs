@@ -173,7 +173,7 @@ impl<A: Address> Node<A> {
     /// This input is optional. It lets the failure detector tell a stalled process from a crashed one; see
     /// [`DetectorConfig::connection_evidence`](crate::DetectorConfig::connection_evidence). Call it as soon as `connect`
     /// returns, before any TLS handshake, and only for a new connection. The request stays in flight, so follow a
-    /// refusal with [`handle_request_failed`](Self::handle_request_failed). The node infers the other outcomes.
+    /// refusal with [`retry_request`](Self::retry_request). The node infers the other outcomes.
     #[inline(never)]
     pub fn handle_connection(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
         self.command(now, |base, _| base.on_connection(id, outcome));
@@ -187,6 +187,23 @@ impl<A: Address> Node<A> {
         self.command(now, |base, protocols| {
             if let Some(request) = base.state.transport.requests.close(id) {
                 base.on_request_failed(protocols, &request);
+            }
+        });
+    }
+
+    /// Reports that the connection for the request `id` failed, and lets the node retry a reliable send.
+    ///
+    /// Use this instead of [`handle_request_failed`](Self::handle_request_failed), which it equals for other requests.
+    /// Pass [`Refused`](ConnectionOutcome::Refused) or [`Unanswered`](ConnectionOutcome::Unanswered) if no byte of the
+    /// frame was written, and otherwise [`Closed`](ConnectionOutcome::Closed).
+    ///
+    /// After a backoff, [`poll_request`](Self::poll_request) returns the retry as a new request. The receiver delivers
+    /// the payload at most once. Releases up to 0.1.3 do not deduplicate, so a send to them fails once it was written.
+    #[inline(never)]
+    pub fn retry_request(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
+        self.command(now, |base, protocols| {
+            if let Some(request) = base.state.transport.requests.close(id) {
+                base.retry_request(protocols, request, outcome);
             }
         });
     }

@@ -3,6 +3,7 @@
 use core::time::Duration;
 
 use crate::membership::Membership;
+use crate::transport::slots::{MAX_PER_CLASS, Traffic, Usage};
 use crate::{
     Address, Bottleneck, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId,
     SendId, Stats, Verdict,
@@ -283,6 +284,10 @@ impl<A: Address> Node<A> {
     /// [`Delivered`](crate::MessageEvent::Delivered) or [`Failed`](crate::MessageEvent::Failed) with the returned id.
     /// Neither mode preserves the order of payloads.
     ///
+    /// A reliable send is retried if the driver uses [`retry_request`](Self::retry_request). It fails at once when its
+    /// member leaves or restarts, or is dead and refuses connections. Any other death may be refuted, so the send continues
+    /// for up to `requests.timeout`.
+    ///
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the payload exceeds [`max_payload`](Self::max_payload).
@@ -299,7 +304,7 @@ impl<A: Address> Node<A> {
         delivery: Delivery,
     ) -> Result<SendId, CommandError> {
         let timeout = self.config().requests.timeout;
-        self.command(now, |base, _| base.send(to, payload, delivery, timeout))
+        self.command(now, |base, _| base.send(to, payload, delivery, timeout, Duration::ZERO))
     }
 
     /// Sends `payload` as [`Delivery::Request`], with `timeout` instead of `requests.timeout`.
@@ -316,8 +321,33 @@ impl<A: Address> Node<A> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<SendId, CommandError> {
-        let timeout = timeout.min(self.config().requests.max_timeout());
-        self.command(now, |base, _| base.send(to, payload, Delivery::Request, timeout))
+        self.command(now, |base, _| {
+            base.send(to, payload, Delivery::Request, timeout, Duration::ZERO)
+        })
+    }
+
+    /// Like [`send_with_timeout`](Self::send_with_timeout), but with backpressure, and the request lasts at least
+    /// `requests.timeout`.
+    ///
+    /// Reliable sends and large calls may each have 16 requests or 1 MiB in flight per member and
+    /// [size class](crate::RequestInfo::size_class). That limit halves when they miss their timeouts, and
+    /// recovers while they are in time. A member gets more than 16 in total only while most slots are free.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`send`](Self::send). `Busy` includes these limits, and those for
+    /// [all members together](Self::request_bottleneck).
+    pub fn send_reliable(
+        &mut self,
+        now: Instant,
+        to: NodeId,
+        payload: &[u8],
+        timeout: Duration,
+    ) -> Result<SendId, CommandError> {
+        let slots = &self.membership.state.transport.requests.slots;
+        slots.find(Usage::new(to, Traffic::Send, payload.len())).or(Err(CommandError::Busy))?;
+        let min_timeout = self.config().requests.timeout;
+        self.command(now, |base, _| base.send(to, payload, Delivery::Request, timeout, min_timeout))
     }
 
     /// Returns the maximum payload size for [`send`](Self::send).
@@ -335,11 +365,13 @@ impl<A: Address> Node<A> {
     ///
     /// The limits are 16 requests in flight to one member, and three quarters of
     /// [`max_in_flight`](crate::RequestsConfig::max_in_flight) in total. Beyond that total, a member can use the
-    /// [reserve](Self::enable_request_reserve), or else another eighth for its only request. [`call`](Self::call)
-    /// enforces these limits, but [`send`](Self::send) does not.
+    /// [reserve](Self::enable_request_reserve), or else another eighth for its only request. [`send`](Self::send)
+    /// does not enforce these limits. [`send_reliable`](Self::send_reliable) and [`call`](Self::call) do, but count the
+    /// 16 for each size class.
     #[must_use]
     pub fn request_bottleneck(&self, to: NodeId) -> Option<Bottleneck> {
-        self.membership.state.transport.requests.slots.find(to).err()
+        let slots = &self.membership.state.transport.requests.slots;
+        slots.find_for(to, slots.of_member(to).len() < MAX_PER_CLASS).err()
     }
 
     /// Allows 192 requests beyond [`max_in_flight`](crate::RequestsConfig::max_in_flight), for members that have few

@@ -39,6 +39,7 @@ mod payload;
 #[cfg(feature = "signed")]
 mod replays;
 mod requests;
+mod retries;
 #[cfg(feature = "signed")]
 mod signed;
 mod small_frames;

@@ -170,9 +170,13 @@ impl<A: Address> Node<A> {
     ///
     /// | Scope | All calls | Calls over a stream |
     /// | --- | --- | --- |
-    /// | one topic on one member | 32 open calls | 4 MiB of open calls |
-    /// | one member | 128 open calls | 1 MiB in flight, and the [request limit](Self::request_bottleneck) |
+    /// | one topic on one member | a window of up to 96 open calls | 4 MiB of open calls |
+    /// | one member | 128 open calls | [16 requests or 1 MiB](Self::send_reliable) in flight per size class |
     /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
+    ///
+    /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and do not slow
+    /// down. It halves when responses arrive too late. Once any topic exceeds 32, each may have at most three calls for
+    /// every unused one of the 128.
     #[must_use]
     pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
         let requests = &self.membership.state.transport.requests;
@@ -216,8 +220,8 @@ impl<A: Address> Node<A> {
     /// eighth for members that have none open. Their payloads are limited to 16 MiB per topic or member, and 32 MiB in
     /// total. Beyond these limits, up to 8,192 wait and are admitted round-robin by sender. Senders retry the rest.
     ///
-    /// A duplicate is recognised while its sender waits and for a minute afterwards, among the last 4,096 finished
-    /// calls and as many queries. A lost response to a query is retransmitted if it is among the last 1,024.
+    /// A duplicate is recognised while its sender waits and for a minute afterwards, among the last 12,288 finished
+    /// calls and 4,096 queries. A lost response to a query is retransmitted if it is among the last 1,024.
     pub fn accept_queries(&mut self, topic: Topic) {
         if let Some(topics) = self.attached.topics.get_mut() {
             topics.queries.accept(topic);
@@ -237,6 +241,12 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn is_question_open(&self, now: Instant, question: &QuestionId) -> bool {
         self.attached.topics.get().is_some_and(|topics| topics.queries.is_open(now, question))
+    }
+
+    /// Returns when the sender of a query or call stops waiting, or `None` if this node no longer has the query.
+    #[must_use]
+    pub fn question_deadline(&self, question: &QuestionId) -> Option<Instant> {
+        self.attached.topics.get()?.queries.deadline(question)
     }
 
     /// Responds to a query or call.

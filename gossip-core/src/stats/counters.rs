@@ -24,7 +24,7 @@ macro_rules! counters {
 /// its kind.
 macro_rules! message_counters {
     ($(#[$doc:meta])* $name:ident {
-        $($(#[$field_doc:meta])* $field:ident = $kind:ident,)*
+        $($(#[$field_doc:meta])* $field:ident = $kind:pat,)*
     }) => {
         counters! { $(#[$doc])* $name { $($(#[$field_doc])* $field,)* } }
 

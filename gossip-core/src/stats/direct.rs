@@ -1,7 +1,7 @@
 //! Direct message counters.
 
 use super::counters::{counters, message_counters};
-use crate::wire::kind::PAYLOAD;
+use crate::wire::kind::{PAYLOAD, SEQUENCED_PAYLOAD};
 
 counters! {
     /// Counters for direct messages, sent with [`Node::send`](crate::Node::send).
@@ -12,6 +12,8 @@ counters! {
         payloads_misattributed,
         /// Payloads rejected by the rate limit for unverified senders.
         payloads_limited,
+        /// Reliable payloads that were not delivered again, because an earlier attempt or a later send had arrived.
+        payloads_repeated,
     }
 }
 
@@ -19,6 +21,6 @@ message_counters! {
     /// Wire messages for [`Node::send`](crate::Node::send).
     DirectMessages {
         /// Application payloads.
-        payload = PAYLOAD,
+        payload = PAYLOAD | SEQUENCED_PAYLOAD,
     }
 }

@@ -15,6 +15,7 @@ pub(crate) mod requests;
 pub(crate) mod slots;
 pub(crate) mod source;
 pub(crate) mod unverified;
+pub(crate) mod window;
 
 use alloc::vec::Vec;
 
@@ -39,10 +40,10 @@ pub(crate) struct Transport<A> {
 }
 
 impl<A: Address> Transport<A> {
-    pub(crate) fn new(now: Instant, config: &Config, table: &Table<A>) -> Self {
+    pub(crate) fn new(now: Instant, config: &Config, table: &Table<A>, entropy: &[u8; 32]) -> Self {
         Self {
             outbox: Outbox::new(now, config, table.local().short),
-            requests: Requests::new(config, table.secret),
+            requests: Requests::new(config, table.secret, entropy),
             mark: table.cluster.mark(),
             overhead: 0,
             scratch: Vec::with_capacity(config.datagram_budget),

@@ -1,5 +1,8 @@
 //! Limits on the requests in flight.
 //!
+//! Application data is limited per member and *class*. Calls, responses and reliable sends each have four classes by
+//! size, so that a small payload does not wait for bulk transfers.
+//!
 //! All members share `requests.max_in_flight` slots, and application data waits once three quarters of them are taken.
 //! Three unresponsive members can hold that many, so the others need slots of their own. These come from the *reserve*
 //! if the driver has enabled it. Each request that a member has in flight halves the part of the reserve that is open
@@ -7,11 +10,16 @@
 //! shared slots.
 
 use alloc::vec::Vec;
+use core::ops::Range;
 
-use crate::NodeId;
+use super::window::{Operation, Windows};
+use crate::{Instant, NodeId, RequestInfo};
 
-/// Number of requests to one member at which application data waits.
-const MAX_PER_MEMBER: usize = 16;
+/// Number of requests of one member and class at which further ones wait.
+pub(crate) const MAX_PER_CLASS: usize = 16;
+
+/// Bytes in flight per member and class. One request may be larger. More would share a slow link, and time out together.
+pub(crate) const MAX_BYTES_PER_CLASS: usize = 1 << 20;
 
 /// Number of slots in the reserve.
 const RESERVE: usize = 192;
@@ -26,7 +34,8 @@ const MIN_SHARED_FOR_RESERVE: usize = 64;
 pub enum Bottleneck {
     /// The limit for one topic on one member.
     Topic,
-    /// The limit for one member, across all topics.
+    /// The limit for one member, across all topics. It may apply only to payloads of a similar
+    /// [size](RequestInfo::size_class).
     Member,
     /// This node's limit across all members.
     Node,
@@ -39,18 +48,47 @@ pub(crate) enum SlotKind {
     Reserve,
 }
 
+/// What a request carries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Traffic {
+    Protocol,
+    Call,
+    Response,
+    Send,
+}
+
+/// What a request counts as towards the limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Usage {
+    pub(crate) to: NodeId,
+    class: u32,
+    len: usize,
+}
+
+impl Usage {
+    pub(crate) fn new(to: NodeId, traffic: Traffic, len: usize) -> Self {
+        Self {
+            to,
+            class: u32::from_le_bytes([traffic as u8, RequestInfo::size_class(len), 0, 0]),
+            len,
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Slots {
     max_shared: usize,
     max_reserved: usize,
     reserved: usize,
-    /// The member of each request, sorted.
-    members: Vec<NodeId>,
+    /// The requests in flight, sorted by member.
+    taken: Vec<Usage>,
+    pub(crate) windows: Windows,
 }
 
 impl Slots {
     pub(super) fn new(max_shared: usize) -> Self {
-        Self { max_shared, max_reserved: 0, reserved: 0, members: Vec::new() }
+        let windows = Windows::new(MAX_PER_CLASS, MAX_PER_CLASS);
+        Self { max_shared, max_reserved: 0, reserved: 0, taken: Vec::new(), windows }
     }
 
     pub(crate) fn enable_reserve(&mut self) {
@@ -65,9 +103,21 @@ impl Slots {
     }
 
     /// Returns a slot for application data, or the limit to wait for.
-    pub(crate) fn find(&self, to: NodeId) -> Result<SlotKind, Bottleneck> {
-        let in_flight = self.members.partition_point(|id| *id <= to) - self.position(to);
-        self.find_beside(in_flight).ok_or_else(|| match self.find_beside(0) {
+    pub(crate) fn find(&self, new: Usage) -> Result<SlotKind, Bottleneck> {
+        let (count, bytes) = self.of_class(new);
+        // A member with several busy classes must leave shared slots to others.
+        let is_modest =
+            self.of_member(new.to).len() < MAX_PER_CLASS || 2 * self.shared() < self.max_shared;
+        let fits = count < self.windows.size((new.to, new.class))
+            && bytes + new.len <= MAX_BYTES_PER_CLASS;
+        let has_room = count == 0 || (fits && is_modest);
+        self.find_for(new.to, has_room)
+    }
+
+    /// Returns a slot unless a member's own limit is reached, or the limit to wait for.
+    pub(crate) fn find_for(&self, to: NodeId, has_room: bool) -> Result<SlotKind, Bottleneck> {
+        let slot = self.find_beside(self.of_member(to).len()).filter(|_| has_room);
+        slot.ok_or_else(|| match self.find_beside(0) {
             Some(_) => Bottleneck::Member,
             None => Bottleneck::Node,
         })
@@ -78,35 +128,50 @@ impl Slots {
         (self.shared() < self.max_shared).then_some(SlotKind::Shared)
     }
 
-    pub(super) fn acquire(&mut self, to: NodeId, kind: SlotKind) {
-        self.members.insert(self.position(to), to);
+    pub(super) fn acquire(&mut self, usage: Usage, slot: Option<SlotKind>) {
+        let Some(kind) = slot else { return };
+        self.taken.insert(self.of_member(usage.to).start, usage);
         self.reserved += usize::from(kind == SlotKind::Reserve);
     }
 
-    pub(super) fn release(&mut self, to: NodeId, kind: SlotKind) {
-        let released = self.members.remove(self.position(to));
-        debug_assert_eq!(released, to);
+    pub(super) fn release(&mut self, usage: Usage, slot: Option<SlotKind>) {
+        let Some(kind) = slot else { return };
+        if let Some(index) = self.of_member(usage.to).find(|&index| self.taken[index] == usage) {
+            self.taken.remove(index);
+        }
         self.reserved -= usize::from(kind == SlotKind::Reserve);
+    }
+
+    /// Describes a request that is about to start, for its window.
+    pub(super) fn operation(&mut self, new: Usage, awaited: Range<Instant>) -> Operation {
+        self.windows.expire(awaited.start);
+        Operation { flow: (new.to, new.class), concurrent: self.of_class(new).0 + 1, awaited }
+    }
+
+    /// Returns the positions of a member's requests.
+    pub(crate) fn of_member(&self, to: NodeId) -> Range<usize> {
+        self.taken.partition_point(|it| it.to < to)..self.taken.partition_point(|it| it.to <= to)
+    }
+
+    /// Returns the number and the bytes of the requests with the same member and class.
+    fn of_class(&self, usage: Usage) -> (usize, usize) {
+        let same = self.taken[self.of_member(usage.to)].iter().filter(|it| it.class == usage.class);
+        same.fold((0, 0), |(count, bytes), it| (count + 1, bytes + it.len))
     }
 
     /// Returns a slot for a member that already has `in_flight` requests.
     fn find_beside(&self, in_flight: usize) -> Option<SlotKind> {
-        if in_flight >= MAX_PER_MEMBER {
-            None
-        } else if !self.are_scarce() {
+        if !self.are_scarce() {
             Some(SlotKind::Shared)
         } else if self.max_reserved > 0 {
-            (self.reserved < self.max_reserved >> in_flight).then_some(SlotKind::Reserve)
+            let open = self.max_reserved.unbounded_shr(in_flight as u32);
+            (self.reserved < open).then_some(SlotKind::Reserve)
         } else {
             (in_flight == 0 && self.shared() < 7 * self.max_shared / 8).then_some(SlotKind::Shared)
         }
     }
 
     fn shared(&self) -> usize {
-        self.members.len() - self.reserved
-    }
-
-    fn position(&self, member: NodeId) -> usize {
-        self.members.partition_point(|id| *id < member)
+        self.taken.len() - self.reserved
     }
 }

@@ -50,6 +50,7 @@ pub(crate) const WELCOME: u8 = JOIN_KINDS | 1;
 /// Payloads for one member.
 pub(crate) const DIRECT_KINDS: u8 = 0x60;
 pub(crate) const PAYLOAD: u8 = DIRECT_KINDS;
+pub(crate) const SEQUENCED_PAYLOAD: u8 = DIRECT_KINDS | 1;
 
 /// The receiver's own claim.
 pub(crate) const CLAIM_KINDS: u8 = 0x70;

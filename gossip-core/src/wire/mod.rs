@@ -5,6 +5,7 @@ mod items;
 pub(crate) mod keys;
 pub(crate) mod kind;
 mod reader;
+mod send_sequence;
 #[cfg(test)]
 pub(crate) mod vector;
 mod writer;
@@ -14,6 +15,7 @@ pub(crate) use envelope::{
 };
 pub(crate) use items::{Bytes, Items, Rest, serialize_bytes};
 pub(crate) use reader::{ReadError, Reader, take};
+pub(crate) use send_sequence::SendSequence;
 pub(crate) use writer::{Sent, Writer};
 
 /// Major version of the wire.

@@ -71,7 +71,7 @@ fn a_host_without_the_process_refuses_at_once_and_one_that_is_down_never_answers
 
     let (took, event) = send(100, |sim| sim.crash(2));
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })));
-    assert!((2..5).contains(&took.as_secs()), "the member's death ends it: {took:?}");
+    assert_eq!(took, Config::lan().requests.timeout, "the member's death may be refuted");
 }
 
 #[test]

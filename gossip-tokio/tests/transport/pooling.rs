@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use gossip_tokio::testing::Network;
-use gossip_tokio::{Event, MessageEvent, SendError, Update};
-use tokio::time::{Instant, sleep};
+use gossip_tokio::{Event, MessageEvent, Update};
+use tokio::time::sleep;
 
 use crate::TIMEOUT;
-use crate::nodes::{address, cluster};
+use crate::nodes::cluster;
 
 #[tokio::test(start_paused = true)]
 async fn idle_connection_closes() {
@@ -43,21 +43,4 @@ async fn payloads_arrive_once_across_idle_timeouts_and_resets() {
         _ => None,
     });
     assert!(received.eq(0..70));
-}
-
-#[tokio::test(start_paused = true)]
-async fn send_ends_when_its_member_dies() {
-    let network = Network::new(1);
-    let nodes = cluster(&network, 5).await;
-    sleep(Duration::from_secs(20)).await;
-    network.partition([address(2)]);
-    let death = nodes[0].until(|node| node.live_peer_count() == 3);
-    let died_at = tokio::spawn(async {
-        death.await;
-        Instant::now()
-    });
-    let result = nodes[0].send_reliable(nodes[1].id(), "entry", TIMEOUT).await;
-    assert_eq!(result, Err(SendError::Unconfirmed));
-    assert_eq!(nodes[0].live_peer_count(), 3);
-    assert!(died_at.await.unwrap().elapsed() < Duration::from_millis(10));
 }

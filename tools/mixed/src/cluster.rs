@@ -240,7 +240,7 @@ impl Cluster {
         (node.downcast_mut().unwrap(), present::Instant::from_micros(1_000 * self.now))
     }
 
-    fn send_requests(&mut self, from: usize) {
+    pub fn send_requests(&mut self, from: usize) {
         let mut client = self.nodes.remove(from);
         client.send_requests(self.now, &mut |to, frame| {
             let to = to as usize;

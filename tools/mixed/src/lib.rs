@@ -88,6 +88,32 @@ fn releases_pass_on_which_protocols_a_member_lacks() {
 }
 
 #[test]
+fn reliable_send_is_retried_only_where_that_cannot_duplicate_it() {
+    use present::{ConnectionOutcome, Delivery, Event, MessageEvent};
+
+    let old = RELEASES.map(|release| (release, false));
+    for (release, deduplicates) in old.into_iter().chain([(PRESENT, true)]) {
+        let mut cluster = Cluster::with_streams(&[release, PRESENT], Streams::Open);
+        let (sender, now) = cluster.present(1);
+        let to = sender.members().find(|member| *member.address() == 0).unwrap().id();
+        let largest = vec![7; sender.max_payload(Delivery::Request).unwrap()];
+        let sends = [ConnectionOutcome::Closed, ConnectionOutcome::Refused].map(|outcome| {
+            let id = sender.send(now, to, &largest, Delivery::Request).unwrap();
+            let request = sender.poll_request(now, &mut Vec::new()).unwrap();
+            sender.retry_request(now, request.id, outcome);
+            id
+        });
+        cluster.now += 25;
+        let (sender, now) = cluster.present(1);
+        sender.handle_timeout(now);
+        cluster.send_requests(1);
+        let events = Vec::from_iter(std::iter::from_fn(|| cluster.present(1).0.poll_event()));
+        let is_delivered = |id| events.contains(&Event::Message(MessageEvent::Delivered { id }));
+        assert_eq!(sends.map(is_delivered), [deduplicates, true]);
+    }
+}
+
+#[test]
 fn large_values_cross_between_releases() {
     let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
     let ttl = Some(Duration::from_secs(60 * 86_400));

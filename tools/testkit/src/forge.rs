@@ -33,6 +33,7 @@ pub mod kind {
     pub const JOIN: u8 = 0x50;
     pub const WELCOME: u8 = 0x51;
     pub const PAYLOAD: u8 = 0x60;
+    pub const SEQUENCED_PAYLOAD: u8 = 0x61;
     pub const STANDING: u8 = 0x70;
     pub const KEY: u8 = 0x80;
     pub const KEY_WANT: u8 = 0x81;

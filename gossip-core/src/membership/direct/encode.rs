@@ -1,13 +1,13 @@
 //! Encoding of direct messages and their acks.
 
-use super::message::Payload;
+use super::message::{Payload, Sender};
 use crate::Address;
 use crate::membership::context::Context;
 use crate::membership::detector::message::Ack;
 use crate::replica::View;
 use crate::transport::draft::DirectDraft;
 use crate::wire::Writer;
-use crate::wire::kind::{ACK, PAYLOAD};
+use crate::wire::kind::ACK;
 
 impl DirectDraft {
     pub(crate) fn write<A: Address>(
@@ -17,9 +17,10 @@ impl DirectDraft {
         writer: &mut Writer<'_>,
     ) {
         match *self {
-            Self::Payload { target_tag, ref bytes, number } => {
-                let from = cx.table.local().member.id;
-                writer.put(PAYLOAD, &Payload { from, target_tag, bytes, number });
+            Self::Payload { target_tag, ref bytes, number, sequence } => {
+                let from =
+                    sequence.map_or(Sender::Id(cx.table.local().member.id), Sender::Sequence);
+                writer.put(from.kind(), &Payload { from, target_tag, bytes, number });
             }
             Self::Ack { nonce } => {
                 let digest = cx.table.records.digest();

@@ -1,11 +1,12 @@
 //! Handling of received direct messages.
 
-use super::message::Payload;
+use super::message::{Payload, Sender};
 use crate::member::Slot;
 use crate::membership::Membership;
 use crate::transport::draft::{DirectDraft, Draft};
 use crate::transport::source::{Reply, Source, Via};
-use crate::{Address, Event, MessageEvent, NodeId};
+use crate::wire::SendSequence;
+use crate::{Address, Event, MessageEvent};
 
 impl<A: Address> Membership<A> {
     /// Delivers a payload to the application, and acks it if it came over a stream.
@@ -19,15 +20,33 @@ impl<A: Address> Membership<A> {
         reply: &mut Reply,
     ) {
         let Payload { from, target_tag, bytes, number } = payload;
-        let has_no_room = self.refuses_payloads && source.via == Via::Request;
+        let ack = Draft::Direct(DirectDraft::Ack { nonce: target_tag });
+        let sequence = match from {
+            Sender::Sequence(sequence) if source.via == Via::Request => Some(sequence),
+            _ => None,
+        };
+        if let Some(SendSequence { slot, number }) = sequence
+            && let Some(last) = self.delivered_payloads.last(slot).filter(|last| number <= *last)
+        {
+            self.state.stats.direct.payloads_repeated += 1;
+            // The sender of an older payload has given up, unless it was restored from a VM snapshot.
+            if number == last {
+                self.cx().respond(source, reply, ack);
+            }
+            return;
+        }
+        let has_no_room = (self.refuses_payloads && source.via == Via::Request)
+            || sequence
+                .is_some_and(|it| !self.delivered_payloads.has_room(self.state.now, it.slot));
         if has_no_room || !self.state.table.is_for_this_node(target_tag) {
             self.state.stats.direct.payloads_refused += 1;
             return;
         }
-        let Some(slot) = self.sender_of_payload(&from, source) else {
+        let Some(slot) = self.sender_of_payload(from, source) else {
             self.state.stats.direct.payloads_misattributed += 1;
             return;
         };
+        let from = slot.member.id;
         let generation_tag = self.state.table.target_tag(&from, slot.member.incarnation());
         let is_verified = slot.is_verified();
         if source.via == Via::Datagram && !is_verified {
@@ -43,17 +62,25 @@ impl<A: Address> Membership<A> {
         let kept =
             self.emit(Event::Message(MessageEvent::Received { from, payload: bytes.into() }));
         if kept && source.via == Via::Request {
-            let ack = DirectDraft::Ack { nonce: target_tag };
-            self.cx().respond(source, reply, Draft::Direct(ack));
+            if let Some(sequence) = sequence {
+                self.delivered_payloads.insert(self.state.now, sequence);
+            }
+            self.cx().respond(source, reply, ack);
         }
     }
 
     /// Returns the member that a payload names, if the envelope names it as well. A datagram must also
     /// come from the address that the member claims.
-    fn sender_of_payload(&self, from: &NodeId, source: &Source<'_, A>) -> Option<&Slot<A>> {
-        let slot = self.state.table.visible(from).filter(|slot| slot.short == source.sender)?;
+    fn sender_of_payload(&self, from: Sender, source: &Source<'_, A>) -> Option<&Slot<A>> {
+        let table = &self.state.table;
+        let is_named = |id| match from {
+            Sender::Id(named) => named == id,
+            Sender::Sequence(sequence) => sequence.slot >> 32 == table.cluster.hash_id(&id) >> 32,
+        };
+        let mut candidates = table.records.all_by_short(source.sender);
+        let slot = candidates.find(|slot| !slot.expired && is_named(slot.member.id))?;
         let is_source_valid =
             source.via != Via::Datagram || slot.member.claim.address == *source.address;
-        (is_source_valid && source.sender != self.state.table.local().short).then_some(slot)
+        (is_source_valid && source.sender != table.local().short).then_some(slot)
     }
 }

@@ -3,8 +3,8 @@
 use serde::Serialize;
 
 use crate::NodeId;
-use crate::wire::kind::PAYLOAD;
-use crate::wire::{ReadError, Reader};
+use crate::wire::kind::{PAYLOAD, SEQUENCED_PAYLOAD};
+use crate::wire::{ReadError, Reader, SendSequence};
 
 /// A message between applications.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,16 +14,38 @@ pub(crate) enum DirectMessage<'a> {
 
 impl<'a> DirectMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
-        match kind {
-            PAYLOAD => Payload::read(body).map(Self::Payload).ok_or(ReadError::Malformed),
-            _ => Err(ReadError::Unknown),
+        let mut reader = Reader(body);
+        let from = match kind {
+            PAYLOAD => reader.value().map(Sender::Id),
+            SEQUENCED_PAYLOAD => reader.value().map(Sender::Sequence),
+            _ => return Err(ReadError::Unknown),
+        };
+        let payload = from.and_then(|from| Payload::read(from, reader));
+        payload.map(Self::Payload).ok_or(ReadError::Malformed)
+    }
+}
+
+/// How a payload names its sender.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(untagged)]
+pub(crate) enum Sender {
+    Id(NodeId),
+    Sequence(SendSequence),
+}
+
+impl Sender {
+    /// Returns the kind of its message.
+    pub(crate) fn kind(self) -> u8 {
+        match self {
+            Self::Id(_) => PAYLOAD,
+            Self::Sequence(_) => SEQUENCED_PAYLOAD,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Payload<'a> {
-    pub(crate) from: NodeId,
+    pub(crate) from: Sender,
     /// Identifies the receiver, as in a ping. The ack of a reliable payload echoes it as its nonce.
     #[serde(with = "postcard::fixint::le")]
     pub(crate) target_tag: u32,
@@ -35,9 +57,7 @@ pub(crate) struct Payload<'a> {
 }
 
 impl<'a> Payload<'a> {
-    fn read(body: &'a [u8]) -> Option<Self> {
-        let mut reader = Reader(body);
-        let from = NodeId(reader.array()?);
+    fn read(from: Sender, mut reader: Reader<'a>) -> Option<Self> {
         let target_tag = reader.fixed32()?;
         let len = usize::try_from(reader.varint()?).ok()?;
         let bytes = reader.slice(len)?;

@@ -2,8 +2,9 @@
 //!
 //! An unverified source may send 100 datagram payloads per second, with a burst of 64, and is pinged to verify it. A
 //! reliable payload is acked in the reply to its request, and only if the application has capacity for it. A reply
-//! without an ack therefore tells the sender that a retry cannot cause a duplicate.
+//! without an ack therefore tells the sender that this attempt has delivered nothing.
 
+pub(crate) mod delivered;
 pub(crate) mod encode;
 pub(crate) mod handle;
 pub(crate) mod limits;

@@ -6,6 +6,8 @@ use core::time::Duration;
 use crate::membership::Membership;
 use crate::transport::draft::{DirectDraft, Draft};
 use crate::transport::requests::RequestKind;
+use crate::transport::requests::reliable::{Attempts, ReliableSend};
+use crate::transport::slots::{Traffic, Usage};
 use crate::wire::max_body;
 use crate::{Address, CommandError, Config, NodeId, SendId};
 
@@ -36,12 +38,14 @@ impl Delivery {
 }
 
 impl<A: Address> Membership<A> {
+    /// Sends a payload whose caller waits for `timeout`. A request lasts at least `min_timeout`.
     pub(crate) fn send(
         &mut self,
         to: NodeId,
         payload: &[u8],
         delivery: Delivery,
         timeout: Duration,
+        min_timeout: Duration,
     ) -> Result<SendId, CommandError> {
         self.ensure_running()?;
         let limit = delivery.max_payload(&self.state.config)?;
@@ -62,13 +66,28 @@ impl<A: Address> Membership<A> {
         let accepted = match delivery {
             Delivery::Datagram => {
                 let number = (id.0 % u64::from(u16::MAX)) as u16 + 1;
-                let draft = DirectDraft::Payload { target_tag, bytes, number };
+                let draft = DirectDraft::Payload { target_tag, bytes, number, sequence: None };
                 self.cx().enqueue(address, Some(to), Draft::Direct(draft))
             }
             Delivery::Request => {
-                let deadline = self.state.now + timeout;
-                let kind = RequestKind::Payload { id, target_tag, bytes };
-                self.cx().request_until(to, kind, deadline)
+                let timeout = timeout.min(self.state.config.requests.max_timeout());
+                let end = self.state.now + timeout;
+                let requests = &self.state.transport.requests;
+                let sequence = member
+                    .claim
+                    .deduplicates_payloads()
+                    .then(|| requests.next_sequence(self.state.now, &self.state.table, to));
+                let attempts = Attempts::default();
+                let kind = RequestKind::Payload(ReliableSend {
+                    id,
+                    target_tag,
+                    bytes,
+                    sequence,
+                    attempts,
+                });
+                let deadline = end.max(self.state.now + min_timeout);
+                let usage = Usage::new(to, Traffic::Send, payload.len());
+                self.cx().request_until(usage, kind, deadline, Some(end))
             }
         };
         if accepted { Ok(id) } else { Err(CommandError::Busy) }

@@ -29,7 +29,7 @@ use crate::membership::claim::message::{ClaimMessage, Standing};
 use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
-use crate::membership::direct::message::{DirectMessage, Payload};
+use crate::membership::direct::message::{DirectMessage, Payload, Sender};
 use crate::membership::join::message::{Join, JoinMessage, JoinStatus, Welcome};
 use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, SyncEnd};
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
@@ -499,11 +499,17 @@ fn vector_answer() {
 #[test]
 fn vector_payload() {
     let vector = include_str!("../../../tests/vectors/payload.hex");
-    let payload = Payload { from: ALICE, target_tag: 0x4847_4645, bytes: b"hello", number: 0 };
+    let payload =
+        Payload { from: Sender::Id(ALICE), target_tag: 0x4847_4645, bytes: b"hello", number: 0 };
     check_put(vector, PAYLOAD, &payload, Message::Direct(DirectMessage::Payload(payload)));
     let vector = include_str!("../../../tests/vectors/payload_with_number.hex");
     let payload = Payload { number: 0x0201, ..payload };
     check_put(vector, PAYLOAD, &payload, Message::Direct(DirectMessage::Payload(payload)));
+    let vector = include_str!("../../../tests/vectors/payload_with_sequence.hex");
+    let from =
+        Sender::Sequence(crate::wire::SendSequence { slot: 0x3426_de33_0403_0201, number: 300 });
+    let payload = Payload { from, number: 0, ..payload };
+    check_put(vector, from.kind(), &payload, Message::Direct(DirectMessage::Payload(payload)));
 }
 
 #[test]
@@ -616,7 +622,7 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Repair(set, RepairMessage::Digests(body)) => writer.put(set.kind(DIGESTS), body),
         Message::Join(JoinMessage::Join(body)) => writer.put(JOIN, body),
         Message::Join(JoinMessage::Welcome(body)) => writer.put(WELCOME, body),
-        Message::Direct(DirectMessage::Payload(body)) => writer.put(PAYLOAD, body),
+        Message::Direct(DirectMessage::Payload(body)) => writer.put(body.from.kind(), body),
         Message::Claim(ClaimMessage::Standing(body)) => writer.put(STANDING, body),
         Message::Store(KeysMessage::Key(record)) => writer.put(KEY, record),
         Message::Store(KeysMessage::Want(body)) => writer.put(KEY_WANT, body),
@@ -750,7 +756,12 @@ fn every_message<'a>(
             }),
         ),
         Message::Repair(set, RepairMessage::SyncEnd(SyncEnd { digest, more: flag })),
-        Message::Direct(DirectMessage::Payload(Payload { from: id, target_tag, bytes, number: 7 })),
+        Message::Direct(DirectMessage::Payload(Payload {
+            from: Sender::Id(id),
+            target_tag,
+            bytes,
+            number: 7,
+        })),
         Message::Repair(
             set,
             RepairMessage::Roots(Roots { digests: [nonce.to_le_bytes().as_chunks().0[0]; 16] }),

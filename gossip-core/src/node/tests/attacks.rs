@@ -7,7 +7,7 @@ use super::*;
 use crate::member::{Claim, Meta, Phase};
 use crate::membership::detector::message::{IndirectAck, PingRequest};
 use crate::membership::detector::{RINGS, ring_distance};
-use crate::membership::direct::message::Payload;
+use crate::membership::direct::message::{Payload, Sender};
 use crate::replica::Want;
 use crate::signed::Proofs;
 use crate::util::hash::HashKey;
@@ -105,7 +105,7 @@ const ON_TRAFFIC: [Attack; 6] = [
     ("a flood of payloads", |cluster| {
         let from = cluster.id(2);
         let target_tag = cluster.nodes[VICTIM].membership.state.table.local_tag();
-        let payload = Payload { from, target_tag, bytes: &[7; 1_000], number: 0 };
+        let payload = Payload { from: Sender::Id(from), target_tag, bytes: &[7; 1_000], number: 0 };
         (0..100).for_each(|_| cluster.lie(VICTIM, PAYLOAD, &payload));
     }),
     ("a flood of requests for records", |cluster| {

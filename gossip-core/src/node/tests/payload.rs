@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::membership::detector::message::Ack;
-use crate::membership::direct::message::Payload;
+use crate::membership::direct::message::{Payload, Sender};
 use crate::wire::kind::{ACK, PAYLOAD};
 use crate::{Config, Delivery, Event, MemberEvent, NodeId, wire};
 
@@ -13,7 +13,7 @@ fn payload(node: &Node<u32>, sender: u32, from: u32) -> Vec<u8> {
 
 fn numbered(node: &Node<u32>, sender: u32, from: u32, number: u16) -> Vec<u8> {
     let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
-    let payload = Payload { from: id(from), target_tag, bytes: b"for 0", number };
+    let payload = Payload { from: Sender::Id(id(from)), target_tag, bytes: b"for 0", number };
     forge(node, sender, |writer| assert!(writer.put(PAYLOAD, &payload)))
 }
 
@@ -27,11 +27,25 @@ fn received(node: &mut Node<u32>) -> Vec<NodeId> {
 }
 
 #[test]
+fn slot_must_belong_to_the_sender() {
+    let mut node = taught(2, Config::lan());
+    for (owner, expected) in [(2, vec![]), (1, vec![id(1)])] {
+        let table = &node.membership.state.table;
+        let slot = table.cluster.hash_id(&id(owner));
+        let from = Sender::Sequence(wire::SendSequence { slot, number: 1 });
+        let payload = Payload { from, target_tag: table.local_tag(), bytes: b"for 0", number: 0 };
+        let mut frame = forge(&node, 1, |writer| assert!(writer.put(from.kind(), &payload)));
+        node.handle_request(at(2), &1, &mut frame, &mut Vec::new()).unwrap();
+        assert_eq!(received(&mut node), expected);
+    }
+}
+
+#[test]
 fn payload_for_another_life_is_refused() {
     let mut node = taught(1, Config::lan());
     let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
     for (target_tag, expected) in [(target_tag + 1, vec![]), (target_tag, vec![id(1)])] {
-        let payload = Payload { from: id(1), target_tag, bytes: b"for 0", number: 0 };
+        let payload = Payload { from: Sender::Id(id(1)), target_tag, bytes: b"for 0", number: 0 };
         let mut datagram = forge(&node, 1, |writer| assert!(writer.put(PAYLOAD, &payload)));
         node.handle_datagram(at(2), &1, &mut datagram).unwrap();
         assert_eq!(received(&mut node), expected);

@@ -1,7 +1,9 @@
 //! The limits and deadlines of outgoing requests.
 
 use super::*;
-use crate::{Bottleneck, Request, Topic};
+use crate::topics::query::message::Answer;
+use crate::wire::kind::ANSWER;
+use crate::{Bottleneck, QueryEvent, QueryId, Request, Topic};
 
 /// Sends to a member until it has to wait, and returns the number of sends.
 fn saturate(node: &mut Node<u32>, member: u32) -> usize {
@@ -54,9 +56,10 @@ fn request_deadline_follows_its_callers_timeout_within_bounds() {
 }
 
 #[test]
-fn request_ends_when_its_member_dies() {
+fn call_request_ends_when_its_member_dies() {
     let mut node = taught(3, Config::lan());
-    let sent = node.send(at(1), id(2), b"entry", Delivery::Request).unwrap();
+    let timeout = Duration::from_secs(30);
+    let call = node.call(at(1), id(2), Topic::new("put"), &[0; 2_000], timeout).unwrap();
     let request = next_request(&mut node);
     assert_eq!(node.request_info(request.id).unwrap().member, id(2));
     let accusation = accused_by(claim(2, 0).incarnation, Level::Dead, [1, 3]);
@@ -64,7 +67,85 @@ fn request_ends_when_its_member_dies() {
     node.handle_datagram(at(2), &3, &mut datagram).unwrap();
     verify_verdicts(&mut node);
     assert_eq!(node.request_info(request.id), None);
-    assert!(events(&mut node).contains(&Event::Message(MessageEvent::Failed { id: sent })));
+    let finished = QueryEvent::Finished { id: call, answered: 0, declined: 0, silent: vec![id(2)] };
+    assert!(events(&mut node).contains(&Event::Query(finished)));
+}
+
+/// Calls member 1 on a topic until it has to wait, and returns the calls.
+fn saturate_topic(node: &mut Node<u32>, topic: &str) -> Vec<QueryId> {
+    let now = node.membership.state.now;
+    let call = || node.call(now, id(1), Topic::new(topic), b"", Duration::from_secs(1)).ok();
+    core::iter::from_fn(call).collect()
+}
+
+/// Answers all calls of member 1 at once.
+fn answer_all(node: &mut Node<u32>, calls: &[QueryId]) {
+    for call in calls {
+        let answer = Answer { id: call.0, declined: false, payload: b"" };
+        let mut datagram = forge(node, 1, |writer| assert!(writer.put(ANSWER, &answer)));
+        node.handle_datagram(at(1), &1, &mut datagram).unwrap();
+    }
+}
+
+#[test]
+fn fast_topic_grows_to_most_slots_and_leaves_some() {
+    let mut node = taught(1, Config::lan());
+    let mut round = |_| {
+        let calls = saturate_topic(&mut node, "a");
+        answer_all(&mut node, &calls);
+        calls.len()
+    };
+    let sizes = [0; 9].map(&mut round);
+    assert_eq!((sizes[0], sizes[8]), (32, 96), "{sizes:?}");
+    assert_eq!(["a", "b", "c", "d"].map(|it| saturate_topic(&mut node, it).len()), [96, 24, 6, 2]);
+}
+
+#[test]
+fn timeouts_lower_the_window_only_if_a_response_is_late() {
+    for (has_late_response, window) in [(false, 32), (true, 16)] {
+        let mut node = taught(1, Config::lan());
+        let calls = saturate_topic(&mut node, "a");
+        node.handle_timeout(at(1_001));
+        if has_late_response {
+            answer_all(&mut node, &calls[31..]);
+        }
+        assert_eq!(saturate_topic(&mut node, "a").len(), window);
+        node.handle_timeout(at(4_001));
+        assert_eq!(saturate_topic(&mut node, "a").len(), 32, "a window without responses expires");
+    }
+}
+
+#[test]
+fn requests_that_expire_together_lower_the_window() {
+    let mut node = taught(1, Config::lan());
+    let timeout = node.config().requests.timeout;
+    let saturate = |node: &mut Node<u32>, now| {
+        core::iter::from_fn(|| node.send_reliable(now, id(1), b"entry", timeout).ok()).count()
+    };
+    assert_eq!(saturate(&mut node, at(1)), 16);
+    node.handle_timeout(at(1) + timeout);
+    assert!(saturate(&mut node, at(1) + timeout) <= 8);
+}
+
+#[test]
+fn plain_sends_use_the_reserve_whatever_their_size() {
+    let mut node = taught(60, Config::lan());
+    node.enable_request_reserve();
+    for member in (1..=60).flat_map(|member| [member; 2]) {
+        node.send(at(1), id(member), &vec![0; 600_000], Delivery::Request).unwrap();
+    }
+}
+
+#[test]
+fn each_size_class_has_its_own_limit() {
+    let mut node = taught(1, Config::lan());
+    let mut saturate = |len| {
+        let mut send = || node.send_reliable(at(1), id(1), &vec![0; len], Duration::ZERO).ok();
+        core::iter::from_fn(&mut send).count()
+    };
+    assert_eq!([300_000, 100_000, 4_095, 1].map(&mut saturate), [3, 10, 16, 0]);
+    assert_eq!(saturate(5_000), 3, "half of all slots are taken");
+    assert_eq!(node.call_bottleneck(id(1), Topic::new("put"), 1 << 20), None);
 }
 
 #[test]

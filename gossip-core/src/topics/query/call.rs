@@ -14,17 +14,27 @@ use alloc::vec;
 use core::time::Duration;
 
 use super::message::Call;
-use super::open::{OpenCall, Plan};
+use super::open::{OpenCall, OpenQuery, Plan};
 use super::{MAX_TIMEOUT, Queries, max_query_payload};
 use crate::events::query::QueryId;
 use crate::journal::topic::Topic;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
-use crate::transport::requests::{MAX_BYTES_PER_MEMBER, Requests};
-use crate::{Address, Bottleneck, CommandError, Config, Instant, NodeId};
+use crate::transport::requests::Requests;
+use crate::transport::slots::{MAX_BYTES_PER_CLASS, Traffic, Usage};
+use crate::{Address, Bottleneck, CommandError, Config, Instant, NodeId, RequestInfo};
 
-/// Maximum number of open calls per member and topic, so that a slow topic leaves slots for other topics.
-const MAX_CALLS_PER_TOPIC: usize = 32;
+/// The initial window of open calls per member and topic. Each topic may have as many while none has more.
+pub(super) const SHARE_PER_TOPIC: usize = 32;
+
+/// Otherwise a topic leaves a slot free for each this many that it has, so that slow topics leave slots for others.
+const CALLS_PER_FREE_SLOT: usize = 3;
+
+/// What a lone topic then gets of the 128 slots.
+pub(super) const MAX_CALLS_PER_TOPIC: usize = 96;
+
+/// Number of calls that are remembered after their timeouts: a few rounds of one topic.
+const MAX_TIMED_OUT: usize = 256;
 
 /// Bytes of open calls per member and topic at which further large calls must wait.
 const MAX_BYTES_PER_TOPIC: usize = 4 << 20;
@@ -63,7 +73,8 @@ impl Queries {
             return Err(CommandError::NotLive);
         }
         let target_tag = cx.table.target_tag(&to, member.incarnation());
-        let slot = self
+        self.windows.expire(cx.now);
+        let (slot, others) = self
             .free_slot(cx.config, &cx.transport.requests, to, topic, payload.len())
             .or(Err(CommandError::Busy))?;
         self.acks.retain(|ack| (ack.to, ack.slot) != (to, slot));
@@ -80,13 +91,15 @@ impl Queries {
                 to,
                 topic,
                 len: payload.len(),
+                concurrent: others + 1,
                 header: Call { target_tag, slot },
             }),
         };
         Ok(self.open(cx, vec![to], plan, payload))
     }
 
-    /// Returns the lowest free slot for a call of `len` bytes, or the limit that blocks the call.
+    /// Returns the lowest free slot for a call of `len` bytes and the number of open calls on its topic, or the limit
+    /// that blocks the call.
     pub(crate) fn free_slot(
         &self,
         config: &Config,
@@ -94,14 +107,15 @@ impl Queries {
         to: NodeId,
         topic: Topic,
         len: usize,
-    ) -> Result<u8, Bottleneck> {
-        let is_large = |len| len > max_query_payload(config);
-        if is_large(len) {
-            requests.slots.find(to)?;
+    ) -> Result<(u8, usize), Bottleneck> {
+        let is_large = len > max_query_payload(config);
+        if is_large {
+            requests.slots.find(Usage::new(to, Traffic::Call, len))?;
         }
         let mut total_calls = 0;
         let mut slots = 0_u128;
-        let mut in_flight = 0;
+        let mut is_unequal = false;
+        let mut unacked_bytes = 0;
         let mut topic_calls = 0;
         let mut topic_bytes = 0;
         for open in &self.open {
@@ -111,8 +125,9 @@ impl Queries {
                 continue;
             }
             slots |= 1 << call.header.slot;
-            if is_large(open.payload_len()) {
-                in_flight += open.payload_len();
+            is_unequal |= call.concurrent > SHARE_PER_TOPIC;
+            if is_large && RequestInfo::size_class(call.len) == RequestInfo::size_class(len) {
+                unacked_bytes += open.payload_len();
             }
             if call.topic == topic {
                 topic_calls += 1;
@@ -122,17 +137,44 @@ impl Queries {
         if total_calls >= config.queues.max_pending {
             return Err(Bottleneck::Node);
         }
-        if slots == u128::MAX
-            || (is_large(len) && in_flight > 0 && in_flight + len > MAX_BYTES_PER_MEMBER)
-        {
+        // A call that waits at its callee is retried in full, so it still counts as in flight.
+        if slots == u128::MAX || (unacked_bytes > 0 && unacked_bytes + len > MAX_BYTES_PER_CLASS) {
             return Err(Bottleneck::Member);
         }
-        if topic_calls >= MAX_CALLS_PER_TOPIC
-            || (is_large(len) && topic_bytes >= MAX_BYTES_PER_TOPIC)
+        let has_share = topic_calls < SHARE_PER_TOPIC && !is_unequal;
+        // Beyond its share, a topic must also leave calls for other members.
+        let leaves_slots = topic_calls < CALLS_PER_FREE_SLOT * slots.count_zeros() as usize
+            && (topic_calls < SHARE_PER_TOPIC || 2 * total_calls < config.queues.max_pending);
+        if !(has_share || leaves_slots)
+            || topic_calls >= self.windows.size((to, topic.0))
+            || (is_large && topic_bytes >= MAX_BYTES_PER_TOPIC)
         {
             return Err(Bottleneck::Topic);
         }
-        Ok(slots.trailing_ones() as u8)
+        Ok((slots.trailing_ones() as u8, topic_calls))
+    }
+
+    /// Adjusts the window of a call that has ended.
+    ///
+    /// A handler may hold a call until its timeout on purpose, so that is a miss only once a late response shows that
+    /// the network was the cause.
+    pub(super) fn adjust_window(&mut self, now: Instant, config: &Config, open: &OpenQuery) {
+        let Some(operation) = open.operation() else { return };
+        self.windows.on_finished(now, &operation, false);
+        if operation.awaited.end <= now {
+            if self.timed_out.len() == MAX_TIMED_OUT.min(config.queues.max_pending) {
+                self.timed_out.pop_front();
+            }
+            self.timed_out.push_back((open.id, operation));
+        }
+    }
+
+    /// Handles a response that no open query expects.
+    pub(super) fn on_late_answer(&mut self, now: Instant, id: u32) {
+        if let Some((_, operation)) = self.timed_out.iter().find(|(timed_out, _)| *timed_out == id)
+        {
+            self.windows.on_finished(now, operation, true);
+        }
     }
 
     /// Acknowledges the responses whose slots have stayed idle.

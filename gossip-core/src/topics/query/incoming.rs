@@ -12,7 +12,7 @@ use super::load::{Flow, Load, MAX_SMALL, Usage};
 use super::message::Question;
 use super::waiting::{FairQueue, QueuedQuery};
 use crate::events::query::QuestionId;
-use crate::transport::requests::MAX_BYTES_PER_MEMBER;
+use crate::transport::slots::MAX_BYTES_PER_CLASS;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{CommandError, Instant, NodeId, Topic};
@@ -118,7 +118,7 @@ impl IncomingQueries {
             max_cached: max_pending,
             load: Load::new(max_pending, secret),
             waiting: FairQueue::new(8 * max_pending),
-            finished_calls: Finished::new(4 * max_pending, secret),
+            finished_calls: Finished::new(12 * max_pending, secret),
             finished_queries: Finished::new(4 * max_pending, secret),
         }
     }
@@ -332,7 +332,7 @@ impl IncomingQueries {
                     }
                 }
             }
-            if is_call && requester_bytes > 0 && requester_bytes + len > MAX_BYTES_PER_MEMBER {
+            if is_call && requester_bytes > 0 && requester_bytes + len > MAX_BYTES_PER_CLASS {
                 return Err(CommandError::Busy);
             }
             if bytes + len.min(MAX_ANSWER) <= limit {

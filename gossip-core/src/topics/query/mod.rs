@@ -24,7 +24,7 @@ mod respond;
 mod tests;
 mod waiting;
 
-use alloc::collections::BinaryHeap;
+use alloc::collections::{BinaryHeap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -39,6 +39,7 @@ use crate::member::Group;
 use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
 use crate::transport::requests::RequestKind;
+use crate::transport::window::{Operation, Windows};
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
 use crate::wire::max_body;
@@ -80,6 +81,10 @@ pub(crate) struct Queries {
     rng: Rng,
     open: Vec<OpenQuery>,
     acks: Vec<PendingAck>,
+    /// The limits on open calls, by member and topic.
+    windows: Windows,
+    /// The latest calls that have timed out, with their ids.
+    timed_out: VecDeque<(u32, Operation)>,
     incoming: IncomingQueries,
     /// The topics on which the application accepts queries, sorted.
     topics: Vec<Topic>,
@@ -107,6 +112,8 @@ impl Queries {
             rng: Rng::new(entropy, "query"),
             open: Vec::new(),
             acks: Vec::new(),
+            windows: Windows::new(call::SHARE_PER_TOPIC, call::MAX_CALLS_PER_TOPIC),
+            timed_out: VecDeque::new(),
             incoming: IncomingQueries::new(max_pending, secret),
             topics: Vec::new(),
             unpublished: Vec::new(),
@@ -263,6 +270,7 @@ impl Queries {
             self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
         if !is_expected {
             cx.stats.query.unexpected += 1;
+            self.on_late_answer(cx.now, id);
             return;
         }
         if !declined {
@@ -318,6 +326,7 @@ impl Queries {
     fn finish<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some(index) = self.open.iter().position(|open| open.has_ended(cx.now)) {
             let open = self.open.remove(index);
+            self.adjust_window(cx.now, cx.config, &open);
             if let Some(call) = open.call()
                 && open.has_responses()
                 && cx.table.get(&call.to).is_some_and(open::remembers_queries)

@@ -13,6 +13,8 @@ use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
+use crate::transport::slots::{Traffic, Usage};
+use crate::transport::window::Operation;
 use crate::util::backoff::Backoff;
 use crate::{Address, Instant, NodeId, time};
 
@@ -48,6 +50,8 @@ pub(super) struct OpenCall {
     pub(super) topic: Topic,
     /// The length of the payload.
     pub(super) len: usize,
+    /// Number of open calls on its member and topic when it started, including itself.
+    pub(super) concurrent: usize,
     pub(super) header: Call,
 }
 
@@ -119,6 +123,12 @@ impl OpenQuery {
         self.plan.payload.len()
     }
 
+    /// Describes a call, for its window.
+    pub(super) fn operation(&self) -> Option<Operation> {
+        let &OpenCall { to, topic, concurrent, .. } = self.call()?;
+        Some(Operation { flow: (to, topic.0), concurrent, awaited: self.started..self.deadline() })
+    }
+
     pub(super) fn response_timeout(&self) -> Duration {
         self.plan.response_timeout
     }
@@ -179,7 +189,8 @@ impl OpenQuery {
             if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
             {
                 if self.plan.payload.len() > max_query_payload(cx.config) {
-                    cx.request_once(to, RequestKind::Question(self.id), self.deadline());
+                    let usage = Usage::new(to, Traffic::Call, self.plan.payload.len());
+                    cx.request_once(usage, RequestKind::Question(self.id), self.deadline());
                 } else {
                     cx.send(to, QueryDraft::Question { id: self.id });
                 }

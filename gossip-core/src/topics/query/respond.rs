@@ -13,6 +13,7 @@ use crate::member::Phase;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
+use crate::transport::slots::{Traffic, Usage};
 use crate::{Address, CommandError, Event, Instant, NodeId};
 
 /// Maximum delay of a response, regardless of the spread that the requester asks for.
@@ -132,7 +133,8 @@ impl Queries {
             return Err(CommandError::TooLarge { limit });
         }
         let is_large = len > max_datagram_answer(cx.config);
-        if is_call && is_large && cx.transport.requests.slots.find(question.from).is_err() {
+        let usage = Usage::new(question.from, Traffic::Response, len);
+        if is_call && is_large && cx.transport.requests.slots.find(usage).is_err() {
             let is_open = self.incoming.is_open(cx.now, &question);
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }
@@ -159,7 +161,8 @@ impl Queries {
             self.incoming.finish(cx.now, question);
         } else if len > max_datagram_answer(cx.config) {
             let deadline = self.incoming.deadline(&question).unwrap_or(cx.now);
-            cx.request_once(to, RequestKind::Answer(question), deadline);
+            let usage = Usage::new(to, Traffic::Response, len);
+            cx.request_once(usage, RequestKind::Answer(question), deadline);
         } else {
             cx.send(to, QueryDraft::Answer(question));
         }
@@ -168,6 +171,10 @@ impl Queries {
     /// Returns whether the requester still waits for this node's response.
     pub(crate) fn is_open(&self, now: Instant, question: &QuestionId) -> bool {
         self.incoming.is_open(now, question)
+    }
+
+    pub(crate) fn deadline(&self, question: &QuestionId) -> Option<Instant> {
+        self.incoming.deadline(question)
     }
 
     /// Returns the stored response to a query, or `Some(None)` if this node declined.

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use crate::NodeId;
+use crate::wire::SendSequence;
 
 /// A message of the failure detector, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -67,6 +68,7 @@ pub(crate) enum DirectDraft {
         target_tag: u32,
         bytes: Vec<u8>,
         number: u16,
+        sequence: Option<SendSequence>,
     },
     /// The ack to a payload.
     Ack {

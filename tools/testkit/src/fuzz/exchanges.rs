@@ -32,7 +32,7 @@ pub const KINDS: [u8; 16] = [
     kind::RECORD,
     kind::SYNC,
     kind::WELCOME,
-    kind::PAYLOAD,
+    kind::SEQUENCED_PAYLOAD,
     kind::KEY,
     kind::KEY_WANT,
     kind::PIECE_WANT,

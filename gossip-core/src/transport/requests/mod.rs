@@ -1,17 +1,24 @@
 //! Requests: bulk transfers and reliable messages, sent over the driver's streams.
 
+pub(crate) mod reliable;
+
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::ops::Range;
+
+use reliable::ReliableSend;
 
 use super::draft::{
     Content, DetectorDraft, DirectDraft, Draft, KeysDraft, QueryDraft, RepairDraft, RumorDraft,
 };
-use super::slots::{SlotKind, Slots};
+use super::slots::{SlotKind, Slots, Usage};
+use super::window::Operation;
 use crate::id::{ShortId, ShortIds};
 use crate::member::{Slot, Table};
 use crate::replica::Set;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
+use crate::util::rng::Rng;
 use crate::wire::keys::PieceWant;
 use crate::wire::{Channel, SealTag};
 use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
@@ -21,10 +28,6 @@ pub(crate) const MAX_RETRIES: u8 = u8::MAX;
 
 /// Number of frames by which an encrypted request may fall behind a later one and still pass the replay window.
 pub(crate) const REPLAY_WINDOW: u64 = 4_000;
-
-/// Bytes of calls, or of answers, in flight to one member. One may be larger. More of them would share a slow link, and
-/// time out together.
-pub(crate) const MAX_BYTES_PER_MEMBER: usize = 1 << 20;
 
 /// Identifies a [`Request`] made by this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -56,6 +59,20 @@ pub struct RequestInfo {
     /// Whether the failure detector made the request. A probe needs a new connection, because an open one does not show
     /// whether the member's host still accepts connections.
     pub is_probe: bool,
+    /// When its caller stops waiting, if the node retries the request even after it was written. A driver may give up
+    /// on a silent connection early, to leave time for that.
+    pub retried_until: Option<Instant>,
+}
+
+impl RequestInfo {
+    /// Returns the size class of a payload: 0 below 4 KiB, 1 below 32 KiB, 2 below 256 KiB, and otherwise 3.
+    ///
+    /// Each class has its own [limits](crate::Node::send_reliable). A driver that also gives it its own queues and
+    /// connections keeps small payloads from waiting for large ones.
+    #[must_use]
+    pub fn size_class(len: usize) -> u8 {
+        [4 << 10, 32 << 10, 256 << 10].partition_point(|&bound| bound <= len) as u8
+    }
 }
 
 /// The purpose of a request.
@@ -76,7 +93,7 @@ pub(crate) enum RequestKind {
     /// Delivery of an answer that is too large for a datagram.
     Answer(QuestionId),
     /// Delivery of a payload.
-    Payload { id: SendId, target_tag: u32, bytes: Vec<u8> },
+    Payload(ReliableSend),
 }
 
 impl RequestKind {
@@ -86,7 +103,7 @@ impl RequestKind {
     }
 
     pub(crate) fn is_application_data(&self) -> bool {
-        matches!(self, Self::Payload { .. } | Self::Answer(_))
+        matches!(self, Self::Payload(_) | Self::Answer(_))
     }
 
     pub(crate) fn is_probe(&self) -> bool {
@@ -121,11 +138,12 @@ impl RequestKind {
             }
             &mut Self::Question(id) => Draft::Query(QueryDraft::Question { id }),
             Self::Answer(question) => Draft::Query(QueryDraft::Answer(*question)),
-            Self::Payload { target_tag, bytes, .. } => {
-                let target_tag = *target_tag;
-                let bytes = core::mem::take(bytes);
-                Draft::Direct(DirectDraft::Payload { target_tag, bytes, number: 0 })
-            }
+            Self::Payload(send) => Draft::Direct(DirectDraft::Payload {
+                target_tag: send.target_tag,
+                bytes: core::mem::take(&mut send.bytes),
+                number: 0,
+                sequence: send.sequence,
+            }),
         }
     }
 }
@@ -140,12 +158,24 @@ pub(crate) struct InFlight {
     pub(crate) is_accepted: bool,
     /// Its authentication tag, to which that of the reply is bound.
     tag: SealTag,
-    slot: SlotKind,
+    pub(crate) usage: Usage,
+    /// `None` for a send to a member that has died.
+    slot: Option<SlotKind>,
+    /// Set for application data.
+    pub(crate) operation: Option<Operation>,
+    /// When it fails. For a send to a departed member, that is before the deadline.
+    expiry: Instant,
+    /// When the backoff before its next attempt ends.
+    retry_at: Option<Instant>,
     /// The number of its frame among all frames of this node, once the driver has taken it.
     frame_number: Option<u64>,
 }
 
 impl InFlight {
+    fn next_timeout(&self) -> Instant {
+        self.retry_at.map_or(self.expiry, |at| at.min(self.expiry))
+    }
+
     /// Returns whether the frame `number` would push this request out of the replay window.
     fn lags(&self, number: u64) -> bool {
         !self.kind.is_probe() && self.frame_number.is_some_and(|own| number >= own + REPLAY_WINDOW)
@@ -162,7 +192,7 @@ impl InFlight {
 
     /// Returns whether an ack with this nonce acknowledges the payload or question of this request.
     pub(crate) fn is_acked_by(&self, nonce: u32) -> bool {
-        matches!(self.kind, RequestKind::Payload { target_tag: tag, .. } | RequestKind::Question(tag) if tag == nonce)
+        matches!(self.kind, RequestKind::Payload(ReliableSend { target_tag: tag, .. }) | RequestKind::Question(tag) if tag == nonce)
     }
 }
 
@@ -184,16 +214,18 @@ pub(crate) struct Requests {
     waiting: VecDeque<RequestId>,
     count: u64,
     send_count: u64,
+    rng: Rng,
 }
 
 impl Requests {
-    pub(crate) fn new(config: &Config, secret: HashKey) -> Self {
+    pub(crate) fn new(config: &Config, secret: HashKey, entropy: &[u8; 32]) -> Self {
         Self {
             in_flight: Deadlines::new(secret),
             slots: Slots::new(config.requests.max_in_flight),
             waiting: VecDeque::new(),
             count: 0,
             send_count: 0,
+            rng: Rng::new(entropy, "requests"),
         }
     }
 
@@ -206,39 +238,51 @@ impl Requests {
     pub(crate) fn start(
         &mut self,
         deadline: Instant,
+        awaited: Option<Range<Instant>>,
         config: &Config,
         stats: &mut TrafficStats,
-        to: NodeId,
+        usage: Usage,
         kind: RequestKind,
     ) -> bool {
         if !config.requests.enabled {
             return false;
         }
-        let own_slot = match kind {
-            RequestKind::Payload { .. } | RequestKind::Question(_) | RequestKind::Answer(_) => {
-                self.slots.find(to).ok()
-            }
-            _ => None,
-        };
+        let operation = awaited.map(|awaited| self.slots.operation(usage, awaited));
+        let own_slot = operation.as_ref().and_then(|_| self.slots.find_for(usage.to, true).ok());
         let Some(slot) = own_slot.or(self.slots.find_shared()) else {
             stats.requests_dropped += 1;
             return false;
         };
-        self.slots.acquire(to, slot);
-        self.count += 1;
-        let id = RequestId(self.count);
-        let tag = SealTag::default();
-        let request =
-            InFlight { to, kind, deadline, is_accepted: false, tag, slot, frame_number: None };
-        self.in_flight.set(id, deadline, request);
+        let id = self.insert(InFlight {
+            to: usage.to,
+            usage,
+            kind,
+            deadline,
+            is_accepted: false,
+            tag: SealTag::default(),
+            slot: Some(slot),
+            operation,
+            expiry: deadline,
+            retry_at: None,
+            frame_number: None,
+        });
         self.waiting.push_back(id);
         true
+    }
+
+    /// Gives a request a new id, so that the driver's reports about an earlier attempt do not affect it.
+    fn insert(&mut self, request: InFlight) -> RequestId {
+        self.slots.acquire(request.usage, request.slot);
+        self.count += 1;
+        let id = RequestId(self.count);
+        self.in_flight.set(id, request.next_timeout(), request);
+        id
     }
 
     /// Takes the next request for the driver, with its receiver and its draft.
     ///
     /// An encrypted request waits while it could push an earlier one out of the receiver's replay window. The receiver
-    /// would reject the earlier one, and a reliable send cannot be repeated.
+    /// would reject the earlier one, which not every release allows to be retried.
     pub(crate) fn take_next<A: Address>(
         &mut self,
         table: &Table<A>,
@@ -266,17 +310,22 @@ impl Requests {
         }
     }
 
-    /// Notes the tag of a request's frame, and the rest of a draft that did not fit. The rest follows the reply: frames
-    /// that share a slow link would all time out together.
-    pub(crate) fn on_sent(&mut self, id: RequestId, tag: SealTag, rest: Option<Draft>) {
+    /// Notes the tag of a request's frame, and takes back a payload or the rest of a draft that did not fit. The rest
+    /// follows the reply: frames that share a slow link would all time out together.
+    pub(crate) fn on_sent(&mut self, id: RequestId, tag: SealTag, draft: Draft, has_rest: bool) {
         let Some(request) = self.in_flight.get_mut(&id) else { return };
         request.tag = tag;
-        match (rest, &mut request.kind) {
+        match (draft, &mut request.kind) {
+            (Draft::Direct(DirectDraft::Payload { bytes, .. }), RequestKind::Payload(send)) => {
+                send.bytes = bytes;
+            }
             (
-                Some(Draft::Repair(RepairDraft { content: Content::Range { first, .. }, .. })),
+                Draft::Repair(RepairDraft { content: Content::Range { first, .. }, .. }),
                 RequestKind::Sync { next, .. },
-            ) => *next = Some(first),
-            (Some(Draft::Rumor(RumorDraft::Records(_, items))), RequestKind::Records(_, rest)) => {
+            ) if has_rest => *next = Some(first),
+            (Draft::Rumor(RumorDraft::Records(_, items)), RequestKind::Records(_, rest))
+                if has_rest =>
+            {
                 *rest = items;
             }
             _ => {}
@@ -287,23 +336,35 @@ impl Requests {
         self.in_flight.next()
     }
 
-    /// Takes a request that has had no reply in time.
+    /// Takes a request that has had no reply in time, and queues the retries that are due.
     pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<InFlight> {
-        let (id, request) = self.in_flight.pop(now)?;
-        self.release(id, &request);
-        Some(request)
+        loop {
+            let (id, mut request) = self.in_flight.pop(now)?;
+            if request.expiry <= now {
+                self.release(id, &request);
+                return Some(request);
+            }
+            request.retry_at = None;
+            self.in_flight.set(id, request.expiry, request);
+            self.waiting.push_back(id);
+        }
     }
 
-    /// Takes the oldest request to a member, except for probes.
+    /// Takes the oldest request to a member that ends with its death.
     pub(crate) fn pop_to(&mut self, member: NodeId) -> Option<InFlight> {
         let all = self.in_flight.iter_with_deadlines();
-        let matching = all.filter(|(.., request)| request.to == member && !request.kind.is_probe());
+        let matching = all.filter(|(.., request)| {
+            request.to == member
+                && !matches!(request.kind, RequestKind::Ping { .. } | RequestKind::Payload(_))
+        });
         self.close(matching.map(|(id, ..)| *id).min()?)
     }
 
     pub(crate) fn info(&self, id: RequestId) -> Option<RequestInfo> {
-        let request = self.in_flight.get(&id)?;
-        Some(RequestInfo { member: request.to, is_probe: request.kind.is_probe() })
+        let InFlight { to, kind, operation, .. } = self.in_flight.get(&id)?;
+        let is_retried = !matches!(kind, RequestKind::Payload(ReliableSend { sequence: None, .. }));
+        let retried_until = operation.as_ref().filter(|_| is_retried).map(|it| it.awaited.end);
+        Some(RequestInfo { member: *to, is_probe: kind.is_probe(), retried_until })
     }
 
     /// Iterates over the purposes of the requests in flight.
@@ -329,7 +390,7 @@ impl Requests {
     }
 
     fn release(&mut self, id: RequestId, request: &InFlight) {
-        self.slots.release(request.to, request.slot);
+        self.slots.release(request.usage, request.slot);
         self.waiting.retain(|waiting| *waiting != id);
     }
 
@@ -339,7 +400,7 @@ impl Requests {
         let end = Instant::from_micros(u64::MAX);
         let dropped = core::iter::from_fn(|| self.pop_expired(end));
         let payload = |request: InFlight| match request.kind {
-            RequestKind::Payload { id, .. } => Some(id),
+            RequestKind::Payload(send) => Some(send.id),
             _ => None,
         };
         dropped.filter_map(payload).collect()

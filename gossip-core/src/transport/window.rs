@@ -1,0 +1,209 @@
+//! Limits on concurrent operations that adapt to their callers' timeouts (AIMD).
+//!
+//! Operations that share a bottleneck time out together. So a flow's *window* grows only while its operations leave
+//! time to spare, and halves when they miss their timeouts. A flow without timeouts keeps at least its initial window.
+//!
+//! A flow with a long timeout could fill a link, and starve the others. It therefore keeps a larger window only while
+//! that does not raise its latency by half.
+
+use alloc::vec::Vec;
+use core::ops::Range;
+use core::time::Duration;
+
+use crate::{Instant, NodeId};
+
+/// Number of flows whose windows are remembered. Beyond it, the oldest returns to the initial window.
+const MAX_FLOWS: usize = 64;
+
+/// Windows are fixed-point numbers with this unit.
+const ONE: usize = 1 << 10;
+
+/// Rounds in which a window grows by one if its operations are barely in time. The cause may not be the window.
+const SLOW_GROWTH_ROUNDS: usize = 16;
+
+/// Number of timeouts without a response after which a window is forgotten. Calls that wait for each other would
+/// otherwise never get out of a window that is too small for them.
+const TTL_IN_TIMEOUTS: u32 = 3;
+
+/// A rise in latency that scheduling alone can explain.
+const LATENCY_NOISE: Duration = Duration::from_millis(20);
+
+/// A member, and the topic or class of the operations.
+pub(crate) type Flow = (NodeId, u32);
+
+/// An operation that counts towards a window.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Operation {
+    pub(crate) flow: Flow,
+    /// Number of operations in its flow at its start, including itself.
+    pub(crate) concurrent: usize,
+    /// The time from its start until its caller stops waiting.
+    pub(crate) awaited: Range<Instant>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Windows {
+    initial: usize,
+    max: usize,
+    /// The windows that are busy or differ from the initial one.
+    windows: Vec<Window>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    flow: Flow,
+    size: usize,
+    halved_at: Instant,
+    expiry: Instant,
+    /// The smoothed latency.
+    latency: Duration,
+    /// The latency with the initial window. It changes more slowly, because a queue takes time to drain.
+    base_latency: Duration,
+}
+
+impl Window {
+    /// Grows by one per operation if there is much time to spare, and otherwise by at most one per round.
+    fn grow(&mut self, elapsed: Duration, timeout: Duration) {
+        let operations_per_step = if elapsed < timeout / 3 {
+            1
+        } else if elapsed < timeout * 2 / 3 {
+            self.size / ONE
+        } else {
+            self.size / ONE * SLOW_GROWTH_ROUNDS
+        };
+        self.size += ONE / operations_per_step;
+    }
+}
+
+impl Windows {
+    pub(crate) fn new(initial: usize, max: usize) -> Self {
+        Self { initial: initial * ONE, max: max * ONE, windows: Vec::new() }
+    }
+
+    pub(crate) fn size(&self, flow: Flow) -> usize {
+        self.windows.iter().find(|it| it.flow == flow).map_or(self.initial, |it| it.size) / ONE
+    }
+
+    pub(crate) fn expire(&mut self, now: Instant) {
+        self.windows.retain(|window| now < window.expiry);
+    }
+
+    /// Adjusts a window to an operation that has ended. Only one that `may_halve` counts as a miss if it is late.
+    pub(crate) fn on_finished(&mut self, now: Instant, operation: &Operation, may_halve: bool) {
+        let &Operation { flow, concurrent, awaited: Range { start, end } } = operation;
+        let timeout = end.saturating_duration_since(start);
+        let elapsed = now.saturating_duration_since(start);
+        let is_busy = |size| 2 * concurrent * ONE >= size;
+        let mut window = match self.windows.iter().position(|it| it.flow == flow) {
+            Some(index) => self.windows.remove(index),
+            None => Window {
+                flow,
+                size: self.initial,
+                halved_at: Instant::ORIGIN,
+                expiry: now,
+                latency: elapsed,
+                base_latency: elapsed,
+            },
+        };
+        let size = window.size;
+        if elapsed < timeout || may_halve {
+            window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
+        }
+        window.latency = (window.latency * 15 + elapsed) / 16;
+        if size <= self.initial {
+            window.base_latency = (window.base_latency * 63 + elapsed) / 64;
+        }
+        let is_slow = elapsed >= timeout * 2 / 3
+            || window.latency > window.base_latency * 3 / 2 + LATENCY_NOISE;
+        // A smaller window does not help an operation that would also have been late alone.
+        let is_miss = may_halve && (timeout..timeout * concurrent as u32).contains(&elapsed);
+        // It halves once per round.
+        if is_miss && start >= window.halved_at {
+            window.size = ONE.max(size / 2);
+            window.halved_at = now;
+        } else if is_slow && size >= self.initial {
+            window.size = self.initial.max(size - ONE);
+        } else if elapsed < timeout && (size < self.initial || is_busy(size)) {
+            window.grow(elapsed, timeout);
+            window.size = window.size.min(self.max);
+        }
+        if window.size != self.initial || is_busy(size) {
+            if self.windows.len() == MAX_FLOWS {
+                self.windows.remove(0);
+            }
+            self.windows.push(window);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FLOW: Flow = (NodeId::from_u128(1), 0);
+
+    struct Test {
+        windows: Windows,
+        now: Instant,
+    }
+
+    impl Test {
+        fn new() -> Self {
+            Self { windows: Windows::new(16, 48), now: Instant::ORIGIN }
+        }
+
+        /// Runs a full window of operations. Returns the new size.
+        fn round(&mut self, timeout: u64, elapsed: u64) -> usize {
+            let concurrent = self.windows.size(FLOW);
+            let awaited = self.now..self.now + Duration::from_millis(timeout);
+            let operation = Operation { flow: FLOW, concurrent, awaited };
+            self.now = self.now + Duration::from_millis(elapsed);
+            (0..concurrent).for_each(|_| self.windows.on_finished(self.now, &operation, true));
+            self.windows.size(FLOW)
+        }
+    }
+
+    #[test]
+    fn only_a_timeout_that_concurrency_explains_halves_the_window() {
+        for (timeout, elapsed, size) in
+            [(1_000, 999, 16), (0, 50, 16), (10, 500, 16), (1_000, 2_000, 8)]
+        {
+            assert_eq!(Test::new().round(timeout, elapsed), size);
+        }
+    }
+
+    #[test]
+    fn window_grows_with_the_time_to_spare() {
+        let mut test = Test::new();
+        assert_eq!([1_000; 2].map(|elapsed| test.round(1_000, elapsed)), [8, 4]);
+        assert_eq!([900; 16].map(|elapsed| test.round(1_000, elapsed))[14..], [4, 5]);
+        assert_eq!(
+            [500, 500, 10, 10, 10].map(|elapsed| test.round(1_000, elapsed)),
+            [5, 6, 12, 24, 48]
+        );
+        assert_eq!(test.round(1_000, 900), 16, "a slow flow keeps only its initial window");
+    }
+
+    #[test]
+    fn window_does_not_stay_large_if_that_only_adds_latency() {
+        let mut test = Test::new();
+        let mut size = 16;
+        let sizes = [(); 20].map(|()| {
+            size = test.round(30_000, 10 * size as u64);
+            size
+        });
+        assert!(sizes.iter().sum::<usize>() / 20 <= 32, "{sizes:?}");
+    }
+
+    #[test]
+    fn windows_are_bounded() {
+        let mut windows = Windows::new(16, 48);
+        let awaited = Instant::ORIGIN..Instant::from_micros(9);
+        for topic in 0..1_000 {
+            let operation =
+                Operation { flow: (FLOW.0, topic), concurrent: 16, awaited: awaited.clone() };
+            windows.on_finished(Instant::ORIGIN, &operation, true);
+        }
+        assert_eq!([0, 935, 936].map(|topic| windows.size((FLOW.0, topic))), [16, 16, 17]);
+    }
+}
