@@ -100,7 +100,8 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
         Warning::NoSeed { .. }
         | Warning::NoRoom { .. }
         | Warning::Lease(_)
-        | Warning::NotDialed { .. } => {
+        | Warning::NotDialed { .. }
+        | Warning::TooManyOpenFiles => {
             warn!(%node, "{warning}");
         }
         Warning::Unresolved { seed, .. } => warn!(%node, seed, "{warning}"),
@@ -147,10 +148,6 @@ pub(crate) fn served(node: NodeId, from: SocketAddr, bytes: usize, result: Resul
         Ok(()) => trace!(%node, %from, bytes, "request served"),
         Err(reject) => debug!(%node, %from, bytes, %reject, "request rejected"),
     }
-}
-
-pub(crate) fn connection_refused(node: NodeId, from: SocketAddr) {
-    debug!(%node, %from, "connection rejected: all slots are in use by members");
 }
 
 pub(crate) fn connection_closed(node: NodeId, from: SocketAddr, reason: Closed) {

@@ -33,7 +33,7 @@ pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
                 }
             }
             Err(error) => {
-                engine.socket_error("accept", &error);
+                engine.accept_failed(&error);
                 serving.run_while(Timer::after(backoff.failed())).await;
             }
         }

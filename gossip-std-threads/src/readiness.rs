@@ -24,18 +24,17 @@ impl Readiness {
         self.ready.then(|| self.backoff.until().unwrap_or(now))
     }
 
-    /// Calls `attempt` if the socket is ready. Logs an error: `what` failed.
-    pub(crate) fn attempt<T>(
+    /// Calls `accept` if the listener is ready, and reports an error.
+    pub(crate) fn accept<T>(
         &mut self,
         engine: &Engine,
-        what: &'static str,
-        attempt: impl FnOnce() -> io::Result<T>,
+        accept: impl FnOnce() -> io::Result<T>,
     ) -> Option<T> {
         let now = Instant::now();
         if self.since(now).is_none_or(|since| since > now) {
             return None;
         }
-        match attempt() {
+        match accept() {
             Ok(value) => {
                 self.backoff.worked();
                 Some(value)
@@ -44,7 +43,7 @@ impl Readiness {
                 self.ready = error.kind() != io::ErrorKind::WouldBlock;
                 if self.ready {
                     self.backoff.failed();
-                    engine.socket_error(what, &error);
+                    engine.accept_failed(&error);
                 }
                 None
             }

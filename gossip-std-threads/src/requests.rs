@@ -72,7 +72,7 @@ impl Requests {
             if self.engine.waiting_until().is_some() {
                 return;
             }
-            let attempt = self.acceptable.attempt(&self.engine, "accept", || listener.accept());
+            let attempt = self.acceptable.accept(&self.engine, || listener.accept());
             let Some((socket, from)) = attempt else { return };
             let Some(served) = self.engine.admit(from) else { continue };
             self.tasks.spawn(|task| {

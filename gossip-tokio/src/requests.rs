@@ -122,7 +122,7 @@ pub(crate) async fn accept_all<S, A, F>(
                 }
             }
             Err(error) => {
-                engine.socket_error("accept", &error);
+                engine.accept_failed(&error);
                 sleep(backoff.failed()).await;
             }
         }

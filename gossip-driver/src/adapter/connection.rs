@@ -71,28 +71,27 @@ impl<C: Connection> Buffered<C> {
         Ok(read)
     }
 
-    /// Writes a frame. Calls `on_progress` with the length of each part.
+    /// Writes a frame. Calls `on_progress` after each part.
     pub(crate) async fn write(
         &mut self,
         mut outgoing: Outgoing,
-        on_progress: impl Fn(usize) -> io::Result<()>,
+        on_progress: impl Fn(),
     ) -> io::Result<()> {
         while !outgoing.rest().is_empty() {
             let written = poll_fn(|cx| self.connection.poll_write(cx, outgoing.rest())).await?;
             outgoing.advance(written)?;
-            on_progress(written)?;
+            on_progress();
         }
         poll_fn(|cx| self.connection.poll_flush(cx)).await
     }
 
-    /// Writes a request, and reads a reply of at most `max` bytes.
-    pub(crate) async fn exchange(&mut self, frame: Vec<u8>, max: usize) -> io::Result<Vec<u8>> {
-        self.write(Outgoing::new(frame), |_| Ok(())).await?;
+    /// Reads a frame of at most `max` bytes.
+    pub(crate) async fn read(&mut self, max: usize) -> io::Result<Vec<u8>> {
         let mut incoming = Incoming::new(max);
         loop {
             self.read_part(&mut incoming).await?;
-            if let Some(reply) = incoming.take() {
-                return Ok(reply);
+            if let Some(frame) = incoming.take() {
+                return Ok(frame);
             }
         }
     }

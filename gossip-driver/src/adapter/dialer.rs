@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_lite::future::or;
-use gossip_core::{Epoch, NodeId, Request};
+use gossip_core::{ConnectionOutcome, Epoch, NodeId, Request};
 use parking_lot::Mutex;
 use socket2::SockRef;
 
 use super::connection::{Buffered, Connection};
-use crate::connections::frame::Trailer;
+use crate::connections::frame::{Outgoing, Trailer};
 use crate::connections::pool::{NewConnection, Pool, PoolKey, PooledId, Unsent};
 use crate::engine::Engine;
 use crate::wait::notifier::Notifier;
@@ -22,13 +22,14 @@ use crate::{Node, trace};
 
 /// A node's connection pool. It replaces [`Engine::poll_request`] in the driver loop.
 ///
-/// The pool reuses a connection if the peer offers keep-alive. It closes idle connections after 5 s, when their member
-/// departs or restarts, and beyond 256 connections in total.
+/// The pool reuses a connection if the peer offers keep-alive. It closes idle connections after 5 s, or when their member
+/// departs or restarts. All nodes of a process share one budget for idle connections, both dialed and accepted: an
+/// eighth of the open-file limit at the node's start, and at most 1,024.
 #[derive(Debug)]
 pub struct Dialer {
     client: Arc<Client>,
-    /// The version of the member list against which the connections were last checked.
-    members_version: u64,
+    /// The numbers of member changes and of failed requests when the connections were last checked.
+    checked: (u64, u64),
 }
 
 impl Dialer {
@@ -39,23 +40,27 @@ impl Dialer {
             state.node.enable_request_reserve();
             state.direct.may_have_room = true;
         });
-        let pool = Mutex::new(Pool::new(engine.config.requests.timeout));
-        Self { client: Arc::new(Client { engine: Arc::clone(engine), pool }), members_version: 0 }
+        let pool =
+            Mutex::new(Pool::new(engine.config.requests.timeout, engine.idle_budget.clone()));
+        Self { client: Arc::new(Client { engine: Arc::clone(engine), pool }), checked: (0, 0) }
     }
 
     /// Passes the node's requests to open connections, and returns the next connection to open.
     ///
     /// Call this until it returns `None` in each iteration of the driver loop.
     pub fn poll_dial(&mut self) -> Option<Dial> {
-        let members_version = self.client.queue_requests();
-        if self.members_version != members_version {
-            self.members_version = members_version;
+        let counts = self.client.queue_requests();
+        if self.checked.0 != counts.0 {
+            self.client.engine.close_connections_of_dead_members();
+        }
+        if self.checked != counts {
+            self.checked = counts;
             self.client.close_outdated_connections();
         }
         // This also wakes the tasks that the steps above have affected.
-        let NewConnection { id, changed, first } =
+        let NewConnection { id, changed, request } =
             self.client.update(|pool| pool.dials.pop_front())?;
-        Some(Dial { entry: Entry { client: Arc::clone(&self.client), id, changed }, first })
+        Some(Dial { entry: Entry { client: Arc::clone(&self.client), id, changed }, request })
     }
 }
 
@@ -68,9 +73,9 @@ fn poll_request(node: &mut Node, now: gossip_core::Instant) -> Option<(PoolKey, 
         epoch: live_epoch(node, info.member),
         to: request.to,
         from: *node.local().address(),
-        is_probe: info.is_probe,
+        probe: info.is_probe.then_some(request.id),
     };
-    Some((key, Unsent { request, frame }))
+    Some((key, Unsent { request, frame, retried_until: info.retried_until }))
 }
 
 fn live_epoch(node: &Node, member: NodeId) -> Option<Epoch> {
@@ -83,15 +88,15 @@ fn live_epoch(node: &Node, member: NodeId) -> Option<Epoch> {
 #[must_use = "the request fails unless the connection is run"]
 pub struct Dial {
     entry: Entry,
-    first: Unsent,
+    request: Request<SocketAddr>,
 }
 
 impl Dial {
-    /// Returns the connection's first request, which has the address to dial.
+    /// Returns the request that the connection is opened for, which has the address to dial.
     ///
     /// Pass it to [`Engine::handle_connection`] with the result of `connect`.
     pub fn request(&self) -> &Request<SocketAddr> {
-        &self.first.request
+        &self.request
     }
 
     /// Starts a non-blocking `connect` on an [`Engine::request_socket`], which becomes writable when that completes.
@@ -120,14 +125,11 @@ impl Dial {
         connecting: impl Future<Output = io::Result<C>>,
         sleep: impl Fn(Instant) -> S,
     ) {
-        let Self { entry, first } = self;
-        let requests =
-            async { entry.make_requests(Buffered::new(connecting.await?, &[]), first).await };
+        let entry = self.entry;
+        let requests = async { entry.make_requests(Buffered::new(connecting.await?, &[])).await };
         // `or` polls the requests first, so a reply that has arrived wins over its deadline.
-        if let Err(error) = or(requests, entry.expired(sleep)).await
-            && let Some(request) = entry.remove()
-        {
-            entry.client.engine.handle_request_failed(&request, &error);
+        if let Err(error) = or(requests, entry.expired(sleep)).await {
+            entry.fail(&error);
         }
     }
 }
@@ -141,13 +143,14 @@ struct Client {
 }
 
 impl Client {
-    /// Moves the node's new requests to the pool. Returns the version of the member list, which saves a second lock.
-    fn queue_requests(&self) -> u64 {
+    /// Moves the node's new requests to the pool. Returns the numbers of member changes and of failed requests,
+    /// which saves a second lock.
+    fn queue_requests(&self) -> (u64, u64) {
         loop {
             let mut state = self.engine.shared.lock();
             let now = self.engine.now();
             let Some((key, unsent)) = poll_request(&mut state.node, now) else {
-                return state.addresses.version();
+                return (state.addresses.version(), state.node.stats().traffic.requests_failed);
             };
             drop(state);
             trace::request(self.engine.id(), key.to, unsent.frame.len());
@@ -155,12 +158,12 @@ impl Client {
         }
     }
 
-    /// Closes the incoming and outgoing connections that a change of the member list has made useless.
+    /// Closes the outgoing connections that a member change or a failed request has made useless.
     fn close_outdated_connections(&self) {
-        self.engine.close_connections_of_dead_members();
         self.engine.read(|node| {
             let is_in_flight = |request: &Request<_>| node.request_info(request.id).is_some();
-            let is_current = |key: &PoolKey| live_epoch(node, key.member) == key.epoch;
+            let is_current =
+                |key: &PoolKey| key.epoch.is_some() && live_epoch(node, key.member) == key.epoch;
             self.pool.lock().retain(self.engine.now(), is_in_flight, is_current);
         });
     }
@@ -191,25 +194,24 @@ struct Entry {
 
 impl Entry {
     /// Exchanges one request after another, until the pool or the server closes the connection.
-    async fn make_requests(
-        &self,
-        mut io: Buffered<impl Connection>,
-        mut unsent: Unsent,
-    ) -> io::Result<()> {
-        let engine = &self.client.engine;
+    async fn make_requests(&self, mut io: Buffered<impl Connection>) -> io::Result<()> {
+        let Client { engine, pool } = &*self.client;
+        self.client.update(|pool| pool.release(engine.now(), self.id));
+        // The first request is written without a check, so that a peer that only closes cannot cause a loop of dials.
+        let mut next = pool.lock().take_request(engine.now(), self.id);
         loop {
-            let mut reply = io.exchange(unsent.frame, engine.config.requests.frame_limit()).await?;
+            if next.is_none() {
+                next = self.next_request(&mut io).await;
+            }
+            let Some(Unsent { request, frame, .. }) = next.take() else { return Ok(()) };
+            let on_progress = || pool.lock().on_progress(engine.now(), self.id);
+            io.write(Outgoing::new(frame), on_progress).await?;
+            let mut reply = io.read(engine.config.requests.frame_limit()).await?;
             // The trailer is written with the reply. If it is late, closing is safe.
             let trailer = io.try_read_byte().await.and_then(Trailer::parse);
             // The connection is freed first, because the reply may start the next request.
-            let is_kept = self.client.update(|pool| pool.on_reply(engine.now(), self.id, trailer));
-            engine.handle_reply(&unsent.request, &mut reply);
-            drop(reply);
-            if !is_kept {
-                return Ok(());
-            }
-            let Some(next) = self.next_request(&mut io).await else { return Ok(()) };
-            unsent = next;
+            self.client.update(|pool| pool.on_reply(engine.now(), self.id, trailer));
+            engine.handle_reply(&request, &mut reply);
         }
     }
 
@@ -223,7 +225,7 @@ impl Entry {
         let assigned =
             until(&self.changed, || self.client.pool.lock().has_request(self.id).then_some(true));
         if or(ended, assigned).await && io.connection.is_reusable() {
-            self.client.pool.lock().take_request(self.id)
+            self.client.pool.lock().take_request(self.client.engine.now(), self.id)
         } else {
             None
         }
@@ -239,13 +241,25 @@ impl Entry {
         until_with_timer(&self.changed, sleep, poll).await
     }
 
-    fn remove(&self) -> Option<Request<SocketAddr>> {
-        self.client.update(|pool| pool.remove(self.client.engine.now(), self.id))
+    /// Removes the connection, and reports the request that fails with it.
+    fn fail(&self, error: &io::Error) {
+        let engine = &self.client.engine;
+        engine.check_open_files(error);
+        let failed = self.client.update(|pool| pool.fail(engine.now(), self.id));
+        let Some((request, was_written)) = failed else { return };
+        let outcome = match error.kind() {
+            // A rejected certificate or an invalid reply would be the same in a retry.
+            ErrorKind::InvalidData => return engine.handle_request_failed(&request, error),
+            _ if was_written => ConnectionOutcome::Closed,
+            ErrorKind::ConnectionRefused => ConnectionOutcome::Refused,
+            _ => ConnectionOutcome::Unanswered,
+        };
+        engine.retry_request(&request, outcome, error);
     }
 }
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.remove();
+        self.fail(&ErrorKind::ConnectionAborted.into());
     }
 }

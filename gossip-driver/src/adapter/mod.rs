@@ -29,8 +29,8 @@
 //!
 //! # Serving requests
 //!
-//! 1. Await [`Engine::accepting`], accept a connection and pass its address to [`Engine::admit`]. Close the connection
-//!    if that returns `None`.
+//! 1. Await [`Engine::accepting`], accept a connection and pass its address to [`Engine::admit`]. Report an error
+//!    of the listener to [`Engine::accept_failed`].
 //! 2. Spawn [`Served::serve`].
 //!
 //! This gives every adapter the same connection limits.
@@ -41,7 +41,7 @@
 //! backpressure:
 //!
 //! - For each request from [`Engine::poll_request`], call [`Engine::handle_connection`], and then
-//!   [`Engine::handle_reply`] or [`Engine::handle_request_failed`].
+//!   [`Engine::handle_reply`], [`Engine::retry_request`] or [`Engine::handle_request_failed`].
 //! - Accept while [`Engine::waiting_until`] returns `None`. Report all bytes to [`Served::received`] and
 //!   [`Served::sent`], and pass the frame to [`Served::handle_request`]. Close the connection at [`Served::deadline`],
 //!   or when a method returns an error.

@@ -25,23 +25,15 @@ const HEADER_CHECK_BYTES: usize = 64;
 ///
 /// # Limits
 ///
-/// Any host can connect to the TCP port, so new connections are limited by source address. An address is a member's if
-/// a peer that is live or only presumed dead advertises it or is connected from it. Non-members are grouped by IPv4
-/// address or IPv6 /64 prefix.
+/// Any host can connect to the TCP port, so a new connection takes one of 256 slots. It closes only after
+/// 6 × `requests.timeout`, or to make room:
 ///
-/// | Resource | Limit for new connections |
-/// | --- | --- |
-/// | Slots | 64 |
-/// | Connections from all non-members | 32 |
-/// | Connections from one non-member | 4; surplus ones close within 100 ms, or 600 ms with a handshake |
-/// | Connections from a member's address | 16 *protected* ones per member at that address, and more while slots are free |
-/// | Time to the first bytes | 1 s, or 1.5 s with a handshake |
-/// | Minimum rate | 16 KiB/s on average, after the first second |
-/// | Total time for a request and its reply | `requests.timeout` |
-/// | Memory for all incoming frames | 16 MiB, or `requests.max_frame` if that is larger |
-///
-/// When no slot is free, a new connection evicts the one that has been idle longest, beginning with non-members. A
-/// protected connection is always admitted and keeps its slot, and its only time limit is 6 × `requests.timeout`.
+/// - When no slot is free, a new connection evicts the oldest connection of the source that has the most. A source is
+///   an IPv4 address or an IPv6 /64 prefix, and sources with up to 16 connections count as equal. Among those, members'
+///   addresses come last. If the victim is from one of them or a proxy, the listener first waits until it is 100 ms
+///   old, or 600 ms with a handshake.
+/// - When incoming frames exceed 16 MiB, or `requests.max_frame` if that is larger, the source that holds the most
+///   loses its oldest frame.
 ///
 /// With `serve`, a connection frees its slot once its frame names a member. From then on, it waits when there is no
 /// room.
@@ -49,10 +41,12 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// | Resource | Limit for members' connections |
 /// | --- | --- |
 /// | Connections | 64 per member; the listener pauses at 576 incoming connections of any kind |
-/// | Connections that are kept alive | 256, for 10 s of idleness (longer under load) and 10 min in total |
+/// | Connections that are kept alive | 256, within the process's [budget](super::Dialer), for 10 s of idleness (longer under load) and 10 min in total |
 /// | Total time for a request and its reply | 6 × `requests.timeout` |
 /// | Memory at which a member's requests wait | 2 MiB, or 2 × `requests.max_frame` if that is larger |
 /// | Memory at which all requests wait | 32 MiB, or 8 × `requests.max_frame` if that is larger |
+///
+/// With an open-file limit below 1,024, the 256 slots and the 576 connections shrink in proportion.
 #[derive(Debug)]
 #[must_use = "dropping it frees the slot"]
 pub struct Served {
@@ -72,12 +66,12 @@ impl Served {
         let passes_header = frame.len() > HEADER_CHECK_BYTES
             && frame.len().saturating_sub(bytes) <= HEADER_CHECK_BYTES;
         let is_refused = passes_header && self.engine.read(|node| node.check_frame(frame).is_err());
-        self.engine.with_connections(|connections, now| {
+        self.engine.with_connections(|connections, _| {
             if is_refused {
                 connections.admission.close(self.id, Closed::Unreadable);
                 connections.close(self.id, Closed::Unreadable);
             }
-            for id in connections.admission.received(now, self.id, bytes) {
+            for id in connections.admission.received(self.id, bytes) {
                 connections.close(id, Closed::OverBudget);
             }
         });
@@ -91,38 +85,46 @@ impl Served {
     pub fn handle_request(&self, mut frame: Vec<u8>) -> Option<Vec<u8>> {
         let reply = self.engine.handle_request(self.from, &mut frame);
         drop(frame);
-        self.engine.connections.lock().admission.request_complete(self.engine.instant(), self.id);
+        self.engine.connections.lock().admission.request_complete(self.id);
         reply
     }
 
-    /// Records that `bytes` bytes of the reply were written.
+    /// Checks that the connection may stay open, after a part of the reply was written.
     ///
     /// # Errors
     ///
     /// Returns the reason if the adapter must close the connection.
-    pub fn sent(&self, bytes: usize) -> Result<(), Closed> {
-        self.engine.connections.lock().admission.sent(self.engine.instant(), self.id, bytes);
+    pub fn sent(&self, _bytes: usize) -> Result<(), Closed> {
         self.check_open()
     }
 
-    /// Returns the time at which the connection times out unless it makes progress.
+    /// Returns the time at which the adapter may close the connection unless it makes progress.
+    ///
+    /// For a non-member that is soon, because an evicted connection holds up the listener until it closes.
+    /// [`closed`](Self::closed) learns of an eviction at once, and so waits longer.
     ///
     /// # Errors
     ///
     /// Returns the reason if the adapter must close the connection.
     pub fn deadline(&self) -> Result<Instant, Closed> {
-        self.engine.with_connections(|connections, now| {
-            self.check_open()?;
-            connections.deadline(now, self.id)
-        })
+        let expiry = self.expiry()?;
+        let timeout = self.engine.connections.lock().admission.read_timeout(self.id);
+        Ok(timeout.map_or(expiry, |timeout| expiry.min(self.engine.instant() + timeout)))
     }
 
     /// Waits until the adapter must close the connection.
     ///
     /// `sleep` is the runtime's function for sleeping until an instant.
     pub async fn closed<S: Future>(&self, sleep: impl Fn(Instant) -> S) -> Closed {
-        let poll = || self.deadline().map_or_else(Break, Continue);
+        let poll = || self.expiry().map_or_else(Break, Continue);
         until_with_timer(&self.signal.changed, sleep, poll).await
+    }
+
+    fn expiry(&self) -> Result<Instant, Closed> {
+        self.engine.with_connections(|connections, now| {
+            self.check_open()?;
+            connections.deadline(now, self.id)
+        })
     }
 
     fn check_open(&self) -> Result<(), Closed> {
@@ -140,17 +142,11 @@ impl Drop for Served {
 }
 
 impl Engine {
-    /// Assigns a slot to an accepted connection, or returns `None` if the adapter must close it.
+    /// Assigns a slot to an accepted connection, evicting another if necessary. It never returns `None`.
     pub fn admit(self: &Arc<Self>, from: SocketAddr) -> Option<Served> {
         let from = from.canonical();
-        let listed = self.members_at(from.ip());
-        let peers = self.read(|node| node.live_peer_count());
-        let Some((id, signal)) =
-            self.with_connections(|it, now| it.admit(now, from.ip(), listed, peers))
-        else {
-            trace::connection_refused(self.id(), from);
-            return None;
-        };
+        let is_listed = self.is_member_address(from.ip());
+        let (id, signal) = self.with_connections(|it, now| it.admit(now, from.ip(), is_listed));
         Some(Served { engine: Arc::clone(self), from, id, signal })
     }
 }

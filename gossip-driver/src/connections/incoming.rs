@@ -8,27 +8,21 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use gossip_core::RequestsConfig;
 
 use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId};
+use super::budget::IdleBudget;
 use super::members::{MemberConnections, Sender};
 use crate::wait::notifier::{Notifier, Notifiers};
 
-/// Number of open connections at which the listener pauses.
-const MAX_CONNECTIONS: usize = 576;
-
-/// Number of open connections from which an address is a non-member's unless it is advertised or has been served. An
-/// eavesdropper who copies members' headers thus cannot pause the listener.
-const MAX_UNTRUSTED: usize = 384;
+/// The unit of the limits on connections. With an open-file limit below 1,024, the idle budget is the unit instead.
+const MAX_UNIT: usize = 128;
 
 /// Number of closing connections beyond the free slots at which the listener pauses. An adapter that accepts faster
 /// than it closes would run out of file descriptors.
 const MAX_CLOSING: usize = 64;
-
-/// Minimum time between two pauses for non-members, so that a flood hardly delays members.
-const BURST_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The admitted connections, and how to wake their tasks.
 #[derive(Debug)]
@@ -39,23 +33,23 @@ pub(crate) struct Connections {
     signals: BTreeMap<ConnectionId, Arc<Signal>>,
     /// Number of connections that were told to close, and still hold a socket.
     closing: usize,
-    max_timeout: Duration,
-    /// When non-members last filled their slots. The listener then pauses, in case they are behind a sidecar.
-    burst_at: Option<Instant>,
+    /// Admission has two units of slots, and untrusted members' connections get one more. An eavesdropper who copies
+    /// members' headers thus cannot pause the listener, which happens at four and a half.
+    unit: usize,
     /// Notified when the listener may be able to resume.
     pub(crate) slot_freed: Notifier,
     due: Notifiers,
 }
 
 impl Connections {
-    pub(crate) fn new(config: &RequestsConfig) -> Self {
+    pub(crate) fn new(config: &RequestsConfig, budget: IdleBudget) -> Self {
+        let unit = budget.max.min(MAX_UNIT);
         Self {
-            admission: Admission::new(config.timeout, config.frame_limit()),
-            members: MemberConnections::new(config),
+            admission: Admission::new(2 * unit, config.max_timeout(), config.frame_limit()),
+            members: MemberConnections::new(config, budget),
             signals: BTreeMap::new(),
             closing: 0,
-            max_timeout: config.max_timeout(),
-            burst_at: None,
+            unit,
             slot_freed: Notifier::default(),
             due: Notifiers::new(),
         }
@@ -64,41 +58,31 @@ impl Connections {
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(crate) fn waiting_until(&self, now: Instant) -> Option<Instant> {
         if self.closing >= self.admission.free_slots() + MAX_CLOSING
-            || self.signals.len() + self.closing >= MAX_CONNECTIONS
+            || self.signals.len() + self.closing >= self.unit * 9 / 2
         {
             return Some(now + BACKLOG_WAIT);
         }
-        let burst_until = self.burst_at.map(|at| at + BACKLOG_WAIT);
-        self.admission.waiting_until().max(burst_until).filter(|&until| until > now)
+        self.admission.waiting_until().filter(|&until| until > now)
     }
 
-    /// Admits a connection. The node has `peers` live peers, and `listed` members advertise `ip`.
+    /// Returns whether members may connect from an address. `is_listed` says whether one advertises it.
+    fn is_trusted(&self, ip: IpAddr, is_listed: bool) -> bool {
+        is_listed || self.admission.peers.are_proxied || self.members.has_served(ip)
+    }
+
     pub(crate) fn admit(
         &mut self,
         now: Instant,
         ip: IpAddr,
-        listed: usize,
-        peers: usize,
-    ) -> Option<(ConnectionId, Arc<Signal>)> {
-        let counts_unlisted = self.signals.len() < MAX_UNTRUSTED || self.members.has_served(ip);
-        let known = if counts_unlisted { listed.max(self.members.members_at(ip)) } else { listed };
-        // A proxy may carry the connections of any member.
-        let members = if self.admission.peers.are_proxied { peers.max(1) } else { known };
-        let protected = self.admission.admit_protected(now, ip, known, now + self.max_timeout);
-        let admitted = protected.or_else(|| self.admission.admit(now, ip, members))?;
-        let may_pause = peers > 0 && self.burst_at.is_none_or(|at| at + BURST_INTERVAL <= now);
-        if may_pause && self.admission.is_full_for_non_members() {
-            self.burst_at = Some(now);
-        }
-        if let Some(displaced) = admitted.displaced {
+        is_listed: bool,
+    ) -> (ConnectionId, Arc<Signal>) {
+        let (id, displaced) = self.admission.admit(now, ip, self.is_trusted(ip, is_listed));
+        if let Some(displaced) = displaced {
             self.close(displaced, Closed::Displaced);
         }
-        if let Some(surplus) = admitted.surplus {
-            self.wake(surplus);
-        }
         let signal = Arc::<Signal>::default();
-        self.signals.insert(admitted.id, Arc::clone(&signal));
-        Some((admitted.id, signal))
+        self.signals.insert(id, Arc::clone(&signal));
+        (id, signal)
     }
 
     /// Moves a connection from admission to the members' connections. Returns `false` if a limit prevents that.
@@ -109,9 +93,8 @@ impl Connections {
         sender: Sender,
         is_listed: bool,
     ) -> bool {
-        let is_trusted =
-            is_listed || self.admission.peers.are_proxied || self.members.has_served(sender.ip);
-        let has_room = is_trusted || self.signals.len() <= MAX_UNTRUSTED;
+        let is_trusted = self.is_trusted(sender.ip, is_listed);
+        let has_room = is_trusted || self.members.untrusted() < self.unit;
         if !has_room
             || !self.signals.contains_key(&id)
             || !self.members.insert(now, id, sender, is_trusted)
@@ -119,26 +102,21 @@ impl Connections {
             return false;
         }
         self.admission.release(id);
-        self.admission.recognize(
-            sender.ip,
-            self.members.members_at(sender.ip),
-            now + self.max_timeout,
-        );
         self.due.push(self.slot_freed.clone());
         true
     }
 
     /// Returns when a connection times out, or closes it if that time has come.
     pub(crate) fn deadline(&mut self, now: Instant, id: ConnectionId) -> Result<Instant, Closed> {
-        let deadline = match self.members.deadline(id) {
-            Some((deadline, _)) if now < deadline => Ok(deadline),
-            Some((_, reason)) => {
-                self.admission.close(id, reason);
-                Err(reason)
-            }
-            None => self.admission.deadline(now, id),
-        };
-        deadline.inspect_err(|&reason| self.close(id, reason))
+        let admitted = || Some((self.admission.deadline(id)?, Closed::TooSlow));
+        let (deadline, reason) =
+            self.members.deadline(id).or_else(admitted).ok_or(Closed::Displaced)?;
+        if deadline <= now {
+            self.admission.close(id, reason);
+            self.close(id, reason);
+            return Err(reason);
+        }
+        Ok(deadline)
     }
 
     /// Tells a connection's task to close it.
@@ -173,7 +151,7 @@ impl Connections {
     }
 }
 
-/// Wakes a connection's task when it must close, has an earlier deadline or has memory for its request.
+/// Wakes a connection's task when it must close, or has memory for its request.
 #[derive(Debug, Default)]
 pub(crate) struct Signal {
     pub(crate) closed: OnceLock<Closed>,
@@ -188,14 +166,29 @@ mod tests {
 
     #[test]
     fn copied_headers_cannot_pause_the_listener() {
-        let mut connections = Connections::new(&Config::lan().requests);
+        let mut connections = Connections::new(&Config::lan().requests, IdleBudget::isolated());
         let now = Instant::now();
         let ip = [10, 0, 0, 1].into();
         for number in 0..1_000 {
-            let (id, _) = connections.admit(now, ip, 0, 100).unwrap();
+            let (id, _) = connections.admit(now, ip, false);
             let member = NodeId::from_u128(number % 100);
             connections.promote(now, id, Sender { member, ip }, false);
         }
-        assert_eq!(connections.signals.len(), MAX_UNTRUSTED + 32);
+        assert_eq!(connections.signals.len(), 384);
+        // The displaced connections close.
+        connections.closing = 0;
+        assert_eq!(connections.waiting_until(now), None);
+    }
+
+    #[test]
+    fn trusted_connections_leave_room_for_a_sidecar() {
+        let mut connections = Connections::new(&Config::lan().requests, IdleBudget::isolated());
+        let now = Instant::now();
+        for (number, is_listed) in (0..=200).map(|number| (number, number < 200)) {
+            let ip = [10, 0, 0, number].into();
+            let (id, _) = connections.admit(now, ip, is_listed);
+            let sender = Sender { member: NodeId::from_u128(number.into()), ip };
+            assert!(connections.promote(now, id, sender, is_listed));
+        }
     }
 }

@@ -1,28 +1,28 @@
 //! The IP addresses of members.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use crate::{Member, Node};
 
-/// Minimum time between two counts, per live member. Non-members can connect at any rate, and counting a large member
-/// list is slow.
-const RECOUNT_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(1);
+/// Minimum time between two scans, per live member. Anyone can connect at any rate, and scanning a large member list
+/// is slow.
+const SCAN_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(1);
 
-/// The number of live members at each IP address, this node excepted.
+/// The IP addresses that live peers advertise.
 #[derive(Debug)]
 pub(crate) struct MemberAddresses {
-    counts: HashMap<IpAddr, usize>,
-    /// Number of member changes so far, and at the last count.
+    addresses: HashSet<IpAddr>,
+    /// Number of member changes so far, and at the last scan.
     version: u64,
-    counted_version: u64,
-    counted: Option<Instant>,
+    scanned_version: u64,
+    scanned: Option<Instant>,
 }
 
 impl MemberAddresses {
     pub(crate) fn new() -> Self {
-        Self { counts: HashMap::new(), version: 1, counted_version: 0, counted: None }
+        Self { addresses: HashSet::new(), version: 1, scanned_version: 0, scanned: None }
     }
 
     /// Records that a member has changed.
@@ -35,28 +35,19 @@ impl MemberAddresses {
         self.version
     }
 
-    /// Returns the number of members at an address.
-    pub(crate) fn members_at(&mut self, now: Instant, ip: IpAddr, node: &Node) -> usize {
+    /// Returns whether a peer advertises an address.
+    pub(crate) fn contains(&mut self, now: Instant, ip: IpAddr, node: &Node) -> bool {
         let period =
-            RECOUNT_INTERVAL_PER_MEMBER * u32::try_from(node.live_peer_count()).unwrap_or(u32::MAX);
-        if self.version != self.counted_version
-            && self.counted.is_none_or(|counted| now >= counted + period)
+            SCAN_INTERVAL_PER_MEMBER * u32::try_from(node.live_peer_count()).unwrap_or(u32::MAX);
+        if self.version != self.scanned_version
+            && self.scanned.is_none_or(|scanned| now >= scanned + period)
         {
-            self.counted_version = self.version;
-            self.counted = Some(now);
-            self.count(node);
+            self.scanned_version = self.version;
+            self.scanned = Some(now);
+            let peers = possibly_live_members(node).filter(|it| it.id() != node.local().id());
+            self.addresses = peers.map(|member| member.address().ip()).collect();
         }
-        self.counts.get(&ip).copied().unwrap_or(0)
-    }
-
-    fn count(&mut self, node: &Node) {
-        self.counts.clear();
-        let own_id = node.local().id();
-        for member in possibly_live_members(node) {
-            if member.id() != own_id {
-                *self.counts.entry(member.address().ip()).or_default() += 1;
-            }
-        }
+        self.addresses.contains(&ip)
     }
 }
 
@@ -92,21 +83,21 @@ mod tests {
     }
 
     #[test]
-    fn changes_are_counted_once_per_period() {
+    fn changes_are_scanned_once_per_period() {
         let mut node = node(1, "10.0.0.1:1");
         let mut addresses = MemberAddresses::new();
         let (own, others) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
         let start = Instant::now();
-        assert_eq!(addresses.members_at(start, own, &node), 0);
+        assert!(!addresses.contains(start, own, &node));
 
         admit(&mut node, 2, "10.0.0.2:1");
         admit(&mut node, 3, "10.0.0.2:2");
         admit(&mut node, 4, "10.0.0.1:2");
-        let period = 3 * RECOUNT_INTERVAL_PER_MEMBER;
-        assert_eq!(addresses.members_at(start + period, others, &node), 0, "no change is noted");
+        let period = 3 * SCAN_INTERVAL_PER_MEMBER;
+        assert!(!addresses.contains(start + period, others, &node), "no change is noted");
         addresses.changed();
-        assert_eq!(addresses.members_at(start + period / 2, others, &node), 0, "it is too early");
-        assert_eq!(addresses.members_at(start + period, others, &node), 2);
-        assert_eq!(addresses.members_at(start + period, own, &node), 1);
+        assert!(!addresses.contains(start + period / 2, others, &node), "it is too early");
+        assert!(addresses.contains(start + period, others, &node));
+        assert!(addresses.contains(start + period, own, &node));
     }
 }

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use gossip_core::{NodeId, RequestsConfig};
 
 use super::admission::{Closed, ConnectionId};
+use super::budget::{IdleBudget, IdlePermit};
 use super::frame::Trailer;
 use super::pool;
 
@@ -70,6 +71,8 @@ struct Connection {
     is_idle: bool,
     /// Whether it holds a keep-alive slot.
     is_kept: bool,
+    /// Held from a reply that offers keep-alive until the next request.
+    permit: Option<IdlePermit>,
     /// The memory of its request or reply.
     bytes: usize,
 }
@@ -84,13 +87,14 @@ pub(crate) struct MemberConnections {
     /// Whether memory was freed since the waiting requests were last checked.
     has_freed: bool,
     last_request: Option<Instant>,
+    idle_budget: IdleBudget,
     budget: usize,
     member_budget: usize,
     timeout: Duration,
 }
 
 impl MemberConnections {
-    pub(crate) fn new(config: &RequestsConfig) -> Self {
+    pub(crate) fn new(config: &RequestsConfig, idle_budget: IdleBudget) -> Self {
         Self {
             connections: BTreeMap::new(),
             senders: BTreeMap::new(),
@@ -98,6 +102,7 @@ impl MemberConnections {
             waiting: VecDeque::new(),
             has_freed: false,
             last_request: None,
+            idle_budget,
             budget: BUDGET.max(8 * config.max_frame),
             member_budget: MEMBER_BUDGET.max(2 * config.max_frame),
             timeout: config.max_timeout(),
@@ -109,9 +114,9 @@ impl MemberConnections {
         self.senders.iter().any(|(sender, usage)| sender.ip == ip && usage.kept > 0)
     }
 
-    /// Returns the number of members that are connected from an address.
-    pub(crate) fn members_at(&self, ip: IpAddr) -> usize {
-        self.senders.keys().filter(|sender| sender.ip == ip).count()
+    /// Returns the number of connections that came from an untrusted address.
+    pub(crate) fn untrusted(&self) -> usize {
+        self.connections.values().filter(|connection| !connection.is_trusted).count()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (ConnectionId, NodeId)> {
@@ -136,6 +141,7 @@ impl MemberConnections {
             since: now,
             is_idle: true,
             is_kept: false,
+            permit: None,
             bytes: 0,
         };
         self.connections.insert(id, connection);
@@ -196,10 +202,14 @@ impl MemberConnections {
         self.set_bytes(id, len);
         let &Connection { sender, opened, is_kept: was_kept, .. } = self.connections.get(&id)?;
         self.account(sender, |usage| usage.kept -= usize::from(was_kept));
-        let free_slots = MAX_KEPT - self.total.kept;
-        let is_kept = KEPT_HEADROOM * self.usage(sender).kept < free_slots;
+        let free_slots = self.idle_budget.free().min(MAX_KEPT - self.total.kept);
+        let has_slot = KEPT_HEADROOM * self.usage(sender).kept < free_slots;
+        let permit = if has_slot { self.idle_budget.acquire() } else { None };
+        let is_kept = permit.is_some();
         self.account(sender, |usage| usage.kept += usize::from(is_kept));
-        self.connections.get_mut(&id)?.is_kept = is_kept;
+        let connection = self.connections.get_mut(&id)?;
+        connection.is_kept = is_kept;
+        connection.permit = permit;
         if is_kept {
             (now < opened + MAX_AGE).then_some(Trailer::KeepAlive)
         } else {
@@ -245,6 +255,7 @@ impl MemberConnections {
         if let Some(connection) = self.connections.get_mut(&id) {
             connection.is_idle = is_idle;
             connection.since = now;
+            connection.permit.take_if(|_| !is_idle);
         }
     }
 

@@ -10,6 +10,7 @@
 //! | Streams | [`streams`] | [`crate::streams`] |
 
 pub(crate) mod admission;
+pub(crate) mod budget;
 pub mod frame;
 pub(crate) mod incoming;
 pub(crate) mod member_addresses;

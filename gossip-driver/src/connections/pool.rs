@@ -4,23 +4,24 @@
 //!
 //! 1. [`Pool::push`] queues a request for its peer, which is identified by a [`PoolKey`].
 //! 2. [`Pool::dispatch`] assigns the request to an idle connection, whose task fetches it with [`Pool::take_request`].
-//!    Without one, it dials if the peer's window allows. Otherwise the request stays queued.
+//!    Without one, it dials if the peer's window allows. The request takes the first connection that is free.
 //! 3. [`Pool::on_reply`] adjusts the window, and makes the connection idle or closes it.
-//! 4. After an error or a timeout, [`Pool::remove`] drops the connection.
+//! 4. After an error or a timeout, [`Pool::fail`] drops the connection. The node decides whether to retry its request.
 //!
 //! # Rules
 //!
 //! - **Reuse.** A connection carries one request at a time, and another only if the reply ends with
-//!   [`Trailer::KeepAlive`]. The most recently used connection is preferred, so that surplus ones reach
-//!   [`IDLE_TIMEOUT`].
-//! - **At most once.** Receivers do not deduplicate reliable sends, so a request fails with its connection, even if
-//!   only the dial failed. It is queued again only if a reused connection closes before its task has taken the frame.
+//!   [`Trailer::KeepAlive`]. It stays idle only within the [`IdleBudget`]. The most recently used connection is
+//!   preferred, so that surplus ones reach [`IDLE_TIMEOUT`].
 //! - **Slow start.** A peer's *window* limits its connections. It starts at [`INITIAL_WINDOW`], grows by one with each
 //!   reply while requests are queued, and shrinks when the server is busy or slow. A dead host thus takes few sockets,
 //!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
 //!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
-//! - **Stalls.** A request with a long deadline keeps its connection. Once it has held it for `requests.timeout`, it no
-//!   longer counts towards the window, so it cannot block the queue.
+//! - **Size classes** share the connections, but each has its own window, so that a small frame does not queue behind
+//!   large ones. The class with the fewest connections gets the next free one.
+//! - **Stalls.** A connection that a NAT has forgotten stays silent, and looks like a slow link. If its request will be
+//!   retried, it fails after a [stall timeout](Pool::stalls_at) without progress. In any case, it no longer counts
+//!   towards the window after `requests.timeout`, so it cannot block the queue.
 //! - **Probes** of the failure detector always dial and never queue, because the result of `connect` is evidence.
 //!
 //! The queues need no limit here, because the core limits its requests in flight.
@@ -29,16 +30,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::{Epoch, Instant, NodeId, Request};
+use gossip_core::{Epoch, Instant, NodeId, Request, RequestId, RequestInfo};
 
+use super::budget::{IdleBudget, IdlePermit};
 use super::frame::Trailer;
 use crate::wait::notifier::{Notifier, Notifiers};
 
 /// Time for which a client keeps an idle connection. Servers wait twice as long, and gossip-sim models the same time.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// A soft limit for all peers together. Above it, a dial closes the least recently used idle connections, if any.
-const MAX_CONNECTIONS: usize = 256;
 
 /// The window of a new peer. Even older releases admit this many connections from any source.
 pub(crate) const INITIAL_WINDOW: usize = 4;
@@ -48,6 +47,16 @@ const BUSY_BACKOFF: Duration = Duration::from_secs(1);
 
 /// A request that takes this fraction of `requests.timeout` indicates congestion, which more connections would worsen.
 const SLOW_DIVISOR: u32 = 5;
+
+/// The duration of a shorter request shows the latency, and not the bandwidth.
+const MIN_TIMED_LEN: usize = 4 << 10;
+
+/// Other members may begin to share the link at any time. A transfer is therefore not stalled while this many bytes per
+/// second would explain its silence, for as many bytes as a kernel buffers on a slow link.
+const MIN_RATE: u32 = 32 << 10;
+const MAX_BUFFERED: usize = 256 << 10;
+
+const SIZE_CLASSES: usize = 4;
 
 /// Number of connections that a peer keeps however slow its replies are.
 const MIN_CONNECTIONS_WHEN_SLOW: usize = 2;
@@ -62,7 +71,8 @@ pub(crate) struct PoolKey {
     pub(crate) to: SocketAddr,
     /// The advertised address of this node.
     pub(crate) from: SocketAddr,
-    pub(crate) is_probe: bool,
+    /// Set for a probe, which shares no connection.
+    pub(crate) probe: Option<RequestId>,
 }
 
 /// Identifies a connection. No number is used twice.
@@ -77,6 +87,7 @@ pub(crate) struct PooledId {
 pub(crate) struct Unsent {
     pub(crate) request: Request<SocketAddr>,
     pub(crate) frame: Vec<u8>,
+    pub(crate) retried_until: Option<Instant>,
 }
 
 /// A connection that the adapter must open.
@@ -85,14 +96,16 @@ pub(crate) struct NewConnection {
     pub(crate) id: PooledId,
     /// Notified when the connection has a request or must close.
     pub(crate) changed: Notifier,
-    pub(crate) first: Unsent,
+    /// The request that caused the dial. Another connection may carry it.
+    pub(crate) request: Request<SocketAddr>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Pool {
     peers: BTreeMap<PoolKey, Peer>,
-    /// Time after which a request no longer counts towards its window.
-    stall_timeout: Duration,
+    budget: IdleBudget,
+    /// `requests.timeout`.
+    timeout: Duration,
     next_number: u64,
     /// The connections that the adapter has yet to open.
     pub(crate) dials: VecDeque<NewConnection>,
@@ -105,61 +118,112 @@ pub(crate) struct Pool {
 struct Peer {
     connections: Vec<Pooled>,
     queue: VecDeque<Unsent>,
-    /// Number of connections, excluding stalled ones, at which requests queue instead of dialing.
-    window: usize,
-    /// The window does not grow before this time.
+    windows: [Window; SIZE_CLASSES],
+    /// Whether the last reply offered keep-alive.
+    keeps_alive: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Window {
+    /// Number of connections, excluding stalled ones, that a size class may use.
+    size: usize,
+    /// It does not grow before this time.
     busy_until: Instant,
 }
 
 impl Peer {
-    /// Returns the most recently used idle connection that has not timed out.
-    fn idle_connection(&mut self, now: Instant) -> Option<&mut Pooled> {
-        let idle = self.connections.iter_mut().filter(|it| it.is_idle() && now < it.deadline());
-        idle.max_by_key(|it| it.since)
+    /// Returns the position of the most recently used idle connection that has not timed out.
+    fn idle_connection(&self, now: Instant) -> Option<usize> {
+        let all = self.connections.iter().enumerate();
+        let idle = all.filter(|(_, it)| it.is_idle() && now < it.deadline);
+        Some(idle.max_by_key(|(_, it)| it.since)?.0)
     }
 
-    fn may_dial(&self, now: Instant, stall_timeout: Duration) -> bool {
-        let not_stalled = self.connections.iter().filter(|it| now < it.since + stall_timeout);
-        not_stalled.count() < self.window
+    /// Iterates over the connections that have not stalled.
+    fn recent(&self, now: Instant, timeout: Duration) -> impl Iterator<Item = &Pooled> {
+        self.connections.iter().filter(move |it| now < it.since + timeout)
     }
 
-    /// Shrinks the window below the part that is in use, so that the closing connection is not replaced.
-    fn shrink_window(&mut self, now: Instant) {
-        let in_use = self.window.min(self.connections.len());
-        self.window = in_use.saturating_sub(1).max(1);
-        self.busy_until = now + BUSY_BACKOFF;
+    /// Iterates over the queued requests that fit into their windows: the connections that their class would then use,
+    /// and their positions.
+    fn admitted(&self, now: Instant, timeout: Duration) -> impl Iterator<Item = (usize, usize)> {
+        let mut used = [0; SIZE_CLASSES];
+        for len in self.recent(now, timeout).filter_map(Pooled::frame_len) {
+            used[size_class(len)] += 1;
+        }
+        self.queue.iter().enumerate().filter_map(move |(position, unsent)| {
+            let class = size_class(unsent.frame.len());
+            used[class] += 1;
+            (used[class] <= self.windows[class].size).then_some((used[class], position))
+        })
     }
+
+    /// Returns the first admitted request for which no dial is in progress.
+    fn next_to_dial(&self, now: Instant, timeout: Duration) -> Option<Request<SocketAddr>> {
+        let dialing = self.recent(now, timeout).filter(|it| matches!(it.phase, Phase::Dialing));
+        let (_, position) = self.admitted(now, timeout).nth(dialing.count())?;
+        Some(self.queue[position].request.clone())
+    }
+}
+
+fn size_class(len: usize) -> usize {
+    RequestInfo::size_class(len).into()
 }
 
 /// A connection, from the start of its dial.
 #[derive(Debug)]
 struct Pooled {
     number: u64,
-    /// The current request, or `None` while idle.
-    request: Option<Request<SocketAddr>>,
-    /// The frame for a reused connection, until its task takes it. The first frame travels in [`NewConnection`].
-    frame: Option<Vec<u8>>,
-    /// When the request or the idle period began.
+    phase: Phase,
+    /// When the phase began, and when it times out or is next checked for a stall.
     since: Instant,
+    deadline: Instant,
+    /// The duration and the length of its previous request.
+    previous: Option<(Duration, usize)>,
     changed: Notifier,
+}
+
+#[derive(Debug)]
+enum Phase {
+    Dialing,
+    Idle {
+        _permit: Option<IdlePermit>,
+    },
+    /// It has a request that its task has yet to take.
+    Assigned(Unsent),
+    Busy(Written),
+}
+
+/// A request that is being written, or awaits its reply.
+#[derive(Debug)]
+struct Written {
+    request: Request<SocketAddr>,
+    len: usize,
+    retried_until: Option<Instant>,
+    /// When a part of it was last written.
+    progressed: Instant,
 }
 
 impl Pooled {
     fn is_idle(&self) -> bool {
-        self.request.is_none()
+        matches!(self.phase, Phase::Idle { .. })
     }
 
-    /// Returns when the request or the idle period times out.
-    fn deadline(&self) -> Instant {
-        self.request.as_ref().map_or(self.since + IDLE_TIMEOUT, |request| request.deadline)
+    fn frame_len(&self) -> Option<usize> {
+        match &self.phase {
+            Phase::Assigned(unsent) => Some(unsent.frame.len()),
+            Phase::Busy(written) => Some(written.len),
+            Phase::Dialing | Phase::Idle { .. } => None,
+        }
     }
 }
 
 impl Pool {
-    pub(crate) fn new(stall_timeout: Duration) -> Self {
+    pub(crate) fn new(timeout: Duration, budget: IdleBudget) -> Self {
         Self {
             peers: BTreeMap::new(),
-            stall_timeout,
+            budget,
+            timeout,
             next_number: 0,
             dials: VecDeque::new(),
             due: Notifiers::new(),
@@ -170,86 +234,154 @@ impl Pool {
         let peer = self.peers.entry(key).or_insert_with(|| Peer {
             connections: Vec::new(),
             queue: VecDeque::new(),
-            window: if key.is_probe { usize::MAX } else { INITIAL_WINDOW },
-            busy_until: now,
+            windows: [Window { size: INITIAL_WINDOW, busy_until: now }; SIZE_CLASSES],
+            keeps_alive: false,
         });
         peer.queue.push_back(unsent);
         self.dispatch(now, key);
     }
 
-    pub(crate) fn has_request(&mut self, id: PooledId) -> bool {
-        self.get_mut(id).is_some_and(|connection| connection.request.is_some())
+    /// Frees a connection that has opened or has a reply. It takes the next request, becomes idle or closes.
+    pub(crate) fn release(&mut self, now: Instant, id: PooledId) {
+        let Some(connection) = self.get_mut(id) else { return };
+        let duration = now.saturating_duration_since(connection.since);
+        connection.phase = Phase::Idle { _permit: None };
+        connection.since = now;
+        connection.deadline = now + IDLE_TIMEOUT;
+        self.dispatch(now, id.key);
+        // A server that keeps no connection alive also closes an unused one, at a time that could lose a request.
+        let permit = self.budget.acquire().filter(|_| self.peers[&id.key].keeps_alive);
+        let Some(connection) = self.get_mut(id).filter(|it| it.is_idle()) else { return };
+        if permit.is_some() {
+            // One that is idle before its first request can go stale too.
+            connection.previous.get_or_insert((duration, 0));
+            connection.phase = Phase::Idle { _permit: permit };
+        } else {
+            self.remove(id);
+            self.dispatch(now, id.key);
+        }
     }
 
-    /// Takes the request that a reused connection should write now.
-    pub(crate) fn take_request(&mut self, id: PooledId) -> Option<Unsent> {
+    pub(crate) fn has_request(&mut self, id: PooledId) -> bool {
+        self.get_mut(id).is_some_and(|connection| matches!(connection.phase, Phase::Assigned(_)))
+    }
+
+    /// Takes the request that a connection should write now.
+    pub(crate) fn take_request(&mut self, now: Instant, id: PooledId) -> Option<Unsent> {
+        let next_check = now + self.timeout / SLOW_DIVISOR;
         let connection = self.get_mut(id)?;
-        Some(Unsent { frame: connection.frame.take()?, request: connection.request.clone()? })
+        let Phase::Assigned(unsent) = &mut connection.phase else { return None };
+        let request = unsent.request.clone();
+        let frame = std::mem::take(&mut unsent.frame);
+        let retried_until = unsent.retried_until;
+        connection.deadline = request.deadline.min(next_check);
+        let written =
+            Written { request: request.clone(), len: frame.len(), retried_until, progressed: now };
+        connection.phase = Phase::Busy(written);
+        Some(Unsent { request, frame, retried_until })
+    }
+
+    /// Restarts the stall timeout, because a part of the request was written.
+    pub(crate) fn on_progress(&mut self, now: Instant, id: PooledId) {
+        if let Some(Pooled { phase: Phase::Busy(written), .. }) = self.get_mut(id) {
+            written.progressed = now;
+        }
     }
 
     /// Handles a connection's timers, and returns the next one. Returns `None` if the connection must close.
     pub(crate) fn poll_timeout(&mut self, now: Instant, id: PooledId) -> Option<Instant> {
-        let connection = self.get_mut(id).filter(|it| now < it.deadline())?;
-        let deadline = connection.deadline();
-        let stalls_at = connection.since + self.stall_timeout;
-        if now < stalls_at {
-            return Some(deadline.min(stalls_at));
+        let &mut Pooled { since, mut deadline, .. } = self.get_mut(id)?;
+        if deadline <= now {
+            deadline = self.stalls_at(id).filter(|&at| now < at)?;
+            self.get_mut(id)?.deadline = deadline;
         }
-        // The connection has stalled, which frees its place in the window.
+        let leaves_window_at = since + self.timeout;
+        if now < leaves_window_at {
+            return Some(deadline.min(leaves_window_at));
+        }
         self.dispatch(now, id.key);
         Some(deadline)
     }
 
-    /// Handles a reply. Returns whether its connection stays open.
-    pub(crate) fn on_reply(
+    /// Returns when a busy connection fails without further progress. The kernel buffers much, so most of a transfer can
+    /// look like a stall.
+    fn stalls_at(&mut self, id: PooledId) -> Option<Instant> {
+        let connections = self.peers.values().flat_map(|peer| &peer.connections);
+        let bytes_in_flight: usize = connections.filter_map(Pooled::frame_len).sum();
+        let timeout = self.timeout;
+        let Pooled { phase: Phase::Busy(written), since, previous, .. } = self.get_mut(id)? else {
+            return None;
+        };
+        let deadline = written.request.deadline;
+        let Some(end) = written.retried_until else { return Some(deadline) };
+        // A new connection is rarely stale, so it only leaves time for one more attempt.
+        let mut stall_timeout = timeout.max(end.saturating_duration_since(*since) * 3 / 4);
+        if let Some((duration, len)) = *previous {
+            // All connections may share one link, which has carried the previous request at least this fast.
+            let rounds = bytes_in_flight.div_ceil(len.max(MIN_TIMED_LEN));
+            let expected = duration.saturating_mul(2 * rounds as u32);
+            let slowest = Duration::from_secs(written.len.min(MAX_BUFFERED) as u64) / MIN_RATE;
+            stall_timeout = stall_timeout.min(timeout / SLOW_DIVISOR + expected.max(slowest));
+        }
+        Some(deadline.min(written.progressed + stall_timeout))
+    }
+
+    pub(crate) fn on_reply(&mut self, now: Instant, id: PooledId, trailer: Option<Trailer>) {
+        let Some(connection) = self.get_mut(id) else { return };
+        let duration = now.saturating_duration_since(connection.since);
+        let len = connection.frame_len().unwrap_or(0);
+        connection.previous = Some((duration, len));
+        let Some(peer) = self.peers.get_mut(&id.key) else { return };
+        peer.keeps_alive = trailer == Some(Trailer::KeepAlive) && id.key.probe.is_none();
+        let class = size_class(len);
+        let window = &mut peer.windows[class];
+        let in_use = window.size.min(peer.connections.len());
+        let is_slow = duration >= self.timeout / SLOW_DIVISOR && in_use > MIN_CONNECTIONS_WHEN_SLOW;
+        let is_overloaded = trailer == Some(Trailer::Busy) || (peer.keeps_alive && is_slow);
+        let has_queue = peer.queue.iter().any(|unsent| size_class(unsent.frame.len()) == class);
+        if is_overloaded {
+            // The closing connection is not replaced.
+            window.size = (in_use - 1).max(1);
+            window.busy_until = now + BUSY_BACKOFF;
+        } else if has_queue && window.busy_until <= now {
+            window.size += 1;
+        }
+        if peer.keeps_alive && !is_overloaded {
+            self.release(now, id);
+        } else {
+            self.remove(id);
+            self.dispatch(now, id.key);
+        }
+    }
+
+    /// Removes a connection that has ended. Returns the request that fails with it, and whether that was written.
+    pub(crate) fn fail(
         &mut self,
         now: Instant,
         id: PooledId,
-        trailer: Option<Trailer>,
-    ) -> bool {
-        let Some(peer) = self.peers.get_mut(&id.key) else { return false };
-        let slow_after = self.stall_timeout / SLOW_DIVISOR;
-        let is_slow = |it: &Pooled| it.number == id.number && it.since + slow_after <= now;
-        let is_overloaded = match trailer {
-            Some(Trailer::Busy) => true,
-            Some(Trailer::KeepAlive) => {
-                peer.connections.len() > MIN_CONNECTIONS_WHEN_SLOW
-                    && peer.connections.iter().any(is_slow)
-            }
-            None => false,
-        };
-        if is_overloaded && !id.key.is_probe {
-            peer.shrink_window(now);
-        } else if !peer.queue.is_empty() && peer.busy_until <= now {
-            peer.window += 1;
-        }
-        if trailer != Some(Trailer::KeepAlive) || is_overloaded || id.key.is_probe {
-            self.remove(now, id);
-            return false;
-        }
-        let Some(connection) = self.get_mut(id) else { return false };
-        connection.request = None;
-        connection.since = now;
-        self.dispatch(now, id.key);
-        true
-    }
-
-    /// Removes a connection. Returns the request that fails with it. A frame that was not taken is queued again.
-    pub(crate) fn remove(&mut self, now: Instant, id: PooledId) -> Option<Request<SocketAddr>> {
+    ) -> Option<(Request<SocketAddr>, bool)> {
+        let phase = self.remove(id)?;
         let peer = self.peers.get_mut(&id.key)?;
-        let index = peer.connections.iter().position(|it| it.number == id.number)?;
-        let Pooled { mut request, frame, changed, .. } = peer.connections.remove(index);
-        if let Some(frame) = frame
-            && let Some(request) = request.take()
-        {
-            peer.queue.push_front(Unsent { request, frame });
-        }
-        self.due.push(changed);
+        let failed = match phase {
+            // Without the node's backoff for one request, the next dial would follow at once.
+            Phase::Dialing => peer.queue.pop_front().map(|unsent| (unsent.request, false)),
+            Phase::Idle { .. } => None,
+            Phase::Assigned(unsent) => {
+                peer.queue.push_front(unsent);
+                None
+            }
+            Phase::Busy(Written { request, .. }) => {
+                // The idle connections are probably stale too, and must not take the retry.
+                let stale = peer.connections.extract_if(.., |connection| connection.is_idle());
+                self.due.extend(stale.map(|connection| connection.changed));
+                Some((request, true))
+            }
+        };
         self.dispatch(now, id.key);
-        request
+        failed
     }
 
-    /// Drops the requests that have ended, with their connections, and the idle connections of outdated keys.
+    /// Drops the requests that have ended, with their connections, and the unused connections of outdated keys.
     pub(crate) fn retain(
         &mut self,
         now: Instant,
@@ -259,9 +391,11 @@ impl Pool {
         let keys: Vec<_> = self.peers.keys().copied().collect();
         for (key, peer) in &mut self.peers {
             peer.queue.retain(|unsent| is_in_flight(&unsent.request));
-            let closed = peer.connections.extract_if(.., |connection| match &connection.request {
-                Some(request) => !is_in_flight(request),
-                None => !is_current(key),
+            let closed = peer.connections.extract_if(.., |connection| match &connection.phase {
+                Phase::Assigned(Unsent { request, .. }) | Phase::Busy(Written { request, .. }) => {
+                    !is_in_flight(request)
+                }
+                Phase::Dialing | Phase::Idle { .. } => peer.queue.is_empty() && !is_current(key),
             });
             self.due.extend(closed.map(|connection| connection.changed));
         }
@@ -270,62 +404,50 @@ impl Pool {
         }
     }
 
-    /// Assigns a peer's queued requests to idle or new connections.
+    /// Assigns a peer's queued requests to its idle connections, and dials for the rest.
     fn dispatch(&mut self, now: Instant, key: PoolKey) {
         let Some(peer) = self.peers.get_mut(&key) else { return };
         // The node fails expired requests by itself.
         peer.queue.retain(|unsent| now < unsent.request.deadline);
-        let dials_before = self.dials.len();
-        while let Some(unsent) = peer.queue.pop_front() {
-            if let Some(connection) = peer.idle_connection(now) {
-                connection.request = Some(unsent.request);
-                connection.frame = Some(unsent.frame);
-                connection.since = now;
-                self.due.push(connection.changed.clone());
-                continue;
-            }
-            if !peer.may_dial(now, self.stall_timeout) {
-                peer.queue.push_front(unsent);
-                break;
-            }
+        while let Some(idle) = peer.idle_connection(now)
+            && let Some((_, next)) = peer.admitted(now, self.timeout).min()
+            && let Some(unsent) = peer.queue.remove(next)
+        {
+            let connection = &mut peer.connections[idle];
+            connection.since = now;
+            connection.deadline = unsent.request.deadline;
+            connection.phase = Phase::Assigned(unsent);
+            self.due.push(connection.changed.clone());
+        }
+        // A dial may serve a later request than its own, unless that is a probe.
+        let earliest_end = if key.probe.is_some() { now } else { now + self.timeout };
+        while let Some(request) = peer.next_to_dial(now, self.timeout) {
             let number = self.next_number;
             self.next_number += 1;
             let changed = Notifier::default();
-            let request = Some(unsent.request.clone());
             peer.connections.push(Pooled {
                 number,
-                request,
-                frame: None,
+                phase: Phase::Dialing,
                 since: now,
+                deadline: request.deadline.max(earliest_end),
+                previous: None,
                 changed: changed.clone(),
             });
-            self.dials.push_back(NewConnection {
-                id: PooledId { key, number },
-                changed,
-                first: unsent,
-            });
+            self.dials.push_back(NewConnection { id: PooledId { key, number }, changed, request });
         }
         if peer.connections.is_empty() {
             debug_assert!(peer.queue.is_empty(), "the window always allows one connection");
             self.peers.remove(&key);
         }
-        if self.dials.len() > dials_before {
-            self.evict_idle(now);
-        }
     }
 
-    fn evict_idle(&mut self, now: Instant) {
-        while self.connections().count() > MAX_CONNECTIONS {
-            let idle = self.connections().filter(|(_, it)| it.is_idle());
-            let Some((id, _)) = idle.min_by_key(|(_, it)| it.since) else { return };
-            self.remove(now, id);
-        }
-    }
-
-    fn connections(&self) -> impl Iterator<Item = (PooledId, &Pooled)> {
-        self.peers.iter().flat_map(|(&key, peer)| {
-            peer.connections.iter().map(move |it| (PooledId { key, number: it.number }, it))
-        })
+    /// Tells a connection's task to close it. Returns its phase.
+    fn remove(&mut self, id: PooledId) -> Option<Phase> {
+        let connections = &mut self.peers.get_mut(&id.key)?.connections;
+        let index = connections.iter().position(|it| it.number == id.number)?;
+        let Pooled { phase, changed, .. } = connections.remove(index);
+        self.due.push(changed);
+        Some(phase)
     }
 
     fn get_mut(&mut self, id: PooledId) -> Option<&mut Pooled> {

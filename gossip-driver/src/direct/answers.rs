@@ -3,17 +3,18 @@
 use gossip_core::{CommandError, Instant, NodeId, QuestionId};
 
 use crate::Node;
-use crate::clock::NEVER;
-use crate::wait::backlog::{Backlog, Blocked};
+use crate::wait::backlog::{Backlog, Blocked, Timeout};
 
 /// Queued response bytes at which further queries from their recipients are held back from the application.
 const MAX_BYTES: usize = 16 << 20;
 
-/// The queued responses by recipient. They need no deadline, because the core rejects a response to an expired query.
+/// The queued responses by recipient.
 #[derive(Debug, Default)]
 pub(crate) struct WaitingAnswers {
     waiting: Backlog<NodeId, (QuestionId, Vec<u8>)>,
     bytes: usize,
+    /// The responses in flight that have waited, with their deadlines. No event reports that one has timed out.
+    started: Vec<(NodeId, QuestionId, Instant)>,
 }
 
 impl WaitingAnswers {
@@ -41,7 +42,9 @@ impl WaitingAnswers {
         match node.answer(now, question, answer) {
             Err(CommandError::Busy) => {
                 self.bytes += answer.len();
-                self.waiting.push(asker, NEVER, (question, answer.to_vec()));
+                let deadline = node.question_deadline(&question).unwrap_or(now);
+                let timeout = Timeout { start: now, deadline };
+                self.waiting.push(asker, timeout, (question, answer.to_vec()));
                 Ok(())
             }
             answered => answered,
@@ -51,11 +54,23 @@ impl WaitingAnswers {
     /// Sends the next queued response that has capacity, or drops it if its query has ended. Returns whether there was
     /// one.
     pub(crate) fn start_next(&mut self, node: &mut Node, now: Instant) -> bool {
-        let next = self.waiting.start_next(|asker, _, (question, answer)| {
-            Blocked::check_requests(node, asker)?;
+        self.started.retain(|&(asker, question, deadline)| {
+            if deadline <= now {
+                self.waiting.on_timeout(now, asker);
+            }
+            now < deadline && node.question_deadline(&question).is_some()
+        });
+        if let Some((_, (_, answer))) = self.waiting.pop_expired(now) {
+            self.bytes -= answer.len();
+            return true;
+        }
+        let next = self.waiting.start_next(now, |asker, deadline, (question, answer)| {
             match node.answer(now, *question, answer) {
-                Err(CommandError::Busy) => Err(Blocked::UpTo(asker)),
-                _ => Ok(answer.len()),
+                Err(CommandError::Busy) => Err(Blocked::by_requests(node, asker, asker)),
+                _ => {
+                    self.started.push((asker, *question, deadline));
+                    Ok(answer.len())
+                }
             }
         });
         let Some(started) = next else { return false };

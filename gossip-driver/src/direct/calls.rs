@@ -4,18 +4,20 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use gossip_core::{Bottleneck, CommandError, Instant, NodeId, QueryEvent, QueryId, Topic};
+use gossip_core::{
+    Bottleneck, CommandError, Instant, NodeId, QueryEvent, QueryId, RequestInfo, Topic,
+};
 
 use super::CallError;
 use crate::Node;
-use crate::wait::backlog::{Backlog, Blocked, Started, Ticket};
+use crate::wait::backlog::{Backlog, Blocked, Started, Ticket, Timeout};
 use crate::wait::notifier::Notifiers;
 use crate::wait::outcome::Outcome;
 
 pub(crate) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
 
-/// A member and a topic. `None` sorts last, and is used only to skip all lanes of a member.
-type Lane = (NodeId, Reverse<Option<Topic>>);
+/// A member, a size class and a topic. `None` sorts last, and is used only to skip all topics.
+type Lane = (NodeId, u8, Reverse<Option<Topic>>);
 
 /// The position of a queued call.
 pub(crate) struct Place {
@@ -60,6 +62,7 @@ struct Waiting {
 
 #[derive(Debug)]
 struct Open {
+    lane: Lane,
     deadline: Instant,
     answer: Option<Vec<u8>>,
     outcome: CallOutcome,
@@ -87,14 +90,15 @@ impl Calls {
             return Err(CallError::Command(CommandError::TooLarge { limit: node.max_call() }));
         }
         let is_large = payload.len() > node.max_question();
-        let lane = (to, Reverse(Some(topic)));
+        let lane = (to, RequestInfo::size_class(payload.len()), Reverse(Some(topic)));
         let waiting = self.backlog(is_large);
         if waiting.has_waiting(lane) || node.call_bottleneck(to, topic, payload.len()).is_some() {
             let call = Waiting { topic, payload: payload.to_vec(), outcome };
-            return Ok(Some(Place { is_large, ticket: waiting.push(lane, deadline, call) }));
+            let ticket = waiting.push(lane, Timeout { start: now, deadline }, call);
+            return Ok(Some(Place { is_large, ticket }));
         }
         let id = call.start(node, now)?;
-        self.open.insert(id, Open { deadline, answer: None, outcome });
+        self.open.insert(id, Open { lane, deadline, answer: None, outcome });
         Ok(None)
     }
 
@@ -116,22 +120,27 @@ impl Calls {
         let mut has_started = false;
         // Large calls go first, because small calls have fewer limits and would take every free slot.
         for waiting in [&mut self.large, &mut self.small] {
-            let next =
-                waiting.start_next(|lane @ (to, _), deadline, Waiting { topic, payload, .. }| {
-                    match node.call_bottleneck(to, *topic, payload.len()) {
-                        None => Ok(Call { to, topic: *topic, deadline, payload }.start(node, now)),
-                        Some(Bottleneck::Topic) => Err(Blocked::UpTo(lane)),
-                        Some(Bottleneck::Member) => Err(Blocked::UpTo((to, Reverse(None)))),
-                        Some(Bottleneck::Node) => Err(Blocked::All),
-                    }
-                });
-            let Some(Started { deadline, operation, outcome: started, .. }) = next else {
+            let next = waiting.start_next(now, |lane @ (to, class, _), deadline, call| {
+                let Waiting { topic, payload, .. } = call;
+                match node.call_bottleneck(to, *topic, payload.len()) {
+                    None => Ok(Call { to, topic: *topic, deadline, payload }.start(node, now)),
+                    Some(Bottleneck::Topic) => Err(Blocked::UpTo(lane)),
+                    Some(Bottleneck::Member) => Err(Blocked::UpTo((to, class, Reverse(None)))),
+                    Some(Bottleneck::Node) => Err(Blocked::All),
+                }
+            });
+            let Some(Started { ticket: (lane, _), timeout, operation, outcome: started, .. }) =
+                next
+            else {
                 continue;
             };
             let outcome = operation.outcome;
+            let deadline = timeout.deadline;
             has_started = true;
             match started {
-                Ok(id) => drop(self.open.insert(id, Open { deadline, answer: None, outcome })),
+                Ok(id) => {
+                    self.open.insert(id, Open { lane, deadline, answer: None, outcome });
+                }
                 Err(error) => outcome.set(Err(error), due),
             }
         }
@@ -154,7 +163,7 @@ impl Calls {
                 self.open.remove(&id)?.outcome.set(Err(CallError::Leaving), due);
             }
             QueryEvent::Finished { id, declined, .. } if self.open.contains_key(&id) => {
-                let Open { deadline, answer, outcome } = self.open.remove(&id)?;
+                let Open { lane, deadline, answer, outcome } = self.open.remove(&id)?;
                 let error = if declined > 0 {
                     CallError::Declined
                 } else if node.is_stopped() {
@@ -164,6 +173,10 @@ impl Calls {
                 } else {
                     CallError::Gone
                 };
+                if answer.is_none() && error == CallError::TimedOut {
+                    self.small.on_timeout(now, lane);
+                    self.large.on_timeout(now, lane);
+                }
                 outcome.set(answer.ok_or(error), due);
             }
             event => return Some(event),

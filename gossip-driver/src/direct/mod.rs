@@ -8,8 +8,7 @@
 //! The core rejects an operation with `Busy` when a limit is reached, so the driver queues it in a backlog. Calls have
 //! one lane per member and topic, each with its own limit, so a handler can make calls on another topic while its own
 //! is full. The core names the [`Bottleneck`](gossip_core::Bottleneck), which lets the driver skip all lanes that wait
-//! for the same limit. At most 1 MiB is in flight to one member, because more frames would share a slow link and time
-//! out together.
+//! for the same limit. Each size class has lanes and limits of its own, so small calls and sends can pass large ones.
 //!
 //! The driver reserves space in the subscribers' queues before it passes a request to the core, so it never
 //! acknowledges a payload and then drops it. Without space, the reply carries no ack, and the sender can retry without
@@ -73,7 +72,8 @@ pub enum SendError {
     /// The timeout expired while the payload was queued behind other sends on this node.
     #[error("timed out before the payload was sent: too many sends are in flight")]
     TimedOut,
-    /// The connection failed, the timeout expired or this node stopped while the payload was in flight.
+    /// While the payload was in flight, the timeout expired, the member departed or this node stopped. With a receiver
+    /// up to 0.1.3, a failed connection also causes this.
     #[error("the member did not acknowledge the payload, but may have received it")]
     Unconfirmed,
 }

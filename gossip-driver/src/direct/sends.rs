@@ -1,20 +1,20 @@
-//! This node's reliable sends. A refused payload is retried with exponential backoff.
+//! This node's reliable sends. A refused payload is sent again with exponential backoff. The core retries the rest.
 
 use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Instant, MessageEvent, NodeId, SendId};
+use gossip_core::{CommandError, Instant, MessageEvent, NodeId, RequestInfo, SendId, Status};
 
 use super::SendError;
 use crate::Node;
 use crate::clock::NEVER;
-use crate::wait::backlog::{Backlog, Blocked, Started, Ticket};
+use crate::wait::backlog::{Backlog, Blocked, Started, Ticket, Timeout};
 use crate::wait::notifier::Notifiers;
 use crate::wait::outcome::Outcome;
 
-/// Bytes in flight to one member. One payload may be larger. More would share a slow link, and time out together.
-const MAX_BYTES_PER_MEMBER: usize = 1 << 20;
+/// A member and a size class.
+type Lane = (NodeId, u8);
 
 /// The first and the longest pause after a refusal.
 const MIN_BACKOFF: Duration = Duration::from_millis(10);
@@ -24,16 +24,16 @@ pub(crate) type SendOutcome = Outcome<Result<(), SendError>>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Sends {
-    waiting: Backlog<NodeId, (Vec<u8>, SendOutcome)>,
+    waiting: Backlog<Lane, (Vec<u8>, SendOutcome)>,
     in_flight: BTreeMap<SendId, InFlight>,
-    /// The members that have refused their last payload.
-    backoffs: BTreeMap<NodeId, Backoff>,
+    /// The lanes whose member has refused their last payload.
+    backoffs: BTreeMap<Lane, Backoff>,
 }
 
 #[derive(Debug)]
 struct InFlight {
-    ticket: Ticket<NodeId>,
-    deadline: Instant,
+    ticket: Ticket<Lane>,
+    timeout: Timeout,
     payload: Vec<u8>,
     /// `None` once the caller has stopped waiting. The request continues until its own timeout.
     outcome: Option<SendOutcome>,
@@ -55,22 +55,26 @@ impl Sends {
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let pauses = self.backoffs.values().filter_map(|backoff| backoff.until);
         let in_flight =
-            self.in_flight.values().filter(|it| it.outcome.is_some()).map(|it| it.deadline);
+            self.in_flight.values().filter(|it| it.outcome.is_some()).map(|it| it.timeout.deadline);
         pauses.chain(in_flight).chain(self.waiting.deadline()).min()
     }
 
     pub(crate) fn push(
         &mut self,
         to: NodeId,
-        deadline: Instant,
+        timeout: Timeout,
         payload: &[u8],
         outcome: SendOutcome,
-    ) -> Ticket<NodeId> {
-        self.waiting.push(to, deadline, (payload.to_vec(), outcome))
+    ) -> Ticket<Lane> {
+        self.waiting.push(
+            (to, RequestInfo::size_class(payload.len())),
+            timeout,
+            (payload.to_vec(), outcome),
+        )
     }
 
-    /// Drops a queued payload, or prevents retries of a payload in flight.
-    pub(crate) fn withdraw(&mut self, ticket: Ticket<NodeId>) {
+    /// Drops a queued payload, or stops waiting for a payload in flight.
+    pub(crate) fn withdraw(&mut self, ticket: Ticket<Lane>) {
         self.waiting.remove(ticket);
         for send in self.in_flight.values_mut().filter(|it| it.ticket == ticket) {
             send.outcome = None;
@@ -85,24 +89,22 @@ impl Sends {
         due: &mut Notifiers,
     ) -> bool {
         let Self { waiting, in_flight, backoffs } = self;
-        let next = waiting.start_next(|to, deadline, (payload, _)| {
-            let backoff = backoffs.get(&to);
-            if backoff.is_some_and(|backoff| backoff.until.is_some()) {
-                return Err(Blocked::UpTo(to));
-            }
-            Blocked::check_requests(node, to)?;
-            let lens = in_flight.values().filter(|it| it.ticket.0 == to).map(|it| it.payload.len());
+        let next = waiting.start_next(now, |lane @ (to, _), deadline, (payload, _)| {
             // After a refusal, one payload is enough to learn whether the member has capacity again.
-            let is_full = |bytes| backoff.is_some() || bytes + payload.len() > MAX_BYTES_PER_MEMBER;
-            if lens.reduce(|sum, len| sum + len).is_some_and(is_full) {
-                return Err(Blocked::UpTo(to));
+            let is_refusing = backoffs.get(&lane).is_some_and(|backoff| {
+                backoff.until.is_some() || in_flight.values().any(|send| send.ticket.0 == lane)
+            });
+            // A death may be refuted, so the queue waits as long as the payloads in flight do.
+            let is_dead = node.member(&to).is_some_and(|member| member.status() == Status::Dead);
+            if is_refusing || (is_dead && in_flight.values().any(|send| send.ticket.0.0 == to)) {
+                return Err(Blocked::UpTo(lane));
             }
-            // A short timeout ends only the caller's wait.
-            let timeout =
-                deadline.saturating_duration_since(now).max(node.config().requests.timeout);
-            Ok(node.send_with_timeout(now, to, payload, timeout))
+            match node.send_reliable(now, to, payload, deadline.saturating_duration_since(now)) {
+                Err(CommandError::Busy) => Err(Blocked::by_requests(node, to, lane)),
+                sent => Ok(sent),
+            }
         });
-        let Some(Started { ticket, deadline, operation: (payload, outcome), outcome: sent }) = next
+        let Some(Started { ticket, timeout, operation: (payload, outcome), outcome: sent }) = next
         else {
             return false;
         };
@@ -110,7 +112,7 @@ impl Sends {
             Ok(id) => {
                 let outcome = Some(outcome);
                 in_flight
-                    .insert(id, InFlight { ticket, deadline, payload, outcome, is_refused: false });
+                    .insert(id, InFlight { ticket, timeout, payload, outcome, is_refused: false });
             }
             Err(error) => outcome.set(Err(SendError::Command(error)), due),
         }
@@ -143,7 +145,7 @@ impl Sends {
                 match send.outcome {
                     Some(outcome) if send.is_refused => {
                         self.back_off(now, send.ticket.0);
-                        self.waiting.insert(send.ticket, send.deadline, (send.payload, outcome));
+                        self.waiting.insert(send.ticket, send.timeout, (send.payload, outcome));
                     }
                     Some(outcome) => outcome.set(Err(SendError::Unconfirmed), due),
                     None => {}
@@ -154,9 +156,9 @@ impl Sends {
         }
     }
 
-    fn back_off(&mut self, now: Instant, to: NodeId) {
+    fn back_off(&mut self, now: Instant, lane: Lane) {
         let backoff =
-            self.backoffs.entry(to).or_insert(Backoff { pause: MIN_BACKOFF, until: None });
+            self.backoffs.entry(lane).or_insert(Backoff { pause: MIN_BACKOFF, until: None });
         if backoff.until.is_none() {
             backoff.until = Some(now + backoff.pause);
             backoff.pause = (2 * backoff.pause).min(MAX_BACKOFF);
@@ -179,20 +181,22 @@ impl Sends {
 
     /// Expires backoffs and sends.
     pub(crate) fn expire(&mut self, now: Instant, due: &mut Notifiers) {
-        while let Some((to, (_, outcome))) = self.waiting.pop_expired(now) {
-            let is_refused = self.backoffs.contains_key(&to);
+        while let Some((lane, (_, outcome))) = self.waiting.pop_expired(now) {
+            let is_refused = self.backoffs.contains_key(&lane);
             let error = if is_refused { SendError::Refused } else { SendError::TimedOut };
             outcome.set(Err(error), due);
         }
-        let late = self.in_flight.values_mut().filter(|send| send.deadline <= now);
-        for outcome in late.filter_map(|send| send.outcome.take()) {
-            outcome.set(Err(SendError::Unconfirmed), due);
+        for send in self.in_flight.values_mut().filter(|send| send.timeout.deadline <= now) {
+            if let Some(outcome) = send.outcome.take() {
+                self.waiting.on_timeout(now, send.ticket.0);
+                outcome.set(Err(SendError::Unconfirmed), due);
+            }
         }
-        self.backoffs.retain(|to, backoff| {
+        self.backoffs.retain(|lane, backoff| {
             backoff.until.take_if(|until| *until <= now);
             backoff.until.is_some()
-                || self.waiting.has_waiting(*to)
-                || self.in_flight.values().any(|send| send.ticket.0 == *to)
+                || self.waiting.has_waiting(*lane)
+                || self.in_flight.values().any(|send| send.ticket.0 == *lane)
         });
     }
 }

@@ -9,7 +9,6 @@ use std::time::Instant;
 use gossip_core::{Address, Status};
 
 use super::{Engine, State};
-use crate::Member;
 use crate::connections::admission::{Closed, ConnectionStats, Peers};
 use crate::connections::incoming::Connections;
 use crate::connections::streams::outbound::Outbound;
@@ -19,6 +18,10 @@ use crate::sockets::route::{leaves_host, prefers_advertised};
 use crate::wait::notifier::Notifier;
 use crate::wait::until_with_timer;
 use crate::warnings::filter::Side;
+use crate::{Member, Warning};
+
+/// `EMFILE` and `ENFILE`, which all Unix systems number alike, or `WSAEMFILE`.
+const OUT_OF_FILES: &[i32] = if cfg!(windows) { &[10_024] } else { &[24, 23] };
 
 impl Engine {
     /// Returns how long new connections should stay in the listen backlog, or `None` if the adapter may accept one now.
@@ -62,10 +65,10 @@ impl Engine {
         }
     }
 
-    /// Returns the number of peers that advertise an address.
-    pub(crate) fn members_at(&self, ip: IpAddr) -> usize {
+    /// Returns whether a peer advertises an address.
+    pub(crate) fn is_member_address(&self, ip: IpAddr) -> bool {
         let State { node, addresses, .. } = &mut *self.shared.lock();
-        addresses.members_at(self.instant(), ip, node)
+        addresses.contains(self.instant(), ip, node)
     }
 
     /// Changes the incoming connections. Once they are unlocked, wakes the affected tasks.
@@ -123,9 +126,25 @@ impl Engine {
         Ok(dial::open(sources, to)?.into())
     }
 
+    /// Logs an error of the listener, and emits a [`Warning`] if the process is out of file descriptors.
+    pub fn accept_failed(&self, error: &io::Error) {
+        self.socket_error("accept", error);
+        self.check_open_files(error);
+    }
+
+    /// Warns if an error shows that the process or the system is out of file descriptors.
+    pub(crate) fn check_open_files(&self, error: &io::Error) {
+        if error.raw_os_error().is_some_and(|code| OUT_OF_FILES.contains(&code)) {
+            self.shared.update(|state, now| {
+                let is_new = state.warning_filter.on_out_of_files(now);
+                state.warnings.extend(is_new.then_some(Warning::TooManyOpenFiles));
+            });
+        }
+    }
+
     /// Logs an error on an incoming connection.
     ///
-    /// An [`InvalidData`](ErrorKind::InvalidData) error also emits a [`Warning`](crate::Warning), because it indicates
+    /// An [`InvalidData`](ErrorKind::InvalidData) error also emits a [`Warning`], because it indicates
     /// a bad certificate or hello, which retrying will not fix.
     pub fn connection_failed(&self, peer: SocketAddr, error: &io::Error) {
         self.stream_failed(Side::Accepted, peer, error);
@@ -133,6 +152,7 @@ impl Engine {
 
     pub(crate) fn stream_failed(&self, side: Side, peer: SocketAddr, error: &io::Error) {
         self.socket_error("stream", &format_args!("{peer}: {error}"));
+        self.check_open_files(error);
         if error.kind() == ErrorKind::InvalidData {
             self.warn_of_connection(side, peer, error.to_string());
         }

@@ -12,6 +12,7 @@ use crate::direct::calls::Call;
 use crate::direct::queues::Direct;
 use crate::direct::{CallError, SendError};
 use crate::wait::Pending;
+use crate::wait::backlog::Timeout;
 use crate::wait::outcome::Outcome;
 
 /// The longest timeout that the core gives a call. The deadline here must agree, to tell a timeout from a lost member.
@@ -118,8 +119,16 @@ impl Engine {
             if payload.len() > limit {
                 return Err(CommandError::TooLarge { limit });
             }
+            if node.member(&to).is_some_and(|member| !member.status().is_live()) {
+                return Err(CommandError::NotLive);
+            }
             direct.may_have_room = true;
-            Ok(direct.sends.push(to, now + timeout, payload, outcome.share()))
+            Ok(direct.sends.push(
+                to,
+                Timeout { start: now, deadline: now + timeout },
+                payload,
+                outcome.share(),
+            ))
         });
         let pending = match queued {
             Ok(ticket) => {

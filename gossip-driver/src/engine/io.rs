@@ -93,7 +93,7 @@ impl Engine {
     /// Handles the result of opening a new connection for an outgoing request.
     ///
     /// Call this as soon as TCP's `connect` returns, before any handshake. Then keep the connection open until the
-    /// request's deadline, or follow an error with [`handle_request_failed`](Self::handle_request_failed). An adapter
+    /// request's deadline, or follow an error with [`retry_request`](Self::retry_request). An adapter
     /// that never calls this provides no [connection evidence](gossip_core::DetectorConfig::connection_evidence).
     pub fn handle_connection<S>(&self, request: &Request<SocketAddr>, result: &io::Result<S>) {
         let outcome = match result {
@@ -132,6 +132,21 @@ impl Engine {
         self.shared.command(|state, now| {
             state.direct.may_have_room = true;
             state.node.handle_request_failed(now, request.id);
+        });
+    }
+
+    /// Like [`handle_request_failed`](Self::handle_request_failed), but [retries](gossip_core::Node::retry_request) a
+    /// reliable send.
+    pub fn retry_request(
+        &self,
+        request: &Request<SocketAddr>,
+        outcome: ConnectionOutcome,
+        error: &dyn Display,
+    ) {
+        trace::request_failed(self.link.id, request.to, error);
+        self.shared.command(|state, now| {
+            state.direct.may_have_room = true;
+            state.node.retry_request(now, request.id, outcome);
         });
     }
 

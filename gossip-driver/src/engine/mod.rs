@@ -36,6 +36,7 @@ use parking_lot::Mutex;
 
 pub(crate) use self::state::{State, members};
 use crate::clock::Clock;
+use crate::connections::budget::IdleBudget;
 use crate::connections::incoming::Connections;
 use crate::connections::streams::Pools;
 #[cfg(feature = "metrics")]
@@ -61,6 +62,7 @@ pub struct Engine {
     pub(crate) delivered: Notifier,
     /// Locked after the state, if both are.
     pub(crate) connections: Mutex<Connections>,
+    pub(crate) idle_budget: IdleBudget,
     pub(crate) streams: Pools,
     #[cfg(feature = "metrics")]
     pub(crate) exporter: Exporter,
@@ -83,7 +85,7 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    pub(crate) fn new(clock: Clock, state: State) -> Self {
+    pub(crate) fn new(clock: Clock, state: State, idle_budget: IdleBudget) -> Self {
         let id = state.node.local().id();
         let config = state.node.config().clone();
         let link = Link::new(id, state.local_address.bound, clock);
@@ -93,7 +95,8 @@ impl Engine {
             delivered: state.delivered.clone(),
             shared: Shared::new(&link, state, move |entry| entry.log(id)),
             link,
-            connections: Mutex::new(Connections::new(&config.requests)),
+            connections: Mutex::new(Connections::new(&config.requests, idle_budget.clone())),
+            idle_budget,
             streams: Pools::default(),
             #[cfg(feature = "metrics")]
             exporter,

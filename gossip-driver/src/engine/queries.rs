@@ -7,6 +7,7 @@ use gossip_core::{CommandError, Instant, QueryEvent, QueryId, Targets, Topic};
 use super::{Engine, State};
 use crate::queues::queries::QueuedQuestion;
 use crate::trace::Entry;
+use crate::wait::backlog::Timeout;
 
 impl State {
     /// Passes a query event to its call or receiver.
@@ -16,7 +17,10 @@ impl State {
         match event {
             QueryEvent::Asked { question: id, topic, from, payload } => {
                 self.queries.drop_ended(topic, |id| self.node.is_question_open(now, id));
-                if let Some(id) = self.queries.asked(topic, QueuedQuestion { id, from, payload }) {
+                let deadline = self.node.question_deadline(&id).unwrap_or(now);
+                let timeout = Timeout { start: now, deadline };
+                let question = QueuedQuestion { id, from, payload, timeout };
+                if let Some(id) = self.queries.asked(topic, question) {
                     self.log.push(Entry::QuestionDeclined(topic));
                     // The sender may have stopped waiting.
                     let _ = self.node.decline(now, id);

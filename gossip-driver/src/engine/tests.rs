@@ -165,8 +165,8 @@ fn displaced_connections_must_close_before_more_are_accepted() {
     let (engine, stranger) = (guard.engine(), "10.0.0.1:1".parse().unwrap());
     let accept = || engine.waiting_until().is_none().then(|| engine.admit(stranger))?;
     let mut open: Vec<_> = std::iter::from_fn(accept).take(1_000).collect();
-    assert_eq!(open.len(), 128);
-    open.pop();
+    assert_eq!(open.len(), 256 + 64);
+    open.remove(0).deadline().unwrap_err();
     assert!(accept().is_some());
 }
 

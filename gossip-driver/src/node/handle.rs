@@ -413,7 +413,7 @@ impl Gossip {
     /// Calls one member and waits for its response (an RPC).
     ///
     /// The member, which may be this node, receives the call from [`questions`](Self::questions). It receives each call
-    /// at most once, even across a restart, and recognises a duplicate for one minute within its last 4,096 calls.
+    /// at most once, even across a restart, and recognises a duplicate for one minute within its last 12,288 calls.
     /// Concurrent calls may arrive in any order.
     ///
     /// The call starts immediately, so to run many calls concurrently, collect them first and await them afterwards. It
@@ -424,12 +424,13 @@ impl Gossip {
     ///
     /// The payload and the response are each limited to [`max_frame`](gossip_core::RequestsConfig::max_frame), 1 MiB by
     /// default, or to one datagram if `requests.enabled` is off. Beyond the following limits a call waits for its turn,
-    /// which counts towards `timeout`. Overload never fails a call before its timeout.
+    /// which counts towards `timeout`. Overload never fails a call before its timeout. Once calls time out and the
+    /// oldest waiting one has used half its timeout, the newest goes first (LIFO), so that only the excess fails.
     ///
     /// | Resource | Limit |
     /// | --- | --- |
-    /// | Open calls | 32 per member and topic, 128 per member, 1,024 in total |
-    /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member, [fewer](gossip_core::Node::request_bottleneck) while many members are busy |
+    /// | Open calls | [32 to 96](gossip_core::Node::call_bottleneck) per member and topic, 128 per member, 1,024 in total |
+    /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member and [size class](gossip_core::Node::send_reliable), [fewer](gossip_core::Node::request_bottleneck) while many members are busy |
     /// | Calls that the member is handling | 512 or 16 MiB per topic, 768 or 32 MiB in total, plus a reserve for new callers |
     ///
     /// # Errors
@@ -483,11 +484,17 @@ impl Gossip {
     ///
     /// The member refuses the payload while it has no subscription, while an active subscription is full, or while it
     /// does not know this node yet. This node then retries with backoff until `timeout`. A send also waits while 16
-    /// requests or 1 MiB are in flight to that member, or [fewer](gossip_core::Node::request_bottleneck) while many
-    /// members are busy. [`leave`](Self::leave) waits for sends in progress.
+    /// sends or 1 MiB of its [size class](gossip_core::Node::send_reliable) are in flight to that member, or
+    /// [fewer](gossip_core::Node::request_bottleneck) while many members are busy. Under overload the newest goes first,
+    /// as for [calls](Self::call). [`leave`](Self::leave) waits for sends in progress.
     ///
-    /// An attempt gets the rest of `timeout`, but between one and six times `requests.timeout`, and ends when the
-    /// member dies. A payload that need not wait is therefore sent even with a zero timeout, and may arrive after it.
+    /// A started send gets the rest of `timeout`, but between one and six times `requests.timeout`. A payload that need
+    /// not wait is therefore sent even with a zero timeout, and may arrive after it. Within that time it is retried if
+    /// its connection fails, for receivers up to 0.1.3 only if no byte was written. After such a failure or a
+    /// death, refusals are retried only within that time too, and end as [`SendError::Unconfirmed`].
+    ///
+    /// It fails at once if the member leaves or restarts, or is dead and refuses connections. Any other death may be
+    /// refuted, so the send continues for up to `requests.timeout`.
     ///
     /// # Errors
     ///
@@ -495,8 +502,8 @@ impl Gossip {
     ///
     /// # Cancel safety
     ///
-    /// Dropping the [`Pending`] cancels a send that is still waiting. An attempt that is in flight continues, but is
-    /// not retried.
+    /// Dropping the [`Pending`] cancels a send that is still waiting. A started send continues, unless the member
+    /// refuses its first attempt.
     pub fn send_reliable(
         &self,
         to: NodeId,
@@ -518,7 +525,7 @@ impl Gossip {
     /// [`MessageEvent::Delivered`](gossip_core::MessageEvent::Delivered) once the member has queued it, or
     /// [`MessageEvent::Failed`](gossip_core::MessageEvent::Failed). A failed payload may still have arrived, unless
     /// [`MessageEvent::Refused`](gossip_core::MessageEvent::Refused) came first. [`send_reliable`](Self::send_reliable)
-    /// adds backpressure and retries.
+    /// adds backpressure, and also retries a refusal.
     ///
     /// # Errors
     ///
@@ -659,7 +666,7 @@ impl Gossip {
         self.read(|node| *node.stats())
     }
 
-    /// Returns counters for incoming connections that this node refused or closed.
+    /// Returns counters for incoming connections that this node closed.
     #[must_use]
     pub fn connection_stats(&self) -> ConnectionStats {
         self.engine().connection_stats()

@@ -11,6 +11,7 @@ use gossip_core::{Epoch, Local, NodeId, Tags};
 use parking_lot::Mutex;
 
 use crate::clock::Clock;
+use crate::connections::budget::IdleBudget;
 use crate::engine::State;
 use crate::engine::driven::{Driven, DriverGuard};
 use crate::entropy::Randomness;
@@ -279,7 +280,10 @@ impl Options {
         let mut state =
             State::new(&clock, node, leases, randomness, local_address, seeds, restored.members);
         state.attach_files(clock.now(), snapshot_writer, keys_writer);
-        let engine = Arc::new(Engine::new(clock.pausable(self.is_paused), state));
+        // A node without sockets whose wall clock a test has set is on an in-memory network.
+        let is_in_memory = !self.is_bound && self.wall_clock.is_some();
+        let budget = if is_in_memory { IdleBudget::isolated() } else { IdleBudget::of_process() };
+        let engine = Arc::new(Engine::new(clock.pausable(self.is_paused), state, budget));
         Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
     }
 }

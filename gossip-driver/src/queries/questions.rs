@@ -14,7 +14,8 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 ///
 /// It yields the queries and [calls](crate::Gossip::call) that arrive after it was created, including this node's own.
 /// Those that have already timed out or been cancelled are skipped. To handle them concurrently, move each [`Question`]
-/// into a task.
+/// into a task. Once they begin to expire in the queue, the newest comes first, so that a reader that cannot keep up
+/// still answers some in time.
 ///
 /// Several receivers on one topic share a queue, and each query goes to only one of them. When the queue exceeds
 /// [`CAPACITY`](Self::CAPACITY), the oldest query is declined. Once the last receiver is dropped, the node declines all
@@ -78,6 +79,7 @@ impl Queue<Engine> for QuestionQueue {
         let State { node, queries, driver, direct, .. } = &mut *engine.shared.lock();
         let now = engine.now();
         let waiting = queries.pop_question(
+            now,
             self.0,
             |id| node.is_question_open(now, id),
             |asker| direct.holds_back_questions_of(asker),
@@ -116,7 +118,7 @@ pub struct Question {
 
 impl Question {
     fn new(engine: Arc<Engine>, waiting: QueuedQuestion) -> Self {
-        let QueuedQuestion { id, from, payload } = waiting;
+        let QueuedQuestion { id, from, payload, .. } = waiting;
         Self { from, payload, engine, asker: from, id, answered: false }
     }
 

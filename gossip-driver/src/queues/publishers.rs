@@ -1,9 +1,8 @@
 //! Messages that wait for capacity to be published.
 
-use gossip_core::{CommandError, Order, Topic};
+use gossip_core::{CommandError, Instant, Order, Topic};
 
-use crate::clock::NEVER;
-use crate::wait::backlog::{Backlog, Blocked, Ticket};
+use crate::wait::backlog::{Backlog, Blocked, Ticket, Timeout};
 use crate::wait::notifier::Notifiers;
 use crate::wait::outcome::Outcome;
 
@@ -42,7 +41,7 @@ impl<T: Copy + Ord, E: Retryable + Send + 'static> Publishers<T, E> {
     ) -> (Ticket<T>, Outcome<Published<E>>) {
         let outcome = Outcome::new();
         let message = QueuedMessage { order, payload: payload.into(), outcome: outcome.share() };
-        (self.push(topic, NEVER, message), outcome)
+        (self.push(topic, Timeout::NONE, message), outcome)
     }
 
     /// Publishes messages until every topic is empty or blocked. Returns the callers to wake.
@@ -51,12 +50,15 @@ impl<T: Copy + Ord, E: Retryable + Send + 'static> Publishers<T, E> {
         mut publish: impl FnMut(T, Order, &[u8]) -> Published<E>,
     ) -> Notifiers {
         let mut due = Notifiers::new();
-        while let Some(started) = self.start_next(|topic, _, message| {
-            match publish(topic, message.order, &message.payload) {
-                Err(error) if error.is_temporary() => Err(Blocked::UpTo(topic)),
-                published => Ok(published),
-            }
-        }) {
+        // Without a timeout, the order does not depend on the time.
+        while let Some(started) =
+            self.start_next(Instant::ORIGIN, |topic, _, message| {
+                match publish(topic, message.order, &message.payload) {
+                    Err(error) if error.is_temporary() => Err(Blocked::UpTo(topic)),
+                    published => Ok(published),
+                }
+            })
+        {
             started.operation.outcome.set(started.outcome, &mut due);
         }
         due

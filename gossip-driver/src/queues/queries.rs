@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use gossip_core::{NodeId, QueryId, QuestionId, Topic};
+use gossip_core::{Instant, NodeId, QueryId, QuestionId, Topic};
+
+use crate::wait::backlog::Timeout;
 
 /// Bytes of unread responses that a query buffers. An empty buffer accepts a response of any size.
 const MAX_BYTES: usize = 4 << 20;
@@ -43,6 +45,7 @@ pub(crate) struct QueuedQuestion {
     pub(crate) id: QuestionId,
     pub(crate) from: NodeId,
     pub(crate) payload: Vec<u8>,
+    pub(crate) timeout: Timeout,
 }
 
 /// The unread responses to one query.
@@ -61,6 +64,8 @@ struct Questions {
     waiting: VecDeque<QueuedQuestion>,
     /// Bytes received since expired queries were last dropped.
     new_bytes: usize,
+    /// When an expired query was last dropped.
+    last_timeout: Option<Instant>,
 }
 
 /// The queues of all responses and incoming queries.
@@ -170,19 +175,30 @@ impl QueryQueues {
         }
     }
 
-    /// Takes the next query whose sender is not held back, dropping expired queries on the way.
+    /// Takes the next query whose sender is not held back, dropping expired queries on the way. That is the oldest,
+    /// unless the queue is [overloaded](Timeout::shows_overload).
     pub(crate) fn pop_question(
         &mut self,
+        now: Instant,
         topic: Topic,
         is_open: impl Fn(&QuestionId) -> bool,
         is_held_back: impl Fn(NodeId) -> bool,
     ) -> Option<QueuedQuestion> {
-        let waiting = &mut self.questions.get_mut(&topic)?.waiting;
+        let Questions { waiting, last_timeout, .. } = self.questions.get_mut(&topic)?;
         loop {
-            let index = waiting.iter().position(|it| !is_held_back(it.from))?;
+            let is_ready = |question: &QueuedQuestion| !is_held_back(question.from);
+            let mut index = waiting.iter().position(is_ready)?;
+            let oldest = &waiting[index];
+            if oldest.timeout.shows_overload(now, *last_timeout) && is_open(&oldest.id) {
+                index = waiting.iter().rposition(is_ready)?;
+            }
             let question = waiting.remove(index)?;
             if is_open(&question.id) {
                 return Some(question);
+            }
+            // An early cancellation is no sign of overload.
+            if question.timeout.is_half_used(now) {
+                *last_timeout = Some(now);
             }
         }
     }
@@ -193,7 +209,7 @@ mod tests {
     use std::net::SocketAddr;
     use std::time::Duration;
 
-    use gossip_core::{Config, Epoch, Event, Instant, Local, QueryEvent, Targets};
+    use gossip_core::{Config, Epoch, Event, Local, QueryEvent, Targets};
 
     use super::*;
     use crate::Node;
@@ -246,14 +262,23 @@ mod tests {
     fn full_queue_declines_the_oldest_query() {
         let (_, id) = ids();
         let (mut queues, topic) = (QueryQueues::default(), Topic::new("disk?"));
-        let waiting = |number| QueuedQuestion { id, from: member(number), payload: Vec::new() };
+        let waiting = |number| QueuedQuestion {
+            id,
+            from: member(number),
+            payload: Vec::new(),
+            timeout: Timeout::NONE,
+        };
         assert_eq!(queues.asked(topic, waiting(1)), Some(id), "nobody reads it");
         queues.add_reader(topic);
         let returned = |number| queues.asked(topic, waiting(number)).is_some();
         let returned = (1..=MAX_QUESTIONS as u128 + 1).map(returned);
         assert_eq!(returned.filter(|returned| *returned).count(), 1);
-        assert_eq!(queues.pop_question(topic, |_| true, |_| false).unwrap().from, member(2));
-        let held_back = queues.pop_question(topic, |_| true, |asker| asker == member(3));
+        assert_eq!(
+            queues.pop_question(Instant::ORIGIN, topic, |_| true, |_| false).unwrap().from,
+            member(2)
+        );
+        let held_back =
+            queues.pop_question(Instant::ORIGIN, topic, |_| true, |asker| asker == member(3));
         assert_eq!(held_back.unwrap().from, member(4));
         assert_eq!(queues.remove_reader(topic).unwrap().len(), MAX_QUESTIONS - 2);
         assert!(queues.questions.is_empty());

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use crate::Engine;
 use crate::adapter::connection::{Buffered, Connection};
+use crate::connections::frame::Outgoing;
 use crate::warnings::filter::Side;
 
 /// A request to an unresponsive seed, whose reply shows whether it belongs to another cluster.
@@ -30,7 +31,9 @@ impl SeedProbe {
     /// Returns an error if the connection fails or the reply is too long.
     pub async fn exchange(&self, connection: impl Connection) -> io::Result<Vec<u8>> {
         let max = self.engine.config.requests.frame_limit();
-        Buffered::new(connection, &[]).exchange(self.frame.clone(), max).await
+        let mut io = Buffered::new(connection, &[]);
+        io.write(Outgoing::new(self.frame.clone()), || ()).await?;
+        io.read(max).await
     }
 
     /// Handles the reply or failure. If the node still has no peer, it emits a warning with the diagnosis.

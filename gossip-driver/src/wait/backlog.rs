@@ -6,23 +6,56 @@ use std::ops::Bound::{Excluded, Unbounded};
 use gossip_core::{Bottleneck, Instant, NodeId};
 
 use crate::Node;
+use crate::clock::NEVER;
 
 /// The lane of an operation, and its number.
 pub(crate) type Ticket<L> = (L, u64);
 
-/// Queued operations in FIFO lanes. The lanes are served round robin, so a blocked lane does not delay the others.
+/// The time for which a caller waits.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timeout {
+    pub(crate) start: Instant,
+    pub(crate) deadline: Instant,
+}
+
+impl Timeout {
+    pub(crate) const NONE: Self = Self { start: NEVER, deadline: NEVER };
+
+    /// Returns whether a queue that starts with this operation is overloaded, and should serve its newest (LIFO).
+    ///
+    /// Strict FIFO would start each operation just before its deadline, so that all of them fail. A long queue alone is
+    /// no overload, so another operation must have timed out while this one waited.
+    pub(crate) fn shows_overload(self, now: Instant, last_timeout: Option<Instant>) -> bool {
+        Some(self.start) <= last_timeout && self.is_half_used(now)
+    }
+
+    pub(crate) fn is_half_used(self, now: Instant) -> bool {
+        now.saturating_duration_since(self.start) > self.deadline.saturating_duration_since(now)
+    }
+}
+
+/// Queued operations in lanes. The lanes are served round robin, so a blocked lane does not delay the others. Each is
+/// FIFO unless it is [overloaded](Timeout::shows_overload).
 #[derive(Debug)]
 pub(crate) struct Backlog<L, T> {
-    waiting: BTreeMap<Ticket<L>, (Instant, T)>,
+    waiting: BTreeMap<Ticket<L>, (Timeout, T)>,
     deadlines: BTreeSet<(Instant, Ticket<L>)>,
     /// The lane that started an operation last.
     last_lane: Option<L>,
     count: u64,
+    /// When an operation last timed out, for the lanes that have not been empty since.
+    last_timeouts: BTreeMap<L, Instant>,
 }
 
 impl<L, T> Default for Backlog<L, T> {
     fn default() -> Self {
-        Self { waiting: BTreeMap::new(), deadlines: BTreeSet::new(), last_lane: None, count: 0 }
+        Self {
+            waiting: BTreeMap::new(),
+            deadlines: BTreeSet::new(),
+            last_lane: None,
+            count: 0,
+            last_timeouts: BTreeMap::new(),
+        }
     }
 }
 
@@ -35,22 +68,32 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
         self.waiting.range((lane, 0)..=(lane, u64::MAX)).next().is_some()
     }
 
-    pub(crate) fn push(&mut self, lane: L, deadline: Instant, operation: T) -> Ticket<L> {
+    pub(crate) fn push(&mut self, lane: L, timeout: Timeout, operation: T) -> Ticket<L> {
         self.count += 1;
-        self.insert((lane, self.count), deadline, operation);
+        self.insert((lane, self.count), timeout, operation);
         (lane, self.count)
     }
 
     /// Puts an operation back in its place.
-    pub(crate) fn insert(&mut self, ticket: Ticket<L>, deadline: Instant, operation: T) {
-        self.waiting.insert(ticket, (deadline, operation));
-        self.deadlines.insert((deadline, ticket));
+    pub(crate) fn insert(&mut self, ticket: Ticket<L>, timeout: Timeout, operation: T) {
+        self.waiting.insert(ticket, (timeout, operation));
+        self.deadlines.insert((timeout.deadline, ticket));
     }
 
     pub(crate) fn remove(&mut self, ticket: Ticket<L>) -> Option<T> {
-        let (deadline, operation) = self.waiting.remove(&ticket)?;
-        self.deadlines.remove(&(deadline, ticket));
+        let (timeout, operation) = self.waiting.remove(&ticket)?;
+        self.deadlines.remove(&(timeout.deadline, ticket));
+        if !self.has_waiting(ticket.0) {
+            self.last_timeouts.remove(&ticket.0);
+        }
         Some(operation)
+    }
+
+    /// Records that an operation of a lane has timed out. The owner calls this for those that have started.
+    pub(crate) fn on_timeout(&mut self, now: Instant, lane: L) {
+        if self.has_waiting(lane) {
+            self.last_timeouts.insert(lane, now);
+        }
     }
 
     pub(crate) fn deadline(&self) -> Option<Instant> {
@@ -59,28 +102,30 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
 
     pub(crate) fn pop_expired(&mut self, now: Instant) -> Option<(L, T)> {
         let &(_, ticket) = self.deadlines.first().filter(|(deadline, _)| *deadline <= now)?;
+        self.on_timeout(now, ticket.0);
         Some((ticket.0, self.remove(ticket)?))
     }
 
-    /// Offers the head of each lane to `start`, and removes the first operation that it accepts.
+    /// Offers the next operation of each lane to `start`, and removes the first operation that it accepts.
     ///
     /// `start` refuses with the last lane that is blocked for the same reason, so the work does not grow with the
     /// number of lanes that wait.
     pub(crate) fn start_next<R>(
         &mut self,
+        now: Instant,
         mut start: impl FnMut(L, Instant, &T) -> Result<R, Blocked<L>>,
     ) -> Option<Started<L, T, R>> {
         // The lanes after the last one that started, and then those up to it.
         let passes = [Some((self.last_lane, None)), self.last_lane.map(|lane| (None, Some(lane)))];
         for (mut after, last) in passes.into_iter().flatten() {
-            while let Some((&ticket, &(deadline, ref operation))) = self.first_after(after)
+            while let Some((&ticket, &(timeout, ref operation))) = self.next_after(now, after)
                 && last.is_none_or(|last| ticket.0 <= last)
             {
-                match start(ticket.0, deadline, operation) {
+                match start(ticket.0, timeout.deadline, operation) {
                     Ok(outcome) => {
                         self.last_lane = Some(ticket.0);
                         let operation = self.remove(ticket)?;
-                        return Some(Started { ticket, deadline, operation, outcome });
+                        return Some(Started { ticket, timeout, operation, outcome });
                     }
                     Err(Blocked::UpTo(lane)) => after = Some(lane),
                     Err(Blocked::All) => return None,
@@ -90,9 +135,15 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
         None
     }
 
-    fn first_after(&self, lane: Option<L>) -> Option<(&Ticket<L>, &(Instant, T))> {
+    /// Returns the next operation of the first lane after `lane`.
+    fn next_after(&self, now: Instant, lane: Option<L>) -> Option<(&Ticket<L>, &(Timeout, T))> {
         let start = lane.map_or(Unbounded, |lane| Excluded((lane, u64::MAX)));
-        self.waiting.range((start, Unbounded)).next()
+        let oldest @ (&(lane, _), (timeout, _)) = self.waiting.range((start, Unbounded)).next()?;
+        if timeout.shows_overload(now, self.last_timeouts.get(&lane).copied()) {
+            self.waiting.range(..=(lane, u64::MAX)).next_back()
+        } else {
+            Some(oldest)
+        }
     }
 }
 
@@ -102,13 +153,12 @@ pub(crate) enum Blocked<L> {
     All,
 }
 
-impl Blocked<NodeId> {
-    /// Checks that a request to a member need not wait.
-    pub(crate) fn check_requests(node: &Node, to: NodeId) -> Result<(), Self> {
+impl<L> Blocked<L> {
+    /// Returns the lanes that must wait, after the node has refused a request to a member as busy.
+    pub(crate) fn by_requests(node: &Node, to: NodeId, lane: L) -> Self {
         match node.request_bottleneck(to) {
-            None => Ok(()),
-            Some(Bottleneck::Node) => Err(Self::All),
-            Some(Bottleneck::Member | Bottleneck::Topic) => Err(Self::UpTo(to)),
+            Some(Bottleneck::Node) => Self::All,
+            _ => Self::UpTo(lane),
         }
     }
 }
@@ -116,7 +166,7 @@ impl Blocked<NodeId> {
 /// An operation that has left the backlog.
 pub(crate) struct Started<L, T, R> {
     pub(crate) ticket: Ticket<L>,
-    pub(crate) deadline: Instant,
+    pub(crate) timeout: Timeout,
     pub(crate) operation: T,
     pub(crate) outcome: R,
 }
@@ -131,10 +181,17 @@ mod tests {
     fn lanes_take_turns_and_keep_their_order() {
         let mut backlog = Backlog::default();
         for (lane, name) in [(1, "a"), (1, "b"), (1, "c"), (2, "blocked"), (3, "x"), (3, "y")] {
-            backlog.push(lane, Instant::from_micros(9), name);
+            backlog.push(
+                lane,
+                Timeout { start: Instant::ORIGIN, deadline: Instant::from_micros(9) },
+                name,
+            );
         }
-        let next =
-            || backlog.start_next(|lane, _, _| (lane != 2).then_some(()).ok_or(Blocked::UpTo(2)));
+        let next = || {
+            backlog.start_next(Instant::ORIGIN, |lane, _, _| {
+                (lane != 2).then_some(()).ok_or(Blocked::UpTo(2))
+            })
+        };
         let started: Vec<_> = from_fn(next).map(|started| started.operation).collect();
         assert_eq!(started, ["a", "x", "b", "y", "c"]);
         assert_eq!(backlog.pop_expired(Instant::from_micros(8)), None);
@@ -143,11 +200,26 @@ mod tests {
     }
 
     #[test]
+    fn lane_serves_its_newest_only_after_a_timeout_of_its_own() {
+        let at = Instant::from_micros;
+        for (late_lane, order) in [(1, [0, 40, 30, 50, 20, 10]), (2, [0, 40, 10, 50, 20, 30])] {
+            let mut backlog = Backlog::default();
+            for (lane, start) in [(1, 0), (1, 10), (1, 20), (1, 30), (2, 40), (2, 50)] {
+                backlog.push(lane, Timeout { start: at(start), deadline: at(start + 100) }, start);
+            }
+            backlog.on_timeout(at(50), late_lane);
+            let next = |now| backlog.start_next(at(now), |_, _, _| Ok(())).unwrap().operation;
+            assert_eq!([50, 61, 61, 61, 61, 61].map(next), order);
+            assert!(backlog.last_timeouts.is_empty());
+        }
+    }
+
+    #[test]
     fn lanes_that_are_blocked_together_get_one_offer() {
         let mut backlog = Backlog::default();
-        (0..1_000).for_each(|lane| _ = backlog.push(lane, Instant::ORIGIN, ()));
+        (0..1_000).for_each(|lane| _ = backlog.push(lane, Timeout::NONE, ()));
         let mut offers = Vec::new();
-        let started = backlog.start_next(|lane, _, ()| {
+        let started = backlog.start_next(Instant::ORIGIN, |lane, _, ()| {
             offers.push(lane);
             Err::<(), _>(if lane < 800 { Blocked::UpTo(lane + 399) } else { Blocked::All })
         });

@@ -49,6 +49,8 @@ pub(crate) struct WarningFilter {
     refused_accepted: BoundedMap<(IpAddr, String), Instant>,
     /// Whether the node has warned that no seed dials it.
     has_warned_of_no_dial: bool,
+    /// When the lack of file descriptors was last reported.
+    out_of_files: BoundedMap<(), Instant>,
     /// When this node was last suspected, and whether it was marked as dead.
     accused: Option<(Instant, bool)>,
     /// When each key limit last refused a write.
@@ -164,6 +166,11 @@ impl WarningFilter {
     ) -> Option<Warning> {
         (!std::mem::replace(&mut self.has_warned_of_no_dial, true))
             .then_some(Warning::NotDialed { seed, advertised })
+    }
+
+    /// Records that the process is out of file descriptors. Returns whether that is new.
+    pub(crate) fn on_out_of_files(&mut self, now: Instant) -> bool {
+        self.out_of_files.start_interval(now, ())
     }
 
     /// Records that a limit has refused a write. Returns whether that is new.

@@ -92,6 +92,10 @@ pub enum Warning {
         /// This node's advertised address, which the seed would dial.
         advertised: SocketAddr,
     },
+    /// The node cannot open or accept a connection, because the process or the system is out of file descriptors.
+    ///
+    /// Requests are delayed or fail until descriptors are free. The warning repeats at most once per hour.
+    TooManyOpenFiles,
 }
 
 impl Display for Warning {
@@ -134,6 +138,9 @@ impl Display for Warning {
                 f,
                 "seed {seed} responds but does not connect back: it cannot dial the advertised \
                  address {advertised}, or its `udp` mode is still `send`"
+            ),
+            Self::TooManyOpenFiles => f.write_str(
+                "cannot open a connection: too many open files; raise the open-file limit (`ulimit -n`)",
             ),
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
             Self::FileDamaged { path } => write!(

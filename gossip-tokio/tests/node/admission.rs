@@ -1,12 +1,12 @@
-//! The time limits of incoming connections.
+//! Floods of incoming connections, and their time limit.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use gossip_tokio::{Delivery, Transport};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::net::{Net, id};
 use crate::wait::message;
@@ -14,12 +14,12 @@ use crate::wait::message;
 /// Limit for a request of a member: far below the timeout of requests.
 const MEMBER_REQUEST_LIMIT: Duration = Duration::from_secs(2);
 
-/// Time for the first bytes of a request.
-const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Six times the timeout of requests.
+const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 #[tokio::test(start_paused = true)]
 async fn silent_connections_keep_no_member_out() {
-    for (is_member, count) in [(false, 64), (false, 600), (true, 64)] {
+    for (is_member, count) in [(false, 300), (false, 600), (true, 600)] {
         let net = Net::new();
         let nodes = net.cluster(2).await;
         let mut events = nodes[0].events();
@@ -32,8 +32,34 @@ async fn silent_connections_keep_no_member_out() {
         assert_eq!(message(&mut events).await, (id(2), b"by TCP".to_vec()));
         let took = begin.elapsed();
         assert!(took < MEMBER_REQUEST_LIMIT, "{took:?} with {count} connections from {source}");
-        let stats = nodes[0].connection_stats();
-        assert!(stats.displaced + stats.too_slow > 0, "{stats:?}");
+        assert!(nodes[0].connection_stats().displaced >= count - 256);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn continuous_flood_fails_no_attempt() {
+    for sources in [1, 400] {
+        let net = Net::new();
+        let nodes = net.cluster(2).await;
+        let _inbox = nodes[0].events();
+        let source = |number: u32| (Ipv4Addr::from_bits(0xc000_0000 + number), 1).into();
+        let hosts = Vec::from_iter((0..sources).map(|number| net.listen(source(number))));
+        let to = nodes[0].local_addr();
+        let flood = tokio::spawn(async move {
+            let mut silent = Vec::new();
+            for host in hosts.iter().cycle() {
+                silent.push(host.connect(to).await.unwrap());
+                sleep(Duration::from_millis(1)).await;
+            }
+        });
+        sleep(Duration::from_secs(1)).await;
+        // An older release has only one attempt.
+        let before = nodes[1].stats().traffic.requests_sent;
+        let sends = (0..100).map(|_| nodes[1].send_reliable(id(1), "job", MEMBER_REQUEST_LIMIT));
+        try_join_all(sends).await.unwrap();
+        assert_eq!(nodes[1].stats().traffic.requests_sent - before, 100);
+        assert!(nodes[0].connection_stats().displaced > 0);
+        flood.abort();
     }
 }
 
@@ -53,10 +79,13 @@ async fn trickling_stream_is_cut_off() {
     stalled.write_all(b"\0\0\xff\xffnever").await.unwrap();
     trickling.write_all(b"\0\0\xff\xff").await.unwrap();
     while !closes_soon(&mut trickling).await {
-        assert!(begin.elapsed() < 2 * FIRST_BYTE_TIMEOUT);
-        trickling.write_all(b"x").await.unwrap();
+        assert!(begin.elapsed() < TIME_LIMIT + Duration::from_secs(1));
+        // The node checks the header after 64 bytes.
+        if begin.elapsed().as_millis().is_multiple_of(2_000) {
+            trickling.write_all(b"x").await.unwrap();
+        }
     }
-    assert!(begin.elapsed() >= FIRST_BYTE_TIMEOUT);
+    assert!(begin.elapsed() >= TIME_LIMIT, "{:?}", begin.elapsed());
     assert!(closes_soon(&mut silent).await);
     assert!(closes_soon(&mut stalled).await);
     assert_eq!(node.connection_stats().too_slow, 3);

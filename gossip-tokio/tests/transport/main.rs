@@ -10,10 +10,12 @@ mod links;
 mod network;
 mod nodes;
 mod options;
+mod overload;
 mod pooling;
 mod repeatability;
 #[cfg(feature = "tls")]
 mod resumption;
+mod retries;
 mod tcp;
 #[cfg(feature = "tls")]
 mod tls;

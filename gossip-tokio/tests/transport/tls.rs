@@ -6,6 +6,7 @@ use gossip_tokio::error::TransportError;
 use gossip_tokio::rustls::sign::CertifiedKey;
 use gossip_tokio::{Builder, Gossip, NodeId, Scope, Tcp, Tls, UdpMode};
 use rcgen::{CertificateParams, date_time_ymd};
+use tokio::net::TcpStream;
 
 use crate::certificates::{Authority, NAME};
 use crate::{TIMEOUT, converge, done, metric, options, refusal};
@@ -107,6 +108,23 @@ async fn reload_takes_effect_in_a_running_node() {
     let (client, server) = new.configs(&new.issue(NAME, |_| {}));
     rotating.reload(client, server);
     converge(&[first, second]).await;
+}
+
+#[tokio::test]
+async fn silent_connections_keep_no_handshake_out() {
+    let authority = Authority::new("orders");
+    let first = bind().over(valid(&authority)).start().await.unwrap();
+    let _inbox = first.events();
+    let mut silent = Vec::new();
+    for _ in 0..300 {
+        silent.push(TcpStream::connect(first.local_addr()).await.unwrap());
+    }
+    let second = bind().seeds([first.local_addr()]).over(valid(&authority)).start().await.unwrap();
+    let nodes = [first, second];
+    converge(&nodes).await;
+    nodes[1].send_reliable(nodes[0].id(), "entry", TIMEOUT).await.unwrap();
+    assert_eq!(nodes[1].stats().sent.direct.payload, 1);
+    assert!(nodes[0].connection_stats().displaced > 0);
 }
 
 #[tokio::test]

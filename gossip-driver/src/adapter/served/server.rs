@@ -51,7 +51,7 @@ impl Served {
         });
         let Some(member) = member else { return false };
         let ip = self.from.ip();
-        let is_listed = engine.members_at(ip) > 0;
+        let is_listed = engine.is_member_address(ip);
         engine.with_connections(|connections, now| {
             connections.promote(now, self.id, Sender { member, ip }, is_listed)
         })
@@ -81,14 +81,14 @@ impl<C: Connection> Server<'_, C> {
             if count % REQUESTS_PER_TURN == 0 {
                 yield_now().await;
             }
+            // A client may close a connection that it no longer needs, or reset one whose trailer it ignores.
+            if !self.io.has_input().await {
+                return Ok(());
+            }
             let request = self.read_request().await?;
             let Some(reply) = self.served.handle_request(request) else { break };
             if !self.write_reply(reply).await? {
                 break;
-            }
-            // A client that ignores the trailer resets the connection, which is not an error.
-            if !self.io.has_input().await {
-                return Ok(());
             }
         }
         self.io.shutdown().await
@@ -124,7 +124,7 @@ impl<C: Connection> Server<'_, C> {
         let mut outgoing = Outgoing::new(reply);
         // An empty reply rejects the request.
         if !self.is_member || len == 0 {
-            self.io.write(outgoing, |written| Ok(self.served.sent(written)?)).await?;
+            self.io.write(outgoing, || ()).await?;
             return Ok(false);
         }
         let mut is_kept = false;
@@ -135,7 +135,7 @@ impl<C: Connection> Server<'_, C> {
             outgoing.push_trailer(trailer);
             is_kept = trailer == Trailer::KeepAlive;
         }
-        self.io.write(outgoing, |_| Ok(())).await?;
+        self.io.write(outgoing, || ()).await?;
         engine.with_connections(|it, now| it.members.end_reply(now, *id));
         Ok(is_kept)
     }

@@ -16,7 +16,7 @@ struct Test {
 impl Test {
     fn new() -> Self {
         Self {
-            members: MemberConnections::new(&Config::lan().requests),
+            members: MemberConnections::new(&Config::lan().requests, IdleBudget::isolated()),
             now: Instant::now(),
             next: 0,
         }
@@ -106,10 +106,23 @@ fn busy_members_leave_keep_alive_slots_to_others() {
         while test.trailer(sender(number)) == Some(Trailer::KeepAlive) {}
     }
     assert_eq!(test.trailer(sender(10)), Some(Trailer::KeepAlive));
-    for number in 11..100 {
+    for number in 11..200 {
         test.trailer(sender(number));
     }
-    assert_eq!(test.members.total.kept, MAX_KEPT);
+    assert_eq!((test.members.total.kept, test.members.idle_budget.free()), (128, 0));
+}
+
+#[test]
+fn only_idle_connections_use_the_budget() {
+    let mut test = Test::new();
+    for number in 0..1_000 {
+        if test.trailer(sender(number)) == Some(Trailer::KeepAlive) {
+            test.members.end_reply(test.now, test.next);
+            assert_eq!(test.members.idle_budget.free(), 127);
+            test.members.begin_request(test.now, test.next, 100);
+        }
+    }
+    assert_eq!((test.members.total.kept, test.members.idle_budget.free()), (MAX_KEPT, 128));
 }
 
 #[test]

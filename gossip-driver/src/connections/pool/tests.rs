@@ -9,31 +9,43 @@ struct Test {
     pool: Pool,
     now: Instant,
     template: Request<SocketAddr>,
+    is_retried: bool,
+    len: usize,
 }
 
 impl Test {
     fn new() -> Self {
-        Self { pool: Pool::new(TIMEOUT), now: Instant::ORIGIN, template: any_request() }
+        let pool = Pool::new(TIMEOUT, IdleBudget::isolated());
+        Self { pool, now: Instant::ORIGIN, template: any_request(), is_retried: false, len: 100 }
     }
 
     /// Makes requests, and returns the connections that they dial.
     fn push(&mut self, key: PoolKey, count: usize) -> Vec<PooledId> {
         for _ in 0..count {
             let request = Request { to: key.to, deadline: self.now + 6 * TIMEOUT, ..self.template };
-            self.pool.push(self.now, key, Unsent { request, frame: vec![7] });
+            let retried_until = self.is_retried.then_some(request.deadline);
+            let unsent = Unsent { request, frame: vec![7; self.len], retried_until };
+            self.pool.push(self.now, key, unsent);
         }
         self.dials()
     }
 
+    /// Completes a connection's dial if it has not opened yet, and writes its request.
+    fn write(&mut self, id: PooledId) {
+        if matches!(self.pool.get_mut(id).unwrap().phase, Phase::Dialing) {
+            self.pool.release(self.now, id);
+        }
+        self.pool.take_request(self.now, id);
+    }
+
     fn reply(&mut self, id: PooledId, trailer: Option<Trailer>) -> Vec<PooledId> {
-        self.pool.take_request(id);
+        self.write(id);
         self.pool.on_reply(self.now, id, trailer);
         self.dials()
     }
 
-    /// Returns a new connection that has become idle.
+    /// Returns a new connection that has had a reply with keep-alive.
     fn idle(&mut self, key: PoolKey) -> PooledId {
-        self.now = self.now + Duration::from_millis(1);
         let id = self.push(key, 1)[0];
         self.reply(id, Some(Trailer::KeepAlive));
         id
@@ -42,11 +54,20 @@ impl Test {
     fn dials(&mut self) -> Vec<PooledId> {
         self.pool.dials.drain(..).map(|dial| dial.id).collect()
     }
+
+    fn open(&self) -> usize {
+        self.pool.peers.values().map(|peer| peer.connections.len()).sum()
+    }
+
+    /// Returns the time until a connection fails.
+    fn time_left(&mut self, id: PooledId) -> Duration {
+        self.pool.stalls_at(id).unwrap().saturating_duration_since(self.now)
+    }
 }
 
 fn key(number: u16) -> PoolKey {
     let to = SocketAddr::from(([10, 0, 0, 1], number));
-    PoolKey { member: NodeId::from_u128(number.into()), epoch: None, to, from: to, is_probe: false }
+    PoolKey { member: NodeId::from_u128(number.into()), epoch: None, to, from: to, probe: None }
 }
 
 /// Only a node can create a request id.
@@ -84,10 +105,10 @@ fn expired_connection_is_not_reused() {
 #[test]
 fn probe_always_dials() {
     let mut test = Test::new();
-    let probe = PoolKey { is_probe: true, ..key(1) };
+    let probe = PoolKey { probe: Some(test.template.id), ..key(1) };
     test.idle(key(1));
     test.idle(probe);
-    assert_eq!(test.push(probe, 10).len(), 10);
+    assert_eq!(test.open(), 1, "its connection is not kept");
 }
 
 #[test]
@@ -97,11 +118,85 @@ fn only_unwritten_frame_moves_to_another_connection() {
         let id = test.idle(key(1));
         test.push(key(1), 1);
         if is_written {
-            test.pool.take_request(id).unwrap();
+            test.write(id);
         }
-        assert_eq!(test.pool.remove(test.now, id).is_some(), is_written);
+        assert_eq!(test.pool.fail(test.now, id).is_some_and(|(_, it)| it), is_written);
         assert_eq!(test.dials().is_empty(), is_written);
     }
+}
+
+#[test]
+fn request_takes_the_first_free_connection() {
+    for trailer in [Some(Trailer::KeepAlive), None] {
+        let mut test = Test::new();
+        let ids = test.push(key(1), 2);
+        let next = test.reply(ids[0], trailer);
+        assert_eq!((next, test.pool.has_request(ids[0])), (vec![], trailer.is_some()));
+        test.pool.retain(test.now, |_| trailer.is_some(), |_| true);
+        // The dial ends with nothing left to do.
+        test.pool.release(test.now, ids[1]);
+        assert_eq!(test.pool.get_mut(ids[1]).is_some(), trailer.is_some());
+    }
+}
+
+#[test]
+fn failed_dial_hands_back_one_unwritten_request() {
+    let mut test = Test::new();
+    let ids = test.push(key(1), 2);
+    for id in ids {
+        assert!(matches!(test.pool.fail(test.now, id), Some((_, false))));
+        assert_eq!(test.dials(), []);
+    }
+    assert!(test.pool.peers.is_empty());
+}
+
+#[test]
+fn stall_timeout_follows_the_previous_request() {
+    let mut test = Test { is_retried: true, ..Test::new() };
+    let id = test.push(key(1), 1)[0];
+    test.write(id);
+    assert_eq!(test.time_left(id), Duration::from_secs(45));
+    test.now = test.now + Duration::from_secs(1);
+    test.reply(id, Some(Trailer::KeepAlive));
+    test.push(key(1), 1);
+    test.write(id);
+    test.now = test.now + Duration::from_secs(3);
+    assert_eq!(test.pool.poll_timeout(test.now, id), Some(test.now + Duration::from_secs(1)));
+    test.pool.on_progress(test.now, id);
+    assert_eq!(test.time_left(id), Duration::from_secs(4));
+    for other in 2..50 {
+        let id = test.push(key(other), 1)[0];
+        test.write(id);
+    }
+    assert_eq!(test.time_left(id), Duration::from_secs(6), "others may share its link");
+
+    test.reply(id, Some(Trailer::KeepAlive));
+    test.is_retried = false;
+    test.push(key(1), 1);
+    test.write(id);
+    assert_eq!(test.time_left(id), 6 * TIMEOUT, "it has only one attempt");
+}
+
+#[test]
+fn unused_connection_has_a_short_stall_timeout() {
+    let mut test = Test { is_retried: true, ..Test::new() };
+    let ids = test.push(key(1), 2);
+    test.reply(ids[0], Some(Trailer::KeepAlive));
+    test.write(ids[0]);
+    test.pool.release(test.now, ids[1]);
+    test.push(key(1), 1);
+    test.write(ids[1]);
+    assert_eq!(test.pool.poll_timeout(test.now + TIMEOUT / 4, ids[1]), None);
+}
+
+#[test]
+fn failure_closes_the_idle_connections_to_its_peer() {
+    let mut test = Test::new();
+    let ids = test.push(key(1), 3);
+    ids.iter().for_each(|&id| test.write(id));
+    test.reply(ids[0], Some(Trailer::KeepAlive));
+    test.pool.fail(test.now, ids[1]);
+    assert_eq!([ids[0], ids[2]].map(|id| test.pool.get_mut(id).is_some()), [false, true]);
 }
 
 #[test]
@@ -120,19 +215,29 @@ fn window_grows_until_the_server_is_busy() {
 #[test]
 fn stalled_connections_leave_the_window() {
     let mut test = Test::new();
-    let id = test.push(key(1), 16)[0];
-    test.now = test.pool.poll_timeout(test.now, id).unwrap();
+    let ids = test.push(key(1), 16);
+    ids.iter().for_each(|&id| test.write(id));
+    let id = ids[0];
+    for _ in 0..2 {
+        test.now = test.pool.poll_timeout(test.now, id).unwrap();
+    }
     assert!(test.pool.poll_timeout(test.now, id).is_some());
     assert_eq!(test.dials().len(), INITIAL_WINDOW);
 }
 
 #[test]
-fn least_recently_used_connections_are_evicted() {
+fn connections_stay_idle_only_within_the_budget() {
     let mut test = Test::new();
     let ids: Vec<_> = (0..500).map(|number| test.idle(key(number))).collect();
-    let open: Vec<_> = test.pool.connections().map(|(id, _)| id).collect();
-    assert_eq!(open, ids[500 - MAX_CONNECTIONS..]);
-    assert_eq!(test.pool.peers.len(), MAX_CONNECTIONS);
+    assert_eq!((test.open(), test.pool.peers.len(), test.pool.budget.free()), (128, 128, 0));
+    test.push(key(0), 1);
+    test.pool.fail(test.now, ids[1]);
+    assert_eq!(test.pool.budget.free(), 2);
+
+    let _others = Vec::from_iter(std::iter::from_fn(|| test.pool.budget.acquire()));
+    let busy = test.push(key(600), 2)[0];
+    test.reply(busy, Some(Trailer::KeepAlive));
+    assert!(test.pool.has_request(busy), "a connection with work needs no permit");
 }
 
 #[test]
@@ -142,7 +247,7 @@ fn departed_members_lose_their_connections() {
     test.idle(key(2));
     test.push(key(3), 16);
     test.pool.retain(test.now, |_| false, |it| *it == key(1));
-    assert!(test.pool.connections().map(|(id, _)| id).eq([staying]));
+    assert_eq!((test.open(), test.pool.get_mut(staying).is_some()), (1, true));
     assert_eq!(test.dials(), []);
 }
 
@@ -150,9 +255,24 @@ fn departed_members_lose_their_connections() {
 fn slow_replies_shrink_the_window_to_two() {
     let mut test = Test::new();
     let ids = test.push(key(1), 16);
+    ids.iter().for_each(|&id| test.write(id));
     test.now = test.now + TIMEOUT / SLOW_DIVISOR;
     for id in ids {
         assert_eq!(test.reply(id, Some(Trailer::KeepAlive)), []);
     }
-    assert_eq!(test.pool.connections().count(), 2);
+    assert_eq!(test.open(), 2);
+}
+
+#[test]
+fn size_classes_share_connections_but_not_windows() {
+    let mut test = Test::new();
+    let reused = test.idle(key(1));
+    test.len = 50_000;
+    let large = test.push(key(1), 16);
+    assert!(test.pool.has_request(reused));
+    assert_eq!(large.len(), INITIAL_WINDOW - 1);
+    test.len = 100;
+    assert_eq!(test.push(key(1), 1).len(), 1);
+    test.pool.release(test.now, large[0]);
+    assert_eq!(test.pool.take_request(test.now, large[0]).unwrap().frame.len(), 100);
 }

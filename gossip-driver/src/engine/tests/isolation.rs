@@ -33,7 +33,7 @@ fn presumed_peer_is_admitted_as_a_member() {
     cut_off(&nodes[0]);
     let engine = nodes[0].1.guard.engine();
     let State { node, addresses, .. } = &mut *engine.shared.lock();
-    assert_eq!(addresses.members_at(engine.instant(), nodes[1].0.ip(), node), 1);
+    assert!(addresses.contains(engine.instant(), nodes[1].0.ip(), node));
 }
 
 #[test]

@@ -3,6 +3,8 @@
 //! A node's driver must run on threads that begin where the node starts, since the refusals apply
 //! to one thread and to those that it begins.
 
+#[cfg(unix)]
+mod open_files;
 #[cfg(target_os = "linux")]
 mod seccomp;
 
@@ -22,6 +24,8 @@ macro_rules! scenarios {
 scenarios! {
     #[cfg(unix)]
     connections_wait_while_files_are_exhausted
+    #[cfg(unix)]
+    idle_connections_leave_files_free
     #[cfg(target_os = "linux")]
     refused_datagrams_are_lost
     #[cfg(target_os = "linux")]

@@ -114,6 +114,7 @@ scenarios! {
         node_rejoins_through_snapshot
     }
     streams {
+        continuous_flood_fails_no_attempt
         frames_above_budget_are_cut_off
         full_node_pauses_its_listener
         hostile_stream_is_cut_off

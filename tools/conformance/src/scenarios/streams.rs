@@ -1,3 +1,4 @@
+use std::collections::VecDeque;
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
@@ -5,7 +6,7 @@ use std::time::{Duration, Instant};
 use gossip_driver::frame;
 
 use crate::Adapter;
-use crate::adapter::{tolerant_config, id};
+use crate::adapter::{id, probeless_config, tolerant_config};
 use crate::connect::{NON_MEMBER, closes_within, connect_from, read_until_closed};
 use crate::ports::with_own_port;
 use crate::wait::{TIMEOUT, done, joins, message};
@@ -60,7 +61,6 @@ pub(super) fn hostile_stream_is_cut_off(adapter: Adapter) {
     let never_ends = cut_off(connect(), b"\0\0\0\x09never");
     assert_eq!((too_long, garbage, never_ends), (vec![], vec![], vec![]));
 
-    // More silent connections than the node serves at once.
     let idle: Vec<_> = (0..100).map(|_| connect()).collect();
     let stranger = UdpSocket::bind(with_own_port("127.0.0.1")).unwrap();
     for length in [0, 1, 5, 1_200, 60_000] {
@@ -77,46 +77,59 @@ pub(super) fn hostile_stream_is_cut_off(adapter: Adapter) {
 /// Time for which a node without a free slot leaves new connections in the listen backlog.
 const BACKLOG_WAIT: Duration = Duration::from_millis(100);
 
-/// Index of a connection beyond the 16 of a member's address that a node never evicts.
-const UNPROTECTED: usize = 24;
+/// More connections than a node has slots for.
+const FLOOD: usize = 300;
 
 /// Without the pause, a burst of requests would evict each other.
 pub(super) fn full_node_pauses_its_listener(adapter: Adapter) {
     let nodes = adapter.cluster(2);
     let begin = Instant::now();
     let connect = |_| connect_from(Ipv4Addr::LOCALHOST, nodes[0].local_addr());
-    let mut silent: Vec<_> = (0..100).map(connect).collect();
-    read_until_closed(&mut silent[UNPROTECTED]);
+    let mut silent: Vec<_> = (0..FLOOD).map(connect).collect();
+    read_until_closed(&mut silent[0]);
     assert!(begin.elapsed() >= BACKLOG_WAIT);
 }
 
 pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
     let begin = Instant::now();
     // The last address is that of the members themselves.
-    for (source, count) in [(NON_MEMBER, 64), (NON_MEMBER, 600), (Ipv4Addr::LOCALHOST, 64)] {
+    for source in [NON_MEMBER, Ipv4Addr::LOCALHOST] {
         let nodes = adapter.cluster(2);
         let mut events = nodes[0].events();
         let to = nodes[0].local_addr();
-        let mut silent: Vec<_> = (0..count).map(|_| connect_from(source, to)).collect();
-        // The member's connection is unprotected if it shares the source, and a stall may make it too slow.
-        let attempts = if source == Ipv4Addr::LOCALHOST { 3 } else { 1 };
-        let is_delivered = |_| done(nodes[1].send_reliable(id(1), b"by TCP", TIMEOUT)).is_ok();
-        assert!((0..attempts).any(is_delivered), "{count} silent connections from {source}");
+        let mut silent: Vec<_> = (0..FLOOD).map(|_| connect_from(source, to)).collect();
+        done(nodes[1].send_reliable(id(1), b"by TCP", TIMEOUT)).unwrap();
         assert_eq!(message(&mut events), (id(2), b"by TCP".to_vec()));
-        read_until_closed(&mut silent[UNPROTECTED]);
-        let stats = nodes[0].connection_stats();
-        assert!(stats.displaced + stats.too_slow > 0, "{stats:?}");
+        read_until_closed(&mut silent[0]);
+        assert!(nodes[0].connection_stats().displaced > 0);
     }
     let took = begin.elapsed();
     assert!(took < TIMEOUT / 4, "the member waited for a timeout: {took:?}");
 }
 
-/// Time for the first bytes of a request.
-const FIRST_BYTE_TIMEOUT: Duration = Duration::from_secs(1);
+/// A release without retries loses a send whose first attempt fails.
+pub(super) fn continuous_flood_fails_no_attempt(adapter: Adapter) {
+    let nodes = adapter.cluster_with(5, probeless_config());
+    let _inbox = nodes[0].events();
+    let connect = |_| connect_from(NON_MEMBER, nodes[0].local_addr());
+    let mut silent = VecDeque::from_iter((0..FLOOD).map(connect));
+    // Each sender has yet to open its connections.
+    for sender in &nodes[1..] {
+        let sends = [(); 16].map(|()| sender.send_reliable(id(1), "job", TIMEOUT));
+        // The flood is as fast as the node evicts it.
+        for number in 0..FLOOD {
+            silent.push_back(connect(number));
+            read_until_closed(&mut silent.pop_front().unwrap());
+        }
+        assert_eq!(sends.map(done), [Ok(()); 16]);
+        assert_eq!(sender.stats().sent.direct.payload, 16);
+    }
+}
 
 pub(super) fn trickling_stream_is_cut_off(adapter: Adapter) {
-    let config = tolerant_config();
-    let timeout = config.requests.timeout;
+    let mut config = tolerant_config();
+    config.requests.timeout = Duration::from_millis(150);
+    let time_limit = config.requests.max_timeout();
     let node = adapter.node(1).config(config).start().unwrap();
     let connect = || TcpStream::connect(node.local_addr()).unwrap();
     let begin = Instant::now();
@@ -124,13 +137,13 @@ pub(super) fn trickling_stream_is_cut_off(adapter: Adapter) {
     stalled.write_all(b"\0\0\xff\xffnever").unwrap();
     trickling.write_all(b"\0\0\xff\xff").unwrap();
     while !closes_within(&mut trickling, Duration::from_millis(100)) {
+        assert!(begin.elapsed() < TIMEOUT);
         // The node may have closed the connection since.
         let _ = trickling.write_all(b"x");
     }
-    let took = begin.elapsed();
-    assert!(FIRST_BYTE_TIMEOUT <= took && took < timeout / 2, "{took:?}");
+    assert!(begin.elapsed() >= time_limit);
     for stream in [&mut silent, &mut stalled] {
-        assert!(closes_within(stream, timeout / 2));
+        assert!(closes_within(stream, TIMEOUT));
     }
     assert_eq!(node.connection_stats().too_slow, 3);
 }

@@ -12,9 +12,7 @@ const FAILING: &[&str] = &[
     "topics/loss",
     "topics/goodput",
     "topics/starvation",
-    "calls/goodput",
     "calls/starvation",
-    "calls/short-fault",
     "leases/loss",
 ];
 

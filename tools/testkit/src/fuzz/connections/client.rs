@@ -15,9 +15,13 @@ use crate::net::id;
 
 const BUSY: u8 = 2;
 
+/// The longest backoff before the first retry.
+const RETRY_DELAY: Duration = Duration::from_millis(25);
+
 pub(super) fn run(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
     let mut pair = Pair::new();
     let mut dialer = Dialer::new(pair.driver.guard.engine());
+    let frame_limit = pair.peer.config().requests.frame_limit();
     let mut idle = None;
     let mut dialed = 0;
     let mut reused = 0;
@@ -39,7 +43,7 @@ pub(super) fn run(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
             }
             _ => panic!("the driver must dial exactly if it has no idle connection"),
         };
-        let reply = handle_request(&mut pair, &task.receive(), &payload);
+        let reply = handle_request(&mut pair, &task.receive(), &[&payload]);
         let stream = draw_stream(choices, &reply);
         task.send(&stream);
         let frame = split_frame(&stream);
@@ -53,11 +57,20 @@ pub(super) fn run(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
         }
         assert!(
             task.receive().is_empty() && dialer.poll_dial().is_none(),
-            "a request is sent again"
+            "a request is sent again without a backoff"
         );
+        let is_genuine = frame.is_some_and(|(frame, _)| frame == reply);
+        // An oversized reply is invalid, and a truncated one is a broken connection.
+        let is_retried = frame.is_none()
+            && stream
+                .first_chunk()
+                .is_none_or(|len| u32::from_be_bytes(*len) as usize <= frame_limit);
+        if is_retried {
+            retry(&mut pair, &mut dialer);
+        }
         let result = send.wait_timeout(Duration::ZERO).expect("the send has ended");
-        assert_eq!(result.is_ok(), frame.is_some_and(|(frame, _)| frame == reply), "{result:?}");
-        failed += usize::from(result.is_err());
+        assert_eq!(result.is_ok(), is_genuine || is_retried, "{result:?}");
+        failed += usize::from(!is_genuine);
         if task.result.is_none() {
             idle = Some(task);
         }
@@ -65,8 +78,17 @@ pub(super) fn run(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
     Outcome::Client { dialed, reused, failed }
 }
 
-/// Checks that the driver has written one request with this payload. Returns the peer's reply.
-fn handle_request(pair: &mut Pair, written: &[u8], expected: &[u8]) -> Vec<u8> {
+/// Serves the retry after a broken connection, which must not deliver its payload again.
+fn retry(pair: &mut Pair, dialer: &mut Dialer) {
+    pair.advance(RETRY_DELAY);
+    let dial = dialer.poll_dial().expect("the send is retried");
+    let mut task = Task::spawn(usize::MAX, |pipe| dial.run(ready(Ok(pipe)), |_| pending::<()>()));
+    let reply = handle_request(pair, &task.receive(), &[]);
+    task.send(&with_prefix(&reply));
+}
+
+/// Checks that the driver has written one request that delivers these payloads. Returns the peer's reply.
+fn handle_request(pair: &mut Pair, written: &[u8], expected: &[&[u8]]) -> Vec<u8> {
     let Some((request, [])) = split_frame(written) else { panic!("not exactly one frame") };
     let mut reply = Vec::new();
     pair.peer.handle_request(NOW, &DRIVER, &mut request.to_vec(), &mut reply).unwrap();
@@ -74,7 +96,7 @@ fn handle_request(pair: &mut Pair, written: &[u8], expected: &[u8]) -> Vec<u8> {
         Event::Message(MessageEvent::Received { payload, .. }) => Some(payload),
         _ => None,
     });
-    assert!(received.eq([expected]), "the request has another payload");
+    assert!(received.eq(expected.iter().copied()), "the request has another payload");
     reply
 }
 

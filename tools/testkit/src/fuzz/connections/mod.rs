@@ -1,6 +1,6 @@
 //! A fuzz target for the driver's reused connections: frames and trailers, in reads and writes of any size.
 //!
-//! It opens no socket, and its clock stands still.
+//! It opens no socket, and its clock moves only for a retry.
 
 mod client;
 mod pair;

@@ -1,5 +1,6 @@
 //! A driver without sockets, and a bare node that is its only peer.
 
+use std::cell::Cell;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::LazyLock;
 use std::time::{self, Duration, SystemTime};
@@ -17,6 +18,11 @@ pub(super) const NOW: Instant = Instant::ORIGIN;
 /// Number of round trips after which the two know each other.
 const JOIN_ROUND_TRIPS: usize = 4;
 
+thread_local! {
+    /// How far the driver's clock has been moved.
+    static ELAPSED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
 pub(super) struct Pair {
     pub(super) driver: PreparedStreams,
     pub(super) peer: Node<SocketAddr>,
@@ -24,9 +30,13 @@ pub(super) struct Pair {
 
 impl Pair {
     pub(super) fn new() -> Self {
-        static FROZEN: LazyLock<time::Instant> = LazyLock::new(time::Instant::now);
-        let config = Config::lan().with(|config| config.requests.max_frame = 32 << 10);
-        let prepare = |options: Options| options.time(|| *FROZEN).prepare_streams().wait();
+        static START: LazyLock<time::Instant> = LazyLock::new(time::Instant::now);
+        let mut config = Config::lan();
+        config.requests.max_frame = 32 << 10;
+        // A probe would dial too.
+        config.detector.probe_interval = Duration::from_secs(3_600);
+        let prepare =
+            |options: Options| options.time(|| *START + ELAPSED.get()).prepare_streams().wait();
         let driver = Builder::unbound(DRIVER, prepare)
             .id(id(0))
             .cluster(CLUSTER)
@@ -39,6 +49,12 @@ impl Pair {
         let mut pair = Self { driver, peer: Node::new(NOW, local, config, [1; 32]).unwrap() };
         pair.join();
         pair
+    }
+
+    /// Moves the driver's clock, and runs its timers.
+    pub(super) fn advance(&self, time: Duration) {
+        ELAPSED.set(ELAPSED.get() + time);
+        self.driver.guard.engine().handle_timeout();
     }
 
     fn join(&mut self) {

@@ -23,7 +23,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "calls/timeout",
-        sentence: Guarantee("A request ends at its caller's timeout"),
+        sentence: Guarantee("A caller waits no longer than its timeout."),
         evaluate: requests_end_in_time,
     },
     Check {
@@ -38,7 +38,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "calls/goodput",
-        sentence: Guarantee("Overload causes backpressure, not errors."),
+        sentence: Guarantee("Overload costs only the excess"),
         evaluate: |run| undisturbed(run).map_or(Ok(0), |it| it.goodput(successes(run))),
     },
     Check {
@@ -53,7 +53,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
     Check {
         name: "calls/short-fault",
-        sentence: Goal(
+        sentence: Guarantee(
             "A reliable send outlasts a stale connection, a reset, a pause and a short outage.",
         ),
         evaluate: sends_outlast_a_short_fault,
@@ -67,14 +67,14 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-/// The longest short fault. It may get the receiver marked as dead, but that death is refuted, so the goal is that a
-/// send goes on for `requests.timeout` (10 s).
+/// The longest short fault. It may get the receiver marked as dead, but that death is refuted, so a send goes on
+/// for `requests.timeout` (10 s).
 const SHORT: Duration = Duration::from_secs(8);
 
 /// The time that a call needs after a reset, in which a datagram stream is dialed again.
 const CALL_RETRY: Duration = Duration::from_secs(5);
 
-/// The time that a send needs after a fault: an attempt on a stale connection takes 10 s to fail.
+/// The time that a send needs after a fault: an attempt on a new connection takes at least 10 s to fail.
 const SEND_RETRY: Duration = Duration::from_secs(15);
 
 /// How long a fault can affect later requests, through a connection that it has left stale.
@@ -141,7 +141,7 @@ fn requests_arrive_at_most_once(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// A callee "deduplicates its last 4,096 calls for a minute".
+/// A callee "deduplicates its last 12,288 calls for a minute".
 fn is_forgotten(run: &Run<'_>, callee: usize, first: Duration, second: Duration) -> bool {
     // A call that its caller cancels takes a place there too, although the application never sees it.
     let cancellations = first.saturating_sub(run.plan.loaded_rtt())..=second;
@@ -150,7 +150,7 @@ fn is_forgotten(run: &Run<'_>, callee: usize, first: Duration, second: Duration)
             || call.ended.is_some_and(|(at, result)| result.is_err() && cancellations.contains(&at))
     };
     let calls = run.history.requests.iter().filter(|it| it.to == callee && it.is_call(run));
-    second - first > Duration::from_secs(60) || calls.filter(|it| is_between(it)).count() > 4_096
+    second - first > Duration::from_secs(60) || calls.filter(|it| is_between(it)).count() > 12_288
 }
 
 /// A success must have arrived, and an error that promises a safe retry must not.

@@ -102,7 +102,7 @@ static BUSY_CALLS: Sample = LazyLock::new(|| {
         work: seconds(1) / 2,
         is_download: false,
     };
-    sample(Plan { loads: vec![load(slow, 39, 8, 70.0)], ..idle(3) })
+    sample(Plan { loads: vec![load(slow, 39, 8, 210.0)], ..idle(3) })
 });
 
 /// The time in `FAULTY` from which latency is measured again.
@@ -271,9 +271,9 @@ fn duplicate_call_is_excused_only_beyond_the_window_of_the_callee() {
             history.requests.extend(vec![other; others]);
         })
     };
-    assert!(duplicate_beside(4_096, 45).is_ok());
-    assert!(duplicate_beside(4_095, 45).is_err());
-    assert!(duplicate_beside(4_096, 55).is_err(), "the others still wait at their caller");
+    assert!(duplicate_beside(12_288, 45).is_ok());
+    assert!(duplicate_beside(12_287, 45).is_err());
+    assert!(duplicate_beside(12_288, 55).is_err(), "the others still wait at their caller");
 }
 
 #[test]

@@ -13,7 +13,7 @@ const WIRE_OVERHEAD: usize = 100;
 const SEGMENT: usize = 1_460;
 
 /// The limits in `docs/guarantees.md`.
-const CALLS_PER_CALLEE_AND_TOPIC: f64 = 32.0;
+const CALLS_PER_CALLEE_AND_TOPIC: f64 = 96.0;
 const CALLS_ADMITTED_PER_TOPIC: f64 = 512.0;
 const REQUESTS_PER_PEER: f64 = 16.0;
 const REQUEST_BYTES_PER_PEER: f64 = 1_048_576.0;

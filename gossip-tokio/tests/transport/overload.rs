@@ -1,0 +1,145 @@
+//! The goodput of calls and reliable sends that are offered faster than they can be served, in virtual time.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use gossip_tokio::Gossip;
+use gossip_tokio::testing::{Link, Network};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::nodes::{address, udp_cluster};
+
+const MS: Duration = Duration::from_millis(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// A load with one bottleneck.
+#[derive(Clone, Copy, Debug)]
+struct Load {
+    /// The length of a response, or `None` for reliable sends.
+    response: Option<usize>,
+    len: usize,
+    rtt: Duration,
+    mbit: Option<f64>,
+    work: Duration,
+    /// Whether the handler finishes one call before it reads the next.
+    is_serial: bool,
+}
+
+const CALLS: Load = Load {
+    response: Some(4),
+    len: 100,
+    rtt: Duration::from_millis(2),
+    mbit: None,
+    work: Duration::ZERO,
+    is_serial: false,
+};
+
+impl Load {
+    async fn start(self) -> Vec<Gossip> {
+        let network = Network::new(1);
+        network.set_latency(self.rtt / 2);
+        network.set_rate_limit([address(1)], self.mbit.map(Link::mbit));
+        let nodes = udp_cluster(&network, 2).await;
+        let mut events = nodes[1].events();
+        tokio::spawn(async move { while events.next().await.is_some() {} });
+        let mut questions = nodes[1].questions("get");
+        tokio::spawn(async move {
+            while let Some(question) = questions.next().await {
+                let handler = tokio::spawn(async move {
+                    sleep(self.work).await;
+                    question.answer(vec![7; self.response.unwrap_or(0)]).is_ok()
+                });
+                if self.is_serial {
+                    handler.await.unwrap();
+                }
+            }
+        });
+        sleep(10_000 * MS).await;
+        nodes
+    }
+
+    /// Offers a rate for a time, and returns the successes per second after its first three seconds.
+    async fn goodput(self, rate: u32, seconds: u32) -> u32 {
+        let nodes = self.start().await;
+        let start = Instant::now();
+        let mut tasks = Vec::new();
+        for turn in 0..(3 + seconds) * rate {
+            sleep_until(start + turn * 1_000 * MS / rate).await;
+            let payload = vec![7; self.len];
+            tasks.push(if self.response.is_some() {
+                let call = nodes[0].call(nodes[1].id(), "get", payload, TIMEOUT);
+                tokio::spawn(async { call.await.ok().map(|_| Instant::now()) })
+            } else {
+                let send = nodes[0].send_reliable(nodes[1].id(), payload, TIMEOUT);
+                tokio::spawn(async { send.await.ok().map(|()| Instant::now()) })
+            });
+        }
+        let measured = start + 3_000 * MS..start + (3 + seconds) * 1_000 * MS;
+        let successes = join_all(tasks).await.into_iter().filter_map(Result::unwrap);
+        successes.filter(|at| measured.contains(at)).count() as u32 / seconds
+    }
+
+    /// Checks that the load sustains a rate, and keeps 90% of its peak at two and at ten times that rate.
+    async fn assert_keeps(self, rate: u32, seconds: u32) {
+        let mut peak = rate;
+        for factor in [1, 2, 10] {
+            let goodput = self.goodput(factor * rate, seconds).await;
+            peak = peak.max(goodput);
+            assert!(10 * goodput >= 9 * peak, "{goodput}/s of {factor} × {rate}/s: {self:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_topic_sustains_a_thousand_calls_per_second_at_80_ms() {
+    assert_eq!(Load { rtt: 80 * MS, ..CALLS }.goodput(1_000, 2).await, 1_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn limits_on_open_operations_cost_only_the_excess() {
+    Load { work: 300 * MS, ..CALLS }.assert_keeps(315, 3).await;
+    Load { len: 2_000, rtt: 80 * MS, ..CALLS }.assert_keeps(195, 2).await;
+    Load { response: None, rtt: 80 * MS, ..CALLS }.assert_keeps(195, 2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn serial_handler_costs_only_the_excess() {
+    Load { work: 49 * MS, is_serial: true, ..CALLS }.assert_keeps(20, 5).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_link_costs_only_the_excess() {
+    let slow = Load { mbit: Some(2.0), ..CALLS };
+    Load { len: 23_000, ..slow }.assert_keeps(10, 20).await;
+    Load { response: Some(23_000), ..slow }.assert_keeps(10, 20).await;
+    Load { response: None, len: 23_000, ..slow }.assert_keeps(10, 20).await;
+    Load { len: 1_000, ..slow }.assert_keeps(220, 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_and_sends_share_the_requests_to_a_member() {
+    let nodes = Load { rtt: 80 * MS, ..CALLS }.start().await;
+    let to = nodes[1].id();
+    let _calls =
+        Vec::from_iter((0..1_000).map(|_| nodes[0].call(to, "get", [7; 2_000], 10 * TIMEOUT)));
+    assert_eq!(nodes[0].send_reliable(to, "job", TIMEOUT).await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_queue_without_excess_fails_nothing() {
+    let serial = Load { work: 49 * MS, is_serial: true, ..CALLS };
+    let sends = Load { response: None, rtt: 50 * MS, ..CALLS };
+    for (load, workers) in [(serial, 18), (Load { work: 49 * MS, ..CALLS }, 600), (sends, 200)] {
+        let nodes = load.start().await;
+        let to = nodes[1].id();
+        let work = async |_| {
+            for _ in 0..5 {
+                match load.response {
+                    Some(_) => drop(nodes[0].call(to, "get", "", TIMEOUT).await.unwrap()),
+                    None => nodes[0].send_reliable(to, "job", TIMEOUT).await.unwrap(),
+                }
+            }
+        };
+        join_all((0..workers).map(work)).await;
+    }
+}
