@@ -59,7 +59,7 @@ impl<A: Address> Context<'_, A> {
     pub(crate) fn request_once(&mut self, usage: Usage, kind: RequestKind, end: Instant) {
         let requests = &self.transport.requests;
         if self.now < end
-            && requests.slots.find(usage).is_ok()
+            && requests.slots.find(self.now, usage).is_ok()
             && !requests.kinds().any(|other| other.carries_the_same_as(&kind))
         {
             // A slow link needs a long attempt, and a stalled connection needs time for another.

@@ -345,7 +345,9 @@ impl<A: Address> Node<A> {
         timeout: Duration,
     ) -> Result<SendId, CommandError> {
         let slots = &self.membership.state.transport.requests.slots;
-        slots.find(Usage::new(to, Traffic::Send, payload.len())).or(Err(CommandError::Busy))?;
+        slots
+            .find(now, Usage::new(to, Traffic::Send, payload.len()))
+            .or(Err(CommandError::Busy))?;
         let min_timeout = self.config().requests.timeout;
         self.command(now, |base, _| base.send(to, payload, Delivery::Request, timeout, min_timeout))
     }

@@ -180,7 +180,12 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
         let requests = &self.membership.state.transport.requests;
-        self.attached.topics.get()?.queries.free_slot(self.config(), requests, to, topic, len).err()
+        self.attached
+            .topics
+            .get()?
+            .queries
+            .free_slot(self.membership.state.now, self.config(), requests, to, topic, len)
+            .err()
     }
 
     /// Returns the maximum payload size of a [query](Self::query), and of a call that is sent as a datagram.

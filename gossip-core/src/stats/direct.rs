@@ -12,7 +12,7 @@ counters! {
         payloads_misattributed,
         /// Payloads rejected by the rate limit for unverified senders.
         payloads_limited,
-        /// Reliable payloads that were not delivered again, because an earlier attempt or a later send had arrived.
+        /// Attempts of reliable sends that were dropped, because the payload had arrived or its sender had given up.
         payloads_repeated,
     }
 }

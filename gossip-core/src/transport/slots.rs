@@ -103,12 +103,12 @@ impl Slots {
     }
 
     /// Returns a slot for application data, or the limit to wait for.
-    pub(crate) fn find(&self, new: Usage) -> Result<SlotKind, Bottleneck> {
+    pub(crate) fn find(&self, now: Instant, new: Usage) -> Result<SlotKind, Bottleneck> {
         let (count, bytes) = self.of_class(new);
         // A member with several busy classes must leave shared slots to others.
         let is_modest =
             self.of_member(new.to).len() < MAX_PER_CLASS || 2 * self.shared() < self.max_shared;
-        let fits = count < self.windows.size((new.to, new.class))
+        let fits = count < self.windows.size(now, (new.to, new.class))
             && bytes + new.len <= MAX_BYTES_PER_CLASS;
         let has_room = count == 0 || (fits && is_modest);
         self.find_for(new.to, has_room)
@@ -143,8 +143,7 @@ impl Slots {
     }
 
     /// Describes a request that is about to start, for its window.
-    pub(super) fn operation(&mut self, new: Usage, awaited: Range<Instant>) -> Operation {
-        self.windows.expire(awaited.start);
+    pub(super) fn operation(&self, new: Usage, awaited: Range<Instant>) -> Operation {
         Operation { flow: (new.to, new.class), concurrent: self.of_class(new).0 + 1, awaited }
     }
 

@@ -4,7 +4,7 @@
 //! time to spare, and halves when they miss their timeouts. A flow without timeouts keeps at least its initial window.
 //!
 //! A flow with a long timeout could fill a link, and starve the others. It therefore keeps a larger window only while
-//! that does not raise its latency by half.
+//! a standing queue causes less than half of its latency.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -15,6 +15,9 @@ use crate::{Instant, NodeId};
 /// Number of flows whose windows are remembered. Beyond it, the oldest returns to the initial window.
 const MAX_FLOWS: usize = 64;
 
+/// Concurrent operations from which a flow is remembered, to learn its latency before a queue builds up.
+const MIN_BUSY: usize = 4;
+
 /// Windows are fixed-point numbers with this unit.
 const ONE: usize = 1 << 10;
 
@@ -24,6 +27,9 @@ const SLOW_GROWTH_ROUNDS: usize = 16;
 /// Number of timeouts without a response after which a window is forgotten. Calls that wait for each other would
 /// otherwise never get out of a window that is too small for them.
 const TTL_IN_TIMEOUTS: u32 = 3;
+
+/// Operations in which a window beyond the initial one grows by one at most. Latency shows an excess only a round later.
+const OPERATIONS_PER_EXTRA_STEP: usize = 4;
 
 /// A rise in latency that scheduling alone can explain.
 const LATENCY_NOISE: Duration = Duration::from_millis(20);
@@ -53,19 +59,32 @@ pub(crate) struct Windows {
 struct Window {
     flow: Flow,
     size: usize,
+    created_at: Instant,
     halved_at: Instant,
     expiry: Instant,
-    /// The smoothed latency.
-    latency: Duration,
-    /// The latency with the initial window. It changes more slowly, because a queue takes time to drain.
-    base_latency: Duration,
+    min_latency: Duration,
+    /// It falls at once and rises slowly, so neither random loss nor a few slow operations raise it.
+    recent_min_latency: Duration,
 }
 
 impl Window {
-    /// Grows by one per operation if there is much time to spare, and otherwise by at most one per round.
-    fn grow(&mut self, elapsed: Duration, timeout: Duration) {
+    fn on_latency(&mut self, latency: Duration, is_modest: bool) {
+        self.recent_min_latency = latency.min((self.recent_min_latency * 15 + latency) / 16);
+        self.min_latency = latency.min(self.min_latency);
+        // One fast response must not keep the window small for good.
+        if is_modest {
+            self.min_latency += self.queueing_delay() / 1_024;
+        }
+    }
+
+    fn queueing_delay(&self) -> Duration {
+        self.recent_min_latency.saturating_sub(self.min_latency)
+    }
+
+    /// Grows quickly if there is much time to spare, and otherwise by at most one per round.
+    fn grow(&mut self, initial: usize, elapsed: Duration, timeout: Duration) {
         let operations_per_step = if elapsed < timeout / 3 {
-            1
+            if self.size < initial { 1 } else { OPERATIONS_PER_EXTRA_STEP }
         } else if elapsed < timeout * 2 / 3 {
             self.size / ONE
         } else {
@@ -80,12 +99,18 @@ impl Windows {
         Self { initial: initial * ONE, max: max * ONE, windows: Vec::new() }
     }
 
-    pub(crate) fn size(&self, flow: Flow) -> usize {
-        self.windows.iter().find(|it| it.flow == flow).map_or(self.initial, |it| it.size) / ONE
+    pub(crate) fn size(&self, now: Instant, flow: Flow) -> usize {
+        self.position(now, flow).map_or(self.initial, |index| self.windows[index].size) / ONE
     }
 
-    pub(crate) fn expire(&mut self, now: Instant) {
-        self.windows.retain(|window| now < window.expiry);
+    /// Returns the latency that a standing queue adds to a flow.
+    pub(crate) fn queueing_delay(&self, now: Instant, flow: Flow) -> Duration {
+        self.position(now, flow)
+            .map_or(Duration::ZERO, |index| self.windows[index].queueing_delay())
+    }
+
+    fn position(&self, now: Instant, flow: Flow) -> Option<usize> {
+        self.windows.iter().position(|window| window.flow == flow && now < window.expiry)
     }
 
     /// Adjusts a window to an operation that has ended. Only one that `may_halve` counts as a miss if it is late.
@@ -93,41 +118,41 @@ impl Windows {
         let &Operation { flow, concurrent, awaited: Range { start, end } } = operation;
         let timeout = end.saturating_duration_since(start);
         let elapsed = now.saturating_duration_since(start);
-        let is_busy = |size| 2 * concurrent * ONE >= size;
-        let mut window = match self.windows.iter().position(|it| it.flow == flow) {
+        self.windows.retain(|window| now < window.expiry);
+        let mut window = match self.position(now, flow) {
             Some(index) => self.windows.remove(index),
             None => Window {
                 flow,
                 size: self.initial,
+                created_at: now,
                 halved_at: Instant::ORIGIN,
                 expiry: now,
-                latency: elapsed,
-                base_latency: elapsed,
+                min_latency: elapsed,
+                recent_min_latency: elapsed,
             },
         };
         let size = window.size;
         if elapsed < timeout || may_halve {
             window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
+            window.on_latency(elapsed, size <= self.initial);
         }
-        window.latency = (window.latency * 15 + elapsed) / 16;
-        if size <= self.initial {
-            window.base_latency = (window.base_latency * 63 + elapsed) / 64;
-        }
-        let is_slow = elapsed >= timeout * 2 / 3
-            || window.latency > window.base_latency * 3 / 2 + LATENCY_NOISE;
+        let is_slow =
+            elapsed >= timeout * 2 / 3 || window.queueing_delay() > elapsed / 2 + LATENCY_NOISE;
         // A smaller window does not help an operation that would also have been late alone.
         let is_miss = may_halve && (timeout..timeout * concurrent as u32).contains(&elapsed);
+        // The first round only measures the latency, and a window that is mostly unused shows nothing.
+        let may_exceed_initial = start >= window.created_at && 2 * concurrent * ONE >= size;
         // It halves once per round.
         if is_miss && start >= window.halved_at {
             window.size = ONE.max(size / 2);
             window.halved_at = now;
         } else if is_slow && size >= self.initial {
             window.size = self.initial.max(size - ONE);
-        } else if elapsed < timeout && (size < self.initial || is_busy(size)) {
-            window.grow(elapsed, timeout);
+        } else if elapsed < timeout && (size < self.initial || may_exceed_initial) {
+            window.grow(self.initial, elapsed, timeout);
             window.size = window.size.min(self.max);
         }
-        if window.size != self.initial || is_busy(size) {
+        if window.size != self.initial || concurrent >= MIN_BUSY {
             if self.windows.len() == MAX_FLOWS {
                 self.windows.remove(0);
             }
@@ -154,12 +179,12 @@ mod tests {
 
         /// Runs a full window of operations. Returns the new size.
         fn round(&mut self, timeout: u64, elapsed: u64) -> usize {
-            let concurrent = self.windows.size(FLOW);
+            let concurrent = self.windows.size(self.now, FLOW);
             let awaited = self.now..self.now + Duration::from_millis(timeout);
             let operation = Operation { flow: FLOW, concurrent, awaited };
             self.now = self.now + Duration::from_millis(elapsed);
             (0..concurrent).for_each(|_| self.windows.on_finished(self.now, &operation, true));
-            self.windows.size(FLOW)
+            self.windows.size(self.now, FLOW)
         }
     }
 
@@ -179,7 +204,7 @@ mod tests {
         assert_eq!([900; 16].map(|elapsed| test.round(1_000, elapsed))[14..], [4, 5]);
         assert_eq!(
             [500, 500, 10, 10, 10].map(|elapsed| test.round(1_000, elapsed)),
-            [5, 6, 12, 24, 48]
+            [5, 6, 12, 18, 23]
         );
         assert_eq!(test.round(1_000, 900), 16, "a slow flow keeps only its initial window");
     }
@@ -192,7 +217,7 @@ mod tests {
             size = test.round(30_000, 10 * size as u64);
             size
         });
-        assert!(sizes.iter().sum::<usize>() / 20 <= 32, "{sizes:?}");
+        assert!(sizes.iter().sum::<usize>() / 20 <= 40, "{sizes:?}");
     }
 
     #[test]
@@ -202,8 +227,11 @@ mod tests {
         for topic in 0..1_000 {
             let operation =
                 Operation { flow: (FLOW.0, topic), concurrent: 16, awaited: awaited.clone() };
-            windows.on_finished(Instant::ORIGIN, &operation, true);
+            (0..4).for_each(|_| windows.on_finished(Instant::ORIGIN, &operation, true));
         }
-        assert_eq!([0, 935, 936].map(|topic| windows.size((FLOW.0, topic))), [16, 16, 17]);
+        assert_eq!(
+            [0, 935, 936].map(|topic| windows.size(Instant::ORIGIN, (FLOW.0, topic))),
+            [16, 16, 17]
+        );
     }
 }

@@ -505,7 +505,7 @@ fn vector_payload() {
     let vector = include_str!("../../../tests/vectors/payload_with_number.hex");
     let payload = Payload { number: 0x0201, ..payload };
     check_put(vector, PAYLOAD, &payload, Message::Direct(DirectMessage::Payload(payload)));
-    let vector = include_str!("../../../tests/vectors/payload_with_sequence.hex");
+    let vector = include_str!("../../../tests/vectors/sequenced_payload.hex");
     let from =
         Sender::Sequence(crate::wire::SendSequence { slot: 0x3426_de33_0403_0201, number: 300 });
     let payload = Payload { from, number: 0, ..payload };

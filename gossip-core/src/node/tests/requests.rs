@@ -95,8 +95,8 @@ fn fast_topic_grows_to_most_slots_and_leaves_some() {
         answer_all(&mut node, &calls);
         calls.len()
     };
-    let sizes = [0; 9].map(&mut round);
-    assert_eq!((sizes[0], sizes[8]), (32, 96), "{sizes:?}");
+    let sizes = [0; 14].map(&mut round);
+    assert_eq!((sizes[0], sizes[13]), (32, 96), "{sizes:?}");
     assert_eq!(["a", "b", "c", "d"].map(|it| saturate_topic(&mut node, it).len()), [96, 24, 6, 2]);
 }
 
@@ -113,6 +113,19 @@ fn timeouts_lower_the_window_only_if_a_response_is_late() {
         node.handle_timeout(at(4_001));
         assert_eq!(saturate_topic(&mut node, "a").len(), 32, "a window without responses expires");
     }
+}
+
+#[test]
+fn window_expires_while_long_calls_fill_it() {
+    let mut node = taught(1, Config::lan());
+    let topic = Topic::new("a");
+    let calls = saturate_topic(&mut node, "a");
+    node.handle_timeout(at(1_001));
+    answer_all(&mut node, &calls[31..]);
+    while node.call(at(1_001), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
+    assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
+    node.handle_timeout(at(4_001));
+    assert_eq!(node.call_bottleneck(id(1), topic, 0), None);
 }
 
 #[test]

@@ -73,13 +73,15 @@ impl Queries {
             return Err(CommandError::NotLive);
         }
         let target_tag = cx.table.target_tag(&to, member.incarnation());
-        self.windows.expire(cx.now);
         let (slot, others) = self
-            .free_slot(cx.config, &cx.transport.requests, to, topic, payload.len())
+            .free_slot(cx.now, cx.config, &cx.transport.requests, to, topic, payload.len())
             .or(Err(CommandError::Busy))?;
         self.acks.retain(|ack| (ack.to, ack.slot) != (to, slot));
         // A call to this node itself is never retried, so its payload need not be stored.
         let is_local = to == cx.table.local().member.id;
+        // Probes take seconds to raise the RTO. Until then, spurious retries would fill the link.
+        let queueing_delay = self.windows.queueing_delay(cx.now, (to, topic.0)).min(timeout / 8);
+        let response_timeout = response_timeout.max(queueing_delay);
         let plan = Plan {
             topic,
             payload: if is_local { &[] } else { payload }.into(),
@@ -102,6 +104,7 @@ impl Queries {
     /// that blocks the call.
     pub(crate) fn free_slot(
         &self,
+        now: Instant,
         config: &Config,
         requests: &Requests,
         to: NodeId,
@@ -110,7 +113,7 @@ impl Queries {
     ) -> Result<(u8, usize), Bottleneck> {
         let is_large = len > max_query_payload(config);
         if is_large {
-            requests.slots.find(Usage::new(to, Traffic::Call, len))?;
+            requests.slots.find(now, Usage::new(to, Traffic::Call, len))?;
         }
         let mut total_calls = 0;
         let mut slots = 0_u128;
@@ -146,7 +149,7 @@ impl Queries {
         let leaves_slots = topic_calls < CALLS_PER_FREE_SLOT * slots.count_zeros() as usize
             && (topic_calls < SHARE_PER_TOPIC || 2 * total_calls < config.queues.max_pending);
         if !(has_share || leaves_slots)
-            || topic_calls >= self.windows.size((to, topic.0))
+            || topic_calls >= self.windows.size(now, (to, topic.0))
             || (is_large && topic_bytes >= MAX_BYTES_PER_TOPIC)
         {
             return Err(Bottleneck::Topic);

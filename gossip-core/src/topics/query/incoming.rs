@@ -118,6 +118,7 @@ impl IncomingQueries {
             max_cached: max_pending,
             load: Load::new(max_pending, secret),
             waiting: FairQueue::new(8 * max_pending),
+            // A topic's window can triple, and so can the calls that overtake a delayed duplicate.
             finished_calls: Finished::new(12 * max_pending, secret),
             finished_queries: Finished::new(4 * max_pending, secret),
         }

@@ -34,6 +34,7 @@ use message::{Answer, Question};
 use open::{OpenQuery, Plan};
 
 use crate::events::query::{QueryEvent, QueryId};
+use crate::journal::Host;
 use crate::journal::topic::Topic;
 use crate::member::Group;
 use crate::membership::cached_timer::Timer;
@@ -332,7 +333,7 @@ impl Queries {
                 && cx.table.get(&call.to).is_some_and(open::remembers_queries)
                 && call.to != cx.table.local().member.id
             {
-                let due = cx.now + open.response_timeout();
+                let due = cx.now + cx.timeout();
                 let slot = call.header.slot;
                 self.acks.push(PendingAck { due, to: call.to, slot, id: open.id });
             }

@@ -129,10 +129,6 @@ impl OpenQuery {
         Some(Operation { flow: (to, topic.0), concurrent, awaited: self.started..self.deadline() })
     }
 
-    pub(super) fn response_timeout(&self) -> Duration {
-        self.plan.response_timeout
-    }
-
     /// Records that the callee has received a large call. Retries then only poll for the response, with an empty
     /// payload and a reserved topic that reaches no application.
     pub(super) fn on_received(&mut self) {

@@ -134,7 +134,7 @@ impl Queries {
         }
         let is_large = len > max_datagram_answer(cx.config);
         let usage = Usage::new(question.from, Traffic::Response, len);
-        if is_call && is_large && cx.transport.requests.slots.find(usage).is_err() {
+        if is_call && is_large && cx.transport.requests.slots.find(cx.now, usage).is_err() {
             let is_open = self.incoming.is_open(cx.now, &question);
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }

@@ -287,7 +287,7 @@ fn flood_of_cancellations_evicts_only_older_cancellations() {
     let mut world = World::new(Config::lan(), 2);
     let mut queries = queries();
     let open = ask(&mut world, &mut queries, 2, 0);
-    for number in 0..=4_096 {
+    for number in 0..=12_288 {
         queries.on_question(&mut world.cx(), id(1), Question::cancellation(number));
         world.wait(1);
     }
@@ -374,7 +374,7 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     let mut callee = queries();
     let timeout = 60 * SECOND;
     let handled = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, SECOND).unwrap();
-    for number in [handled.0].into_iter().chain(0..4_100) {
+    for number in [handled.0].into_iter().chain(0..12_300) {
         let question = call(&mut world, &mut callee, 1, number, 0, b"?");
         callee.answer(&mut world.cx(), question, None).unwrap();
         assert_eq!(delivered_queries(&mut world), 1);

@@ -129,7 +129,9 @@ impl Requests {
                     self.slots.acquire(request.usage, request.slot);
                 } else if !is_live && request.slot.is_some() {
                     self.slots.release(request.usage, request.slot.take());
-                    is_interrupted = is_attempting && send.sequence.is_some();
+                    // A host that refuses connections has no outage.
+                    is_interrupted =
+                        is_attempting && !send.attempts.is_refused && send.sequence.is_some();
                 }
             }
             if is_interrupted {
