@@ -196,7 +196,7 @@ impl Entry {
     /// Exchanges one request after another, until the pool or the server closes the connection.
     async fn make_requests(&self, mut io: Buffered<impl Connection>) -> io::Result<()> {
         let Client { engine, pool } = &*self.client;
-        self.client.update(|pool| pool.release(engine.now(), self.id));
+        self.client.update(|pool| pool.on_connected(engine.now(), self.id));
         // The first request is written without a check, so that a peer that only closes cannot cause a loop of dials.
         let mut next = pool.lock().take_request(engine.now(), self.id);
         loop {

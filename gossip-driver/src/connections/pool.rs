@@ -56,6 +56,9 @@ const MIN_TIMED_LEN: usize = 4 << 10;
 const MIN_RATE: u32 = 32 << 10;
 const MAX_BUFFERED: usize = 256 << 10;
 
+/// How much longer a healthy dial can take than another, on a busy host.
+const DIAL_JITTER: Duration = Duration::from_millis(100);
+
 const SIZE_CLASSES: usize = 4;
 
 /// Number of connections that a peer keeps however slow its replies are.
@@ -149,10 +152,10 @@ impl Peer {
     fn admitted(&self, now: Instant, timeout: Duration) -> impl Iterator<Item = (usize, usize)> {
         let mut used = [0; SIZE_CLASSES];
         for len in self.recent(now, timeout).filter_map(Pooled::frame_len) {
-            used[size_class(len)] += 1;
+            used[self.class(len)] += 1;
         }
         self.queue.iter().enumerate().filter_map(move |(position, unsent)| {
-            let class = size_class(unsent.frame.len());
+            let class = self.class(unsent.frame.len());
             used[class] += 1;
             (used[class] <= self.windows[class].size).then_some((used[class], position))
         })
@@ -164,10 +167,11 @@ impl Peer {
         let (_, position) = self.admitted(now, timeout).nth(dialing.count())?;
         Some(self.queue[position].request.clone())
     }
-}
 
-fn size_class(len: usize) -> usize {
-    RequestInfo::size_class(len).into()
+    /// Returns which window limits a frame. A server without keep-alive may admit few connections, so it has only one.
+    fn class(&self, len: usize) -> usize {
+        if self.keeps_alive { RequestInfo::size_class(len).into() } else { 0 }
+    }
 }
 
 /// A connection, from the start of its dial.
@@ -241,8 +245,21 @@ impl Pool {
         self.dispatch(now, key);
     }
 
+    /// Handles a successful dial. It replaces one that has taken much longer, because a request would otherwise wait for
+    /// that dial's SYN backoff.
+    pub(crate) fn on_connected(&mut self, now: Instant, id: PooledId) {
+        let Some(&mut Pooled { since, .. }) = self.get_mut(id) else { return };
+        let limit = 2 * now.saturating_duration_since(since) + DIAL_JITTER;
+        let is_stuck = |it: &&Pooled| matches!(it.phase, Phase::Dialing) && it.since + limit < now;
+        if let Some(&Pooled { number, .. }) = self.peers[&id.key].connections.iter().find(is_stuck)
+        {
+            self.remove(PooledId { number, ..id });
+        }
+        self.release(now, id);
+    }
+
     /// Frees a connection that has opened or has a reply. It takes the next request, becomes idle or closes.
-    pub(crate) fn release(&mut self, now: Instant, id: PooledId) {
+    fn release(&mut self, now: Instant, id: PooledId) {
         let Some(connection) = self.get_mut(id) else { return };
         let duration = now.saturating_duration_since(connection.since);
         connection.phase = Phase::Idle { _permit: None };
@@ -332,13 +349,13 @@ impl Pool {
         let len = connection.frame_len().unwrap_or(0);
         connection.previous = Some((duration, len));
         let Some(peer) = self.peers.get_mut(&id.key) else { return };
+        let class = peer.class(len);
         peer.keeps_alive = trailer == Some(Trailer::KeepAlive) && id.key.probe.is_none();
-        let class = size_class(len);
+        let has_queue = peer.queue.iter().any(|unsent| peer.class(unsent.frame.len()) == class);
         let window = &mut peer.windows[class];
         let in_use = window.size.min(peer.connections.len());
         let is_slow = duration >= self.timeout / SLOW_DIVISOR && in_use > MIN_CONNECTIONS_WHEN_SLOW;
         let is_overloaded = trailer == Some(Trailer::Busy) || (peer.keeps_alive && is_slow);
-        let has_queue = peer.queue.iter().any(|unsent| size_class(unsent.frame.len()) == class);
         if is_overloaded {
             // The closing connection is not replaced.
             window.size = (in_use - 1).max(1);

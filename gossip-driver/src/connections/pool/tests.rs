@@ -33,7 +33,7 @@ impl Test {
     /// Completes a connection's dial if it has not opened yet, and writes its request.
     fn write(&mut self, id: PooledId) {
         if matches!(self.pool.get_mut(id).unwrap().phase, Phase::Dialing) {
-            self.pool.release(self.now, id);
+            self.pool.on_connected(self.now, id);
         }
         self.pool.take_request(self.now, id);
     }
@@ -134,7 +134,7 @@ fn request_takes_the_first_free_connection() {
         assert_eq!((next, test.pool.has_request(ids[0])), (vec![], trailer.is_some()));
         test.pool.retain(test.now, |_| trailer.is_some(), |_| true);
         // The dial ends with nothing left to do.
-        test.pool.release(test.now, ids[1]);
+        test.pool.on_connected(test.now, ids[1]);
         assert_eq!(test.pool.get_mut(ids[1]).is_some(), trailer.is_some());
     }
 }
@@ -183,7 +183,7 @@ fn unused_connection_has_a_short_stall_timeout() {
     let ids = test.push(key(1), 2);
     test.reply(ids[0], Some(Trailer::KeepAlive));
     test.write(ids[0]);
-    test.pool.release(test.now, ids[1]);
+    test.pool.on_connected(test.now, ids[1]);
     test.push(key(1), 1);
     test.write(ids[1]);
     assert_eq!(test.pool.poll_timeout(test.now + TIMEOUT / 4, ids[1]), None);
@@ -273,6 +273,26 @@ fn size_classes_share_connections_but_not_windows() {
     assert_eq!(large.len(), INITIAL_WINDOW - 1);
     test.len = 100;
     assert_eq!(test.push(key(1), 1).len(), 1);
-    test.pool.release(test.now, large[0]);
+    test.pool.on_connected(test.now, large[0]);
     assert_eq!(test.pool.take_request(test.now, large[0]).unwrap().frame.len(), 100);
+}
+
+#[test]
+fn size_classes_share_one_window_without_keep_alive() {
+    let mut test = Test::new();
+    assert_eq!(test.push(key(1), 16).len(), INITIAL_WINDOW);
+    test.len = 50_000;
+    assert_eq!(test.push(key(1), 1), []);
+}
+
+#[test]
+fn request_does_not_wait_for_an_older_dial_that_is_stuck() {
+    for (millis, redials) in [(50, 0), (3_500, 1)] {
+        let mut test = Test::new();
+        test.push(key(1), 1);
+        test.now = test.now + Duration::from_millis(millis);
+        let later = test.push(key(1), 1)[0];
+        test.write(later);
+        assert_eq!((test.dials().len(), test.open()), (redials, 2));
+    }
 }
