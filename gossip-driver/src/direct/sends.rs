@@ -28,6 +28,8 @@ pub(crate) struct Sends {
     in_flight: BTreeMap<SendId, InFlight>,
     /// The lanes whose member has refused their last payload.
     backoffs: BTreeMap<Lane, Backoff>,
+    /// Until when the queues of dead members wait for a refutation, which can come later than the acks.
+    grace_periods: BTreeMap<NodeId, Instant>,
 }
 
 #[derive(Debug)]
@@ -88,15 +90,18 @@ impl Sends {
         now: Instant,
         due: &mut Notifiers,
     ) -> bool {
-        let Self { waiting, in_flight, backoffs } = self;
+        let Self { waiting, in_flight, backoffs, grace_periods } = self;
         let next = waiting.start_next(now, |lane @ (to, _), deadline, (payload, _)| {
             // After a refusal, one payload is enough to learn whether the member has capacity again.
             let is_refusing = backoffs.get(&lane).is_some_and(|backoff| {
                 backoff.until.is_some() || in_flight.values().any(|send| send.ticket.0 == lane)
             });
-            // A death may be refuted, so the queue waits as long as the payloads in flight do.
+            // A death may be refuted, so the queue waits unless the payloads in flight have failed.
             let is_dead = node.member(&to).is_some_and(|member| member.status() == Status::Dead);
-            if is_refusing || (is_dead && in_flight.values().any(|send| send.ticket.0.0 == to)) {
+            if is_dead && in_flight.values().any(|send| send.ticket.0.0 == to) {
+                grace_periods.insert(to, now + node.config().requests.timeout);
+            }
+            if is_refusing || (is_dead && grace_periods.contains_key(&to)) {
                 return Err(Blocked::UpTo(lane));
             }
             match node.send_reliable(now, to, payload, deadline.saturating_duration_since(now)) {
@@ -150,6 +155,9 @@ impl Sends {
                     Some(outcome) => outcome.set(Err(SendError::Unconfirmed), due),
                     None => {}
                 }
+                if !send.is_refused {
+                    self.grace_periods.remove(&send.ticket.0.0);
+                }
                 true
             }
             _ => false,
@@ -192,6 +200,7 @@ impl Sends {
                 outcome.set(Err(SendError::Unconfirmed), due);
             }
         }
+        self.grace_periods.retain(|_, until| now < *until);
         self.backoffs.retain(|lane, backoff| {
             backoff.until.take_if(|until| *until <= now);
             backoff.until.is_some()

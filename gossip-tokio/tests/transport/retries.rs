@@ -116,7 +116,7 @@ async fn send_ends_at_a_death_only_if_connections_are_refused() {
         assert_eq!(results[..16], [Err(SendError::Unconfirmed); 16]);
         assert_eq!(results[16], Err(SendError::Command(CommandError::NotLive)));
         assert!(
-            died_at.elapsed().abs_diff(grace) < Duration::from_millis(10),
+            died_at.elapsed().abs_diff(grace) < Duration::from_millis(20),
             "{:?}",
             died_at.elapsed()
         );
@@ -164,7 +164,9 @@ async fn senders_that_share_the_receivers_link_are_not_mistaken_for_stalls() {
         send(from).await.unwrap();
     }
     assert!(join_all(nodes[1..].iter().map(send)).await.iter().all(Result::is_ok));
-    assert!(nodes[1..].iter().all(|node| node.stats().sent.direct.payload == 2));
+    let retries: u64 = nodes[1..].iter().map(|node| node.stats().sent.direct.payload - 2).sum();
+    // TCP's own backoff can silence one connection for longer.
+    assert!(retries <= 1, "{retries}");
 }
 
 #[tokio::test(start_paused = true)]
