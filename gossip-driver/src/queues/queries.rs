@@ -64,8 +64,9 @@ struct Questions {
     waiting: VecDeque<QueuedQuestion>,
     /// Bytes received since expired queries were last dropped.
     new_bytes: usize,
-    /// When an expired query was last dropped.
+    /// When a query last expired, or was about to.
     last_timeout: Option<Instant>,
+    last_read: Option<Instant>,
 }
 
 /// The queues of all responses and incoming queries.
@@ -184,16 +185,23 @@ impl QueryQueues {
         is_open: impl Fn(&QuestionId) -> bool,
         is_held_back: impl Fn(NodeId) -> bool,
     ) -> Option<QueuedQuestion> {
-        let Questions { waiting, last_timeout, .. } = self.questions.get_mut(&topic)?;
+        let Questions { waiting, last_timeout, last_read, .. } = self.questions.get_mut(&topic)?;
         loop {
             let is_ready = |question: &QueuedQuestion| !is_held_back(question.from);
             let mut index = waiting.iter().position(is_ready)?;
             let oldest = &waiting[index];
+            // A serial reader answers too late long before any query expires in its queue.
+            let service_time =
+                now.saturating_duration_since(last_read.unwrap_or(now).max(oldest.timeout.start));
+            if oldest.timeout.deadline < now + service_time {
+                *last_timeout = Some(now);
+            }
             if oldest.timeout.shows_overload(now, *last_timeout) && is_open(&oldest.id) {
                 index = waiting.iter().rposition(is_ready)?;
             }
             let question = waiting.remove(index)?;
             if is_open(&question.id) {
+                *last_read = Some(now);
                 return Some(question);
             }
             // An early cancellation is no sign of overload.

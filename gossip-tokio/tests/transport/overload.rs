@@ -105,6 +105,8 @@ async fn limits_on_open_operations_cost_only_the_excess() {
 #[tokio::test(start_paused = true)]
 async fn serial_handler_costs_only_the_excess() {
     Load { work: 49 * MS, is_serial: true, ..CALLS }.assert_keeps(20, 5).await;
+    let slight = Load { work: 100 * MS, rtt: 80 * MS, is_serial: true, ..CALLS };
+    assert!(slight.goodput(11, 100).await >= 9);
 }
 
 #[tokio::test(start_paused = true)]
