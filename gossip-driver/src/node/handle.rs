@@ -490,11 +490,13 @@ impl Gossip {
     ///
     /// A started send gets the rest of `timeout`, but between one and six times `requests.timeout`. A payload that need
     /// not wait is therefore sent even with a zero timeout, and may arrive after it. Within that time it is retried if
-    /// its connection fails, for receivers up to 0.1.3 only if no byte was written. After such a failure or a
-    /// death, refusals are retried only within that time too, and end as [`SendError::Unconfirmed`].
+    /// its connection fails, for receivers up to 0.1.3 only if no byte was written.
     ///
     /// It fails at once if the member leaves or restarts, or is dead and refuses connections. Any other death may be
     /// refuted, so the send continues for up to `requests.timeout`.
+    ///
+    /// Once an attempt may have arrived, the time of a started send also limits the retries to a full subscription, and
+    /// the only error is [`SendError::Unconfirmed`].
     ///
     /// # Errors
     ///
