@@ -13,7 +13,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 
 use super::window::{Operation, Windows};
-use crate::{Instant, NodeId, RequestInfo};
+use crate::{Instant, NodeId};
 
 /// Number of requests of one member and class at which further ones wait.
 pub(crate) const MAX_PER_CLASS: usize = 16;
@@ -35,7 +35,7 @@ pub enum Bottleneck {
     /// The limit for one topic on one member.
     Topic,
     /// The limit for one member, across all topics. It may apply only to payloads of a similar
-    /// [size](RequestInfo::size_class).
+    /// [size](crate::RequestInfo::size_class).
     Member,
     /// This node's limit across all members.
     Node,
@@ -65,13 +65,13 @@ pub(crate) struct Usage {
     len: usize,
 }
 
+pub(super) fn size_class(len: usize) -> u8 {
+    [4 << 10, 32 << 10, 256 << 10].partition_point(|&bound| bound <= len) as u8
+}
+
 impl Usage {
     pub(crate) fn new(to: NodeId, traffic: Traffic, len: usize) -> Self {
-        Self {
-            to,
-            class: u32::from_le_bytes([traffic as u8, RequestInfo::size_class(len), 0, 0]),
-            len,
-        }
+        Self { to, class: u32::from_le_bytes([traffic as u8, size_class(len), 0, 0]), len }
     }
 }
 

@@ -6,7 +6,6 @@ use std::ops::Bound::{Excluded, Unbounded};
 use gossip_core::{Bottleneck, Instant, NodeId};
 
 use crate::Node;
-use crate::clock::NEVER;
 
 /// The lane of an operation, and its number.
 pub(crate) type Ticket<L> = (L, u64);
@@ -19,7 +18,8 @@ pub(crate) struct Timeout {
 }
 
 impl Timeout {
-    pub(crate) const NONE: Self = Self { start: NEVER, deadline: NEVER };
+    pub(crate) const NONE: Self =
+        Self { start: Instant::ORIGIN, deadline: Instant::from_micros(u64::MAX) };
 
     /// Returns whether a queue that starts with this operation is overloaded, and should serve its newest (LIFO).
     ///

@@ -11,7 +11,7 @@ use reliable::ReliableSend;
 use super::draft::{
     Content, DetectorDraft, DirectDraft, Draft, KeysDraft, QueryDraft, RepairDraft, RumorDraft,
 };
-use super::slots::{SlotKind, Slots, Usage};
+use super::slots::{SlotKind, Slots, Usage, size_class};
 use super::window::Operation;
 use crate::id::{ShortId, ShortIds};
 use crate::member::{Slot, Table};
@@ -71,7 +71,7 @@ impl RequestInfo {
     /// connections keeps small payloads from waiting for large ones.
     #[must_use]
     pub fn size_class(len: usize) -> u8 {
-        [4 << 10, 32 << 10, 256 << 10].partition_point(|&bound| bound <= len) as u8
+        size_class(len)
     }
 }
 
