@@ -9,7 +9,6 @@
 //! requests is thus served and not displaced. Other sources cause no wait, which would let a flood fill the backlog.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
@@ -105,8 +104,8 @@ pub(crate) type ConnectionId = u64;
 /// The connections that have slots.
 #[derive(Debug)]
 pub(crate) struct Admission {
-    /// The oldest is first.
-    connections: BTreeMap<ConnectionId, Connection>,
+    /// Sorted by source, and then from the oldest. A flood makes each accept look for a victim, which takes one pass.
+    connections: Vec<Connection>,
     next: ConnectionId,
     slots: usize,
     /// Time limit for a request and its reply.
@@ -118,6 +117,7 @@ pub(crate) struct Admission {
 
 #[derive(Debug)]
 struct Connection {
+    id: ConnectionId,
     source: IpAddr,
     /// Whether members may connect from its address.
     is_trusted: bool,
@@ -129,7 +129,7 @@ struct Connection {
 impl Admission {
     pub(crate) fn new(slots: usize, timeout: Duration, max_frame: usize) -> Self {
         Self {
-            connections: BTreeMap::new(),
+            connections: Vec::new(),
             next: 0,
             slots,
             timeout,
@@ -149,8 +149,8 @@ impl Admission {
 
     /// Returns until when newcomers should wait in the backlog, unless a slot becomes free before.
     pub(crate) fn waiting_until(&self) -> Option<Instant> {
-        let victim = (self.free_slots() == 0).then(|| self.victim(|_| 1))??;
-        let victim = self.connections.get(&victim).filter(|it| it.is_trusted)?;
+        let victim = (self.free_slots() == 0).then(|| self.victim(|_| 1))?;
+        let victim = victim.filter(|it| it.is_trusted)?;
         let handshake = if self.peers.are_authenticated { HANDSHAKE_TIME } else { Duration::ZERO };
         Some(victim.admitted + BACKLOG_WAIT + handshake)
     }
@@ -165,16 +165,17 @@ impl Admission {
         let displaced =
             if self.free_slots() == 0 { self.evict(|_| 1, Closed::Displaced) } else { None };
         self.next += 1;
-        self.connections.insert(
-            self.next,
-            Connection { source: source(ip), is_trusted, admitted: now, buffered: 0 },
-        );
-        (self.next, displaced)
+        let id = self.next;
+        let source = source(ip);
+        let index = self.connections.partition_point(|it| it.source <= source);
+        self.connections
+            .insert(index, Connection { id, source, is_trusted, admitted: now, buffered: 0 });
+        (id, displaced)
     }
 
     /// Records bytes of a request that arrived. Returns the connections to close, which may include this one.
     pub(crate) fn received(&mut self, id: ConnectionId, bytes: usize) -> Vec<ConnectionId> {
-        if let Some(connection) = self.connections.get_mut(&id) {
+        if let Some(connection) = self.get_mut(id) {
             connection.buffered += bytes;
         }
         let mut closed = Vec::new();
@@ -186,18 +187,18 @@ impl Admission {
 
     /// Records that the request is complete and its bytes are no longer held.
     pub(crate) fn request_complete(&mut self, id: ConnectionId) {
-        if let Some(connection) = self.connections.get_mut(&id) {
+        if let Some(connection) = self.get_mut(id) {
             connection.buffered = 0;
         }
     }
 
     pub(crate) fn deadline(&self, id: ConnectionId) -> Option<Instant> {
-        self.connections.get(&id).map(|connection| connection.admitted + self.timeout)
+        self.get(id).map(|connection| connection.admitted + self.timeout)
     }
 
     /// Returns for how long an adapter that is not woken by an eviction may wait for a non-member's next bytes.
     pub(crate) fn read_timeout(&self, id: ConnectionId) -> Option<Duration> {
-        let connection = self.connections.get(&id).filter(|it| !it.is_trusted)?;
+        let connection = self.get(id).filter(|it| !it.is_trusted)?;
         Some(READ_TIMEOUT + Duration::from_secs(connection.buffered.div_ceil(MIN_RATE) as u64))
     }
 
@@ -215,29 +216,38 @@ impl Admission {
 
     /// Frees the slot of a connection that has ended.
     pub(crate) fn release(&mut self, id: ConnectionId) {
-        self.connections.remove(&id);
+        self.connections.retain(|it| it.id != id);
+    }
+
+    fn get(&self, id: ConnectionId) -> Option<&Connection> {
+        self.connections.iter().find(|it| it.id == id)
+    }
+
+    fn get_mut(&mut self, id: ConnectionId) -> Option<&mut Connection> {
+        self.connections.iter_mut().find(|it| it.id == id)
     }
 
     fn buffered(&self) -> usize {
-        self.connections.values().map(|connection| connection.buffered).sum()
+        self.connections.iter().map(|connection| connection.buffered).sum()
     }
 
     fn evict(&mut self, usage: fn(&Connection) -> usize, reason: Closed) -> Option<ConnectionId> {
-        self.victim(usage).inspect(|&id| self.close(id, reason))
+        let id = self.victim(usage)?.id;
+        self.close(id, reason);
+        Some(id)
     }
 
     /// Returns the oldest connection that uses a resource, of the source that uses the most. Among equal sources,
     /// members' addresses come last.
-    fn victim(&self, usage: fn(&Connection) -> usize) -> Option<ConnectionId> {
-        let mut totals = BTreeMap::<IpAddr, usize>::new();
-        for connection in self.connections.values() {
-            *totals.entry(connection.source).or_default() += usage(connection);
-        }
-        let users = self.connections.iter().filter(|(_, it)| usage(it) > 0);
-        let (&id, _) = users.max_by_key(|&(id, it)| {
-            (totals[&it.source].max(USUAL_PER_SOURCE), !it.is_trusted, Reverse(id))
-        })?;
-        Some(id)
+    fn victim(&self, usage: fn(&Connection) -> usize) -> Option<&Connection> {
+        let sources = self.connections.chunk_by(|one, next| one.source == next.source);
+        let users = sources.flat_map(|source| {
+            let total = source.iter().map(usage).sum::<usize>().max(USUAL_PER_SOURCE);
+            source.iter().filter(|it| usage(it) > 0).map(move |it| (total, it))
+        });
+        let (_, victim) =
+            users.max_by_key(|&(total, it)| (total, !it.is_trusted, Reverse(it.id)))?;
+        Some(victim)
     }
 }
 
