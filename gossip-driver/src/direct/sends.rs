@@ -58,7 +58,8 @@ impl Sends {
         let pauses = self.backoffs.values().filter_map(|backoff| backoff.until);
         let in_flight =
             self.in_flight.values().filter(|it| it.outcome.is_some()).map(|it| it.timeout.deadline);
-        pauses.chain(in_flight).chain(self.waiting.deadline()).min()
+        let grace_periods = self.grace_periods.values().copied();
+        pauses.chain(in_flight).chain(grace_periods).chain(self.waiting.deadline()).min()
     }
 
     pub(crate) fn push(
@@ -98,10 +99,12 @@ impl Sends {
             });
             // A death may be refuted, so the queue waits unless the payloads in flight have failed.
             let is_dead = node.member(&to).is_some_and(|member| member.status() == Status::Dead);
-            if is_dead && in_flight.values().any(|send| send.ticket.0.0 == to) {
-                grace_periods.insert(to, now + node.config().requests.timeout);
+            if !is_dead {
+                grace_periods.remove(&to);
+            } else if in_flight.values().any(|send| send.ticket.0.0 == to) {
+                grace_periods.entry(to).or_insert(now + node.config().requests.timeout);
             }
-            if is_refusing || (is_dead && grace_periods.contains_key(&to)) {
+            if is_refusing || grace_periods.contains_key(&to) {
                 return Err(Blocked::UpTo(lane));
             }
             match node.send_reliable(now, to, payload, deadline.saturating_duration_since(now)) {

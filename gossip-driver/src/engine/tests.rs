@@ -45,6 +45,15 @@ fn start(
 
 /// Lets this time pass on all nodes. Carries their datagrams and requests.
 fn run(nodes: &[(SocketAddr, Prepared)], time: Duration) {
+    run_with(nodes, time, deliver_output);
+}
+
+/// Lets this time pass on all nodes, and carries their output with `deliver`.
+fn run_with(
+    nodes: &[(SocketAddr, Prepared)],
+    time: Duration,
+    deliver: fn(SocketAddr, &Engine, &[(SocketAddr, Prepared)]) -> bool,
+) {
     let mut passed = Duration::ZERO;
     while passed < time {
         passed += STEP;
@@ -52,26 +61,38 @@ fn run(nodes: &[(SocketAddr, Prepared)], time: Duration) {
             node.guard.engine().link.clock.advance(STEP);
             node.guard.engine().handle_timeout();
         }
-        while nodes.iter().any(|(from, node)| deliver_output(*from, node.guard.engine(), nodes)) {}
+        while nodes.iter().any(|(from, node)| deliver(*from, node.guard.engine(), nodes)) {}
     }
 }
 
 /// Carries what one node sends. Returns whether there was anything.
 fn deliver_output(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
-    let at = |to| nodes.iter().find(|(address, _)| *address == to);
+    deliver_datagrams(from, engine, nodes) | deliver_requests(from, engine, nodes)
+}
+
+fn engine_at(nodes: &[(SocketAddr, Prepared)], to: SocketAddr) -> Option<&Arc<Engine>> {
+    nodes.iter().find(|(address, _)| *address == to).map(|(_, node)| node.guard.engine())
+}
+
+fn deliver_datagrams(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
     let mut any = false;
     let mut buf = [0; Engine::MAX_DATAGRAM];
     while let Some(transmit) = engine.poll_transmit(&mut buf) {
         any = true;
         let mut bytes = transmit.bytes.to_vec();
-        if let Some((_, receiver)) = at(transmit.to) {
-            receiver.guard.engine().handle_datagram(from, &mut bytes);
+        if let Some(receiver) = engine_at(nodes, transmit.to) {
+            receiver.handle_datagram(from, &mut bytes);
         }
     }
+    any
+}
+
+fn deliver_requests(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
+    let mut any = false;
     let mut frame = Vec::new();
     while let Some(request) = engine.poll_request(&mut frame) {
         any = true;
-        let receiver = at(request.to).map(|(_, node)| node.guard.engine());
+        let receiver = engine_at(nodes, request.to);
         match receiver.and_then(|receiver| receiver.handle_request(from, &mut frame)) {
             Some(mut reply) => engine.handle_reply(&request, &mut reply),
             None => engine.handle_request_failed(&request, &"nobody is there"),

@@ -3,9 +3,10 @@
 use std::iter::from_fn;
 use std::time::Duration;
 
-use gossip_core::Config;
+use futures_lite::future::{block_on, poll_once};
+use gossip_core::{CommandError, Config};
 
-use super::{Nodes, STEP, cluster, gossip, run};
+use super::{Nodes, STEP, cluster, deliver_datagrams, deliver_requests, gossip, run, run_with};
 use crate::{Event, Events, Gossip, MessageEvent, Pending, SendError, Update};
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -69,4 +70,29 @@ fn payload_with_zero_timeout_arrives_unless_it_has_to_wait() {
         assert_eq!(sent.wait_timeout(Duration::ZERO), Some(Err(SendError::Unconfirmed)));
     }
     assert_eq!(queued.wait_timeout(Duration::ZERO), Some(Err(SendError::TimedOut)));
+}
+
+#[test]
+fn queued_send_waits_for_a_refutation_until_the_request_timeout_after_the_death() {
+    let nodes = cluster(3, &Config::lan());
+    let _inbox = gossip(&nodes, 2).events();
+    let sender = gossip(&nodes, 0);
+    let send = || sender.send_reliable(gossip(&nodes, 2).id(), b"job", 60 * SECOND);
+    let started = Vec::from_iter((0..16).map(|_| send()));
+    let mut queued = send();
+    let run_without_receiver = |time| run_with(&nodes[..2], time, deliver_datagrams);
+    while sender.live_peer_count() == 2 {
+        run_without_receiver(STEP);
+    }
+    run_without_receiver(5 * SECOND);
+    deliver_requests(nodes[0].0, nodes[0].1.guard.engine(), &nodes);
+    assert!(started.into_iter().all(|sent| sent.wait_timeout(Duration::ZERO) == Some(Ok(()))));
+
+    run_without_receiver(5 * SECOND - 2 * STEP);
+    assert_eq!(block_on(poll_once(&mut queued)), None);
+    run_without_receiver(3 * STEP);
+    assert_eq!(
+        queued.wait_timeout(Duration::ZERO),
+        Some(Err(SendError::Command(CommandError::NotLive)))
+    );
 }
