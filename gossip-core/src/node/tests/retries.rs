@@ -245,6 +245,8 @@ fn earlier_refusal_does_not_end_a_send_whose_attempt_is_in_flight() {
     node.handle_timeout(at(now_in_millis(&node)));
     assert_eq!(node.member(&id(2)).unwrap().status(), Status::Dead);
     assert_eq!(messages(&mut node), []);
+    let now = now_in_millis(&node);
+    assert!(attempt(&mut node, now).is_some(), "the death starts a new attempt");
 }
 
 #[test]

@@ -87,11 +87,14 @@ impl Requests {
         if attempts.may_have_arrived && send.sequence.is_none() {
             return Some(request);
         }
-        request.retry_at = Some(now + attempts.backoff.jittered_delay(RETRY_DELAY, &mut self.rng));
+        let delay = attempts.backoff.jittered_delay(RETRY_DELAY, &mut self.rng);
         attempts.backoff.increase(MAX_BACKOFF);
-        request.frame_number = None;
-        self.insert(request);
+        self.retry_at(now + delay, request);
         None
+    }
+
+    fn retry_at(&mut self, at: Instant, request: InFlight) {
+        self.insert(InFlight { retry_at: Some(at), frame_number: None, ..request });
     }
 
     /// Updates when the sends to a member end, after its record has changed or an attempt has failed.
@@ -108,7 +111,7 @@ impl Requests {
             && let Some(mut request) = self.in_flight.remove(&id)
         {
             let mut is_interrupted = false;
-            if let RequestKind::Payload(send) = &request.kind {
+            if let RequestKind::Payload(send) = &mut request.kind {
                 let status = table
                     .member(&to)
                     .filter(|it| table.target_tag(&to, it.incarnation()) == send.target_tag)
@@ -129,14 +132,15 @@ impl Requests {
                     self.slots.acquire(request.usage, request.slot);
                 } else if !is_live && request.slot.is_some() {
                     self.slots.release(request.usage, request.slot.take());
-                    // A host that refuses connections has no outage.
-                    is_interrupted =
-                        is_attempting && !send.attempts.is_refused && send.sequence.is_some();
+                    // TCP backs off during an outage, so the old connection may not notice its end in time.
+                    is_interrupted = is_attempting && send.sequence.is_some();
+                    send.attempts.may_have_arrived |= is_interrupted;
+                    send.attempts.is_refused &= !is_interrupted;
                 }
             }
             if is_interrupted {
-                // TCP backs off during an outage, so the old connection may not notice its end in time.
-                self.retry(now, request, ConnectionOutcome::Closed);
+                // This happens once per death, and a backoff would delay the refusal that ends the send.
+                self.retry_at(now, request);
             } else {
                 self.in_flight.set(id, request.next_timeout(), request);
             }
