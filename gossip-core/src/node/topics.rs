@@ -158,8 +158,10 @@ impl<A: Address> Node<A> {
         payload: &[u8],
         timeout: Duration,
     ) -> Result<QueryId, CommandError> {
+        // A window may have expired since `call_bottleneck` found room in it.
+        let checked_at = self.membership.state.now;
         self.command_topics(now, |topics, cx| {
-            topics.queries.call(cx, to, topic, payload, timeout, cx.timeout())
+            topics.queries.call(cx, to, topic, payload, timeout, checked_at)
         })
     }
 
@@ -174,9 +176,9 @@ impl<A: Address> Node<A> {
     /// | one member | 128 open calls | [16 requests or 1 MiB](Self::send_reliable) in flight per size class |
     /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
     ///
-    /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and do not slow
-    /// down. It halves when responses arrive too late. Once any topic exceeds 32, each may have at most three calls for
-    /// every unused one of the 128.
+    /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and less than
+    /// about twice their usual time. It halves when responses arrive too late. Once any topic exceeds 32, each may have
+    /// at most three calls for every unused one of the 128.
     #[must_use]
     pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
         let requests = &self.membership.state.transport.requests;

@@ -1,7 +1,7 @@
 //! Limits on concurrent operations that adapt to their callers' timeouts (AIMD).
 //!
 //! Operations that share a bottleneck time out together. So a flow's *window* grows only while its operations leave
-//! time to spare, and halves when they miss their timeouts. A flow without timeouts keeps at least its initial window.
+//! time to spare, and at least halves when they miss their timeouts. A flow without timeouts keeps its initial window.
 //!
 //! A flow with a long timeout could fill a link, and starve the others. It therefore keeps a larger window only while
 //! a standing queue causes less than half of its latency.
@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use core::time::Duration;
 
+use crate::time::micros;
 use crate::{Instant, NodeId};
 
 /// Number of flows whose windows are remembered. Beyond it, the oldest returns to the initial window.
@@ -62,25 +63,48 @@ struct Window {
     created_at: Instant,
     halved_at: Instant,
     expiry: Instant,
-    min_latency: Duration,
-    /// It falls at once and rises slowly, so neither random loss nor a few slow operations raise it.
-    recent_min_latency: Duration,
+    latency: Latency,
 }
 
-impl Window {
-    fn on_latency(&mut self, latency: Duration, is_modest: bool) {
-        self.recent_min_latency = latency.min((self.recent_min_latency * 15 + latency) / 16);
-        self.min_latency = latency.min(self.min_latency);
-        // One fast response must not keep the window small for good.
+/// What the durations of a flow's operations show. They include the handler's time, which varies too.
+#[derive(Clone, Copy, Debug)]
+struct Latency {
+    smoothed: Duration,
+    /// It falls at once and rises slowly, so neither random loss nor a few slow operations raise it.
+    recent_min: Duration,
+    /// The lowest smoothed latency. The fastest operation may have been a cache hit.
+    base: Duration,
+    /// The base latency for the window, which also rises slowly. A handler that has become slower would otherwise keep
+    /// the window small indefinitely.
+    expected: Duration,
+}
+
+impl Latency {
+    fn new(sample: Duration) -> Self {
+        Self { smoothed: sample, recent_min: sample, base: sample, expected: sample }
+    }
+
+    /// Adds a sample. One of a window beyond the initial size may show the flow's own queue, and raises no expectation.
+    fn update(&mut self, sample: Duration, is_modest: bool) {
+        self.smoothed = (self.smoothed * 15 + sample) / 16;
+        self.recent_min = sample.min((self.recent_min * 15 + sample) / 16);
+        self.base = self.base.min(self.smoothed);
+        self.expected = self.expected.min(self.smoothed);
         if is_modest {
-            self.min_latency += self.queueing_delay() / 1_024;
+            self.expected += self.excess() / 1_024;
         }
     }
 
-    fn queueing_delay(&self) -> Duration {
-        self.recent_min_latency.saturating_sub(self.min_latency)
+    fn excess(&self) -> Duration {
+        self.recent_min.saturating_sub(self.expected)
     }
 
+    fn queueing_delay(&self) -> Duration {
+        self.recent_min.saturating_sub(self.base)
+    }
+}
+
+impl Window {
     /// Grows quickly if there is much time to spare, and otherwise by at most one per round.
     fn grow(&mut self, initial: usize, elapsed: Duration, timeout: Duration) {
         let operations_per_step = if elapsed < timeout / 3 {
@@ -106,7 +130,7 @@ impl Windows {
     /// Returns the latency that a standing queue adds to a flow.
     pub(crate) fn queueing_delay(&self, now: Instant, flow: Flow) -> Duration {
         self.position(now, flow)
-            .map_or(Duration::ZERO, |index| self.windows[index].queueing_delay())
+            .map_or(Duration::ZERO, |index| self.windows[index].latency.queueing_delay())
     }
 
     fn position(&self, now: Instant, flow: Flow) -> Option<usize> {
@@ -127,25 +151,29 @@ impl Windows {
                 created_at: now,
                 halved_at: Instant::ORIGIN,
                 expiry: now,
-                min_latency: elapsed,
-                recent_min_latency: elapsed,
+                latency: Latency::new(elapsed),
             },
         };
         let size = window.size;
         if elapsed < timeout || may_halve {
             window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
-            window.on_latency(elapsed, size <= self.initial);
+            window.latency.update(elapsed, size <= self.initial);
         }
         let is_slow =
-            elapsed >= timeout * 2 / 3 || window.queueing_delay() > elapsed / 2 + LATENCY_NOISE;
+            elapsed >= timeout * 2 / 3 || window.latency.excess() > elapsed / 2 + LATENCY_NOISE;
         // A smaller window does not help an operation that would also have been late alone.
         let is_miss = may_halve && (timeout..timeout * concurrent as u32).contains(&elapsed);
         // The first round only measures the latency, and a window that is mostly unused shows nothing.
         let may_exceed_initial = start >= window.created_at && 2 * concurrent * ONE >= size;
-        // It halves once per round.
-        if is_miss && start >= window.halved_at {
-            window.size = ONE.max(size / 2);
-            window.halved_at = now;
+        if is_miss {
+            // It halves once per round.
+            if start >= window.halved_at {
+                window.size = ONE.max(size / 2);
+                window.halved_at = now;
+            }
+            // A round can last many timeouts, so it also falls at once to what would have been in time (Little's law).
+            let in_time = (concurrent * ONE) as u64 * micros(timeout) / micros(elapsed);
+            window.size = window.size.min(in_time as usize);
         } else if is_slow && size >= self.initial {
             window.size = self.initial.max(size - ONE);
         } else if elapsed < timeout && (size < self.initial || may_exceed_initial) {
@@ -198,6 +226,11 @@ mod tests {
     }
 
     #[test]
+    fn window_falls_at_once_to_what_would_have_been_in_time() {
+        assert_eq!(Test::new().round(1_000, 5_000), 3);
+    }
+
+    #[test]
     fn window_grows_with_the_time_to_spare() {
         let mut test = Test::new();
         assert_eq!([1_000; 2].map(|elapsed| test.round(1_000, elapsed)), [8, 4]);
@@ -217,7 +250,17 @@ mod tests {
             size = test.round(30_000, 10 * size as u64);
             size
         });
-        assert!(sizes.iter().sum::<usize>() / 20 <= 40, "{sizes:?}");
+        assert!(sizes.iter().sum::<usize>() / 20 <= 32, "{sizes:?}");
+    }
+
+    #[test]
+    fn window_grows_again_after_its_handler_has_become_slower() {
+        let mut test = Test::new();
+        test.round(30_000, 10);
+        let sizes = [100; 60].map(|elapsed| test.round(30_000, elapsed));
+        assert_eq!((sizes[5], sizes[59]), (16, 48), "{sizes:?}");
+        let delay = test.windows.queueing_delay(test.now, FLOW);
+        assert_eq!(delay.as_millis(), 89, "it may be a queue, so retries still allow for it");
     }
 
     #[test]

@@ -21,6 +21,8 @@ struct Load {
     rtt: Duration,
     mbit: Option<f64>,
     work: Duration,
+    /// One call in this many takes this time instead.
+    outlier: Option<(u32, Duration)>,
     /// Whether the handler finishes one call before it reads the next.
     is_serial: bool,
 }
@@ -31,6 +33,7 @@ const CALLS: Load = Load {
     rtt: Duration::from_millis(2),
     mbit: None,
     work: Duration::ZERO,
+    outlier: None,
     is_serial: false,
 };
 
@@ -44,9 +47,12 @@ impl Load {
         tokio::spawn(async move { while events.next().await.is_some() {} });
         let mut questions = nodes[1].questions("get");
         tokio::spawn(async move {
+            let mut count = 0;
             while let Some(question) = questions.next().await {
+                count += 1;
+                let outlier = self.outlier.filter(|(period, _)| count % period == 0);
                 let handler = tokio::spawn(async move {
-                    sleep(self.work).await;
+                    sleep(outlier.map_or(self.work, |(_, work)| work)).await;
                     question.answer(vec![7; self.response.unwrap_or(0)]).is_ok()
                 });
                 if self.is_serial {
@@ -58,24 +64,29 @@ impl Load {
         nodes
     }
 
-    /// Offers a rate for a time, and returns the successes per second after its first three seconds.
-    async fn goodput(self, rate: u32, seconds: u32) -> u32 {
+    /// Offers a rate for a time. Returns for each operation when it succeeded, since the start.
+    async fn offer(self, rate: u32, seconds: u32) -> Vec<Option<Duration>> {
         let nodes = self.start().await;
         let start = Instant::now();
         let mut tasks = Vec::new();
-        for turn in 0..(3 + seconds) * rate {
+        for turn in 0..seconds * rate {
             sleep_until(start + turn * 1_000 * MS / rate).await;
             let payload = vec![7; self.len];
             tasks.push(if self.response.is_some() {
                 let call = nodes[0].call(nodes[1].id(), "get", payload, TIMEOUT);
-                tokio::spawn(async { call.await.ok().map(|_| Instant::now()) })
+                tokio::spawn(async move { call.await.ok().map(|_| start.elapsed()) })
             } else {
                 let send = nodes[0].send_reliable(nodes[1].id(), payload, TIMEOUT);
-                tokio::spawn(async { send.await.ok().map(|()| Instant::now()) })
+                tokio::spawn(async move { send.await.ok().map(|()| start.elapsed()) })
             });
         }
-        let measured = start + 3_000 * MS..start + (3 + seconds) * 1_000 * MS;
-        let successes = join_all(tasks).await.into_iter().filter_map(Result::unwrap);
+        join_all(tasks).await.into_iter().map(Result::unwrap).collect()
+    }
+
+    /// Returns the successes per second, after three seconds at that rate.
+    async fn goodput(self, rate: u32, seconds: u32) -> u32 {
+        let measured = 3_000 * MS..(3 + seconds) * 1_000 * MS;
+        let successes = self.offer(rate, 3 + seconds).await.into_iter().flatten();
         successes.filter(|at| measured.contains(at)).count() as u32 / seconds
     }
 
@@ -93,6 +104,43 @@ impl Load {
 #[tokio::test(start_paused = true)]
 async fn one_topic_sustains_a_thousand_calls_per_second_at_80_ms() {
     assert_eq!(Load { rtt: 80 * MS, ..CALLS }.goodput(1_000, 2).await, 1_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn cache_hits_do_not_make_a_slow_handler_look_congested() {
+    for period in [10, 100] {
+        let load = Load { work: 100 * MS, outlier: Some((period, Duration::ZERO)), ..CALLS };
+        assert!(load.offer(600, 4).await.iter().all(Option::is_some), "one in {period}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn callers_that_share_a_link_keep_its_goodput() {
+    const SECONDS: u32 = 20;
+    let network = Network::new(1);
+    network.set_latency(9 * MS);
+    // The idle members keep the cluster-wide RTT estimate low.
+    let nodes = udp_cluster(&network, 19).await;
+    network.set_rate_limit([address(1)], Some(Link::mbit(2.0)));
+    let mut questions = nodes[0].questions("get");
+    tokio::spawn(async move {
+        while let Some(question) = questions.next().await {
+            question.answer("done").unwrap();
+        }
+    });
+    sleep(10_000 * MS).await;
+    let start = Instant::now();
+    let mut tasks = Vec::new();
+    for turn in 0..SECONDS * 350 {
+        sleep_until(start + turn * 1_000 * MS / 350).await;
+        let call = nodes[1 + turn as usize % 2].call(nodes[0].id(), "get", [7; 1_000], TIMEOUT);
+        tasks.push(tokio::spawn(async move { call.await.ok().map(|_| start.elapsed()) }));
+    }
+    let mut quarters = [0; 5];
+    for at in join_all(tasks).await.into_iter().filter_map(Result::unwrap) {
+        quarters[(at.as_secs() * 4) as usize / SECONDS as usize] += 1;
+    }
+    assert!(10 * quarters[3] >= 9 * quarters[0], "{quarters:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -129,6 +129,39 @@ fn window_expires_while_long_calls_fill_it() {
 }
 
 #[test]
+fn call_without_a_bottleneck_starts_although_its_window_has_just_expired() {
+    let mut node = taught(1, Config::lan());
+    let topic = Topic::new("a");
+    let timeout = Duration::from_secs(60);
+    for _ in 0..5 {
+        let calls = saturate_topic(&mut node, "a");
+        answer_all(&mut node, &calls);
+    }
+    (0..33).for_each(|_| _ = node.call(at(1), id(1), topic, b"", timeout).unwrap());
+    assert_eq!(node.call_bottleneck(id(1), topic, 0), None);
+    assert!(node.call(at(3_001), id(1), topic, b"", timeout).is_ok());
+    assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
+}
+
+#[test]
+fn long_poll_is_retried_within_a_second() {
+    let mut node = taught(1, Config::lan());
+    let call = |node: &mut Node<u32>, millis, len| {
+        node.call(at(millis), id(1), Topic::new("a"), &vec![0; len], Duration::from_secs(60))
+    };
+    let calls = [(); 32].map(|()| call(&mut node, 1, 0).unwrap());
+    answer_all(&mut node, &calls[31..]);
+    call(&mut node, 20_000, 0).unwrap();
+    answer_all(&mut node, &calls[..31]);
+    call(&mut node, 20_000, 2_000).unwrap();
+    let first = next_request(&mut node);
+    node.handle_request_failed(at(20_000), first.id);
+    node.handle_timeout(at(21_000));
+    let requests = core::iter::from_fn(|| node.poll_request(at(21_000), &mut Vec::new()));
+    assert!(requests.count() > 0);
+}
+
+#[test]
 fn requests_that_expire_together_lower_the_window() {
     let mut node = taught(1, Config::lan());
     let timeout = node.config().requests.timeout;

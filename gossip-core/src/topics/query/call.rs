@@ -17,6 +17,7 @@ use super::message::Call;
 use super::open::{OpenCall, OpenQuery, Plan};
 use super::{MAX_TIMEOUT, Queries, max_query_payload};
 use crate::events::query::QueryId;
+use crate::journal::Host;
 use crate::journal::topic::Topic;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
@@ -36,6 +37,9 @@ pub(super) const MAX_CALLS_PER_TOPIC: usize = 96;
 /// Number of calls that are remembered after their timeouts: a few rounds of one topic.
 const MAX_TIMED_OUT: usize = 256;
 
+/// The most that a standing queue adds to the RTO. A long poll looks like one, and must still be retried within a second.
+const MAX_QUEUEING_DELAY: Duration = Duration::from_millis(500);
+
 /// Bytes of open calls per member and topic at which further large calls must wait.
 const MAX_BYTES_PER_TOPIC: usize = 4 << 20;
 
@@ -54,7 +58,7 @@ pub(crate) fn max_call(config: &Config) -> usize {
 }
 
 impl Queries {
-    /// Calls a member. `response_timeout` is the time to wait before a retransmission.
+    /// Calls a member, within the limits that applied at `checked_at`.
     pub(crate) fn call<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -62,7 +66,7 @@ impl Queries {
         topic: Topic,
         payload: &[u8],
         timeout: Duration,
-        response_timeout: Duration,
+        checked_at: Instant,
     ) -> Result<QueryId, CommandError> {
         let limit = max_call(cx.config);
         if payload.len() > limit {
@@ -74,14 +78,15 @@ impl Queries {
         }
         let target_tag = cx.table.target_tag(&to, member.incarnation());
         let (slot, others) = self
-            .free_slot(cx.now, cx.config, &cx.transport.requests, to, topic, payload.len())
+            .free_slot(checked_at, cx.config, &cx.transport.requests, to, topic, payload.len())
             .or(Err(CommandError::Busy))?;
         self.acks.retain(|ack| (ack.to, ack.slot) != (to, slot));
         // A call to this node itself is never retried, so its payload need not be stored.
         let is_local = to == cx.table.local().member.id;
         // Probes take seconds to raise the RTO. Until then, spurious retries would fill the link.
-        let queueing_delay = self.windows.queueing_delay(cx.now, (to, topic.0)).min(timeout / 8);
-        let response_timeout = response_timeout.max(queueing_delay);
+        let queueing_delay = self.windows.queueing_delay(cx.now, (to, topic.0));
+        let response_timeout =
+            cx.timeout().max(queueing_delay.min(timeout / 8).min(MAX_QUEUEING_DELAY));
         let plan = Plan {
             topic,
             payload: if is_local { &[] } else { payload }.into(),

@@ -373,14 +373,15 @@ fn call_that_the_callee_has_forgotten_is_not_reported_as_refused() {
     let mut caller = queries();
     let mut callee = queries();
     let timeout = 60 * SECOND;
-    let handled = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, SECOND).unwrap();
+    let handled =
+        caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, Instant::ORIGIN).unwrap();
     for number in [handled.0].into_iter().chain(0..12_300) {
         let question = call(&mut world, &mut callee, 1, number, 0, b"?");
         callee.answer(&mut world.cx(), question, None).unwrap();
         assert_eq!(delivered_queries(&mut world), 1);
         world.wait(1);
     }
-    let new = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, SECOND).unwrap();
+    let new = caller.call(&mut world.cx(), id(2), topic(), b"?", timeout, Instant::ORIGIN).unwrap();
     let now = world.now;
     world.table.claim(now, |claim| claim.phase = Phase::Leaving);
     for query in [handled, new] {
