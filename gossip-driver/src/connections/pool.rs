@@ -122,8 +122,8 @@ struct Peer {
     connections: Vec<Pooled>,
     queue: VecDeque<Unsent>,
     windows: [Window; SIZE_CLASSES],
-    /// Whether the last reply offered keep-alive.
-    keeps_alive: bool,
+    /// Whether a reply has shown that the server supports keep-alive. Even such a server declines it now and then.
+    has_keep_alive: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -170,7 +170,7 @@ impl Peer {
 
     /// Returns which window limits a frame. A server without keep-alive may admit few connections, so it has only one.
     fn class(&self, len: usize) -> usize {
-        if self.keeps_alive { RequestInfo::size_class(len).into() } else { 0 }
+        if self.has_keep_alive { RequestInfo::size_class(len).into() } else { 0 }
     }
 }
 
@@ -239,7 +239,7 @@ impl Pool {
             connections: Vec::new(),
             queue: VecDeque::new(),
             windows: [Window { size: INITIAL_WINDOW, busy_until: now }; SIZE_CLASSES],
-            keeps_alive: false,
+            has_keep_alive: false,
         });
         peer.queue.push_back(unsent);
         self.dispatch(now, key);
@@ -266,8 +266,8 @@ impl Pool {
         connection.since = now;
         connection.deadline = now + IDLE_TIMEOUT;
         self.dispatch(now, id.key);
-        // A server that keeps no connection alive also closes an unused one, at a time that could lose a request.
-        let permit = self.budget.acquire().filter(|_| self.peers[&id.key].keeps_alive);
+        // A server without keep-alive also closes an unused one, at a time that could lose a request.
+        let permit = self.budget.acquire().filter(|_| self.peers[&id.key].has_keep_alive);
         let Some(connection) = self.get_mut(id).filter(|it| it.is_idle()) else { return };
         if permit.is_some() {
             // One that is idle before its first request can go stale too.
@@ -349,13 +349,15 @@ impl Pool {
         let len = connection.frame_len().unwrap_or(0);
         connection.previous = Some((duration, len));
         let Some(peer) = self.peers.get_mut(&id.key) else { return };
+        let trailer = trailer.filter(|_| id.key.probe.is_none());
+        let is_kept = trailer == Some(Trailer::KeepAlive);
+        peer.has_keep_alive |= trailer.is_some();
         let class = peer.class(len);
-        peer.keeps_alive = trailer == Some(Trailer::KeepAlive) && id.key.probe.is_none();
         let has_queue = peer.queue.iter().any(|unsent| peer.class(unsent.frame.len()) == class);
         let window = &mut peer.windows[class];
         let in_use = window.size.min(peer.connections.len());
         let is_slow = duration >= self.timeout / SLOW_DIVISOR && in_use > MIN_CONNECTIONS_WHEN_SLOW;
-        let is_overloaded = trailer == Some(Trailer::Busy) || (peer.keeps_alive && is_slow);
+        let is_overloaded = trailer == Some(Trailer::Busy) || (is_kept && is_slow);
         if is_overloaded {
             // The closing connection is not replaced.
             window.size = (in_use - 1).max(1);
@@ -363,7 +365,7 @@ impl Pool {
         } else if has_queue && window.busy_until <= now {
             window.size += 1;
         }
-        if peer.keeps_alive && !is_overloaded {
+        if is_kept && !is_overloaded {
             self.release(now, id);
         } else {
             self.remove(id);

@@ -190,6 +190,18 @@ fn unused_connection_has_a_short_stall_timeout() {
 }
 
 #[test]
+fn stall_timeout_allows_for_a_link_that_has_become_slow() {
+    for (len, seconds) in [(64 << 10, 4), (1 << 20, 10)] {
+        let mut test = Test { is_retried: true, ..Test::new() };
+        let id = test.idle(key(1));
+        test.len = len;
+        test.push(key(1), 1);
+        test.write(id);
+        assert_eq!(test.time_left(id), Duration::from_secs(seconds));
+    }
+}
+
+#[test]
 fn failure_closes_the_idle_connections_to_its_peer() {
     let mut test = Test::new();
     let ids = test.push(key(1), 3);
@@ -275,6 +287,20 @@ fn size_classes_share_connections_but_not_windows() {
     assert_eq!(test.push(key(1), 1).len(), 1);
     test.pool.on_connected(test.now, large[0]);
     assert_eq!(test.pool.take_request(test.now, large[0]).unwrap().frame.len(), 100);
+}
+
+#[test]
+fn reply_without_keep_alive_does_not_merge_the_windows() {
+    for (trailer, dials) in [(Some(Trailer::Busy), 0), (None, 2)] {
+        let mut test = Test::new();
+        let reused = test.idle(key(1));
+        test.len = 50_000;
+        let large = test.push(key(1), 16);
+        large.iter().for_each(|&id| test.write(id));
+        assert_eq!(test.reply(reused, trailer).len(), dials, "{trailer:?}");
+        test.len = 100;
+        assert_eq!(test.push(key(1), 1).len(), 1, "{trailer:?}");
+    }
 }
 
 #[test]
