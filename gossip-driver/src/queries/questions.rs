@@ -14,8 +14,8 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 ///
 /// It yields the queries and [calls](crate::Gossip::call) that arrive after it was created, including this node's own.
 /// Those that have already timed out or been cancelled are skipped. To handle them concurrently, move each [`Question`]
-/// into a task. Once they begin to expire in the queue, the newest comes first, so that a reader that cannot keep up
-/// still answers some in time.
+/// into a task. Once they are about to expire in the queue, the newest comes first, so that a reader that cannot keep
+/// up still answers some in time.
 ///
 /// Several receivers on one topic share a queue, and each query goes to only one of them. When the queue exceeds
 /// [`CAPACITY`](Self::CAPACITY), the oldest query is declined. Once the last receiver is dropped, the node declines all

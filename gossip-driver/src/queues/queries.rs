@@ -1,6 +1,7 @@
 //! Queues for responses to this node's queries, and for incoming queries.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use gossip_core::{Instant, NodeId, QueryId, QuestionId, Topic};
 
@@ -67,6 +68,8 @@ struct Questions {
     /// When a query last expired, or was about to.
     last_timeout: Option<Instant>,
     last_read: Option<Instant>,
+    /// The time between two reads while queries wait. It is smoothed, because one slow job is no overload.
+    service_time: Duration,
 }
 
 /// The queues of all responses and incoming queries.
@@ -185,22 +188,23 @@ impl QueryQueues {
         is_open: impl Fn(&QuestionId) -> bool,
         is_held_back: impl Fn(NodeId) -> bool,
     ) -> Option<QueuedQuestion> {
-        let Questions { waiting, last_timeout, last_read, .. } = self.questions.get_mut(&topic)?;
+        let Questions { waiting, last_timeout, last_read, service_time, .. } =
+            self.questions.get_mut(&topic)?;
         loop {
             let is_ready = |question: &QueuedQuestion| !is_held_back(question.from);
             let mut index = waiting.iter().position(is_ready)?;
             let oldest = &waiting[index];
             // A serial reader answers too late long before any query expires in its queue.
-            let service_time =
-                now.saturating_duration_since(last_read.unwrap_or(now).max(oldest.timeout.start));
-            if oldest.timeout.deadline < now + service_time {
+            if oldest.timeout.deadline < now + *service_time {
                 *last_timeout = Some(now);
             }
             if oldest.timeout.shows_overload(now, *last_timeout) && is_open(&oldest.id) {
                 index = waiting.iter().rposition(is_ready)?;
             }
+            let busy_since = last_read.unwrap_or(now).max(oldest.timeout.start);
             let question = waiting.remove(index)?;
             if is_open(&question.id) {
+                *service_time = (*service_time * 7 + now.saturating_duration_since(busy_since)) / 8;
                 *last_read = Some(now);
                 return Some(question);
             }
@@ -215,7 +219,6 @@ impl QueryQueues {
 #[cfg(test)]
 mod tests {
     use std::net::SocketAddr;
-    use std::time::Duration;
 
     use gossip_core::{Config, Epoch, Event, Local, QueryEvent, Targets};
 

@@ -115,6 +115,12 @@ async fn cache_hits_do_not_make_a_slow_handler_look_congested() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn one_slow_job_of_a_serial_handler_is_no_overload() {
+    let load = Load { work: 20 * MS, outlier: Some((200, 600 * MS)), is_serial: true, ..CALLS };
+    assert!(load.offer(40, 12).await.iter().all(Option::is_some));
+}
+
+#[tokio::test(start_paused = true)]
 async fn callers_that_share_a_link_keep_its_goodput() {
     const SECONDS: u32 = 20;
     let network = Network::new(1);
