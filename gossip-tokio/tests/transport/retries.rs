@@ -155,18 +155,17 @@ async fn sends_that_share_a_slow_link_are_not_mistaken_for_stalls() {
 #[tokio::test(start_paused = true)]
 async fn senders_that_share_the_receivers_link_are_not_mistaken_for_stalls() {
     let network = Network::new(1);
-    let nodes = udp_cluster(&network, 13).await;
+    let nodes = udp_cluster(&network, 4).await;
     let _inbox = nodes[0].events();
     sleep(20 * SECOND).await;
-    network.set_rate_limit([address(1)], Some(Link::mbit(2.0)));
     let send = |from: &Gossip| from.send_reliable(nodes[0].id(), vec![7; 60_000], 10 * SECOND);
     for from in &nodes[1..] {
         send(from).await.unwrap();
     }
+    // Each connection has been fast, and now falls silent for over 3 s, because its payload fits into the buffers.
+    network.set_rate_limit([address(1)], Some(Link::mbit(0.45).queue(SECOND)));
     assert!(join_all(nodes[1..].iter().map(send)).await.iter().all(Result::is_ok));
-    let retries: u64 = nodes[1..].iter().map(|node| node.stats().sent.direct.payload - 2).sum();
-    // TCP's own backoff can silence one connection for longer.
-    assert!(retries <= 1, "{retries}");
+    assert!(nodes[1..].iter().all(|node| node.stats().sent.direct.payload == 2));
 }
 
 #[tokio::test(start_paused = true)]
