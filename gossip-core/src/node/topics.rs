@@ -177,8 +177,8 @@ impl<A: Address> Node<A> {
     /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
     ///
     /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and less than
-    /// about twice their usual time. It halves when responses arrive too late. Once any topic exceeds 32, each may have
-    /// at most three calls for every unused one of the 128.
+    /// about twice their usual time. It at least halves when responses arrive too late. Once any topic exceeds 32, each
+    /// may have at most three calls for every unused one of the 128.
     #[must_use]
     pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
         let requests = &self.membership.state.transport.requests;

@@ -1,7 +1,7 @@
 //! Limits on concurrent operations that adapt to their callers' timeouts (AIMD).
 //!
 //! Operations that share a bottleneck time out together. So a flow's *window* grows only while its operations leave
-//! time to spare, and at least halves when they miss their timeouts. A flow without timeouts keeps its initial window.
+//! time to spare, and halves or more when they miss their timeouts. Only a miss takes it below its initial size.
 //!
 //! A flow with a long timeout could fill a link, and starve the others. It therefore keeps a larger window only while
 //! a standing queue causes less than half of its latency.
@@ -29,8 +29,16 @@ const SLOW_GROWTH_ROUNDS: usize = 16;
 /// otherwise never get out of a window that is too small for them.
 const TTL_IN_TIMEOUTS: u32 = 3;
 
-/// Operations in which a window beyond the initial one grows by one at most. Latency shows an excess only a round later.
-const OPERATIONS_PER_EXTRA_STEP: usize = 4;
+/// Operations in which a window grows by one at most. Latency shows an excess only a round later, so a window that doubled
+/// would overshoot, and lose a round of operations.
+const OPERATIONS_PER_STEP: usize = 4;
+
+/// Number of samples over which latencies are smoothed.
+const SMOOTHING: u32 = 16;
+
+/// Number of samples whose mean is the first base latency. A cache hit finishes first, and more samples would include the
+/// queue of the first burst.
+const FIRST_SAMPLES: u32 = 3;
 
 /// A rise in latency that scheduling alone can explain.
 const LATENCY_NOISE: Duration = Duration::from_millis(20);
@@ -61,14 +69,18 @@ struct Window {
     flow: Flow,
     size: usize,
     created_at: Instant,
+    /// When it last began to shrink after a miss, and its size before that.
     halved_at: Instant,
+    halved_from: usize,
     expiry: Instant,
     latency: Latency,
 }
 
 /// What the durations of a flow's operations show. They include the handler's time, which varies too.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Latency {
+    /// Number of samples, up to [`SMOOTHING`].
+    samples: u32,
     smoothed: Duration,
     /// It falls at once and rises slowly, so neither random loss nor a few slow operations raise it.
     recent_min: Duration,
@@ -80,14 +92,16 @@ struct Latency {
 }
 
 impl Latency {
-    fn new(sample: Duration) -> Self {
-        Self { smoothed: sample, recent_min: sample, base: sample, expected: sample }
-    }
-
-    /// Adds a sample. One of a window beyond the initial size may show the flow's own queue, and raises no expectation.
+    /// Adds a sample. Only a modest window raises the expected latency, because a larger one may cause the queue itself.
     fn update(&mut self, sample: Duration, is_modest: bool) {
-        self.smoothed = (self.smoothed * 15 + sample) / 16;
-        self.recent_min = sample.min((self.recent_min * 15 + sample) / 16);
+        self.samples = SMOOTHING.min(self.samples + 1);
+        let smooth = |mean: Duration| (mean * (self.samples - 1) + sample) / self.samples;
+        self.smoothed = smooth(self.smoothed);
+        self.recent_min = smooth(self.recent_min).min(sample);
+        if self.samples <= FIRST_SAMPLES {
+            self.base = self.smoothed;
+            self.expected = self.smoothed;
+        }
         self.base = self.base.min(self.smoothed);
         self.expected = self.expected.min(self.smoothed);
         if is_modest {
@@ -106,13 +120,14 @@ impl Latency {
 
 impl Window {
     /// Grows quickly if there is much time to spare, and otherwise by at most one per round.
-    fn grow(&mut self, initial: usize, elapsed: Duration, timeout: Duration) {
+    fn grow(&mut self, elapsed: Duration, timeout: Duration) {
+        let round = self.size / ONE;
         let operations_per_step = if elapsed < timeout / 3 {
-            if self.size < initial { 1 } else { OPERATIONS_PER_EXTRA_STEP }
+            round.min(OPERATIONS_PER_STEP)
         } else if elapsed < timeout * 2 / 3 {
-            self.size / ONE
+            round
         } else {
-            self.size / ONE * SLOW_GROWTH_ROUNDS
+            round * SLOW_GROWTH_ROUNDS
         };
         self.size += ONE / operations_per_step;
     }
@@ -150,8 +165,9 @@ impl Windows {
                 size: self.initial,
                 created_at: now,
                 halved_at: Instant::ORIGIN,
+                halved_from: self.initial,
                 expiry: now,
-                latency: Latency::new(elapsed),
+                latency: Latency::default(),
             },
         };
         let size = window.size;
@@ -168,16 +184,17 @@ impl Windows {
         if is_miss {
             // It halves once per round.
             if start >= window.halved_at {
-                window.size = ONE.max(size / 2);
+                window.halved_from = size;
                 window.halved_at = now;
             }
-            // A round can last many timeouts, so it also falls at once to what would have been in time (Little's law).
-            let in_time = (concurrent * ONE) as u64 * micros(timeout) / micros(elapsed);
-            window.size = window.size.min(in_time as usize);
+            // A round can last many timeouts. It then falls at once to what would have been in time (Little's law).
+            let round_time = micros(elapsed.max(2 * timeout));
+            let in_time = window.halved_from as u64 * micros(timeout) / round_time;
+            window.size = ONE.max(size.min(in_time as usize));
         } else if is_slow && size >= self.initial {
             window.size = self.initial.max(size - ONE);
         } else if elapsed < timeout && (size < self.initial || may_exceed_initial) {
-            window.grow(self.initial, elapsed, timeout);
+            window.grow(elapsed, timeout);
             window.size = window.size.min(self.max);
         }
         if window.size != self.initial || concurrent >= MIN_BUSY {
@@ -231,13 +248,33 @@ mod tests {
     }
 
     #[test]
+    fn slightly_late_burst_only_halves_the_window() {
+        let mut windows = Windows::new(16, 48);
+        let awaited = Instant::ORIGIN..Instant::from_micros(1_000);
+        let now = Instant::from_micros(1_200);
+        for concurrent in (1..=16).chain((1..=16).rev()) {
+            let operation = Operation { flow: FLOW, concurrent, awaited: awaited.clone() };
+            windows.on_finished(now, &operation, true);
+        }
+        assert_eq!(windows.size(now, FLOW), 8);
+    }
+
+    #[test]
+    fn first_sample_alone_does_not_set_the_base_latency() {
+        let mut latency = Latency::default();
+        latency.update(Duration::from_millis(2), true);
+        (0..100).for_each(|_| latency.update(Duration::from_millis(100), true));
+        assert!(latency.queueing_delay() < Duration::from_millis(50), "{latency:?}");
+    }
+
+    #[test]
     fn window_grows_with_the_time_to_spare() {
         let mut test = Test::new();
         assert_eq!([1_000; 2].map(|elapsed| test.round(1_000, elapsed)), [8, 4]);
         assert_eq!([900; 16].map(|elapsed| test.round(1_000, elapsed))[14..], [4, 5]);
         assert_eq!(
-            [500, 500, 10, 10, 10].map(|elapsed| test.round(1_000, elapsed)),
-            [5, 6, 12, 18, 23]
+            [500, 500, 10, 10, 10, 10, 10, 10].map(|elapsed| test.round(1_000, elapsed)),
+            [5, 6, 8, 10, 12, 15, 19, 24]
         );
         assert_eq!(test.round(1_000, 900), 16, "a slow flow keeps only its initial window");
     }

@@ -146,7 +146,8 @@ async fn callers_that_share_a_link_keep_its_goodput() {
     for at in join_all(tasks).await.into_iter().filter_map(Result::unwrap) {
         quarters[(at.as_secs() * 4) as usize / SECONDS as usize] += 1;
     }
-    assert!(10 * quarters[3] >= 9 * quarters[0], "{quarters:?}");
+    // The link carries about 1,130 calls in a quarter.
+    assert!(quarters[..4].iter().all(|&calls| calls >= 1_020), "{quarters:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,8 @@ use super::check::{Run, Sentence};
 use super::plan::{FaultKind, Plan, Transport, shrink};
 use super::{Check, Report, Subject, cluster, evaluate};
 
-/// The checks that some runs still break.
+/// The checks that some runs still break. About one run in a thousand also breaks `calls/goodput`, which holds on the
+/// seeds here and so stays tested.
 const FAILING: &[&str] = &[
     "members/detection-recovers",
     "keys/ready-early",
