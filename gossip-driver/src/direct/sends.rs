@@ -158,8 +158,9 @@ impl Sends {
                     Some(outcome) => outcome.set(Err(SendError::Unconfirmed), due),
                     None => {}
                 }
-                if !send.is_refused {
-                    self.grace_periods.remove(&send.ticket.0.0);
+                let (to, _) = send.ticket.0;
+                if !send.is_refused && !self.in_flight.values().any(|it| it.ticket.0.0 == to) {
+                    self.grace_periods.remove(&to);
                 }
                 true
             }

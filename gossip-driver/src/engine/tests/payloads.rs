@@ -90,6 +90,9 @@ fn queued_send_waits_for_a_refutation_until_the_request_timeout_after_the_death(
 
     run_without_receiver(5 * SECOND - 2 * STEP);
     assert_eq!(block_on(poll_once(&mut queued)), None);
+    let engine = nodes[0].1.guard.engine();
+    let timer = engine.shared.lock().direct.deadline();
+    assert!(timer.is_some_and(|at| at <= engine.now() + 3 * STEP), "{timer:?}");
     run_without_receiver(3 * STEP);
     assert_eq!(
         queued.wait_timeout(Duration::ZERO),
