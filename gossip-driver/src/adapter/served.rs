@@ -29,11 +29,11 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// 6 × `requests.timeout`, or to make room:
 ///
 /// - When no slot is free, a new connection evicts the oldest connection of the source that has the most. A source is
-///   an IPv4 address or an IPv6 /64 prefix, and sources with up to 16 connections count as equal. Among those, members'
-///   addresses come last. If the victim is from one of them or a proxy, the listener first waits until it is 100 ms
-///   old, or 600 ms with a handshake.
+///   an address, or a non-member's IPv6 /64 prefix. Sources with up to 16 connections count as equal, and among those,
+///   members' addresses come last. If the victim is from a member's address or a proxy, the listener first waits until
+///   it is 100 ms old, or 600 ms with a handshake.
 /// - When incoming frames exceed 16 MiB, or `requests.max_frame` if that is larger, the source that holds the most
-///   loses its oldest frame.
+///   loses its oldest frame. Members' addresses come last.
 ///
 /// With `serve`, a connection frees its slot once its frame names a member. From then on, it waits when there is no
 /// room.

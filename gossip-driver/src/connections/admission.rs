@@ -2,8 +2,8 @@
 //!
 //! Congestion can delay a member's first bytes for many seconds, so silence proves nothing. A connection therefore
 //! closes only at the longest request timeout, or to make room. Room is a slot, or memory for the frames that are
-//! arriving. It is taken from the oldest connection of the *source* that has the most: an IPv4 address, or an IPv6 /64
-//! prefix.
+//! arriving. It is taken from the oldest connection of the *source* that has the most: an address, or a non-member's
+//! IPv6 /64 prefix.
 //!
 //! If that would evict a recent connection from where members connect, newcomers wait in the listen backlog. A burst of
 //! requests is thus served and not displaced. Other sources cause no wait, which would let a flood fill the backlog.
@@ -166,7 +166,8 @@ impl Admission {
             if self.free_slots() == 0 { self.evict(|_| 1, Closed::Displaced) } else { None };
         self.next += 1;
         let id = self.next;
-        let source = source(ip);
+        // Members often share a prefix, and must not count as one greedy source.
+        let source = if is_trusted { ip } else { source(ip) };
         let index = self.connections.partition_point(|it| it.source <= source);
         self.connections
             .insert(index, Connection { id, source, is_trusted, admitted: now, buffered: 0 });
@@ -180,7 +181,10 @@ impl Admission {
         }
         let mut closed = Vec::new();
         while self.buffered() > self.budget {
-            closed.extend(self.evict(|it| it.buffered, Closed::OverBudget));
+            // A member's one large frame can exceed what each of many strangers holds.
+            let of_strangers = |it: &Connection| if it.is_trusted { 0 } else { it.buffered };
+            let stranger = self.evict(of_strangers, Closed::OverBudget);
+            closed.extend(stranger.or_else(|| self.evict(|it| it.buffered, Closed::OverBudget)));
         }
         closed
     }

@@ -57,6 +57,8 @@ struct Usage {
     connections: usize,
     /// Number of connections that hold a keep-alive slot.
     kept: usize,
+    /// Whether the node has accepted a frame.
+    is_served: bool,
     bytes: usize,
 }
 
@@ -109,9 +111,9 @@ impl MemberConnections {
         }
     }
 
-    /// Returns whether a connection from an address has been kept alive, which takes an accepted frame.
+    /// Returns whether the node has accepted a frame from an address that is still connected.
     pub(crate) fn has_served(&self, ip: IpAddr) -> bool {
-        self.senders.iter().any(|(sender, usage)| sender.ip == ip && usage.kept > 0)
+        self.senders.iter().any(|(sender, usage)| sender.ip == ip && usage.is_served)
     }
 
     /// Returns the number of connections that came from an untrusted address.
@@ -201,7 +203,10 @@ impl MemberConnections {
     ) -> Option<Trailer> {
         self.set_bytes(id, len);
         let &Connection { sender, opened, is_kept: was_kept, .. } = self.connections.get(&id)?;
-        self.account(sender, |usage| usage.kept -= usize::from(was_kept));
+        self.account(sender, |usage| {
+            usage.kept -= usize::from(was_kept);
+            usage.is_served = true;
+        });
         let free_slots = self.idle_budget.free().min(MAX_KEPT - self.total.kept);
         let has_slot = KEPT_HEADROOM * self.usage(sender).kept < free_slots;
         let permit = if has_slot { self.idle_budget.acquire() } else { None };

@@ -266,7 +266,7 @@ impl Pool {
         connection.since = now;
         connection.deadline = now + IDLE_TIMEOUT;
         self.dispatch(now, id.key);
-        // A server without keep-alive also closes an unused one, at a time that could lose a request.
+        // A server without keep-alive also closes an unused connection, at a time that could lose a request.
         let permit = self.budget.acquire().filter(|_| self.peers[&id.key].has_keep_alive);
         let Some(connection) = self.get_mut(id).filter(|it| it.is_idle()) else { return };
         if permit.is_some() {

@@ -74,6 +74,29 @@ fn ipv6_network_is_one_source() {
 }
 
 #[test]
+fn members_in_one_ipv6_network_are_separate_sources() {
+    let mut test = Test::new();
+    for host in 0..20 {
+        test.admission.admit(test.now, Ipv6Addr::from_bits(1 << 112 | host).into(), true);
+    }
+    let flood = Vec::from_iter((20..SLOTS).map(|source| test.admit(100 + source).0));
+    assert_eq!(test.admit(2).1, Some(flood[0]));
+}
+
+#[test]
+fn bytes_of_strangers_close_no_members_connection() {
+    let mut test = Test::new();
+    let member = test.admit(MEMBER).0;
+    test.admission.received(member, MAX_FRAME);
+    for source in 100..300 {
+        let id = test.admit(source).0;
+        test.admission.received(id, MAX_FRAME / 8);
+    }
+    assert!(test.admission.stats().over_budget > 0);
+    assert!(test.admission.deadline(member).is_some());
+}
+
+#[test]
 fn newcomers_wait_only_for_a_recent_trusted_victim() {
     for (are_authenticated, millis) in [(false, 100), (true, 600)] {
         let mut test = Test::new();
@@ -95,7 +118,7 @@ fn newcomers_wait_only_for_a_recent_trusted_victim() {
 #[test]
 fn source_with_most_bytes_loses_its_oldest_frame() {
     let mut test = Test::new();
-    let modest = test.admit(1).0;
+    let modest = test.admit(3).0;
     let silent = test.admit(2).0;
     let greedy = test.admit_many(2, MEMORY_BUDGET / MAX_FRAME - 1);
     for &id in [modest].iter().chain(&greedy) {

@@ -93,7 +93,8 @@ fn address_counts_as_served_from_its_reply_until_its_connection_closes() {
     let id = test.request(Sender { ip: UNTRUSTED, ..sender(1) }, 100).unwrap();
     assert_eq!(test.trailer(sender(2)), Some(Trailer::KeepAlive));
     assert!(!test.members.has_served(UNTRUSTED));
-    test.members.begin_reply(test.now, id, 100);
+    let _other_nodes = Vec::from_iter(from_fn(|| test.members.idle_budget.acquire()));
+    assert_eq!(test.members.begin_reply(test.now, id, 100), None);
     assert!(test.members.has_served(UNTRUSTED));
     test.members.remove(id);
     assert!(!test.members.has_served(UNTRUSTED));
