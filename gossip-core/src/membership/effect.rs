@@ -24,8 +24,9 @@ pub(crate) enum Effect<A> {
     Ping { to: NodeId, nonce: u32, attach: Option<NodeId>, ring: Option<u8> },
     /// Send a request to a member over a stream.
     Request { to: NodeId, kind: RequestKind },
-    /// Handle a request that has timed out, or whose receiver has died.
-    RequestFailed(InFlight),
+    /// Handle a request that has timed out, or whose receiver has died. It is boxed, because it is twice as large as any
+    /// other effect.
+    RequestFailed(Box<InFlight>),
     /// Exchange all differing records with a member, over a stream if datagrams seem to fail.
     Exchange { set: Set, with: NodeId, prefer_request: bool },
     /// Compare all records with the cluster, whose member `seed` has admitted this node.

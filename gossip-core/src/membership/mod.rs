@@ -229,7 +229,7 @@ impl<A: Address> Membership<A> {
         self.claim.on_timeout(state);
         self.seeds.on_timeout(state);
         while let Some(request) = state.transport.requests.pop_expired(state.now) {
-            state.cx().push(Effect::RequestFailed(request));
+            state.cx().push(Effect::RequestFailed(request.into()));
         }
         self.detector.on_timeout(state);
         let cx = &mut state.cx();

@@ -78,7 +78,7 @@ impl<A: Address> Context<'_, A> {
     /// Fails the requests to a member that has died, except for probes and reliable sends.
     pub(super) fn fail_requests_to(&mut self, member: NodeId) {
         while let Some(request) = self.transport.requests.pop_to(member) {
-            self.push(Effect::RequestFailed(request));
+            self.push(Effect::RequestFailed(request.into()));
         }
     }
 
