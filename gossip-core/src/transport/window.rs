@@ -119,10 +119,12 @@ impl Latency {
 }
 
 impl Window {
-    /// Grows quickly if there is much time to spare, and otherwise by at most one per round.
+    /// Grows quickly if there is much time to spare or no queue, and otherwise by at most one per round.
     fn grow(&mut self, elapsed: Duration, timeout: Duration) {
         let round = self.size / ONE;
-        let operations_per_step = if elapsed < timeout / 3 {
+        // A slow handler never leaves much time, but must get its window back after a pause.
+        let has_no_queue = elapsed < self.latency.base * 9 / 8;
+        let operations_per_step = if elapsed < timeout / 3 || has_no_queue {
             round.min(OPERATIONS_PER_STEP)
         } else if elapsed < timeout * 2 / 3 {
             round
@@ -270,7 +272,7 @@ mod tests {
     #[test]
     fn window_grows_with_the_time_to_spare() {
         let mut test = Test::new();
-        assert_eq!([1_000; 2].map(|elapsed| test.round(1_000, elapsed)), [8, 4]);
+        assert_eq!([10, 1_000, 1_000].map(|elapsed| test.round(1_000, elapsed)), [16, 8, 4]);
         assert_eq!([900; 16].map(|elapsed| test.round(1_000, elapsed))[14..], [4, 5]);
         assert_eq!(
             [500, 500, 10, 10, 10, 10, 10, 10].map(|elapsed| test.round(1_000, elapsed)),

@@ -25,6 +25,8 @@ struct Load {
     outlier: Option<(u32, Duration)>,
     /// Whether the handler finishes one call before it reads the next.
     is_serial: bool,
+    /// After this time, the callee pauses for as long.
+    pause: Option<Duration>,
 }
 
 const CALLS: Load = Load {
@@ -35,10 +37,11 @@ const CALLS: Load = Load {
     work: Duration::ZERO,
     outlier: None,
     is_serial: false,
+    pause: None,
 };
 
 impl Load {
-    async fn start(self) -> Vec<Gossip> {
+    async fn start(self) -> (Network, Vec<Gossip>) {
         let network = Network::new(1);
         network.set_latency(self.rtt / 2);
         network.set_rate_limit([address(1)], self.mbit.map(Link::mbit));
@@ -61,13 +64,21 @@ impl Load {
             }
         });
         sleep(10_000 * MS).await;
-        nodes
+        (network, nodes)
     }
 
     /// Offers a rate for a time. Returns for each operation when it succeeded, since the start.
     async fn offer(self, rate: u32, seconds: u32) -> Vec<Option<Duration>> {
-        let nodes = self.start().await;
+        let (network, nodes) = self.start().await;
         let start = Instant::now();
+        if let Some(pause) = self.pause {
+            tokio::spawn(async move {
+                sleep(pause).await;
+                network.pause(address(2));
+                sleep(pause).await;
+                network.resume(address(2));
+            });
+        }
         let mut tasks = Vec::new();
         for turn in 0..seconds * rate {
             sleep_until(start + turn * 1_000 * MS / rate).await;
@@ -111,6 +122,16 @@ async fn cache_hits_do_not_make_a_slow_handler_look_congested() {
     for period in [10, 100] {
         let load = Load { work: 100 * MS, outlier: Some((period, Duration::ZERO)), ..CALLS };
         assert!(load.offer(600, 4).await.iter().all(Option::is_some), "one in {period}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_handler_recovers_soon_after_a_pause() {
+    for (work, rate, limit) in [(400, 60, 2.0), (600, 40, 4.0), (800, 30, 8.0)] {
+        let load = Load { work: work * MS, pause: Some(2_000 * MS), ..CALLS };
+        let last_failure = load.offer(rate, 15).await.iter().rposition(Option::is_none).unwrap();
+        let seconds = last_failure as f64 / f64::from(rate) - 4.0;
+        assert!(seconds < limit, "a handler of {work} ms recovered after {seconds} s");
     }
 }
 
@@ -175,7 +196,7 @@ async fn slow_link_costs_only_the_excess() {
 
 #[tokio::test(start_paused = true)]
 async fn calls_and_sends_share_the_requests_to_a_member() {
-    let nodes = Load { rtt: 80 * MS, ..CALLS }.start().await;
+    let (_, nodes) = Load { rtt: 80 * MS, ..CALLS }.start().await;
     let to = nodes[1].id();
     let _calls =
         Vec::from_iter((0..1_000).map(|_| nodes[0].call(to, "get", [7; 2_000], 10 * TIMEOUT)));
@@ -187,7 +208,7 @@ async fn long_queue_without_excess_fails_nothing() {
     let serial = Load { work: 49 * MS, is_serial: true, ..CALLS };
     let sends = Load { response: None, rtt: 50 * MS, ..CALLS };
     for (load, workers) in [(serial, 18), (Load { work: 49 * MS, ..CALLS }, 600), (sends, 200)] {
-        let nodes = load.start().await;
+        let (_, nodes) = load.start().await;
         let to = nodes[1].id();
         let work = async |_| {
             for _ in 0..5 {
