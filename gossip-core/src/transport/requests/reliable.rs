@@ -105,6 +105,8 @@ impl Requests {
         to: NodeId,
         timeout: Duration,
     ) {
+        // `handle_timeout` can get here through a death, and must leave no timer due.
+        let at_once = now + Duration::from_micros(1);
         let all = self.in_flight.iter_with_deadlines();
         let mut ids = Vec::from_iter(all.filter(|(.., it)| it.to == to).map(|(id, ..)| *id));
         while let Some(id) = ids.pop()
@@ -125,7 +127,7 @@ impl Requests {
                 } else if may_return {
                     request.expiry.min(now + timeout)
                 } else {
-                    now
+                    request.expiry.min(at_once)
                 };
                 if is_live && request.slot.is_none() {
                     request.slot = self.slots.find_for(to, true).ok();
@@ -140,7 +142,7 @@ impl Requests {
             }
             if is_interrupted {
                 // This happens once per death, and a backoff would delay the refusal that ends the send.
-                self.retry_at(now, request);
+                self.retry_at(at_once, request);
             } else {
                 self.in_flight.set(id, request.next_timeout(), request);
             }
