@@ -159,7 +159,9 @@ impl Sends {
                     None => {}
                 }
                 let (to, _) = send.ticket.0;
-                if !send.is_refused && !self.in_flight.values().any(|it| it.ticket.0.0 == to) {
+                // A send that has run out of time does not show that its member is gone.
+                let is_gone = !send.is_refused && now < send.timeout.deadline;
+                if is_gone && !self.in_flight.values().any(|it| it.ticket.0.0 == to) {
                     self.grace_periods.remove(&to);
                 }
                 true

@@ -100,6 +100,20 @@ async fn sends_outlast_an_outage_that_marks_their_member_as_dead() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn queued_send_outlasts_an_outage_in_which_earlier_sends_time_out() {
+    let network = Network::new(1);
+    let nodes = quiet_cluster(&network).await;
+    let mut events = nodes[1].events();
+    network.partition([address(2)]);
+    let earlier = send(&nodes, 16, 10 * SECOND);
+    let queued = send(&nodes, 1, 60 * SECOND);
+    assert_eq!(earlier.await, [Err(SendError::Unconfirmed); 16]);
+    assert_eq!(nodes[0].live_peer_count(), 1);
+    network.heal();
+    assert_arrived_once(&queued.await, &mut events);
+}
+
+#[tokio::test(start_paused = true)]
 async fn send_ends_at_a_death_only_if_connections_are_refused() {
     for (is_refused, grace) in [(true, Duration::ZERO), (false, 10 * SECOND)] {
         let network = Network::new(1);
