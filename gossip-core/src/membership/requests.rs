@@ -79,13 +79,11 @@ impl<A: Address> Membership<A> {
     fn adjust_window(&mut self, request: &InFlight) {
         let State { now, paths, transport, .. } = &mut self.state;
         let Some(operation) = &request.operation else { return };
+        let rtt = paths.rtt().smoothed().unwrap_or_default();
         // A caller that waits for less than an RTT does not expect an ack.
-        let earliest_ack = operation.awaited.start + paths.rtt().smoothed().unwrap_or_default();
-        transport.requests.slots.windows.on_finished(
-            *now,
-            operation,
-            earliest_ack < operation.awaited.end,
-        );
+        if rtt < operation.timeout() || *now < operation.awaited.end {
+            transport.requests.slots.windows.on_finished(*now, operation, operation.tolerance(rtt));
+        }
     }
 
     pub(super) fn review_sends(&mut self, to: NodeId) {

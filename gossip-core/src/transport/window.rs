@@ -1,7 +1,11 @@
 //! Limits on concurrent operations that adapt to their callers' timeouts (AIMD).
 //!
-//! Operations that share a bottleneck time out together. So a flow's *window* grows only while its operations leave
-//! time to spare, and halves or more when they miss their timeouts. Only a miss takes it below its initial size.
+//! Operations that share a bottleneck time out together. So a flow's *window* halves or more when they *miss* their
+//! timeouts, and only a miss takes it below its initial size. A smaller window cures neither packet loss nor a slow
+//! handler, so the late operations that these can explain are no misses.
+//!
+//! A small window grows while one more operation would leave time to spare. A slow handler or a long path never leaves
+//! any, so the window also *probes*: it grows until the next miss, and then backs off.
 //!
 //! A flow with a long timeout could fill a link, and starve the others. It therefore keeps a larger window only while
 //! a standing queue causes less than half of its latency.
@@ -22,14 +26,20 @@ const MIN_BUSY: usize = 4;
 /// Windows are fixed-point numbers with this unit.
 const ONE: usize = 1 << 10;
 
-/// Rounds in which a window grows by one if its operations are barely in time. The cause may not be the window.
-const SLOW_GROWTH_ROUNDS: usize = 16;
+/// The most late operations in a row that can be a coincidence.
+pub(crate) const MAX_TOLERANCE: u32 = 12;
+
+/// The next probe waits this many times as long as the misses have recurred. After a pause, it thus starts at once.
+const PROBE_BACKOFF: u32 = 8;
+
+/// The longest wait for a probe. One that fails costs about two timeouts of goodput.
+const MAX_PROBE_DELAY_IN_TIMEOUTS: u32 = 32;
 
 /// Number of timeouts without a response after which a window is forgotten. Calls that wait for each other would
 /// otherwise never get out of a window that is too small for them.
 const TTL_IN_TIMEOUTS: u32 = 3;
 
-/// Operations in which a window grows by one at most. Latency shows an excess only a round later, so a window that doubled
+/// Operations in which a window grows by one. Latency shows an excess only a round later, so a window that doubled
 /// would overshoot, and lose a round of operations.
 const OPERATIONS_PER_STEP: usize = 4;
 
@@ -56,6 +66,19 @@ pub(crate) struct Operation {
     pub(crate) awaited: Range<Instant>,
 }
 
+impl Operation {
+    pub(crate) fn timeout(&self) -> Duration {
+        self.awaited.end.saturating_duration_since(self.awaited.start)
+    }
+
+    /// Returns how many late operations in a row packet loss can explain. A loss costs a few RTTs, so it rarely exceeds
+    /// a timeout of many.
+    pub(crate) fn tolerance(&self, rtt: Duration) -> u32 {
+        let timeout = self.timeout();
+        (micros(rtt.min(timeout) * MAX_TOLERANCE) / micros(timeout).max(1)) as u32
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(crate) struct Windows {
     initial: usize,
@@ -72,6 +95,10 @@ struct Window {
     /// When it last began to shrink after a miss, and its size before that.
     halved_at: Instant,
     halved_from: usize,
+    /// When it fell below its initial size.
+    small_since: Instant,
+    probe_at: Instant,
+    late_in_a_row: u32,
     expiry: Instant,
     latency: Latency,
 }
@@ -119,19 +146,27 @@ impl Latency {
 }
 
 impl Window {
-    /// Grows quickly if there is much time to spare or no queue, and otherwise by at most one per round.
-    fn grow(&mut self, elapsed: Duration, timeout: Duration) {
-        let round = self.size / ONE;
-        // A slow handler never leaves much time, but must get its window back after a pause.
-        let has_no_queue = elapsed < self.latency.base * 9 / 8;
-        let operations_per_step = if elapsed < timeout / 3 || has_no_queue {
-            round.min(OPERATIONS_PER_STEP)
-        } else if elapsed < timeout * 2 / 3 {
-            round
-        } else {
-            round * SLOW_GROWTH_ROUNDS
-        };
-        self.size += ONE / operations_per_step;
+    fn on_miss(&mut self, now: Instant, operation: &Operation) {
+        let start = operation.awaited.start;
+        let timeout = operation.timeout();
+        // It halves once per round.
+        if start >= self.halved_at {
+            self.halved_from = self.size;
+            self.halved_at = now;
+        }
+        // A round can last many timeouts. It then falls at once to what would have been in time (Little's law).
+        let round_time = now.saturating_duration_since(start).max(2 * timeout);
+        let in_time = self.halved_from as u64 * micros(timeout) / micros(round_time);
+        self.size = ONE.max(self.size.min(in_time as usize));
+        let delay = start.saturating_duration_since(self.small_since) * PROBE_BACKOFF;
+        self.probe_at = now + delay.min(timeout * MAX_PROBE_DELAY_IN_TIMEOUTS);
+    }
+
+    /// Returns whether the next larger window would take less than half the timeout, even if the link is already full.
+    fn has_headroom(&self, operation: &Operation, elapsed: Duration) -> bool {
+        // TCP shares a link unevenly, so one fast operation shows nothing.
+        let per_operation = elapsed.max(self.latency.smoothed) / operation.concurrent as u32;
+        per_operation * (self.size / ONE + 1) as u32 <= operation.timeout() / 2
     }
 }
 
@@ -154,10 +189,18 @@ impl Windows {
         self.windows.iter().position(|window| window.flow == flow && now < window.expiry)
     }
 
-    /// Adjusts a window to an operation that has ended. Only one that `may_halve` counts as a miss if it is late.
-    pub(crate) fn on_finished(&mut self, now: Instant, operation: &Operation, may_halve: bool) {
-        let &Operation { flow, concurrent, awaited: Range { start, end } } = operation;
-        let timeout = end.saturating_duration_since(start);
+    /// Handles a call that has timed out. Its handler may hold it on purpose, so that is no miss.
+    pub(crate) fn on_unanswered(&mut self, now: Instant, flow: Flow) {
+        if let Some(index) = self.position(now, flow) {
+            let size = &mut self.windows[index].size;
+            *size -= size.saturating_sub(self.initial).min(ONE);
+        }
+    }
+
+    /// Adjusts a window to an operation that has ended. Up to `tolerance` late operations in a row are no misses.
+    pub(crate) fn on_finished(&mut self, now: Instant, operation: &Operation, tolerance: u32) {
+        let &Operation { flow, concurrent, awaited: Range { start, .. } } = operation;
+        let timeout = operation.timeout();
         let elapsed = now.saturating_duration_since(start);
         self.windows.retain(|window| now < window.expiry);
         let mut window = match self.position(now, flow) {
@@ -168,38 +211,42 @@ impl Windows {
                 created_at: now,
                 halved_at: Instant::ORIGIN,
                 halved_from: self.initial,
+                small_since: now,
+                probe_at: now,
+                late_in_a_row: 0,
                 expiry: now,
                 latency: Latency::default(),
             },
         };
         let size = window.size;
-        if elapsed < timeout || may_halve {
-            window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
-            window.latency.update(elapsed, size <= self.initial);
-        }
+        let is_small = size < self.initial;
+        let is_late = elapsed >= timeout;
+        window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
+        window.latency.update(elapsed, size <= self.initial);
+        window.late_in_a_row = if is_late { window.late_in_a_row.saturating_add(1) } else { 0 };
         let is_slow =
             elapsed >= timeout * 2 / 3 || window.latency.excess() > elapsed / 2 + LATENCY_NOISE;
-        // A smaller window does not help an operation that would also have been late alone.
-        let is_miss = may_halve && (timeout..timeout * concurrent as u32).contains(&elapsed);
-        // The first round only measures the latency, and a window that is mostly unused shows nothing.
-        let may_exceed_initial = start >= window.created_at && 2 * concurrent * ONE >= size;
+        // A smaller window helps neither an outlier nor an operation that would also have been late alone.
+        let is_miss = window.late_in_a_row > tolerance
+            && window.latency.smoothed >= timeout / 2
+            && elapsed < timeout * concurrent as u32;
+        let may_grow = if is_small {
+            window.probe_at <= now || window.has_headroom(operation, elapsed)
+        } else {
+            // The first round only measures the latency, and a window that is mostly unused shows nothing.
+            start >= window.created_at && 2 * concurrent * ONE >= size
+        };
         if is_miss {
-            // It halves once per round.
-            if start >= window.halved_at {
-                window.halved_from = size;
-                window.halved_at = now;
+            if !is_small {
+                window.small_since = now;
             }
-            // A round can last many timeouts. It then falls at once to what would have been in time (Little's law).
-            let round_time = micros(elapsed.max(2 * timeout));
-            let in_time = window.halved_from as u64 * micros(timeout) / round_time;
-            window.size = ONE.max(size.min(in_time as usize));
-        } else if is_slow && size >= self.initial {
+            window.on_miss(now, operation);
+        } else if is_slow && !is_small {
             window.size = self.initial.max(size - ONE);
-        } else if elapsed < timeout && (size < self.initial || may_exceed_initial) {
-            window.grow(elapsed, timeout);
-            window.size = window.size.min(self.max);
+        } else if may_grow && !is_late {
+            window.size = self.max.min(size + ONE / OPERATIONS_PER_STEP);
         }
-        if window.size != self.initial || concurrent >= MIN_BUSY {
+        if window.size != self.initial || concurrent >= MIN_BUSY || is_late {
             if self.windows.len() == MAX_FLOWS {
                 self.windows.remove(0);
             }
@@ -230,7 +277,7 @@ mod tests {
             let awaited = self.now..self.now + Duration::from_millis(timeout);
             let operation = Operation { flow: FLOW, concurrent, awaited };
             self.now = self.now + Duration::from_millis(elapsed);
-            (0..concurrent).for_each(|_| self.windows.on_finished(self.now, &operation, true));
+            (0..concurrent).for_each(|_| self.windows.on_finished(self.now, &operation, 0));
             self.windows.size(self.now, FLOW)
         }
     }
@@ -256,7 +303,7 @@ mod tests {
         let now = Instant::from_micros(1_200);
         for concurrent in (1..=16).chain((1..=16).rev()) {
             let operation = Operation { flow: FLOW, concurrent, awaited: awaited.clone() };
-            windows.on_finished(now, &operation, true);
+            windows.on_finished(now, &operation, 0);
         }
         assert_eq!(windows.size(now, FLOW), 8);
     }
@@ -270,15 +317,42 @@ mod tests {
     }
 
     #[test]
-    fn window_grows_with_the_time_to_spare() {
+    fn window_regrows_at_once_after_a_single_late_round() {
         let mut test = Test::new();
-        assert_eq!([10, 1_000, 1_000].map(|elapsed| test.round(1_000, elapsed)), [16, 8, 4]);
-        assert_eq!([900; 16].map(|elapsed| test.round(1_000, elapsed))[14..], [4, 5]);
-        assert_eq!(
-            [500, 500, 10, 10, 10, 10, 10, 10].map(|elapsed| test.round(1_000, elapsed)),
-            [5, 6, 8, 10, 12, 15, 19, 24]
-        );
-        assert_eq!(test.round(1_000, 900), 16, "a slow flow keeps only its initial window");
+        let sizes = [10, 2_000, 900, 900, 900, 900, 900].map(|elapsed| test.round(1_000, elapsed));
+        assert_eq!(sizes, [16, 8, 10, 12, 15, 16, 16], "a slow flow keeps only its initial window");
+    }
+
+    #[test]
+    fn probes_back_off_while_misses_recur() {
+        let mut test = Test::new();
+        let mut size = 16;
+        let sizes = [(); 200].map(|()| {
+            size = test.round(1_000, 800 * size as u64);
+            size
+        });
+        let probes = Vec::from_iter((0..200).filter(|&round| sizes[round] > 1));
+        assert_eq!(probes, [3, 31, 75, 119, 163]);
+    }
+
+    #[test]
+    fn window_with_headroom_does_not_wait_for_a_probe() {
+        for (elapsed, grows) in [(10, true), (400, false)] {
+            let mut test = Test::new();
+            assert_eq!([1_000; 4].map(|late| test.round(1_000, late)), [8, 4, 2, 1]);
+            let sizes = [elapsed; 36].map(|elapsed| test.round(1_000, elapsed));
+            assert_eq!(sizes[35] > 1, grows, "{sizes:?}");
+        }
+    }
+
+    #[test]
+    fn outlier_among_fast_operations_is_no_miss() {
+        let mut test = Test::new();
+        test.round(100, 2);
+        let awaited = test.now..test.now + Duration::from_millis(100);
+        let after_rto = test.now + Duration::from_millis(200);
+        test.windows.on_finished(after_rto, &Operation { flow: FLOW, concurrent: 16, awaited }, 0);
+        assert_eq!(test.windows.size(after_rto, FLOW), 16);
     }
 
     #[test]
@@ -309,7 +383,7 @@ mod tests {
         for topic in 0..1_000 {
             let operation =
                 Operation { flow: (FLOW.0, topic), concurrent: 16, awaited: awaited.clone() };
-            (0..4).for_each(|_| windows.on_finished(Instant::ORIGIN, &operation, true));
+            (0..4).for_each(|_| windows.on_finished(Instant::ORIGIN, &operation, 0));
         }
         assert_eq!(
             [0, 935, 936].map(|topic| windows.size(Instant::ORIGIN, (FLOW.0, topic))),

@@ -20,7 +20,10 @@ struct Load {
     len: usize,
     rtt: Duration,
     mbit: Option<f64>,
+    loss: f64,
     work: Duration,
+    /// The handler takes up to this much longer.
+    spread: Duration,
     /// One call in this many takes this time instead.
     outlier: Option<(u32, Duration)>,
     /// Whether the handler finishes one call before it reads the next.
@@ -34,7 +37,9 @@ const CALLS: Load = Load {
     len: 100,
     rtt: Duration::from_millis(2),
     mbit: None,
+    loss: 0.0,
     work: Duration::ZERO,
+    spread: Duration::ZERO,
     outlier: None,
     is_serial: false,
     pause: None,
@@ -54,8 +59,9 @@ impl Load {
             while let Some(question) = questions.next().await {
                 count += 1;
                 let outlier = self.outlier.filter(|(period, _)| count % period == 0);
+                let usual = self.work + self.spread * (count * 61 % 100) / 100;
                 let handler = tokio::spawn(async move {
-                    sleep(outlier.map_or(self.work, |(_, work)| work)).await;
+                    sleep(outlier.map_or(usual, |(_, work)| work)).await;
                     question.answer(vec![7; self.response.unwrap_or(0)]).is_ok()
                 });
                 if self.is_serial {
@@ -64,6 +70,7 @@ impl Load {
             }
         });
         sleep(10_000 * MS).await;
+        network.set_loss(self.loss);
         (network, nodes)
     }
 
@@ -101,6 +108,12 @@ impl Load {
         successes.filter(|at| measured.contains(at)).count() as u32 / seconds
     }
 
+    /// Offers a rate for 20 s, and returns the percentage that succeeds.
+    async fn success_rate(self, rate: u32) -> usize {
+        let outcomes = self.offer(rate, 20).await;
+        100 * outcomes.iter().flatten().count() / outcomes.len()
+    }
+
     /// Checks that the load sustains a rate, and keeps 90% of its peak at two and at ten times that rate.
     async fn assert_keeps(self, rate: u32, seconds: u32) {
         let mut peak = rate;
@@ -132,6 +145,23 @@ async fn slow_handler_recovers_soon_after_a_pause() {
         let last_failure = load.offer(rate, 15).await.iter().rposition(Option::is_none).unwrap();
         let seconds = last_failure as f64 / f64::from(rate) - 4.0;
         assert!(seconds < limit, "a handler of {work} ms recovered after {seconds} s");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn handler_that_is_sometimes_too_slow_fails_no_other_calls() {
+    for (rtt, in_time) in [(80, 70), (200, 50)] {
+        let load = Load { work: 500 * MS, spread: 600 * MS, rtt: rtt * MS, ..CALLS };
+        assert_eq!(load.success_rate(30).await, in_time, "at {rtt} ms");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn packet_loss_on_a_long_path_is_no_overload() {
+    let lossy = Load { rtt: 250 * MS, loss: 0.1, ..CALLS };
+    for load in [lossy, Load { response: None, len: 10_000, ..lossy }] {
+        let percent = load.success_rate(20).await;
+        assert!(percent >= 75, "{percent}%: {load:?}");
     }
 }
 
@@ -192,6 +222,18 @@ async fn slow_link_costs_only_the_excess() {
     Load { response: Some(23_000), ..slow }.assert_keeps(10, 20).await;
     Load { response: None, len: 23_000, ..slow }.assert_keeps(10, 20).await;
     Load { len: 1_000, ..slow }.assert_keeps(220, 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn payloads_that_need_much_of_their_timeout_keep_a_slow_link_useful() {
+    let slow = Load { mbit: Some(2.0), ..CALLS };
+    for len in [100_000, 150_000] {
+        for load in [Load { response: None, len, ..slow }, Load { response: Some(len), ..slow }] {
+            let bytes = len * load.offer(10, 60).await.iter().flatten().count();
+            // The link carries 14.4 MB in that time.
+            assert!(bytes >= 10_500_000, "{bytes} bytes: {load:?}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -101,16 +101,16 @@ fn fast_topic_grows_to_most_slots_and_leaves_some() {
 }
 
 #[test]
-fn timeouts_lower_the_window_only_if_a_response_is_late() {
-    for (has_late_response, window) in [(false, 32), (true, 16)] {
+fn timeouts_lower_the_window_only_if_the_handler_does_not_explain_them() {
+    for (responses, millis, window) in
+        [(0, 1_500, 32), (1, 1_500, 16), (12, 1_001, 32), (13, 1_001, 16)]
+    {
         let mut node = taught(1, Config::lan());
         let calls = saturate_topic(&mut node, "a");
-        node.handle_timeout(at(1_001));
-        if has_late_response {
-            answer_all(&mut node, &calls[31..]);
-        }
+        node.handle_timeout(at(millis));
+        answer_all(&mut node, &calls[32 - responses..]);
         assert_eq!(saturate_topic(&mut node, "a").len(), window);
-        node.handle_timeout(at(4_001));
+        node.handle_timeout(at(millis + 3_000));
         assert_eq!(saturate_topic(&mut node, "a").len(), 32, "a window without responses expires");
     }
 }
@@ -121,7 +121,7 @@ fn window_expires_while_long_calls_fill_it() {
     let topic = Topic::new("a");
     let calls = saturate_topic(&mut node, "a");
     node.handle_timeout(at(1_001));
-    answer_all(&mut node, &calls[31..]);
+    answer_all(&mut node, &calls);
     while node.call(at(1_001), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
     assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
     node.handle_timeout(at(4_001));

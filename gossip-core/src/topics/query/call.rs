@@ -23,6 +23,7 @@ use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::Requests;
 use crate::transport::slots::{MAX_BYTES_PER_CLASS, Traffic, Usage};
+use crate::transport::window::MAX_TOLERANCE;
 use crate::{Address, Bottleneck, CommandError, Config, Instant, NodeId, RequestInfo};
 
 /// The initial window of open calls per member and topic. Each topic may have as many while none has more.
@@ -162,27 +163,28 @@ impl Queries {
         Ok((slots.trailing_ones() as u8, topic_calls))
     }
 
-    /// Adjusts the window of a call that has ended.
-    ///
-    /// A handler may hold a call until its timeout on purpose, so that is a miss only once a late response shows that
-    /// the network was the cause.
+    /// Adjusts the window of a call that has ended. After a timeout, only a late response can show a miss.
     pub(super) fn adjust_window(&mut self, now: Instant, config: &Config, open: &OpenQuery) {
         let Some(operation) = open.operation() else { return };
-        self.windows.on_finished(now, &operation, false);
-        if operation.awaited.end <= now {
-            if self.timed_out.len() == MAX_TIMED_OUT.min(config.queues.max_pending) {
-                self.timed_out.pop_front();
-            }
-            self.timed_out.push_back((open.id, operation));
+        if now < operation.awaited.end {
+            return self.windows.on_finished(now, &operation, 0);
         }
+        self.windows.on_unanswered(now, operation.flow);
+        if self.timed_out.len() == MAX_TIMED_OUT.min(config.queues.max_pending) {
+            self.timed_out.pop_front();
+        }
+        self.timed_out.push_back((open.id, operation));
     }
 
     /// Handles a response that no open query expects.
-    pub(super) fn on_late_answer(&mut self, now: Instant, id: u32) {
-        if let Some((_, operation)) = self.timed_out.iter().find(|(timed_out, _)| *timed_out == id)
-        {
-            self.windows.on_finished(now, operation, true);
-        }
+    pub(super) fn on_late_answer<A: Address>(&mut self, cx: &Context<'_, A>, id: u32) {
+        let Some(index) = self.timed_out.iter().position(|(it, _)| *it == id) else { return };
+        let Some((_, operation)) = self.timed_out.remove(index) else { return };
+        let rtt = cx.paths.rtt().smoothed().unwrap_or_default();
+        // A handler that uses all its time is late by an RTT and some jitter, even on an idle network.
+        let may_be_handler = cx.now < operation.awaited.end + rtt + operation.timeout() / 16;
+        let tolerance = if may_be_handler { MAX_TOLERANCE } else { operation.tolerance(rtt) };
+        self.windows.on_finished(cx.now, &operation, tolerance);
     }
 
     /// Acknowledges the responses whose slots have stayed idle.
