@@ -5,7 +5,8 @@
 //! as well, so a slow or flooding member delays only itself.
 //!
 //! A frame's header is not authenticated. An address that no member advertises, such as a sidecar's, therefore gets
-//! only a part of the sockets and half of the memory until the node has accepted a frame from it.
+//! only a part of the sockets and half of the memory until the node has accepted a frame from it. That trust ends when
+//! its last connection closes.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;

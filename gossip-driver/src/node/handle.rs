@@ -493,7 +493,8 @@ impl Gossip {
     /// its connection fails, for receivers up to 0.1.3 only if no byte was written.
     ///
     /// It fails at once if the member leaves or restarts, or is dead and refuses connections. Any other death may be
-    /// refuted, so the send continues for up to `requests.timeout`.
+    /// refuted, so the send continues for up to `requests.timeout`. A queued send waits as long if others were in flight at
+    /// the death, and can reach a restarted member.
     ///
     /// Once an attempt may have arrived, the time of a started send also limits the retries to a full subscription, and
     /// the only error is [`SendError::Unconfirmed`].
