@@ -36,6 +36,8 @@ pub(crate) struct Sends {
 struct InFlight {
     ticket: Ticket<Lane>,
     timeout: Timeout,
+    /// When the request itself times out.
+    expiry: Instant,
     payload: Vec<u8>,
     /// `None` once the caller has stopped waiting. The request continues until its own timeout.
     outcome: Option<SendOutcome>,
@@ -119,8 +121,13 @@ impl Sends {
         match sent {
             Ok(id) => {
                 let outcome = Some(outcome);
-                in_flight
-                    .insert(id, InFlight { ticket, timeout, payload, outcome, is_refused: false });
+                let config = &node.config().requests;
+                let expiry =
+                    timeout.deadline.max(now + config.timeout).min(now + config.max_timeout());
+                in_flight.insert(
+                    id,
+                    InFlight { ticket, timeout, expiry, payload, outcome, is_refused: false },
+                );
             }
             Err(error) => outcome.set(Err(SendError::Command(error)), due),
         }
@@ -160,7 +167,7 @@ impl Sends {
                 }
                 let (to, _) = send.ticket.0;
                 // A send that has run out of time does not show that its member is gone.
-                let is_gone = !send.is_refused && now < send.timeout.deadline;
+                let is_gone = !send.is_refused && now < send.expiry;
                 if is_gone && !self.in_flight.values().any(|it| it.ticket.0.0 == to) {
                     self.grace_periods.remove(&to);
                 }

@@ -138,6 +138,15 @@ async fn send_ends_at_a_death_only_if_connections_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn queued_send_ends_at_a_refusal_although_nobody_waits_for_earlier_sends() {
+    let network = Network::new(1);
+    let nodes = quiet_cluster(&network).await;
+    nodes[1].shutdown().await;
+    let _earlier = send(&nodes, 16, SECOND / 10);
+    assert_eq!(send(&nodes, 1, 9 * SECOND).await, [Err(SendError::Command(CommandError::NotLive))]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn slow_transfer_is_not_mistaken_for_a_stall() {
     let network = Network::new(1);
     let nodes = quiet_cluster(&network).await;
