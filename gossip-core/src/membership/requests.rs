@@ -79,7 +79,9 @@ impl<A: Address> Membership<A> {
     fn adjust_window(&mut self, request: &InFlight) {
         let State { now, paths, transport, .. } = &mut self.state;
         let Some(operation) = &request.operation else { return };
-        let rtt = paths.rtt().smoothed().unwrap_or_default();
+        // A member that this node does not monitor may be much farther than the mean.
+        let guess = paths.rtt().smoothed().unwrap_or_default().max(operation.timeout() / 4);
+        let rtt = self.detector.rtt(&request.to).unwrap_or(guess);
         // A caller that waits for less than an RTT does not expect an ack.
         if rtt < operation.timeout() || *now < operation.awaited.end {
             transport.requests.slots.windows.on_finished(*now, operation, operation.tolerance(rtt));

@@ -2,15 +2,16 @@
 //!
 //! Operations that share a bottleneck time out together. So a flow's *window* halves or more when they *miss* their
 //! timeouts, and only a miss takes it below its initial size. A smaller window cures neither packet loss nor a slow
-//! handler, so the late operations that these can explain are no misses.
+//! handler, so a few late operations in a row are tolerated where these can explain them.
 //!
 //! A small window grows while one more operation would leave time to spare. A slow handler or a long path never leaves
-//! any, so the window also *probes*: it grows until the next miss, and then backs off.
+//! any, so the window also *probes* for bandwidth: it grows until the next miss, and then backs off.
 //!
 //! A flow with a long timeout could fill a link, and starve the others. It therefore keeps a larger window only while
 //! a standing queue causes less than half of its latency.
 
 use alloc::vec::Vec;
+use core::mem::take;
 use core::ops::Range;
 use core::time::Duration;
 
@@ -29,11 +30,9 @@ const ONE: usize = 1 << 10;
 /// The most late operations in a row that can be a coincidence.
 pub(crate) const MAX_TOLERANCE: u32 = 12;
 
-/// The next probe waits this many times as long as the misses have recurred. After a pause, it thus starts at once.
-const PROBE_BACKOFF: u32 = 8;
-
-/// The longest wait for a probe. One that fails costs about two timeouts of goodput.
-const MAX_PROBE_DELAY_IN_TIMEOUTS: u32 = 32;
+/// The timeouts before the next probe, by the number that have failed. The first starts at once, because the misses may
+/// have come from a pause. Each failure costs about two timeouts of goodput.
+const PROBE_DELAYS: [u32; 3] = [0, 8, 32];
 
 /// Number of timeouts without a response after which a window is forgotten. Calls that wait for each other would
 /// otherwise never get out of a window that is too small for them.
@@ -95,8 +94,10 @@ struct Window {
     /// When it last began to shrink after a miss, and its size before that.
     halved_at: Instant,
     halved_from: usize,
-    /// When it fell below its initial size.
-    small_since: Instant,
+    /// Whether it has grown without headroom since the last miss.
+    is_probing: bool,
+    /// The position in [`PROBE_DELAYS`].
+    failed_probes: usize,
     probe_at: Instant,
     late_in_a_row: u32,
     expiry: Instant,
@@ -158,8 +159,10 @@ impl Window {
         let round_time = now.saturating_duration_since(start).max(2 * timeout);
         let in_time = self.halved_from as u64 * micros(timeout) / micros(round_time);
         self.size = ONE.max(self.size.min(in_time as usize));
-        let delay = start.saturating_duration_since(self.small_since) * PROBE_BACKOFF;
-        self.probe_at = now + delay.min(timeout * MAX_PROBE_DELAY_IN_TIMEOUTS);
+        if take(&mut self.is_probing) {
+            self.failed_probes = (self.failed_probes + 1).min(PROBE_DELAYS.len() - 1);
+        }
+        self.probe_at = now + timeout * PROBE_DELAYS[self.failed_probes];
     }
 
     /// Returns whether the next larger window would take less than half the timeout, even if the link is already full.
@@ -211,7 +214,8 @@ impl Windows {
                 created_at: now,
                 halved_at: Instant::ORIGIN,
                 halved_from: self.initial,
-                small_since: now,
+                is_probing: false,
+                failed_probes: 0,
                 probe_at: now,
                 late_in_a_row: 0,
                 expiry: now,
@@ -230,21 +234,24 @@ impl Windows {
         let is_miss = window.late_in_a_row > tolerance
             && window.latency.smoothed >= timeout / 2
             && elapsed < timeout * concurrent as u32;
+        let has_headroom = window.has_headroom(operation, elapsed);
         let may_grow = if is_small {
-            window.probe_at <= now || window.has_headroom(operation, elapsed)
+            has_headroom || window.probe_at <= now
         } else {
             // The first round only measures the latency, and a window that is mostly unused shows nothing.
             start >= window.created_at && 2 * concurrent * ONE >= size
         };
+        if !is_small {
+            window.is_probing = false;
+            window.failed_probes = 0;
+        }
         if is_miss {
-            if !is_small {
-                window.small_since = now;
-            }
             window.on_miss(now, operation);
         } else if is_slow && !is_small {
             window.size = self.initial.max(size - ONE);
         } else if may_grow && !is_late {
             window.size = self.max.min(size + ONE / OPERATIONS_PER_STEP);
+            window.is_probing |= !has_headroom;
         }
         if window.size != self.initial || concurrent >= MIN_BUSY || is_late {
             if self.windows.len() == MAX_FLOWS {
@@ -332,16 +339,24 @@ mod tests {
             size
         });
         let probes = Vec::from_iter((0..200).filter(|&round| sizes[round] > 1));
-        assert_eq!(probes, [3, 31, 75, 119, 163]);
+        assert_eq!(probes, [3, 17, 61, 105, 149, 193]);
+    }
+
+    #[test]
+    fn long_delay_is_no_failed_probe() {
+        let mut test = Test::new();
+        assert_eq!([1_050; 6].map(|late| test.round(1_000, late)), [8, 4, 2, 1, 1, 1]);
+        assert!([300; 16].map(|elapsed| test.round(1_000, elapsed))[15] >= 16);
     }
 
     #[test]
     fn window_with_headroom_does_not_wait_for_a_probe() {
         for (elapsed, grows) in [(10, true), (400, false)] {
             let mut test = Test::new();
-            assert_eq!([1_000; 4].map(|late| test.round(1_000, late)), [8, 4, 2, 1]);
-            let sizes = [elapsed; 36].map(|elapsed| test.round(1_000, elapsed));
-            assert_eq!(sizes[35] > 1, grows, "{sizes:?}");
+            // Two probes fail.
+            let low = (0..19).fold(16, |size, _| test.round(1_000, 800 * size as u64));
+            let sizes = [elapsed; 60].map(|elapsed| test.round(1_000, elapsed));
+            assert_eq!(sizes[59] > low, grows, "{low}, then {sizes:?}");
         }
     }
 

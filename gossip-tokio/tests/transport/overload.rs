@@ -19,6 +19,8 @@ struct Load {
     response: Option<usize>,
     len: usize,
     rtt: Duration,
+    /// Further members near the caller, which lower its mean RTT.
+    neighbors: u8,
     mbit: Option<f64>,
     loss: f64,
     work: Duration,
@@ -36,6 +38,7 @@ const CALLS: Load = Load {
     response: Some(4),
     len: 100,
     rtt: Duration::from_millis(2),
+    neighbors: 0,
     mbit: None,
     loss: 0.0,
     work: Duration::ZERO,
@@ -48,9 +51,9 @@ const CALLS: Load = Load {
 impl Load {
     async fn start(self) -> (Network, Vec<Gossip>) {
         let network = Network::new(1);
-        network.set_latency(self.rtt / 2);
+        network.set_latency_between(address(1), address(2), self.rtt / 2);
         network.set_rate_limit([address(1)], self.mbit.map(Link::mbit));
-        let nodes = udp_cluster(&network, 2).await;
+        let nodes = udp_cluster(&network, 2 + self.neighbors).await;
         let mut events = nodes[1].events();
         tokio::spawn(async move { while events.next().await.is_some() {} });
         let mut questions = nodes[1].questions("get");
@@ -151,17 +154,21 @@ async fn slow_handler_recovers_soon_after_a_pause() {
 #[tokio::test(start_paused = true)]
 async fn handler_that_is_sometimes_too_slow_fails_no_other_calls() {
     for (rtt, in_time) in [(80, 70), (200, 50)] {
-        let load = Load { work: 500 * MS, spread: 600 * MS, rtt: rtt * MS, ..CALLS };
+        let load = Load { work: 500 * MS, spread: 600 * MS, rtt: rtt * MS, neighbors: 5, ..CALLS };
         assert_eq!(load.success_rate(30).await, in_time, "at {rtt} ms");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn packet_loss_on_a_long_path_is_no_overload() {
-    let lossy = Load { rtt: 250 * MS, loss: 0.1, ..CALLS };
-    for load in [lossy, Load { response: None, len: 10_000, ..lossy }] {
-        let percent = load.success_rate(20).await;
-        assert!(percent >= 75, "{percent}%: {load:?}");
+    // With 30 neighbors, the caller does not monitor its callee.
+    for (neighbors, loss, rate, least) in [(0, 0.1, 10, 75), (5, 0.05, 20, 85), (30, 0.05, 20, 85)]
+    {
+        let lossy = Load { rtt: 250 * MS, neighbors, loss, ..CALLS };
+        for load in [lossy, Load { response: None, len: 10_000, ..lossy }] {
+            let percent = load.success_rate(rate).await;
+            assert!(percent >= least, "{percent}%: {load:?}");
+        }
     }
 }
 

@@ -101,9 +101,9 @@ fn fast_topic_grows_to_most_slots_and_leaves_some() {
 }
 
 #[test]
-fn timeouts_lower_the_window_only_if_the_handler_does_not_explain_them() {
+fn timeouts_lower_the_window_only_if_responses_are_very_late_or_often_late() {
     for (responses, millis, window) in
-        [(0, 1_500, 32), (1, 1_500, 16), (12, 1_001, 32), (13, 1_001, 16)]
+        [(0, 1_500, 32), (1, 1_500, 16), (32, 1_100, 32), (12, 1_200, 32), (13, 1_200, 16)]
     {
         let mut node = taught(1, Config::lan());
         let calls = saturate_topic(&mut node, "a");
@@ -120,11 +120,11 @@ fn window_expires_while_long_calls_fill_it() {
     let mut node = taught(1, Config::lan());
     let topic = Topic::new("a");
     let calls = saturate_topic(&mut node, "a");
-    node.handle_timeout(at(1_001));
-    answer_all(&mut node, &calls);
-    while node.call(at(1_001), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
+    node.handle_timeout(at(1_500));
+    answer_all(&mut node, &calls[31..]);
+    while node.call(at(1_500), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
     assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
-    node.handle_timeout(at(4_001));
+    node.handle_timeout(at(4_500));
     assert_eq!(node.call_bottleneck(id(1), topic, 0), None);
 }
 

@@ -181,8 +181,14 @@ impl Queries {
         let Some(index) = self.timed_out.iter().position(|(it, _)| *it == id) else { return };
         let Some((_, operation)) = self.timed_out.remove(index) else { return };
         let rtt = cx.paths.rtt().smoothed().unwrap_or_default();
-        // A handler that uses all its time is late by an RTT and some jitter, even on an idle network.
-        let may_be_handler = cx.now < operation.awaited.end + rtt + operation.timeout() / 16;
+        let timeout = operation.timeout();
+        let lateness = cx.now.saturating_duration_since(operation.awaited.end);
+        // Long polls that end at their deadlines are all slightly late.
+        if lateness.max(rtt) < timeout / 8 {
+            return;
+        }
+        // A handler that uses all its time is late by an RTT and some jitter. Its member may be farther than the mean.
+        let may_be_handler = lateness < (rtt + timeout / 16).max(timeout / 4);
         let tolerance = if may_be_handler { MAX_TOLERANCE } else { operation.tolerance(rtt) };
         self.windows.on_finished(cx.now, &operation, tolerance);
     }
