@@ -4,7 +4,7 @@ use super::check::{Run, Sentence};
 use super::plan::{FaultKind, Plan, Transport, shrink};
 use super::{Check, Report, Subject, cluster, evaluate};
 
-/// The checks that some runs still break. About one run in a thousand also breaks `calls/goodput`, which holds on the
+/// The checks that some runs still break. A few runs in a thousand also break `calls/goodput`, which holds on the
 /// seeds here and so stays tested.
 const FAILING: &[&str] = &[
     "members/detection-recovers",
