@@ -113,7 +113,9 @@ fn verify_verdicts(node: &mut Node<u32>) {
     while now <= end {
         node.handle_timeout(now);
         while node.poll_transmit(now, &mut [0; 1_200]).is_some() {}
-        now = node.poll_timeout().unwrap();
+        let next = node.poll_timeout().unwrap();
+        assert!(next > now, "a timer is still due");
+        now = next;
     }
 }
 

@@ -189,8 +189,6 @@ fn send_ends_at_once_if_its_member_is_gone_for_good() {
         let (request, _) = attempt(&mut node, 1).unwrap();
         node.retry_request(at(1), request.id, if is_dead { Refused } else { Closed });
         tell(&mut node, &claim, is_dead);
-        let state = &node.membership.state;
-        assert!(state.transport.requests.next_timeout().is_none_or(|at| at > state.now));
         node.handle_timeout(at(now_in_millis(&node)));
         assert_eq!(messages(&mut node), [MessageEvent::Failed { id }], "{claim:?}");
     }
