@@ -30,8 +30,8 @@ const ONE: usize = 1 << 10;
 /// The most late operations in a row that can be a coincidence.
 pub(crate) const MAX_TOLERANCE: u32 = 12;
 
-/// The timeouts before the next probe, by the number that have failed. The first starts at once, because the misses may
-/// have come from a pause. Each failure costs about two timeouts of goodput.
+/// The delay of a probe in timeouts, indexed by the number of failed probes. The first starts at once, because the misses
+/// may have come from a pause. Each failure costs about two timeouts of goodput.
 const PROBE_DELAYS: [u32; 3] = [0, 8, 32];
 
 /// Number of timeouts without a response after which a window is forgotten. Calls that wait for each other would
@@ -188,6 +188,11 @@ impl Windows {
             .map_or(Duration::ZERO, |index| self.windows[index].latency.queueing_delay())
     }
 
+    /// Returns the lowest smoothed latency of a flow.
+    pub(crate) fn base_latency(&self, now: Instant, flow: Flow) -> Option<Duration> {
+        self.position(now, flow).map(|index| self.windows[index].latency.base)
+    }
+
     fn position(&self, now: Instant, flow: Flow) -> Option<usize> {
         self.windows.iter().position(|window| window.flow == flow && now < window.expiry)
     }
@@ -251,7 +256,8 @@ impl Windows {
             window.size = self.initial.max(size - ONE);
         } else if may_grow && !is_late {
             window.size = self.max.min(size + ONE / OPERATIONS_PER_STEP);
-            window.is_probing |= !has_headroom;
+            // An operation of the round that missed has not tried a larger window.
+            window.is_probing |= !has_headroom && start >= window.halved_at;
         }
         if window.size != self.initial || concurrent >= MIN_BUSY || is_late {
             if self.windows.len() == MAX_FLOWS {
@@ -347,6 +353,22 @@ mod tests {
         let mut test = Test::new();
         assert_eq!([1_050; 6].map(|late| test.round(1_000, late)), [8, 4, 2, 1, 1, 1]);
         assert!([300; 16].map(|elapsed| test.round(1_000, elapsed))[15] >= 16);
+    }
+
+    #[test]
+    fn round_with_mixed_outcomes_is_no_failed_probe() {
+        let mut test = Test::new();
+        for (start, end) in [(0, 1_050), (150, 1_100), (100, 1_150)] {
+            let at = |millis| Instant::ORIGIN + Duration::from_millis(millis);
+            let awaited = at(start)..at(start + 1_000);
+            test.now = at(end);
+            test.windows.on_finished(
+                test.now,
+                &Operation { flow: FLOW, concurrent: 16, awaited },
+                0,
+            );
+        }
+        assert_eq!(test.round(1_000, 950), 10);
     }
 
     #[test]

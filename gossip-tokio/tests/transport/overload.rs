@@ -153,15 +153,25 @@ async fn slow_handler_recovers_soon_after_a_pause() {
 
 #[tokio::test(start_paused = true)]
 async fn handler_that_is_sometimes_too_slow_fails_no_other_calls() {
-    for (rtt, in_time) in [(80, 70), (200, 50)] {
+    for (rtt, in_time) in [(80, 70), (200, 50), (320, 30)] {
         let load = Load { work: 500 * MS, spread: 600 * MS, rtt: rtt * MS, neighbors: 5, ..CALLS };
         assert_eq!(load.success_rate(30).await, in_time, "at {rtt} ms");
     }
 }
 
 #[tokio::test(start_paused = true)]
+async fn long_polls_that_end_late_fail_no_other_calls() {
+    for neighbors in [0, 5] {
+        let outlier = Some((20, 100 * MS));
+        let load = Load { work: 900 * MS, outlier, rtt: 300 * MS, neighbors, ..CALLS };
+        assert_eq!(load.success_rate(30).await, 5, "with {neighbors} neighbors");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn packet_loss_on_a_long_path_is_no_overload() {
-    // With 30 neighbors, the caller does not monitor its callee.
+    let (_network, nodes) = Load { rtt: 250 * MS, neighbors: 30, ..CALLS }.start().await;
+    assert_eq!(nodes[0].rtt(&nodes[0].id(), &nodes[1].id()), None, "the callee is not monitored");
     for (neighbors, loss, rate, least) in [(0, 0.1, 10, 75), (5, 0.05, 20, 85), (30, 0.05, 20, 85)]
     {
         let lossy = Load { rtt: 250 * MS, neighbors, loss, ..CALLS };
@@ -229,6 +239,14 @@ async fn slow_link_costs_only_the_excess() {
     Load { response: Some(23_000), ..slow }.assert_keeps(10, 20).await;
     Load { response: None, len: 23_000, ..slow }.assert_keeps(10, 20).await;
     Load { len: 1_000, ..slow }.assert_keeps(220, 3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_handler_does_not_hide_a_full_link() {
+    // The link carries 30 responses per second, so a window of 32 is only slightly late.
+    let load = Load { work: 500 * MS, response: Some(8_000), mbit: Some(2.0), ..CALLS };
+    let goodput = load.goodput(60, 30).await;
+    assert!(goodput >= 24, "{goodput}/s");
 }
 
 #[tokio::test(start_paused = true)]
