@@ -63,6 +63,7 @@ struct Waiting {
 #[derive(Debug)]
 struct Open {
     lane: Lane,
+    started_at: Instant,
     deadline: Instant,
     answer: Option<Vec<u8>>,
     outcome: CallOutcome,
@@ -98,7 +99,7 @@ impl Calls {
             return Ok(Some(Place { is_large, ticket }));
         }
         let id = call.start(node, now)?;
-        self.open.insert(id, Open { lane, deadline, answer: None, outcome });
+        self.open.insert(id, Open { lane, started_at: now, deadline, answer: None, outcome });
         Ok(None)
     }
 
@@ -139,7 +140,10 @@ impl Calls {
             has_started = true;
             match started {
                 Ok(id) => {
-                    self.open.insert(id, Open { lane, deadline, answer: None, outcome });
+                    self.open.insert(
+                        id,
+                        Open { lane, started_at: now, deadline, answer: None, outcome },
+                    );
                 }
                 Err(error) => outcome.set(Err(error), due),
             }
@@ -163,7 +167,7 @@ impl Calls {
                 self.open.remove(&id)?.outcome.set(Err(CallError::Leaving), due);
             }
             QueryEvent::Finished { id, declined, .. } if self.open.contains_key(&id) => {
-                let Open { lane, deadline, answer, outcome } = self.open.remove(&id)?;
+                let Open { lane, started_at, deadline, answer, outcome } = self.open.remove(&id)?;
                 let error = if declined > 0 {
                     CallError::Declined
                 } else if node.is_stopped() {
@@ -173,9 +177,12 @@ impl Calls {
                 } else {
                     CallError::Gone
                 };
-                if answer.is_none() && error == CallError::TimedOut {
-                    self.small.on_timeout(now, lane);
-                    self.large.on_timeout(now, lane);
+                let elapsed = now.saturating_duration_since(started_at);
+                for waiting in [&mut self.small, &mut self.large] {
+                    waiting.record_latency(lane, elapsed, answer.is_some());
+                    if answer.is_none() && error == CallError::TimedOut {
+                        waiting.on_timeout(now, lane);
+                    }
                 }
                 outcome.set(answer.ok_or(error), due);
             }

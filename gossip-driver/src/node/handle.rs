@@ -425,7 +425,7 @@ impl Gossip {
     /// The payload and the response are each limited to [`max_frame`](gossip_core::RequestsConfig::max_frame), 1 MiB by
     /// default, or to one datagram if `requests.enabled` is off. Beyond the following limits a call waits for its turn,
     /// which counts towards `timeout`. Overload never fails a call before its timeout. Once calls time out and the
-    /// oldest waiting one has used half its timeout, the newest goes first (LIFO), so that only the excess fails.
+    /// oldest waiting one is short of time, the newest goes first (LIFO), so that only the excess fails.
     ///
     /// | Resource | Limit |
     /// | --- | --- |

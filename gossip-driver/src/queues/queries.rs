@@ -198,7 +198,9 @@ impl QueryQueues {
             if oldest.timeout.deadline < now + *service_time {
                 *last_timeout = Some(now);
             }
-            if oldest.timeout.shows_overload(now, *last_timeout) && is_open(&oldest.id) {
+            if oldest.timeout.shows_overload(now, *last_timeout, *service_time)
+                && is_open(&oldest.id)
+            {
                 index = waiting.iter().rposition(is_ready)?;
             }
             let busy_since = last_read.unwrap_or(now).max(oldest.timeout.start);

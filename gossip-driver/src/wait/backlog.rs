@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
+use std::time::Duration;
 
 use gossip_core::{Bottleneck, Instant, NodeId};
 
@@ -25,13 +26,29 @@ impl Timeout {
     ///
     /// Strict FIFO would start each operation just before its deadline, so that all of them fail. A long queue alone is
     /// no overload, so another operation must have timed out while this one waited.
-    pub(crate) fn shows_overload(self, now: Instant, last_timeout: Option<Instant>) -> bool {
-        Some(self.start) <= last_timeout && self.is_half_used(now)
+    pub(crate) fn shows_overload(
+        self,
+        now: Instant,
+        last_timeout: Option<Instant>,
+        latency: Duration,
+    ) -> bool {
+        // The margin is for operations that take longer than the expected latency.
+        let is_too_late = self.deadline < now + latency * 5 / 4;
+        Some(self.start) <= last_timeout && (self.is_half_used(now) || is_too_late)
     }
 
     pub(crate) fn is_half_used(self, now: Instant) -> bool {
         now.saturating_duration_since(self.start) > self.deadline.saturating_duration_since(now)
     }
+}
+
+/// How the operations of a lane have ended.
+#[derive(Clone, Copy, Debug, Default)]
+struct History {
+    last_timeout: Option<Instant>,
+    /// The time that an operation needs once it has started, or zero if that is unknown.
+    latency: Duration,
+    has_succeeded: bool,
 }
 
 /// Queued operations in lanes. The lanes are served round robin, so a blocked lane does not delay the others. Each is
@@ -43,8 +60,8 @@ pub(crate) struct Backlog<L, T> {
     /// The lane that started an operation last.
     last_lane: Option<L>,
     count: u64,
-    /// When an operation last timed out, for the lanes that have not been empty since.
-    last_timeouts: BTreeMap<L, Instant>,
+    /// The history of each lane since it was last empty.
+    histories: BTreeMap<L, History>,
 }
 
 impl<L, T> Default for Backlog<L, T> {
@@ -54,7 +71,7 @@ impl<L, T> Default for Backlog<L, T> {
             deadlines: BTreeSet::new(),
             last_lane: None,
             count: 0,
-            last_timeouts: BTreeMap::new(),
+            histories: BTreeMap::new(),
         }
     }
 }
@@ -84,7 +101,7 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
         let (timeout, operation) = self.waiting.remove(&ticket)?;
         self.deadlines.remove(&(timeout.deadline, ticket));
         if !self.has_waiting(ticket.0) {
-            self.last_timeouts.remove(&ticket.0);
+            self.histories.remove(&ticket.0);
         }
         Some(operation)
     }
@@ -92,7 +109,26 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
     /// Records that an operation of a lane has timed out. The owner calls this for those that have started.
     pub(crate) fn on_timeout(&mut self, now: Instant, lane: L) {
         if self.has_waiting(lane) {
-            self.last_timeouts.insert(lane, now);
+            self.histories.entry(lane).or_default().last_timeout = Some(now);
+        }
+    }
+
+    /// Records how long an operation of a lane ran.
+    ///
+    /// This is for operations that free their capacity when they time out. Their queue can stop growing at a length
+    /// that leaves each of them over half its timeout, and yet too little.
+    pub(crate) fn record_latency(&mut self, lane: L, elapsed: Duration, is_success: bool) {
+        if !self.has_waiting(lane) {
+            return;
+        }
+        let History { latency, has_succeeded, .. } = self.histories.entry(lane).or_default();
+        if !*has_succeeded {
+            // More time may not have helped a failure, so it counts only until the first success.
+            *latency = elapsed;
+            *has_succeeded = is_success;
+        } else if is_success {
+            // This is a decaying maximum, because cache hits would hide a slow handler in a mean.
+            *latency = elapsed.max(*latency - *latency / 64);
         }
     }
 
@@ -139,7 +175,8 @@ impl<L: Copy + Ord, T> Backlog<L, T> {
     fn next_after(&self, now: Instant, lane: Option<L>) -> Option<(&Ticket<L>, &(Timeout, T))> {
         let start = lane.map_or(Unbounded, |lane| Excluded((lane, u64::MAX)));
         let oldest @ (&(lane, _), (timeout, _)) = self.waiting.range((start, Unbounded)).next()?;
-        if timeout.shows_overload(now, self.last_timeouts.get(&lane).copied()) {
+        let history = self.histories.get(&lane).copied().unwrap_or_default();
+        if timeout.shows_overload(now, history.last_timeout, history.latency) {
             self.waiting.range(..=(lane, u64::MAX)).next_back()
         } else {
             Some(oldest)
@@ -210,7 +247,33 @@ mod tests {
             backlog.on_timeout(at(50), late_lane);
             let next = |now| backlog.start_next(at(now), |_, _, _| Ok(())).unwrap().operation;
             assert_eq!([50, 61, 61, 61, 61, 61].map(next), order);
-            assert!(backlog.last_timeouts.is_empty());
+            assert!(backlog.histories.is_empty());
+        }
+    }
+
+    #[test]
+    fn lane_serves_its_newest_if_the_oldest_has_less_time_than_it_needs() {
+        let at = Instant::from_micros;
+        let success = |elapsed| (Duration::from_micros(elapsed), true);
+        let failure = |elapsed| (Duration::from_micros(elapsed), false);
+        // The oldest has 60 µs left.
+        for (samples, next) in [
+            (vec![success(45)], "oldest"),
+            (vec![success(55)], "newest"),
+            (vec![failure(60)], "newest"),
+            (vec![failure(100), success(10), failure(100)], "oldest"),
+            (vec![success(1), success(70), success(1)], "newest"),
+            ([vec![success(70)], vec![success(1); 30]].concat(), "oldest"),
+        ] {
+            let mut backlog = Backlog::default();
+            backlog.push(1, Timeout { start: at(0), deadline: at(100) }, "oldest");
+            backlog.push(1, Timeout { start: at(40), deadline: at(140) }, "newest");
+            for &(elapsed, is_success) in &samples {
+                backlog.record_latency(1, elapsed, is_success);
+            }
+            backlog.on_timeout(at(40), 1);
+            let started = backlog.start_next(at(40), |_, _, _| Ok(())).unwrap();
+            assert_eq!(started.operation, next, "{samples:?}");
         }
     }
 

@@ -161,10 +161,12 @@ async fn handler_that_is_sometimes_too_slow_fails_no_other_calls() {
 
 #[tokio::test(start_paused = true)]
 async fn long_polls_that_end_late_fail_no_other_calls() {
-    for neighbors in [0, 5] {
-        let outlier = Some((20, 100 * MS));
-        let load = Load { work: 900 * MS, outlier, rtt: 300 * MS, neighbors, ..CALLS };
-        assert_eq!(load.success_rate(30).await, 5, "with {neighbors} neighbors");
+    for (work, rtt, len) in [(900, 300, 4), (720, 300, 2_000), (950, 80, 2_000)] {
+        for neighbors in [0, 5] {
+            let polls = Load { work: work * MS, rtt: rtt * MS, response: Some(len), ..CALLS };
+            let load = Load { outlier: Some((20, 100 * MS)), neighbors, ..polls };
+            assert_eq!(load.success_rate(30).await, 5, "{load:?}");
+        }
     }
 }
 
@@ -223,6 +225,19 @@ async fn limits_on_open_operations_cost_only_the_excess() {
     Load { work: 300 * MS, ..CALLS }.assert_keeps(315, 3).await;
     Load { len: 2_000, rtt: 80 * MS, ..CALLS }.assert_keeps(195, 2).await;
     Load { response: None, rtt: 80 * MS, ..CALLS }.assert_keeps(195, 2).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn handler_that_needs_most_of_the_timeout_costs_only_the_excess() {
+    let slow = Load { work: 700 * MS, ..CALLS };
+    let cached = Load { outlier: Some((2, MS)), ..slow };
+    // With these rates, FIFO would leave each call over half its timeout, which is still too little.
+    for (load, capacity) in [(slow, 45), (cached, 90)] {
+        for percent in [110, 120, 135] {
+            let goodput = load.goodput(capacity * percent / 100, 15).await;
+            assert!(10 * goodput >= 9 * capacity, "{goodput}/s at {percent}%: {load:?}");
+        }
+    }
 }
 
 #[tokio::test(start_paused = true)]

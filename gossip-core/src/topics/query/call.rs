@@ -15,7 +15,7 @@ use core::time::Duration;
 
 use super::message::Call;
 use super::open::{OpenCall, OpenQuery, Plan};
-use super::{MAX_TIMEOUT, Queries, max_datagram_answer, max_query_payload};
+use super::{MAX_TIMEOUT, Queries, max_query_payload};
 use crate::events::query::QueryId;
 use crate::journal::Host;
 use crate::journal::topic::Topic;
@@ -176,8 +176,8 @@ impl Queries {
         self.timed_out.push_back((open.id, operation));
     }
 
-    /// Handles a response of `len` bytes that no open query expects.
-    pub(super) fn on_late_answer<A: Address>(&mut self, cx: &Context<'_, A>, id: u32, len: usize) {
+    /// Handles a response that no open query expects.
+    pub(super) fn on_late_answer<A: Address>(&mut self, cx: &Context<'_, A>, id: u32) {
         let Some(index) = self.timed_out.iter().position(|(it, _)| *it == id) else { return };
         let Some((_, operation)) = self.timed_out.remove(index) else { return };
         let rtt = cx.paths.rtt().smoothed().unwrap_or_default();
@@ -187,8 +187,8 @@ impl Queries {
         // mean, but exceeds the latency of its flow only by jitter.
         let base = self.windows.base_latency(cx.now, operation.flow);
         let max_rtt = base.map_or(timeout / 2, |base| base + timeout / 8);
-        // Large responses and a very long RTT may also mean a full link, where a smaller window does help.
-        let may_be_link = len > max_datagram_answer(cx.config) || lateness.max(rtt) >= timeout / 2;
+        // A very long RTT may also mean a full link, where a smaller window does help.
+        let may_be_link = lateness.max(rtt) >= timeout / 2;
         if lateness < max_rtt && !may_be_link {
             return;
         }

@@ -271,7 +271,7 @@ impl Queries {
             self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
         if !is_expected {
             cx.stats.query.unexpected += 1;
-            self.on_late_answer(cx, id, payload.len());
+            self.on_late_answer(cx, id);
             return;
         }
         if !declined {
