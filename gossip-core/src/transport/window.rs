@@ -24,6 +24,9 @@ const MAX_FLOWS: usize = 64;
 /// Concurrent operations from which a flow is remembered, to learn its latency before a queue builds up.
 const MIN_BUSY: usize = 4;
 
+/// Concurrent operations from which a fast one undoes a miss. The first few of a burst are fast even on a full link.
+const MIN_TO_UNDO: usize = 8;
+
 /// Windows are fixed-point numbers with this unit.
 const ONE: usize = 1 << 10;
 
@@ -165,6 +168,14 @@ impl Window {
         self.probe_at = now + timeout * PROBE_DELAYS[self.failed_probes];
     }
 
+    /// Returns whether an operation from before the last miss has met no queue, as after a pause of its member.
+    fn was_miss_spurious(&self, operation: &Operation, elapsed: Duration) -> bool {
+        operation.awaited.start < self.halved_at
+            && operation.concurrent * ONE > self.size
+            && operation.concurrent >= MIN_TO_UNDO
+            && elapsed <= self.latency.base + LATENCY_NOISE
+    }
+
     /// Returns whether the next larger window would take less than half the timeout, even if the link is already full.
     fn has_headroom(&self, operation: &Operation, elapsed: Duration) -> bool {
         // TCP shares a link unevenly, so one fast operation shows nothing.
@@ -252,6 +263,8 @@ impl Windows {
         }
         if is_miss {
             window.on_miss(now, operation);
+        } else if !is_late && window.was_miss_spurious(operation, elapsed) {
+            window.size = self.max.min(concurrent * ONE);
         } else if is_slow && !is_small {
             window.size = self.initial.max(size - ONE);
         } else if may_grow && !is_late {
@@ -334,6 +347,27 @@ mod tests {
         let mut test = Test::new();
         let sizes = [10, 2_000, 900, 900, 900, 900, 900].map(|elapsed| test.round(1_000, elapsed));
         assert_eq!(sizes, [16, 8, 10, 12, 15, 16, 16], "a slow flow keeps only its initial window");
+    }
+
+    #[test]
+    fn fast_operation_of_the_round_that_missed_undoes_the_miss() {
+        let at = |millis| Instant::ORIGIN + Duration::from_millis(millis);
+        // The base latency is 600 ms, and the window falls to 4 at 4,600 ms.
+        for (start, elapsed, concurrent, size) in [
+            (4_500, 600, 15, 15),
+            (4_500, 600, 60, 48),
+            (4_500, 700, 15, 4),
+            (4_500, 600, 7, 4),
+            (4_600, 600, 15, 4),
+        ] {
+            let mut test = Test::new();
+            test.round(2_000, 600);
+            test.round(1_000, 4_000);
+            let awaited = at(start)..at(start + 1_000);
+            let now = at(start + elapsed);
+            test.windows.on_finished(now, &Operation { flow: FLOW, concurrent, awaited }, 0);
+            assert_eq!(test.windows.size(now, FLOW), size, "{start}, {elapsed}, {concurrent}");
+        }
     }
 
     #[test]

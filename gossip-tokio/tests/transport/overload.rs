@@ -143,11 +143,11 @@ async fn cache_hits_do_not_make_a_slow_handler_look_congested() {
 
 #[tokio::test(start_paused = true)]
 async fn slow_handler_recovers_soon_after_a_pause() {
-    for (work, rate, limit) in [(400, 60, 2.0), (600, 40, 4.0), (800, 30, 8.0)] {
-        let load = Load { work: work * MS, pause: Some(2_000 * MS), ..CALLS };
+    for (work, rate, pause) in [(400, 60, 2), (600, 40, 2), (800, 30, 2), (800, 30, 4)] {
+        let load = Load { work: work * MS, pause: Some(pause * 1_000 * MS), ..CALLS };
         let last_failure = load.offer(rate, 15).await.iter().rposition(Option::is_none).unwrap();
-        let seconds = last_failure as f64 / f64::from(rate) - 4.0;
-        assert!(seconds < limit, "a handler of {work} ms recovered after {seconds} s");
+        let seconds = last_failure as f64 / f64::from(rate) - f64::from(2 * pause);
+        assert!(seconds < 1.0, "a handler of {work} ms recovered after {seconds} s");
     }
 }
 
