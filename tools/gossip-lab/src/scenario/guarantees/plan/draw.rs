@@ -368,7 +368,8 @@ impl Dice {
                 if plan.transport != Transport::UdpAlone && self.chance(0.5) {
                     return LoadKind::Send { to, timeout };
                 }
-                let work = if self.chance(0.3) { Duration::ZERO } else { self.millis(1, 300) };
+                // A handler may need most of a short timeout.
+                let work = if self.chance(0.3) { Duration::ZERO } else { self.millis(1, 700) };
                 LoadKind::Call { to, timeout, work, is_download: self.chance(0.3) }
             }
         }
