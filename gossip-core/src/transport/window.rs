@@ -24,7 +24,7 @@ const MAX_FLOWS: usize = 64;
 /// Concurrent operations from which a flow is remembered, to learn its latency before a queue builds up.
 const MIN_BUSY: usize = 4;
 
-/// Concurrent operations from which a fast one undoes a miss. The first few of a burst are fast even on a full link.
+/// Minimum concurrency at which an operation undoes a miss. The first of a burst are in time even on a full link.
 const MIN_TO_UNDO: usize = 8;
 
 /// Windows are fixed-point numbers with this unit.
@@ -97,6 +97,8 @@ struct Window {
     /// When it last began to shrink after a miss, and its size before that.
     halved_at: Instant,
     halved_from: usize,
+    /// The deadline of the operation that missed then.
+    missed_at: Instant,
     /// Whether it has grown without headroom since the last miss.
     is_probing: bool,
     /// The position in [`PROBE_DELAYS`].
@@ -157,6 +159,7 @@ impl Window {
         if start >= self.halved_at {
             self.halved_from = self.size;
             self.halved_at = now;
+            self.missed_at = operation.awaited.end;
         }
         // A round can last many timeouts. It then falls at once to what would have been in time (Little's law).
         let round_time = now.saturating_duration_since(start).max(2 * timeout);
@@ -168,12 +171,12 @@ impl Window {
         self.probe_at = now + timeout * PROBE_DELAYS[self.failed_probes];
     }
 
-    /// Returns whether an operation from before the last miss has met no queue, as after a pause of its member.
-    fn was_miss_spurious(&self, operation: &Operation, elapsed: Duration) -> bool {
-        operation.awaited.start < self.halved_at
-            && operation.concurrent * ONE > self.size
+    /// Returns whether an operation that was in time shows that the last miss came from a pause.
+    ///
+    /// It started while the one that missed was overdue, so a standing queue would have made it late too.
+    fn was_miss_spurious(&self, operation: &Operation) -> bool {
+        (self.missed_at..self.halved_at).contains(&operation.awaited.start)
             && operation.concurrent >= MIN_TO_UNDO
-            && elapsed <= self.latency.base + LATENCY_NOISE
     }
 
     /// Returns whether the next larger window would take less than half the timeout, even if the link is already full.
@@ -230,6 +233,7 @@ impl Windows {
                 created_at: now,
                 halved_at: Instant::ORIGIN,
                 halved_from: self.initial,
+                missed_at: Instant::ORIGIN,
                 is_probing: false,
                 failed_probes: 0,
                 probe_at: now,
@@ -263,8 +267,8 @@ impl Windows {
         }
         if is_miss {
             window.on_miss(now, operation);
-        } else if !is_late && window.was_miss_spurious(operation, elapsed) {
-            window.size = self.max.min(concurrent * ONE);
+        } else if !is_late && window.was_miss_spurious(operation) {
+            window.size = self.max.min(concurrent * ONE).max(size);
         } else if is_slow && !is_small {
             window.size = self.initial.max(size - ONE);
         } else if may_grow && !is_late {
@@ -350,22 +354,23 @@ mod tests {
     }
 
     #[test]
-    fn fast_operation_of_the_round_that_missed_undoes_the_miss() {
+    fn operation_that_is_in_time_behind_an_overdue_one_undoes_the_miss() {
         let at = |millis| Instant::ORIGIN + Duration::from_millis(millis);
-        // The base latency is 600 ms, and the window falls to 4 at 4,600 ms.
-        for (start, elapsed, concurrent, size) in [
-            (4_500, 600, 15, 15),
-            (4_500, 600, 60, 48),
-            (4_500, 700, 15, 4),
-            (4_500, 600, 7, 4),
-            (4_600, 600, 15, 4),
+        // A round with a deadline at 1,000 ms ends late.
+        for (missed, start, elapsed, concurrent, size) in [
+            (4_000, 3_900, 900, 15, 15),
+            (4_000, 3_900, 900, 60, 48),
+            (4_000, 3_900, 900, 7, 4),
+            (4_000, 3_900, 1_000, 15, 4),
+            (4_000, 4_000, 900, 15, 4),
+            (1_500, 1_000, 900, 15, 15),
+            (1_500, 999, 900, 15, 8),
         ] {
             let mut test = Test::new();
-            test.round(2_000, 600);
-            test.round(1_000, 4_000);
+            test.round(1_000, missed);
             let awaited = at(start)..at(start + 1_000);
             let now = at(start + elapsed);
-            test.windows.on_finished(now, &Operation { flow: FLOW, concurrent, awaited }, 0);
+            test.windows.on_finished(now, &Operation { flow: FLOW, concurrent, awaited }, u32::MAX);
             assert_eq!(test.windows.size(now, FLOW), size, "{start}, {elapsed}, {concurrent}");
         }
     }

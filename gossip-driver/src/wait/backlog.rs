@@ -25,7 +25,8 @@ impl Timeout {
     /// Returns whether a queue that starts with this operation is overloaded, and should serve its newest (LIFO).
     ///
     /// Strict FIFO would start each operation just before its deadline, so that all of them fail. A long queue alone is
-    /// no overload, so another operation must have timed out while this one waited.
+    /// no overload, so another operation must have timed out while this one waited. `latency` is the time that it will
+    /// need once it has started.
     pub(crate) fn shows_overload(
         self,
         now: Instant,
@@ -247,6 +248,7 @@ mod tests {
             backlog.on_timeout(at(50), late_lane);
             let next = |now| backlog.start_next(at(now), |_, _, _| Ok(())).unwrap().operation;
             assert_eq!([50, 61, 61, 61, 61, 61].map(next), order);
+            backlog.record_latency(late_lane, Duration::ZERO, true);
             assert!(backlog.histories.is_empty());
         }
     }

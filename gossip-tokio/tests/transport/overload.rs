@@ -144,7 +144,8 @@ async fn cache_hits_do_not_make_a_slow_handler_look_congested() {
 #[tokio::test(start_paused = true)]
 async fn slow_handler_recovers_soon_after_a_pause() {
     for (work, rate, pause) in [(400, 60, 2), (600, 40, 2), (800, 30, 2), (800, 30, 4)] {
-        let load = Load { work: work * MS, pause: Some(pause * 1_000 * MS), ..CALLS };
+        let handler = Load { work: (work - 50) * MS, spread: 100 * MS, ..CALLS };
+        let load = Load { pause: Some(pause * 1_000 * MS), ..handler };
         let last_failure = load.offer(rate, 15).await.iter().rposition(Option::is_none).unwrap();
         let seconds = last_failure as f64 / f64::from(rate) - f64::from(2 * pause);
         assert!(seconds < 1.0, "a handler of {work} ms recovered after {seconds} s");
@@ -168,6 +169,12 @@ async fn long_polls_that_end_late_fail_no_other_calls() {
             assert_eq!(load.success_rate(30).await, 5, "{load:?}");
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn handlers_that_hang_do_not_make_waiting_calls_look_late() {
+    let load = Load { work: 2 * TIMEOUT, outlier: Some((10, 100 * MS)), ..CALLS };
+    assert_eq!(load.success_rate(50).await, 10);
 }
 
 #[tokio::test(start_paused = true)]
@@ -245,6 +252,9 @@ async fn serial_handler_costs_only_the_excess() {
     Load { work: 49 * MS, is_serial: true, ..CALLS }.assert_keeps(20, 5).await;
     let slight = Load { work: 100 * MS, rtt: 80 * MS, is_serial: true, ..CALLS };
     assert!(slight.goodput(11, 100).await >= 9);
+    // It can serve 57 calls in that time.
+    let slow = Load { work: 700 * MS, is_serial: true, ..CALLS };
+    assert!(slow.offer(4, 40).await.iter().flatten().count() >= 52);
 }
 
 #[tokio::test(start_paused = true)]

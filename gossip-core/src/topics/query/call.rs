@@ -184,7 +184,7 @@ impl Queries {
         let timeout = operation.timeout();
         let lateness = cx.now.saturating_duration_since(operation.awaited.end);
         // A handler that uses all its time, such as a long poll, is late by its member's RTT. That may be far above the
-        // mean, but exceeds the latency of its flow only by jitter.
+        // mean RTT of all members, but exceeds the latency of its flow only by jitter.
         let base = self.windows.base_latency(cx.now, operation.flow);
         let max_rtt = base.map_or(timeout / 2, |base| base + timeout / 8);
         // A very long RTT may also mean a full link, where a smaller window does help.
