@@ -235,11 +235,12 @@ async fn limits_on_open_operations_cost_only_the_excess() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn handler_that_needs_most_of_the_timeout_costs_only_the_excess() {
+async fn calls_that_need_most_of_their_timeout_cost_only_the_excess() {
     let slow = Load { work: 700 * MS, ..CALLS };
     let cached = Load { outlier: Some((2, MS)), ..slow };
+    let far = Load { rtt: 700 * MS, ..CALLS };
     // With these rates, FIFO would leave each call over half its timeout, which is still too little.
-    for (load, capacity) in [(slow, 45), (cached, 90)] {
+    for (load, capacity) in [(slow, 45), (cached, 90), (far, 45)] {
         for percent in [110, 120, 135] {
             let goodput = load.goodput(capacity * percent / 100, 15).await;
             assert!(10 * goodput >= 9 * capacity, "{goodput}/s at {percent}%: {load:?}");

@@ -188,8 +188,7 @@ impl Queries {
         let base = self.windows.base_latency(cx.now, operation.flow);
         let max_rtt = base.map_or(timeout / 2, |base| base + timeout / 8);
         // A very long RTT may also mean a full link, where a smaller window does help.
-        let may_be_link = lateness.max(rtt) >= timeout / 2;
-        if lateness < max_rtt && !may_be_link {
+        if lateness < max_rtt.min(timeout / 2) {
             return;
         }
         let tolerance = if lateness < max_rtt { MAX_TOLERANCE } else { operation.tolerance(rtt) };
