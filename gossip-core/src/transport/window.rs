@@ -2,7 +2,8 @@
 //!
 //! Operations that share a bottleneck time out together. So a flow's *window* halves or more when they *miss* their
 //! timeouts, and only a miss takes it below its initial size. A smaller window cures neither packet loss nor a slow
-//! handler, so a few late operations in a row are tolerated where these can explain them.
+//! handler, so a few late operations in a row are tolerated where these can explain them. Calls also get a
+//! [grace period](Windows::with_grace_period), in case their member has only paused.
 //!
 //! A small window grows while one more operation would leave time to spare. A slow handler or a long path never leaves
 //! any, so the window also *probes* for bandwidth: it grows until the next miss, and then backs off.
@@ -24,8 +25,8 @@ const MAX_FLOWS: usize = 64;
 /// Concurrent operations from which a flow is remembered, to learn its latency before a queue builds up.
 const MIN_BUSY: usize = 4;
 
-/// Minimum concurrency at which an operation undoes a miss. The first of a burst are in time even on a full link.
-const MIN_TO_UNDO: usize = 8;
+/// The grace period in timeouts. After a pause, a callee needs up to one to receive its overdue calls, and one to respond.
+const GRACE_IN_TIMEOUTS: u32 = 2;
 
 /// Windows are fixed-point numbers with this unit.
 const ONE: usize = 1 << 10;
@@ -85,6 +86,7 @@ impl Operation {
 pub(crate) struct Windows {
     initial: usize,
     max: usize,
+    has_grace_period: bool,
     /// The windows that are busy or differ from the initial one.
     windows: Vec<Window>,
 }
@@ -97,14 +99,14 @@ struct Window {
     /// When it last began to shrink after a miss, and its size before that.
     halved_at: Instant,
     halved_from: usize,
-    /// The deadline of the operation that missed then.
-    missed_at: Instant,
     /// Whether it has grown without headroom since the last miss.
     is_probing: bool,
     /// The position in [`PROBE_DELAYS`].
     failed_probes: usize,
     probe_at: Instant,
     late_in_a_row: u32,
+    /// When the first of the late operations in a row ended.
+    late_since: Instant,
     expiry: Instant,
     latency: Latency,
 }
@@ -159,7 +161,6 @@ impl Window {
         if start >= self.halved_at {
             self.halved_from = self.size;
             self.halved_at = now;
-            self.missed_at = operation.awaited.end;
         }
         // A round can last many timeouts. It then falls at once to what would have been in time (Little's law).
         let round_time = now.saturating_duration_since(start).max(2 * timeout);
@@ -169,14 +170,6 @@ impl Window {
             self.failed_probes = (self.failed_probes + 1).min(PROBE_DELAYS.len() - 1);
         }
         self.probe_at = now + timeout * PROBE_DELAYS[self.failed_probes];
-    }
-
-    /// Returns whether an operation that was in time shows that the last miss came from a pause.
-    ///
-    /// It started while the one that missed was overdue, so a standing queue would have made it late too.
-    fn was_miss_spurious(&self, operation: &Operation) -> bool {
-        (self.missed_at..self.halved_at).contains(&operation.awaited.start)
-            && operation.concurrent >= MIN_TO_UNDO
     }
 
     /// Returns whether the next larger window would take less than half the timeout, even if the link is already full.
@@ -189,7 +182,19 @@ impl Window {
 
 impl Windows {
     pub(crate) fn new(initial: usize, max: usize) -> Self {
-        Self { initial: initial * ONE, max: max * ONE, windows: Vec::new() }
+        Self {
+            initial: initial * ONE,
+            max: max * ONE,
+            has_grace_period: false,
+            windows: Vec::new(),
+        }
+    }
+
+    /// Keeps at least the initial window until all operations have been late for a while, as in CoDel.
+    ///
+    /// A pause makes only one round late, and with a slow handler a window needs seconds to grow again.
+    pub(crate) fn with_grace_period(self) -> Self {
+        Self { has_grace_period: true, ..self }
     }
 
     pub(crate) fn size(&self, now: Instant, flow: Flow) -> usize {
@@ -233,11 +238,11 @@ impl Windows {
                 created_at: now,
                 halved_at: Instant::ORIGIN,
                 halved_from: self.initial,
-                missed_at: Instant::ORIGIN,
                 is_probing: false,
                 failed_probes: 0,
                 probe_at: now,
                 late_in_a_row: 0,
+                late_since: now,
                 expiry: now,
                 latency: Latency::default(),
             },
@@ -247,9 +252,15 @@ impl Windows {
         let is_late = elapsed >= timeout;
         window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
         window.latency.update(elapsed, size <= self.initial);
+        if window.late_in_a_row == 0 {
+            window.late_since = now;
+        }
         window.late_in_a_row = if is_late { window.late_in_a_row.saturating_add(1) } else { 0 };
         let is_slow =
             elapsed >= timeout * 2 / 3 || window.latency.excess() > elapsed / 2 + LATENCY_NOISE;
+        let has_grace_period = self.has_grace_period && !is_small;
+        let may_be_pause =
+            has_grace_period && now < window.late_since + timeout * GRACE_IN_TIMEOUTS;
         // A smaller window helps neither an outlier nor an operation that would also have been late alone.
         let is_miss = window.late_in_a_row > tolerance
             && window.latency.smoothed >= timeout / 2
@@ -265,10 +276,12 @@ impl Windows {
             window.is_probing = false;
             window.failed_probes = 0;
         }
-        if is_miss {
+        if is_miss && !may_be_pause {
+            if has_grace_period {
+                // With the halving that the grace period has deferred, the window falls to a quarter.
+                window.size /= 2;
+            }
             window.on_miss(now, operation);
-        } else if !is_late && window.was_miss_spurious(operation) {
-            window.size = self.max.min(concurrent * ONE).max(size);
         } else if is_slow && !is_small {
             window.size = self.initial.max(size - ONE);
         } else if may_grow && !is_late {
@@ -354,25 +367,23 @@ mod tests {
     }
 
     #[test]
-    fn operation_that_is_in_time_behind_an_overdue_one_undoes_the_miss() {
-        let at = |millis| Instant::ORIGIN + Duration::from_millis(millis);
-        // A round with a deadline at 1,000 ms ends late.
-        for (missed, start, elapsed, concurrent, size) in [
-            (4_000, 3_900, 900, 15, 15),
-            (4_000, 3_900, 900, 60, 48),
-            (4_000, 3_900, 900, 7, 4),
-            (4_000, 3_900, 1_000, 15, 4),
-            (4_000, 4_000, 900, 15, 4),
-            (1_500, 1_000, 900, 15, 15),
-            (1_500, 999, 900, 15, 8),
+    fn grace_period_ends_only_if_all_operations_stay_late() {
+        for (rounds, sizes) in [
+            ([9_000, 1_000, 1_000, 1_000], [16, 16, 4, 2]),
+            ([9_000, 1_999, 900, 2_000], [16, 16, 16, 16]),
         ] {
             let mut test = Test::new();
-            test.round(1_000, missed);
-            let awaited = at(start)..at(start + 1_000);
-            let now = at(start + elapsed);
-            test.windows.on_finished(now, &Operation { flow: FLOW, concurrent, awaited }, u32::MAX);
-            assert_eq!(test.windows.size(now, FLOW), size, "{start}, {elapsed}, {concurrent}");
+            test.windows = test.windows.with_grace_period();
+            assert_eq!(rounds.map(|elapsed| test.round(1_000, elapsed)), sizes);
         }
+    }
+
+    #[test]
+    fn small_window_has_no_grace_period() {
+        let mut test = Test::new();
+        test.windows = test.windows.with_grace_period();
+        let sizes = [2_000, 2_000, 900, 2_000].map(|elapsed| test.round(1_000, elapsed));
+        assert_eq!(sizes, [16, 4, 5, 2]);
     }
 
     #[test]

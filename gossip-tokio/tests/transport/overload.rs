@@ -117,6 +117,13 @@ impl Load {
         100 * outcomes.iter().flatten().count() / outcomes.len()
     }
 
+    /// Returns how long after the pause the last operation started that failed.
+    async fn recovery_time(self, rate: u32) -> Duration {
+        let last_failure = self.offer(rate, 15).await.iter().rposition(Option::is_none);
+        let turn = last_failure.expect("the pause is longer than the timeout");
+        (turn as u32 * 1_000 * MS / rate).saturating_sub(2 * self.pause.unwrap())
+    }
+
     /// Checks that the load sustains a rate, and keeps 90% of its peak at two and at ten times that rate.
     async fn assert_keeps(self, rate: u32, seconds: u32) {
         let mut peak = rate;
@@ -142,13 +149,13 @@ async fn cache_hits_do_not_make_a_slow_handler_look_congested() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_handler_recovers_soon_after_a_pause() {
+async fn slow_handler_with_spare_capacity_recovers_at_once_after_a_pause() {
     for (work, rate, pause) in [(400, 60, 2), (600, 40, 2), (800, 30, 2), (800, 30, 4)] {
         let handler = Load { work: (work - 50) * MS, spread: 100 * MS, ..CALLS };
-        let load = Load { pause: Some(pause * 1_000 * MS), ..handler };
-        let last_failure = load.offer(rate, 15).await.iter().rposition(Option::is_none).unwrap();
-        let seconds = last_failure as f64 / f64::from(rate) - f64::from(2 * pause);
-        assert!(seconds < 1.0, "a handler of {work} ms recovered after {seconds} s");
+        for len in [100, 2_000] {
+            let load = Load { len, pause: Some(pause * 1_000 * MS), ..handler };
+            assert_eq!(load.recovery_time(rate).await, Duration::ZERO, "{load:?}");
+        }
     }
 }
 

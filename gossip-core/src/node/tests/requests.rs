@@ -102,28 +102,34 @@ fn fast_topic_grows_to_most_slots_and_leaves_some() {
 
 #[test]
 fn timeouts_lower_the_window_only_if_the_rtt_cannot_explain_late_responses() {
-    // Four responses in time show that the RTT is at most their latency.
+    // Six responses in time show that the RTT is at most their latency.
     for (latency, late, millis, window) in [
         (None, 0, 1_600, 32),
-        (None, 1, 1_600, 16),
+        (None, 12, 1_600, 8),
         (None, 32, 1_400, 32),
-        (Some(20), 28, 1_100, 32),
-        (Some(20), 28, 1_200, 16),
-        (Some(300), 28, 1_400, 32),
-        (Some(300), 1, 1_450, 16),
-        (Some(600), 12, 1_600, 32),
-        (Some(600), 13, 1_600, 16),
+        (Some(20), 26, 1_100, 32),
+        (Some(20), 26, 1_200, 8),
+        (Some(300), 26, 1_400, 32),
+        (Some(300), 1, 1_450, 8),
+        (Some(600), 11, 1_600, 32),
+        (Some(600), 12, 1_600, 8),
     ] {
         let mut node = taught(1, Config::lan());
         let calls = saturate_topic(&mut node, "a");
         if let Some(latency) = latency {
             node.handle_timeout(at(latency));
-            answer_all(&mut node, &calls[..4]);
+            answer_all(&mut node, &calls[..6]);
         }
         node.handle_timeout(at(millis));
         answer_all(&mut node, &calls[32 - late..]);
+        // One more response is as late, after the grace period.
+        node.handle_timeout(at(2_000));
+        let calls = saturate_topic(&mut node, "a");
+        assert_eq!(calls.len(), 32);
+        node.handle_timeout(at(millis + 2_000));
+        answer_all(&mut node, &calls[31..]);
         assert_eq!(saturate_topic(&mut node, "a").len(), window);
-        node.handle_timeout(at(millis + 3_000));
+        node.handle_timeout(at(millis + 5_000));
         assert_eq!(saturate_topic(&mut node, "a").len(), 32, "a window without responses expires");
     }
 }
@@ -134,10 +140,12 @@ fn window_expires_while_long_calls_fill_it() {
     let topic = Topic::new("a");
     let calls = saturate_topic(&mut node, "a");
     node.handle_timeout(at(1_600));
+    answer_all(&mut node, &calls[..31]);
+    node.handle_timeout(at(3_600));
     answer_all(&mut node, &calls[31..]);
-    while node.call(at(1_600), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
+    while node.call(at(3_600), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
     assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));
-    node.handle_timeout(at(4_600));
+    node.handle_timeout(at(6_600));
     assert_eq!(node.call_bottleneck(id(1), topic, 0), None);
 }
 

@@ -113,7 +113,8 @@ impl Queries {
             rng: Rng::new(entropy, "query"),
             open: Vec::new(),
             acks: Vec::new(),
-            windows: Windows::new(call::SHARE_PER_TOPIC, call::MAX_CALLS_PER_TOPIC),
+            windows: Windows::new(call::SHARE_PER_TOPIC, call::MAX_CALLS_PER_TOPIC)
+                .with_grace_period(),
             timed_out: VecDeque::new(),
             incoming: IncomingQueries::new(max_pending, secret),
             topics: Vec::new(),
