@@ -253,6 +253,7 @@ impl<A: Address> Membership<A> {
         self.claim.postpone(pause);
         self.detector.postpone(state, pause);
         state.transport.outbox.last_drained = state.transport.outbox.last_drained + pause;
+        state.transport.requests.slots.windows.on_pause(state.now, pause);
         protocols.notify(self, Notice::Paused(pause));
     }
 

@@ -87,6 +87,9 @@ pub(crate) struct Windows {
     initial: usize,
     max: usize,
     has_grace_period: bool,
+    /// The end and the length of the last local pause.
+    resumed_at: Instant,
+    pause: Duration,
     /// The windows that are busy or differ from the initial one.
     windows: Vec<Window>,
 }
@@ -186,6 +189,8 @@ impl Windows {
             initial: initial * ONE,
             max: max * ONE,
             has_grace_period: false,
+            resumed_at: Instant::ORIGIN,
+            pause: Duration::ZERO,
             windows: Vec::new(),
         }
     }
@@ -216,6 +221,12 @@ impl Windows {
         self.windows.iter().position(|window| window.flow == flow && now < window.expiry)
     }
 
+    /// Handles a pause of this process. The operations that it has delayed show nothing about the link.
+    pub(crate) fn on_pause(&mut self, now: Instant, pause: Duration) {
+        self.resumed_at = now;
+        self.pause = pause;
+    }
+
     /// Handles a call that has timed out. Its handler may hold it on purpose, so that is no miss.
     pub(crate) fn on_unanswered(&mut self, now: Instant, flow: Flow) {
         if let Some(index) = self.position(now, flow) {
@@ -228,6 +239,10 @@ impl Windows {
     pub(crate) fn on_finished(&mut self, now: Instant, operation: &Operation, tolerance: u32) {
         let &Operation { flow, concurrent, awaited: Range { start, .. } } = operation;
         let timeout = operation.timeout();
+        // A throttled process pauses briefly during every long operation, and must still adapt.
+        if start < self.resumed_at && self.pause >= timeout / 4 {
+            return;
+        }
         let elapsed = now.saturating_duration_since(start);
         self.windows.retain(|window| now < window.expiry);
         let mut window = match self.position(now, flow) {

@@ -183,15 +183,19 @@ fn long_poll_is_retried_within_a_second() {
 }
 
 #[test]
-fn requests_that_expire_together_lower_the_window() {
-    let mut node = taught(1, Config::lan());
-    let timeout = node.config().requests.timeout;
+fn requests_that_expire_together_lower_the_window_unless_this_node_has_paused() {
+    let timeout = Config::lan().requests.timeout;
     let saturate = |node: &mut Node<u32>, now| {
         core::iter::from_fn(|| node.send_reliable(now, id(1), b"entry", timeout).ok()).count()
     };
-    assert_eq!(saturate(&mut node, at(1)), 16);
-    node.handle_timeout(at(1) + timeout);
-    assert!(saturate(&mut node, at(1) + timeout) <= 8);
+    for (pause, window) in [(2_000, 8), (10_000, 16)] {
+        let mut node = taught(1, Config::lan());
+        assert_eq!(saturate(&mut node, at(1)), 16);
+        for millis in (1..=10_001).step_by(pause) {
+            node.handle_timeout(at(millis));
+        }
+        assert_eq!(saturate(&mut node, at(1) + timeout), window);
+    }
 }
 
 #[test]
