@@ -132,6 +132,8 @@ struct Window {
     size: usize,
     /// It does not grow before this time.
     busy_until: Instant,
+    /// The minimum size after slow replies, until `busy_until`. A pause makes all replies slow at once.
+    floor: usize,
 }
 
 impl Peer {
@@ -238,7 +240,11 @@ impl Pool {
         let peer = self.peers.entry(key).or_insert_with(|| Peer {
             connections: Vec::new(),
             queue: VecDeque::new(),
-            windows: [Window { size: INITIAL_WINDOW, busy_until: now }; SIZE_CLASSES],
+            windows: [Window {
+                size: INITIAL_WINDOW,
+                busy_until: now,
+                floor: MIN_CONNECTIONS_WHEN_SLOW,
+            }; SIZE_CLASSES],
             has_keep_alive: false,
         });
         peer.queue.push_back(unsent);
@@ -356,7 +362,10 @@ impl Pool {
         let has_queue = peer.queue.iter().any(|unsent| peer.class(unsent.frame.len()) == class);
         let window = &mut peer.windows[class];
         let in_use = window.size.min(peer.connections.len());
-        let is_slow = duration >= self.timeout / SLOW_DIVISOR && in_use > MIN_CONNECTIONS_WHEN_SLOW;
+        if window.busy_until <= now {
+            window.floor = MIN_CONNECTIONS_WHEN_SLOW.max(in_use / 2);
+        }
+        let is_slow = duration >= self.timeout / SLOW_DIVISOR && in_use > window.floor;
         let is_overloaded = trailer == Some(Trailer::Busy) || (is_kept && is_slow);
         if is_overloaded {
             // The closing connection is not replaced.

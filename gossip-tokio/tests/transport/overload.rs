@@ -160,6 +160,13 @@ async fn slow_handler_with_spare_capacity_recovers_at_once_after_a_pause() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn sends_on_a_long_path_recover_soon_after_a_pause() {
+    let load = Load { response: None, rtt: 350 * MS, pause: Some(2_300 * MS), ..CALLS };
+    let time = load.recovery_time(26).await;
+    assert!(time <= TIMEOUT, "{time:?}");
+}
+
+#[tokio::test(start_paused = true)]
 async fn handler_that_is_sometimes_too_slow_fails_no_other_calls() {
     for (rtt, in_time) in [(80, 70), (200, 50), (320, 30)] {
         let load = Load { work: 500 * MS, spread: 600 * MS, rtt: rtt * MS, neighbors: 5, ..CALLS };

@@ -276,6 +276,24 @@ fn slow_replies_shrink_the_window_to_two() {
 }
 
 #[test]
+fn burst_of_slow_replies_only_halves_the_window() {
+    let mut test = Test::new();
+    let mut ids = test.push(key(1), 100);
+    while ids.len() < 16 {
+        ids.extend(test.reply(ids[0], Some(Trailer::KeepAlive)));
+    }
+    for expected in [8, 4, 2] {
+        ids.retain(|&id| test.pool.get_mut(id).is_some());
+        ids.iter().for_each(|&id| test.write(id));
+        test.now = test.now + TIMEOUT / SLOW_DIVISOR;
+        for &id in &ids {
+            test.reply(id, Some(Trailer::KeepAlive));
+        }
+        assert_eq!(test.open(), expected);
+    }
+}
+
+#[test]
 fn size_classes_share_connections_but_not_windows() {
     let mut test = Test::new();
     let reused = test.idle(key(1));
