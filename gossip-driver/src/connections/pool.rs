@@ -124,6 +124,8 @@ struct Peer {
     windows: [Window; SIZE_CLASSES],
     /// Whether a reply has shown that the server supports keep-alive. Even such a server declines it now and then.
     has_keep_alive: bool,
+    /// The duration of the fastest dial or request.
+    min_rtt: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -161,6 +163,14 @@ impl Peer {
             used[class] += 1;
             (used[class] <= self.windows[class].size).then_some((used[class], position))
         })
+    }
+
+    /// Moves the first requests to the back if they cannot get a reply in time. Each would lose its connection, and the
+    /// next dial would make another request late.
+    fn defer_late_requests(&mut self, now: Instant) {
+        let earliest_reply = now + self.min_rtt.unwrap_or_default();
+        let first_in_time = self.queue.iter().position(|it| earliest_reply < it.request.deadline);
+        self.queue.rotate_left(first_in_time.unwrap_or(0));
     }
 
     /// Returns the first admitted request for which no dial is in progress.
@@ -246,6 +256,7 @@ impl Pool {
                 floor: MIN_CONNECTIONS_WHEN_SLOW,
             }; SIZE_CLASSES],
             has_keep_alive: false,
+            min_rtt: None,
         });
         peer.queue.push_back(unsent);
         self.dispatch(now, key);
@@ -271,6 +282,8 @@ impl Pool {
         connection.phase = Phase::Idle { _permit: None };
         connection.since = now;
         connection.deadline = now + IDLE_TIMEOUT;
+        let Some(peer) = self.peers.get_mut(&id.key) else { return };
+        peer.min_rtt = Some(peer.min_rtt.map_or(duration, |rtt| rtt.min(duration)));
         self.dispatch(now, id.key);
         // A server without keep-alive also closes an unused connection, at a time that could lose a request.
         let permit = self.budget.acquire().filter(|_| self.peers[&id.key].has_keep_alive);
@@ -398,6 +411,10 @@ impl Pool {
                 peer.queue.push_front(unsent);
                 None
             }
+            // A request that has run out of time gets no retry, and may have had too little for a healthy connection.
+            Phase::Busy(Written { request, .. }) if request.deadline <= now => {
+                Some((request, true))
+            }
             Phase::Busy(Written { request, .. }) => {
                 // The idle connections are probably stale too, and must not take the retry.
                 let stale = peer.connections.extract_if(.., |connection| connection.is_idle());
@@ -437,6 +454,7 @@ impl Pool {
         let Some(peer) = self.peers.get_mut(&key) else { return };
         // The node fails expired requests by itself.
         peer.queue.retain(|unsent| now < unsent.request.deadline);
+        peer.defer_late_requests(now);
         while let Some(idle) = peer.idle_connection(now)
             && let Some((_, next)) = peer.admitted(now, self.timeout).min()
             && let Some(unsent) = peer.queue.remove(next)

@@ -167,6 +167,15 @@ async fn sends_on_a_long_path_recover_soon_after_a_pause() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn large_responses_on_a_long_path_recover_soon_after_a_pause() {
+    for (rtt, work, rate) in [(200, 575, 30), (350, 290, 15)] {
+        let far = Load { rtt: rtt * MS, work: work * MS, response: Some(2_000), ..CALLS };
+        let time = Load { pause: Some(3_000 * MS), ..far }.recovery_time(rate).await;
+        assert!(time <= TIMEOUT, "{time:?} at {rtt} ms");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn handler_that_is_sometimes_too_slow_fails_no_other_calls() {
     for (rtt, in_time) in [(80, 70), (200, 50), (320, 30)] {
         let load = Load { work: 500 * MS, spread: 600 * MS, rtt: rtt * MS, neighbors: 5, ..CALLS };

@@ -202,13 +202,28 @@ fn stall_timeout_allows_for_a_link_that_has_become_slow() {
 }
 
 #[test]
-fn failure_closes_the_idle_connections_to_its_peer() {
-    let mut test = Test::new();
-    let ids = test.push(key(1), 3);
-    ids.iter().for_each(|&id| test.write(id));
-    test.reply(ids[0], Some(Trailer::KeepAlive));
-    test.pool.fail(test.now, ids[1]);
-    assert_eq!([ids[0], ids[2]].map(|id| test.pool.get_mut(id).is_some()), [false, true]);
+fn failure_before_the_deadline_closes_the_idle_connections_to_its_peer() {
+    for (elapsed, stays_open) in [(TIMEOUT, false), (6 * TIMEOUT, true)] {
+        let mut test = Test::new();
+        let ids = test.push(key(1), 3);
+        ids.iter().for_each(|&id| test.write(id));
+        test.reply(ids[0], Some(Trailer::KeepAlive));
+        test.pool.fail(test.now + elapsed, ids[1]);
+        assert_eq!([ids[0], ids[2]].map(|id| test.pool.get_mut(id).is_some()), [stays_open, true]);
+    }
+}
+
+#[test]
+fn request_with_less_than_an_rtt_left_goes_last() {
+    for (rtt, first_len) in [(2 * TIMEOUT, 100), (3 * TIMEOUT, 200)] {
+        let mut test = Test::new();
+        let id = test.push(key(1), 1)[0];
+        test.now = test.now + rtt;
+        test.len = 200;
+        test.push(key(1), 1);
+        test.pool.on_connected(test.now, id);
+        assert_eq!(test.pool.take_request(test.now, id).unwrap().frame.len(), first_len);
+    }
 }
 
 #[test]
