@@ -16,7 +16,7 @@ pub struct SendId(pub(crate) u64);
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
 pub enum MessageEvent {
-    /// A member sent a payload with [`Node::send`](crate::Node::send).
+    /// A member sent a payload with [`send`](crate::Node::send) or [`send_reliable`](crate::Node::send_reliable).
     Received {
         /// The sender's id. It matches the packet header and, for a datagram, the source address, but it is not
         /// authenticated.

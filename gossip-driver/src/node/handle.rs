@@ -429,7 +429,7 @@ impl Gossip {
     ///
     /// | Resource | Limit |
     /// | --- | --- |
-    /// | Open calls | [32 to 96](gossip_core::Node::call_bottleneck) per member and topic, 128 per member, 1,024 in total |
+    /// | Open calls | [Up to 96](gossip_core::Node::call_bottleneck) per member and topic, 128 per member, 1,024 in total |
     /// | Open calls above 1,050 bytes, which use pooled TCP connections | 4 MiB per member and topic, 16 requests or 1 MiB in flight per member and [size class](gossip_core::Node::send_reliable), [fewer](gossip_core::Node::request_bottleneck) while many members are busy |
     /// | Calls that the member is handling | 512 or 16 MiB per topic, 768 or 32 MiB in total, plus a reserve for new callers |
     ///
