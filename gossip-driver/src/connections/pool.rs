@@ -17,6 +17,8 @@
 //!   reply while requests are queued, and shrinks when the server is busy or slow. A dead host thus takes few sockets,
 //!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
 //!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
+//!   A burst of slow replies only halves it.
+//! - **Order.** The queue is FIFO, but a request at its head goes last if it has less than an RTT left.
 //! - **Size classes** share the connections, but each has its own window, so that a small frame does not queue behind
 //!   large ones. The class with the fewest connections gets the next free one.
 //! - **Stalls.** A connection that a NAT has forgotten stays silent, and looks like a slow link. If its request will be
@@ -411,13 +413,11 @@ impl Pool {
                 peer.queue.push_front(unsent);
                 None
             }
-            // A request that has run out of time gets no retry, and may have had too little for a healthy connection.
-            Phase::Busy(Written { request, .. }) if request.deadline <= now => {
-                Some((request, true))
-            }
-            Phase::Busy(Written { request, .. }) => {
-                // The idle connections are probably stale too, and must not take the retry.
-                let stale = peer.connections.extract_if(.., |connection| connection.is_idle());
+            Phase::Busy(Written { request, progressed, .. }) => {
+                // The idle connections are probably stale too, and must not take the retry. A deadline may just have
+                // been too short, so it spares those that have worked since.
+                let is_stale = |it: &Pooled| now < request.deadline || it.since <= progressed;
+                let stale = peer.connections.extract_if(.., |it| it.is_idle() && is_stale(it));
                 self.due.extend(stale.map(|connection| connection.changed));
                 Some((request, true))
             }

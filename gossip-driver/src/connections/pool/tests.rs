@@ -202,13 +202,17 @@ fn stall_timeout_allows_for_a_link_that_has_become_slow() {
 }
 
 #[test]
-fn failure_before_the_deadline_closes_the_idle_connections_to_its_peer() {
-    for (elapsed, stays_open) in [(TIMEOUT, false), (6 * TIMEOUT, true)] {
+fn failure_closes_the_idle_connections_that_may_be_stale() {
+    // The request that fails is written at 58 s, and has its deadline at 60 s.
+    for (idle_since, failed_at, stays_open) in [(59, 59, false), (58, 60, false), (59, 60, true)] {
+        let at = |seconds| Instant::ORIGIN + Duration::from_secs(seconds);
         let mut test = Test::new();
         let ids = test.push(key(1), 3);
+        test.now = at(58);
         ids.iter().for_each(|&id| test.write(id));
+        test.now = at(idle_since);
         test.reply(ids[0], Some(Trailer::KeepAlive));
-        test.pool.fail(test.now + elapsed, ids[1]);
+        test.pool.fail(at(failed_at), ids[1]);
         assert_eq!([ids[0], ids[2]].map(|id| test.pool.get_mut(id).is_some()), [stays_open, true]);
     }
 }
