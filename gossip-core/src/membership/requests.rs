@@ -83,7 +83,11 @@ impl<A: Address> Membership<A> {
         let guess = paths.rtt().smoothed().unwrap_or_default().max(operation.timeout() / 4);
         let rtt = self.detector.rtt(&request.to).unwrap_or(guess);
         // A caller that waits for less than an RTT does not expect an ack.
-        if rtt < operation.timeout() || *now < operation.awaited.end {
+        let expects_ack = rtt < operation.timeout();
+        // A lone response may be late because it has waited for a window of one, which it must not keep from expiring.
+        let is_lone_response =
+            matches!(request.kind, RequestKind::Answer(_)) && operation.concurrent == 1;
+        if *now < operation.awaited.end || (expects_ack && !is_lone_response) {
             transport.requests.slots.windows.on_finished(*now, operation, operation.tolerance(rtt));
         }
     }

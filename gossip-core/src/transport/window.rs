@@ -265,10 +265,7 @@ impl Windows {
         let size = window.size;
         let is_small = size < self.initial;
         let is_late = elapsed >= timeout;
-        // A small window that does not help must expire. Waiting for it may be what makes each operation late.
-        if !(is_small && is_late && concurrent == 1) {
-            window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
-        }
+        window.expiry = window.expiry.max(now + timeout * TTL_IN_TIMEOUTS);
         window.latency.update(elapsed, size <= self.initial);
         if window.late_in_a_row == 0 {
             window.late_since = now;
@@ -421,12 +418,6 @@ mod tests {
         let mut test = Test::new();
         assert_eq!([1_050; 6].map(|late| test.round(1_000, late)), [8, 4, 2, 1, 1, 1]);
         assert!([300; 16].map(|elapsed| test.round(1_000, elapsed))[15] >= 16);
-    }
-
-    #[test]
-    fn window_expires_if_even_lone_operations_stay_late() {
-        let mut test = Test::new();
-        assert_eq!([1_050; 7].map(|late| test.round(1_000, late)), [8, 4, 2, 1, 1, 1, 16]);
     }
 
     #[test]

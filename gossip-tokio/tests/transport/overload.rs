@@ -311,6 +311,14 @@ async fn payloads_that_need_much_of_their_timeout_keep_a_slow_link_useful() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn responses_do_not_keep_waiting_for_each_others_timeouts() {
+    // A response needs over 400 ms, and one that has waited for a timeout has 500 ms left.
+    let slow = Load { mbit: Some(2.0), rtt: 60 * MS, response: Some(100_000), ..CALLS };
+    let successes = Load { spread: 500 * MS, ..slow }.offer(2, 60).await.iter().flatten().count();
+    assert!(successes >= 70, "{successes} of 120");
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_and_sends_share_the_requests_to_a_member() {
     let (_, nodes) = Load { rtt: 80 * MS, ..CALLS }.start().await;
     let to = nodes[1].id();
