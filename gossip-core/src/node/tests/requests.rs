@@ -87,6 +87,13 @@ fn answer_all(node: &mut Node<u32>, calls: &[QueryId]) {
     }
 }
 
+/// Advances the time in steps that are too short for a pause.
+fn run_until(node: &mut Node<u32>, millis: u64) {
+    while node.membership.state.now < at(millis) {
+        node.handle_timeout(at(millis).min(node.membership.state.now + Duration::from_millis(100)));
+    }
+}
+
 #[test]
 fn fast_topic_grows_to_most_slots_and_leaves_some() {
     let mut node = taught(1, Config::lan());
@@ -117,16 +124,16 @@ fn timeouts_lower_the_window_only_if_the_rtt_cannot_explain_late_responses() {
         let mut node = taught(1, Config::lan());
         let calls = saturate_topic(&mut node, "a");
         if let Some(latency) = latency {
-            node.handle_timeout(at(latency));
+            run_until(&mut node, latency);
             answer_all(&mut node, &calls[..6]);
         }
-        node.handle_timeout(at(millis));
+        run_until(&mut node, millis);
         answer_all(&mut node, &calls[32 - late..]);
         // One more response is as late, after the grace period.
         node.handle_timeout(at(2_000));
         let calls = saturate_topic(&mut node, "a");
         assert_eq!(calls.len(), 32);
-        node.handle_timeout(at(millis + 2_000));
+        run_until(&mut node, millis + 2_000);
         answer_all(&mut node, &calls[31..]);
         assert_eq!(saturate_topic(&mut node, "a").len(), window);
         node.handle_timeout(at(millis + 5_000));
@@ -135,13 +142,26 @@ fn timeouts_lower_the_window_only_if_the_rtt_cannot_explain_late_responses() {
 }
 
 #[test]
+fn local_pause_does_not_use_up_the_grace_period() {
+    let mut node = taught(1, Config::lan());
+    let calls = saturate_topic(&mut node, "a");
+    run_until(&mut node, 1_600);
+    answer_all(&mut node, &calls[..31]);
+    // A node notices a pause by an overdue timer, which these calls provide.
+    saturate_topic(&mut node, "b");
+    node.handle_timeout(at(3_600));
+    answer_all(&mut node, &calls[31..]);
+    assert_eq!(saturate_topic(&mut node, "a").len(), 32);
+}
+
+#[test]
 fn window_expires_while_long_calls_fill_it() {
     let mut node = taught(1, Config::lan());
     let topic = Topic::new("a");
     let calls = saturate_topic(&mut node, "a");
-    node.handle_timeout(at(1_600));
+    run_until(&mut node, 1_600);
     answer_all(&mut node, &calls[..31]);
-    node.handle_timeout(at(3_600));
+    run_until(&mut node, 3_600);
     answer_all(&mut node, &calls[31..]);
     while node.call(at(3_600), id(1), topic, b"", Duration::from_secs(60)).is_ok() {}
     assert_eq!(node.call_bottleneck(id(1), topic, 0), Some(Bottleneck::Topic));

@@ -83,7 +83,7 @@ pub(crate) struct Queries {
     open: Vec<OpenQuery>,
     acks: Vec<PendingAck>,
     /// The limits on open calls, by member and topic.
-    windows: Windows,
+    pub(super) windows: Windows,
     /// The latest calls that have timed out, with their ids.
     timed_out: VecDeque<(u32, Operation)>,
     incoming: IncomingQueries,
