@@ -110,6 +110,8 @@ struct Window {
     late_in_a_row: u32,
     /// When the first of the late operations in a row ended.
     late_since: Instant,
+    /// The duration of the last operation that was in time.
+    last_in_time: Duration,
     expiry: Instant,
     latency: Latency,
 }
@@ -258,6 +260,7 @@ impl Windows {
                 probe_at: now,
                 late_in_a_row: 0,
                 late_since: now,
+                last_in_time: Duration::ZERO,
                 expiry: now,
                 latency: Latency::default(),
             },
@@ -271,6 +274,9 @@ impl Windows {
             window.late_since = now;
         }
         window.late_in_a_row = if is_late { window.late_in_a_row.saturating_add(1) } else { 0 };
+        if !is_late {
+            window.last_in_time = elapsed;
+        }
         let is_slow =
             elapsed >= timeout * 2 / 3 || window.latency.excess() > elapsed / 2 + LATENCY_NOISE;
         let has_grace_period = self.has_grace_period && !is_small;
@@ -295,6 +301,10 @@ impl Windows {
             if has_grace_period {
                 // With the halving that the grace period has deferred, the window falls to a quarter.
                 window.size /= 2;
+            }
+            // A probe at most doubles the latency of requests, so this was a pause. Retries of calls can add more.
+            if !self.has_grace_period && elapsed > 3 * window.last_in_time {
+                window.is_probing = false;
             }
             window.on_miss(now, operation);
         } else if is_slow && !is_small {
@@ -411,6 +421,15 @@ mod tests {
         });
         let probes = Vec::from_iter((0..200).filter(|&round| sizes[round] > 1));
         assert_eq!(probes, [3, 17, 61, 105, 149, 193]);
+    }
+
+    #[test]
+    fn pause_is_no_failed_probe() {
+        for (late, grows) in [(1_800, false), (1_801, true)] {
+            let mut test = Test::new();
+            let sizes = [2_000, 600, late, 600].map(|elapsed| test.round(1_000, elapsed));
+            assert_eq!(sizes[3] > sizes[2], grows, "{sizes:?}");
+        }
     }
 
     #[test]

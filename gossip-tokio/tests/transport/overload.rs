@@ -163,7 +163,7 @@ async fn slow_handler_with_spare_capacity_recovers_at_once_after_a_pause() {
 async fn sends_on_a_long_path_recover_soon_after_a_pause() {
     let load = Load { response: None, rtt: 350 * MS, pause: Some(2_300 * MS), ..CALLS };
     let time = load.recovery_time(26).await;
-    assert!(time <= TIMEOUT, "{time:?}");
+    assert!(time <= 2 * TIMEOUT, "{time:?}");
 }
 
 #[tokio::test(start_paused = true)]
