@@ -18,7 +18,8 @@
 //!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
 //!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
 //!   A burst of slow replies only halves it.
-//! - **Order.** The queue is FIFO, but a request at its head goes last if it has less than an RTT left.
+//! - **Order.** The queue is FIFO, but a request at its head goes last if it has less than an RTT left. Such a
+//!   request gets no reusable connection, which its timeout would close.
 //! - **Size classes** share the connections, but each has its own window, so that a small frame does not queue behind
 //!   large ones. The class with the fewest connections gets the next free one.
 //! - **Stalls.** A connection that a NAT has forgotten stays silent, and looks like a slow link. If its request will be
@@ -167,12 +168,25 @@ impl Peer {
         })
     }
 
-    /// Moves the first requests to the back if they cannot get a reply in time. Each would lose its connection, and the
-    /// next dial would make another request late.
+    /// Returns whether a request cannot get its reply in time. It would lose its connection, and the next dial would make
+    /// another request late.
+    fn is_late(&self, now: Instant, unsent: &Unsent) -> bool {
+        unsent.request.deadline <= now + self.min_rtt.unwrap_or_default()
+    }
+
+    /// Moves the first requests to the back if they are late.
     fn defer_late_requests(&mut self, now: Instant) {
-        let earliest_reply = now + self.min_rtt.unwrap_or_default();
-        let first_in_time = self.queue.iter().position(|it| earliest_reply < it.request.deadline);
+        let first_in_time = self.queue.iter().position(|it| !self.is_late(now, it));
         self.queue.rotate_left(first_in_time.unwrap_or(0));
+    }
+
+    /// Returns the position of the request that gets the next free connection. A late request still causes a dial, which
+    /// corrects an RTT that was too high.
+    fn next_to_assign(&self, now: Instant, timeout: Duration) -> Option<usize> {
+        // Without keep-alive, the connection closes anyway.
+        let may_try = |position| !self.has_keep_alive || !self.is_late(now, &self.queue[position]);
+        let (_, position) = self.admitted(now, timeout).filter(|&(_, it)| may_try(it)).min()?;
+        Some(position)
     }
 
     /// Returns the first admitted request for which no dial is in progress.
@@ -456,7 +470,7 @@ impl Pool {
         peer.queue.retain(|unsent| now < unsent.request.deadline);
         peer.defer_late_requests(now);
         while let Some(idle) = peer.idle_connection(now)
-            && let Some((_, next)) = peer.admitted(now, self.timeout).min()
+            && let Some(next) = peer.next_to_assign(now, self.timeout)
             && let Some(unsent) = peer.queue.remove(next)
         {
             let connection = &mut peer.connections[idle];
