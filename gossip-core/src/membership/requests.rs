@@ -88,7 +88,7 @@ impl<A: Address> Membership<A> {
         let is_lone_response =
             matches!(request.kind, RequestKind::Answer(_)) && operation.concurrent == 1;
         if *now < operation.awaited.end || (expects_ack && !is_lone_response) {
-            transport.requests.slots.windows.on_finished(*now, operation, operation.tolerance(rtt));
+            transport.requests.slots.adjust_window(*now, operation, rtt);
         }
     }
 

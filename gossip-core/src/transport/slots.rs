@@ -11,8 +11,9 @@
 
 use alloc::vec::Vec;
 use core::ops::Range;
+use core::time::Duration;
 
-use super::window::{Operation, Windows};
+use super::window::{Flow, Operation, Windows};
 use crate::{Instant, NodeId};
 
 /// Number of requests of one member and class at which further ones wait.
@@ -20,6 +21,9 @@ pub(crate) const MAX_PER_CLASS: usize = 16;
 
 /// Bytes in flight per member and class. One request may be larger. More would share a slow link, and time out together.
 pub(crate) const MAX_BYTES_PER_CLASS: usize = 1 << 20;
+
+/// RTTs that a request can take on an idle link: it waits for a connection, which needs a handshake and slow start.
+const COLD_START_RTTS: u32 = 4;
 
 /// Number of slots in the reserve.
 const RESERVE: usize = 192;
@@ -62,7 +66,7 @@ pub(crate) enum Traffic {
 pub(crate) struct Usage {
     pub(crate) to: NodeId,
     class: u32,
-    len: usize,
+    pub(crate) len: usize,
 }
 
 pub(super) fn size_class(len: usize) -> u8 {
@@ -72,6 +76,10 @@ pub(super) fn size_class(len: usize) -> u8 {
 impl Usage {
     pub(crate) fn new(to: NodeId, traffic: Traffic, len: usize) -> Self {
         Self { to, class: u32::from_le_bytes([traffic as u8, size_class(len), 0, 0]), len }
+    }
+
+    pub(crate) fn flow(self) -> Flow {
+        (self.to, self.class)
     }
 }
 
@@ -108,8 +116,8 @@ impl Slots {
         // A member with several busy classes must leave shared slots to others.
         let is_modest =
             self.of_member(new.to).len() < MAX_PER_CLASS || 2 * self.shared() < self.max_shared;
-        let fits = count < self.windows.size(now, (new.to, new.class))
-            && bytes + new.len <= MAX_BYTES_PER_CLASS;
+        let fits =
+            count < self.windows.size(now, new.flow()) && bytes + new.len <= MAX_BYTES_PER_CLASS;
         let has_room = count == 0 || (fits && is_modest);
         self.find_for(new.to, has_room)
     }
@@ -144,7 +152,17 @@ impl Slots {
 
     /// Describes a request that is about to start, for its window.
     pub(super) fn operation(&self, new: Usage, awaited: Range<Instant>) -> Operation {
-        Operation { flow: (new.to, new.class), concurrent: self.of_class(new).0 + 1, awaited }
+        Operation { flow: new.flow(), concurrent: self.of_class(new).0 + 1, awaited }
+    }
+
+    /// Adjusts the window of a request that has ended.
+    pub(crate) fn adjust_window(&mut self, now: Instant, operation: &Operation, rtt: Duration) {
+        // On a long path, new connections alone can make two rounds late. A smaller window would only limit throughput.
+        let may_be_cold_start = now < operation.awaited.start + rtt * COLD_START_RTTS
+            && self.windows.size(now, operation.flow) == MAX_PER_CLASS;
+        let tolerance =
+            if may_be_cold_start { 2 * MAX_PER_CLASS as u32 } else { operation.tolerance(rtt) };
+        self.windows.on_finished(now, operation, tolerance);
     }
 
     /// Returns the positions of a member's requests.

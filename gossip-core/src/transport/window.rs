@@ -20,7 +20,7 @@ use crate::time::micros;
 use crate::{Instant, NodeId};
 
 /// Number of flows whose windows are remembered. Beyond it, the oldest returns to the initial window.
-const MAX_FLOWS: usize = 64;
+pub(crate) const MAX_FLOWS: usize = 64;
 
 /// Concurrent operations from which a flow is remembered, to learn its latency before a queue builds up.
 const MIN_BUSY: usize = 4;
