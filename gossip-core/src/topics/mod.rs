@@ -123,7 +123,10 @@ impl<A: Address> Protocol<A> for Topics {
             }
             Notice::PresumedDead { id } => self.queries.on_gone(&mut base.cx(), id),
             Notice::Replied { request, is_acked, .. } => {
-                self.queries.on_replied(base.state.now, &request.kind, is_acked);
+                self.queries.on_replied(base.state.now, request, is_acked);
+            }
+            Notice::RequestFailed { request } => {
+                self.queries.on_request_failed(base.state.now, request)
             }
             Notice::Reached { id } if self.broadcast.sender.awaits_ping_ack(id) => {
                 self.broadcast.on_ping_ack(&mut base.cx(), id);

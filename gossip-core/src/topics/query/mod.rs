@@ -20,6 +20,7 @@ mod load;
 pub(crate) mod message;
 mod open;
 mod respond;
+mod shedding;
 #[cfg(test)]
 mod tests;
 mod waiting;
@@ -32,6 +33,7 @@ use call::PendingAck;
 use incoming::IncomingQueries;
 use message::{Answer, Question};
 use open::{OpenQuery, Plan};
+use shedding::Shedder;
 
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::Host;
@@ -39,7 +41,7 @@ use crate::journal::topic::Topic;
 use crate::member::Group;
 use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
-use crate::transport::requests::RequestKind;
+use crate::transport::requests::{InFlight, RequestKind};
 use crate::transport::window::{Operation, Windows};
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
@@ -87,6 +89,7 @@ pub(crate) struct Queries {
     /// The latest calls that have timed out, with their ids.
     timed_out: VecDeque<(u32, Operation)>,
     incoming: IncomingQueries,
+    shedder: Shedder,
     /// The topics on which the application accepts queries, sorted.
     topics: Vec<Topic>,
     /// The ids of the queries and cancellations that are waiting to be broadcast.
@@ -117,6 +120,7 @@ impl Queries {
                 .with_grace_period(),
             timed_out: VecDeque::new(),
             incoming: IncomingQueries::new(max_pending, secret),
+            shedder: Shedder::default(),
             topics: Vec::new(),
             unpublished: Vec::new(),
         }
@@ -305,13 +309,24 @@ impl Queries {
     }
 
     /// Handles the completion of a stream request that carried a query or a response.
-    pub(crate) fn on_replied(&mut self, now: Instant, request: &RequestKind, is_acked: bool) {
-        match *request {
+    pub(crate) fn on_replied(&mut self, now: Instant, request: &InFlight, is_acked: bool) {
+        match request.kind {
             RequestKind::Question(id) if is_acked => {
                 self.open.iter_mut().filter(|open| open.id == id).for_each(OpenQuery::on_received);
             }
-            RequestKind::Answer(question) => self.incoming.finish(now, question),
+            RequestKind::Answer(question) => {
+                self.incoming.finish(now, question);
+                if let Some(operation) = &request.operation {
+                    self.shedder.on_delivered(now, request.usage, operation.awaited.start);
+                }
+            }
             _ => {}
+        }
+    }
+
+    pub(crate) fn on_request_failed(&mut self, now: Instant, request: &InFlight) {
+        if let (RequestKind::Answer(_), Some(operation)) = (&request.kind, &request.operation) {
+            self.shedder.on_failed(now, request.usage, operation.awaited.clone());
         }
     }
 

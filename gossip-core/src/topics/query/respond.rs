@@ -139,7 +139,11 @@ impl Queries {
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }
         let may_send = self.incoming.store_response(cx.now, question, answer, is_large)?;
-        if may_send {
+        let deadline = self.incoming.deadline(&question).unwrap_or(cx.now);
+        if is_call && is_large && self.shedder.sheds(cx.now, usage, deadline) {
+            cx.stats.traffic.requests_dropped += 1;
+            self.incoming.finish(cx.now, question);
+        } else if may_send {
             self.send_response(cx, question);
         }
         Ok(())

@@ -1,0 +1,200 @@
+//! Load shedding for large responses to calls.
+//!
+//! A response that cannot arrive in time still fills a slow link, and makes the next one late too. The link counts as
+//! congested when a response that had ample time overlaps another and times out. The callee then drops a few responses
+//! that have hardly more time left than its fastest transfer took. On an idle link it drops none, because trying is free.
+
+use alloc::vec::Vec;
+use core::mem::replace;
+use core::ops::Range;
+use core::time::Duration;
+
+use crate::Instant;
+use crate::time::micros;
+use crate::transport::slots::Usage;
+use crate::transport::window::{Flow, MAX_FLOWS};
+
+/// A timeout allows this many drops, within [`DROP_PERIOD`]. Both limit the harm of a wrong estimate.
+const DROPS_PER_TIMEOUT: u8 = 6;
+const DROP_PERIOD: Duration = Duration::from_secs(6);
+
+/// The age at which an estimate is forgotten, because the link may have become slower.
+const TTL: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Shedder {
+    estimates: Vec<Estimate>,
+}
+
+#[derive(Clone, Debug)]
+struct Estimate {
+    flow: Flow,
+    created_at: Instant,
+    /// The transfer with the highest throughput, or a guess until one has succeeded.
+    fastest: Transfer,
+    has_succeeded: bool,
+    /// When the latest response was delivered or timed out.
+    last_end: Instant,
+    drops_left: u8,
+    drops_until: Instant,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Transfer {
+    len: usize,
+    duration: Duration,
+}
+
+impl Transfer {
+    fn has_higher_throughput(self, other: Self) -> bool {
+        let product = |len, duration| (len as u64).saturating_mul(micros(duration));
+        product(self.len, other.duration) > product(other.len, self.duration)
+    }
+
+    /// Either the RTT or the bandwidth may limit a transfer, so this compares both duration and throughput.
+    fn is_faster_than(self, other: Self) -> bool {
+        self.duration < other.duration && self.has_higher_throughput(other)
+    }
+}
+
+impl Shedder {
+    pub(super) fn on_delivered(&mut self, now: Instant, usage: Usage, start: Instant) {
+        let transfer = Transfer { len: usage.len, duration: now.saturating_duration_since(start) };
+        let estimate = self.estimate(now, usage);
+        if !estimate.has_succeeded || transfer.has_higher_throughput(estimate.fastest) {
+            estimate.fastest = transfer;
+        }
+        estimate.has_succeeded = true;
+        estimate.last_end = now;
+    }
+
+    pub(super) fn on_failed(&mut self, now: Instant, usage: Usage, awaited: Range<Instant>) {
+        // A broken connection shows nothing about the link.
+        if now < awaited.end {
+            return;
+        }
+        let estimate = self.estimate(now, usage);
+        let has_overlapped = awaited.start <= replace(&mut estimate.last_end, now);
+        // A pause can delay the whole first round, and so make the estimate far too slow.
+        if awaited.start < estimate.created_at {
+            return;
+        }
+        // Its time was ample if three quarters of it would have sufficed on an idle link.
+        let duration = awaited.end.saturating_duration_since(awaited.start) * 3 / 4;
+        let alone = Transfer { len: usage.len, duration };
+        if !estimate.has_succeeded && duration > estimate.fastest.duration {
+            estimate.fastest = alone;
+        }
+        if has_overlapped && !alone.is_faster_than(estimate.fastest) {
+            estimate.drops_left = DROPS_PER_TIMEOUT;
+            estimate.drops_until = now + DROP_PERIOD;
+        }
+    }
+
+    /// Decides whether to drop a response, and counts the drop.
+    pub(super) fn sheds(&mut self, now: Instant, usage: Usage, deadline: Instant) -> bool {
+        let Some(index) = self.position(usage) else { return false };
+        let Estimate { fastest, drops_left, drops_until, .. } = &mut self.estimates[index];
+        // The margin is for the queue of a congested link.
+        let duration = deadline.saturating_duration_since(now) * 7 / 8;
+        let is_too_late = Transfer { len: usage.len, duration }.is_faster_than(*fastest);
+        let is_dropped = is_too_late && *drops_left > 0 && now < *drops_until;
+        *drops_left -= u8::from(is_dropped);
+        is_dropped
+    }
+
+    fn position(&self, usage: Usage) -> Option<usize> {
+        self.estimates.iter().position(|estimate| estimate.flow == usage.flow())
+    }
+
+    fn estimate(&mut self, now: Instant, usage: Usage) -> &mut Estimate {
+        self.estimates.retain(|estimate| now < estimate.created_at + TTL);
+        let index = self.position(usage).unwrap_or_else(|| {
+            self.estimates.truncate(MAX_FLOWS - 1);
+            self.estimates.push(Estimate {
+                flow: usage.flow(),
+                created_at: now,
+                fastest: Transfer { len: usage.len, duration: Duration::ZERO },
+                has_succeeded: false,
+                last_end: now,
+                drops_left: 0,
+                drops_until: now,
+            });
+            self.estimates.len() - 1
+        });
+        &mut self.estimates[index]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::NodeId;
+    use crate::transport::slots::Traffic;
+
+    fn at(millis: u64) -> Instant {
+        Instant::ORIGIN + Duration::from_millis(millis)
+    }
+
+    fn response(len: usize) -> Usage {
+        Usage::new(NodeId::from_u128(1), Traffic::Response, len)
+    }
+
+    /// Returns a shedder whose fastest transfer took 350 ms for 10 kB, after a failure at `end` ms.
+    fn after_failure(end: u64, awaited: Range<u64>) -> Shedder {
+        let mut shedder = Shedder::default();
+        for start in [0, 650, 100] {
+            shedder.on_delivered(at(1_000), response(10_000), at(start));
+        }
+        shedder.on_failed(at(end), response(10_000), at(awaited.start)..at(awaited.end));
+        shedder
+    }
+
+    #[test]
+    fn response_is_dropped_only_if_the_fastest_transfer_rules_it_out() {
+        for (len, needed) in [(10_000, 400), (5_000, 200), (30_000, 400)] {
+            let mut shedder = after_failure(2_000, 1_000..2_000);
+            let sheds = |left: u64| shedder.sheds(at(2_000), response(len), at(2_000 + left));
+            assert_eq!([needed, needed - 1].map(sheds), [false, true], "{len} bytes");
+        }
+    }
+
+    #[test]
+    fn only_recent_congestion_allows_a_few_drops() {
+        for (case, end, awaited, now, drops) in [
+            ("timeout", 2_000, 1_000..2_000, 7_999, 6),
+            ("old timeout", 2_000, 1_000..2_000, 8_000, 0),
+            ("no overlap", 2_000, 1_001..2_000, 2_000, 0),
+            ("little time", 1_460, 1_000..1_460, 2_000, 0),
+            ("reset", 1_999, 1_000..2_000, 2_000, 0),
+            ("first round", 2_000, 999..2_000, 2_000, 0),
+            ("old estimate", 61_000, 1_000..61_000, 61_000, 0),
+        ] {
+            let mut shedder = after_failure(end, awaited);
+            let dropped = (0..9).filter(|_| shedder.sheds(at(now), response(10_000), at(now + 1)));
+            assert_eq!(dropped.count(), drops, "{case}");
+        }
+    }
+
+    #[test]
+    fn longest_timeout_is_the_estimate_until_a_success() {
+        let mut shedder = Shedder::default();
+        let usage = response(10_000);
+        for (start, end) in [(0, 1_000), (1_000, 1_800), (1_800, 2_000)] {
+            shedder.on_failed(at(end), usage, at(start)..at(end));
+        }
+        let drops = [2_686, 2_685].map(|deadline| shedder.sheds(at(2_000), usage, at(deadline)));
+        assert_eq!(drops, [false, true]);
+        shedder.on_delivered(at(2_900), usage, at(2_000));
+        assert!(shedder.sheds(at(3_000), usage, at(3_899)));
+    }
+
+    #[test]
+    fn estimates_are_bounded() {
+        let mut shedder = Shedder::default();
+        for member in (0..1_000).map(NodeId::from_u128) {
+            shedder.on_delivered(at(1), Usage::new(member, Traffic::Response, 2_000), at(0));
+        }
+        assert_eq!(shedder.estimates.len(), MAX_FLOWS);
+    }
+}
