@@ -167,6 +167,22 @@ async fn sends_on_a_long_path_recover_soon_after_a_pause() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn new_connections_on_a_long_path_are_no_overload() {
+    // The window allows 45 per second, but the first round waits for handshakes.
+    let outcomes = Load { response: None, rtt: 350 * MS, ..CALLS }.offer(35, 8).await;
+    let last_failure = outcomes.iter().rposition(Option::is_none);
+    assert!(last_failure < Some(52), "{last_failure:?} began after 1.5 s");
+}
+
+#[tokio::test(start_paused = true)]
+async fn responses_that_waited_for_a_dial_do_not_close_the_connection() {
+    // A response has time for one round trip, and only a cache hit also for a dial.
+    let tight = Load { work: 911 * MS, rtt: 80 * MS, response: Some(20_000), ..CALLS };
+    let percent = Load { outlier: Some((20, MS)), ..tight }.success_rate(20).await;
+    assert!(percent >= 90, "{percent}%");
+}
+
+#[tokio::test(start_paused = true)]
 async fn large_responses_on_a_long_path_recover_soon_after_a_pause() {
     for (rtt, work, rate) in [(200, 575, 30), (350, 290, 15)] {
         let far = Load { rtt: rtt * MS, work: work * MS, response: Some(2_000), ..CALLS };
@@ -316,6 +332,14 @@ async fn responses_do_not_keep_waiting_for_each_others_timeouts() {
     let slow = Load { mbit: Some(2.0), rtt: 60 * MS, response: Some(100_000), ..CALLS };
     let successes = Load { spread: 500 * MS, ..slow }.offer(2, 60).await.iter().flatten().count();
     assert!(successes >= 70, "{successes} of 120");
+}
+
+#[tokio::test(start_paused = true)]
+async fn responses_without_enough_time_leave_a_slow_link_to_the_others() {
+    // A response needs about 500 ms, so only half of them have enough time.
+    let slow = Load { mbit: Some(0.5), response: Some(30_000), spread: TIMEOUT, ..CALLS };
+    let successes = slow.offer(2, 60).await.iter().flatten().count();
+    assert!(successes >= 26, "{successes} of 120");
 }
 
 #[tokio::test(start_paused = true)]
