@@ -19,7 +19,7 @@
 //!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
 //!   A burst of slow replies only halves it.
 //! - **Order.** The queue is FIFO, but a request at its head goes last if it has less than an RTT left. Such a
-//!   request gets no reusable connection, which its timeout would close.
+//!   request gets only a surplus connection, because its timeout will close it.
 //! - **Size classes** share the connections, but each has its own window, so that a small frame does not queue behind
 //!   large ones. The class with the fewest connections gets the next free one.
 //! - **Stalls.** A connection that a NAT has forgotten stays silent, and looks like a slow link. If its request will be
@@ -61,6 +61,9 @@ const MAX_BUFFERED: usize = 256 << 10;
 
 /// How much longer a healthy dial can take than another, on a busy host.
 const DIAL_JITTER: Duration = Duration::from_millis(100);
+
+/// Number of idle connections per peer that a late request may not take.
+const RESERVED_IDLE: usize = 2;
 
 const SIZE_CLASSES: usize = 4;
 
@@ -180,11 +183,13 @@ impl Peer {
         self.queue.rotate_left(first_in_time.unwrap_or(0));
     }
 
-    /// Returns the position of the request that gets the next free connection. A late request still causes a dial, which
-    /// corrects an RTT that was too high.
+    /// Returns the position of the request that gets the next free connection. A late request that gets none causes a
+    /// dial, so it can still succeed if the RTT was overestimated.
     fn next_to_assign(&self, now: Instant, timeout: Duration) -> Option<usize> {
+        let idle = self.connections.iter().filter(|it| it.is_idle()).count();
         // Without keep-alive, the connection closes anyway.
-        let may_try = |position| !self.has_keep_alive || !self.is_late(now, &self.queue[position]);
+        let can_spare = !self.has_keep_alive || idle > RESERVED_IDLE;
+        let may_try = |position| can_spare || !self.is_late(now, &self.queue[position]);
         let (_, position) = self.admitted(now, timeout).filter(|&(_, it)| may_try(it)).min()?;
         Some(position)
     }
@@ -478,6 +483,7 @@ impl Pool {
             connection.deadline = unsent.request.deadline;
             connection.phase = Phase::Assigned(unsent);
             self.due.push(connection.changed.clone());
+            peer.defer_late_requests(now);
         }
         // A dial may serve a later request than its own, unless that is a probe.
         let earliest_end = if key.probe.is_some() { now } else { now + self.timeout };

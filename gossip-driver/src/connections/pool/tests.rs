@@ -231,20 +231,23 @@ fn request_with_less_than_an_rtt_left_goes_last() {
 }
 
 #[test]
-fn late_request_takes_no_connection_until_a_dial_shows_a_lower_rtt() {
+fn late_request_takes_only_a_surplus_connection() {
     let rtt = Duration::from_secs(1);
     let mut test = Test::new();
-    let id = test.push(key(1), 1)[0];
+    let first = test.push(key(1), 1)[0];
     test.now = test.now + rtt;
-    test.write(id);
+    test.write(first);
     test.now = test.now + rtt;
-    test.reply(id, Some(Trailer::KeepAlive));
-    let request = Request { deadline: test.now + rtt, ..test.template };
-    test.pool.push(test.now, key(1), Unsent { request, frame: vec![7], retried_until: None });
-    assert!(!test.pool.has_request(id));
-    let dialed = test.dials()[0];
-    test.pool.on_connected(test.now + rtt / 4, dialed);
-    assert!(test.pool.has_request(dialed));
+    test.reply(first, Some(Trailer::KeepAlive));
+    let dials = [(); 3].map(|()| {
+        let request = Request { deadline: test.now + rtt, ..test.template };
+        test.pool.push(test.now, key(1), Unsent { request, frame: vec![7], retried_until: None });
+        test.now = test.now + rtt;
+        let dials = test.dials();
+        dials.iter().for_each(|&id| test.pool.on_connected(test.now, id));
+        dials.len()
+    });
+    assert_eq!((dials, test.open()), ([1, 1, 0], 3));
 }
 
 #[test]
