@@ -120,7 +120,7 @@ counters! {
         transmits_dropped,
         /// Datagrams not sent because the unverified destination had not responded to earlier ones.
         withheld,
-        /// Requests not sent because too many were in flight, or because they could not arrive in time.
+        /// Requests not sent because too many were in flight, and large responses that were shed under overload.
         requests_dropped,
         /// Replies truncated by the amplification limit, which protects against spoofed source addresses.
         replies_limited,

@@ -2,7 +2,7 @@
 //!
 //! A response that cannot arrive in time still fills a slow link, and makes the next one late too. The link counts as
 //! congested when a response that had ample time overlaps another and times out. The callee then drops a few responses
-//! that have hardly more time left than its fastest transfer took. On an idle link it drops none, because trying is free.
+//! that have hardly more time left than its fastest transfer took. Otherwise it drops none, because trying is free.
 
 use alloc::vec::Vec;
 use core::mem::replace;
@@ -17,6 +17,9 @@ use crate::transport::window::{Flow, MAX_FLOWS};
 /// A timeout allows this many drops, within [`DROP_PERIOD`]. Both limit the harm of a wrong estimate.
 const DROPS_PER_TIMEOUT: u8 = 6;
 const DROP_PERIOD: Duration = Duration::from_secs(6);
+
+/// The period until a response has succeeded. The timeouts may then come from an outage of a fast link.
+const DROP_PERIOD_FOR_GUESS: Duration = Duration::from_millis(1_500);
 
 /// The age at which an estimate is forgotten, because the link may have become slower.
 const TTL: Duration = Duration::from_secs(60);
@@ -79,15 +82,17 @@ impl Shedder {
         if awaited.start < estimate.created_at {
             return;
         }
-        // Its time was ample if three quarters of it would have sufficed on an idle link.
+        // The response had ample time if three quarters of it would have sufficed on an idle link.
         let duration = awaited.end.saturating_duration_since(awaited.start) * 3 / 4;
         let alone = Transfer { len: usage.len, duration };
         if !estimate.has_succeeded && duration > estimate.fastest.duration {
             estimate.fastest = alone;
         }
-        if has_overlapped && !alone.is_faster_than(estimate.fastest) {
+        let was_hopeless = estimate.has_succeeded && alone.is_faster_than(estimate.fastest);
+        if has_overlapped && !was_hopeless {
+            let period = if estimate.has_succeeded { DROP_PERIOD } else { DROP_PERIOD_FOR_GUESS };
             estimate.drops_left = DROPS_PER_TIMEOUT;
-            estimate.drops_until = now + DROP_PERIOD;
+            estimate.drops_until = now + period;
         }
     }
 
@@ -187,6 +192,7 @@ mod tests {
         assert_eq!(drops, [false, true]);
         shedder.on_delivered(at(2_900), usage, at(2_000));
         assert!(shedder.sheds(at(3_000), usage, at(3_899)));
+        assert!(!shedder.sheds(at(3_500), usage, at(3_501)), "a guess soon expires");
     }
 
     #[test]
