@@ -126,7 +126,7 @@ impl<A: Address> Protocol<A> for Topics {
                 self.queries.on_replied(base.state.now, request, is_acked);
             }
             Notice::RequestFailed { request } => {
-                self.queries.on_request_failed(base.state.now, request)
+                self.queries.on_request_failed(base.state.now, request);
             }
             Notice::Reached { id } if self.broadcast.sender.awaits_ping_ack(id) => {
                 self.broadcast.on_ping_ack(&mut base.cx(), id);
