@@ -343,6 +343,25 @@ async fn responses_without_enough_time_leave_a_slow_link_to_the_others() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn recovered_link_sheds_no_response() {
+    for (timeout, slow_calls) in [(TIMEOUT, 6), (TIMEOUT, 8), (2 * TIMEOUT, 12)] {
+        let load = Load { response: Some(20_000), work: 50 * MS, ..CALLS };
+        let (network, nodes) = load.start().await;
+        let call = |timeout| nodes[0].call(nodes[1].id(), "get", [7], timeout);
+        network.set_rate_limit([address(1)], Some(Link::mbit(0.05).queue(100 * MS)));
+        for _ in 0..slow_calls {
+            tokio::spawn(call(timeout));
+            sleep(500 * MS).await;
+        }
+        network.set_rate_limit([address(1)], None);
+        sleep(timeout).await;
+        for turn in 0..10 {
+            assert!(call(500 * MS).await.is_ok(), "call {turn} after {slow_calls} slow ones");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_and_sends_share_the_requests_to_a_member() {
     let (_, nodes) = Load { rtt: 80 * MS, ..CALLS }.start().await;
     let to = nodes[1].id();

@@ -4,6 +4,7 @@
 //! application responds. Once the query is acknowledged, cancelled or evicted, only its id remains in [`Finished`].
 
 use alloc::boxed::Box;
+use core::ops::Range;
 use core::time::Duration;
 
 use super::MAX_ANSWER;
@@ -375,12 +376,18 @@ impl IncomingQueries {
         self.entries.get(query).is_some() || self.is_finished(now, query)
     }
 
+    /// Returns the time from the arrival of an unanswered call to its deadline.
+    pub(super) fn call_lifetime(&self, query: &QuestionId) -> Option<Range<Instant>> {
+        let call = self.entries.get(query).filter(|entry| entry.slot.is_some())?;
+        Some(call.due..call.deadline)
+    }
+
     /// Returns when the requester stops waiting.
     pub(super) fn deadline(&self, query: &QuestionId) -> Option<Instant> {
         self.entries.get(query).map(|entry| entry.deadline)
     }
 
-    pub(super) fn is_call(&self, query: &QuestionId) -> bool {
+    fn is_call(&self, query: &QuestionId) -> bool {
         self.entries.get(query).is_some_and(|entry| entry.slot.is_some())
     }
 

@@ -127,7 +127,8 @@ impl Queries {
         answer: Option<&[u8]>,
     ) -> Result<(), CommandError> {
         let len = answer.map_or(0, <[u8]>::len);
-        let is_call = self.incoming.is_call(&question);
+        let call = self.incoming.call_lifetime(&question);
+        let is_call = call.is_some();
         let limit = max_answer(cx.config).max(if is_call { max_call(cx.config) } else { 0 });
         if len > limit {
             return Err(CommandError::TooLarge { limit });
@@ -139,8 +140,7 @@ impl Queries {
             return Err(if is_open { CommandError::Busy } else { CommandError::QuestionOver });
         }
         let may_send = self.incoming.store_response(cx.now, question, answer, is_large)?;
-        let deadline = self.incoming.deadline(&question).unwrap_or(cx.now);
-        if is_call && is_large && self.shedder.sheds(cx.now, usage, deadline) {
+        if is_large && call.is_some_and(|call| self.shedder.sheds(cx.now, usage, call)) {
             cx.stats.traffic.requests_dropped += 1;
             self.incoming.finish(cx.now, question);
         } else if may_send {

@@ -18,9 +18,6 @@ use crate::transport::window::{Flow, MAX_FLOWS};
 const DROPS_PER_TIMEOUT: u8 = 6;
 const DROP_PERIOD: Duration = Duration::from_secs(6);
 
-/// The period until a response has succeeded. The timeouts may then come from an outage of a fast link.
-const DROP_PERIOD_FOR_GUESS: Duration = Duration::from_millis(1_500);
-
 /// The age at which an estimate is forgotten, because the link may have become slower.
 const TTL: Duration = Duration::from_secs(60);
 
@@ -90,18 +87,22 @@ impl Shedder {
         }
         let was_hopeless = estimate.has_succeeded && alone.is_faster_than(estimate.fastest);
         if has_overlapped && !was_hopeless {
-            let period = if estimate.has_succeeded { DROP_PERIOD } else { DROP_PERIOD_FOR_GUESS };
             estimate.drops_left = DROPS_PER_TIMEOUT;
-            estimate.drops_until = now + period;
+            estimate.drops_until = now + DROP_PERIOD;
         }
     }
 
-    /// Decides whether to drop a response, and counts the drop.
-    pub(super) fn sheds(&mut self, now: Instant, usage: Usage, deadline: Instant) -> bool {
+    /// Decides whether to drop a response, and counts the drop. The `call` lasts from its arrival to its deadline.
+    pub(super) fn sheds(&mut self, now: Instant, usage: Usage, call: Range<Instant>) -> bool {
         let Some(index) = self.position(usage) else { return false };
-        let Estimate { fastest, drops_left, drops_until, .. } = &mut self.estimates[index];
+        let Estimate { fastest, last_end, drops_left, drops_until, .. } =
+            &mut self.estimates[index];
+        // The link may have recovered since the last sample, and only a transfer can show that.
+        if *last_end <= call.start {
+            return false;
+        }
         // The margin is for the queue of a congested link.
-        let duration = deadline.saturating_duration_since(now) * 7 / 8;
+        let duration = call.end.saturating_duration_since(now) * 7 / 8;
         let is_too_late = Transfer { len: usage.len, duration }.is_faster_than(*fastest);
         let is_dropped = is_too_late && *drops_left > 0 && now < *drops_until;
         *drops_left -= u8::from(is_dropped);
@@ -159,7 +160,8 @@ mod tests {
     fn response_is_dropped_only_if_the_fastest_transfer_rules_it_out() {
         for (len, needed) in [(10_000, 400), (5_000, 200), (30_000, 400)] {
             let mut shedder = after_failure(2_000, 1_000..2_000);
-            let sheds = |left: u64| shedder.sheds(at(2_000), response(len), at(2_000 + left));
+            let sheds =
+                |left: u64| shedder.sheds(at(2_000), response(len), at(0)..at(2_000 + left));
             assert_eq!([needed, needed - 1].map(sheds), [false, true], "{len} bytes");
         }
     }
@@ -176,7 +178,8 @@ mod tests {
             ("old estimate", 61_000, 1_000..61_000, 61_000, 0),
         ] {
             let mut shedder = after_failure(end, awaited);
-            let dropped = (0..9).filter(|_| shedder.sheds(at(now), response(10_000), at(now + 1)));
+            let dropped =
+                (0..9).filter(|_| shedder.sheds(at(now), response(10_000), at(0)..at(now + 1)));
             assert_eq!(dropped.count(), drops, "{case}");
         }
     }
@@ -188,11 +191,23 @@ mod tests {
         for (start, end) in [(0, 1_000), (1_000, 1_800), (1_800, 2_000)] {
             shedder.on_failed(at(end), usage, at(start)..at(end));
         }
-        let drops = [2_686, 2_685].map(|deadline| shedder.sheds(at(2_000), usage, at(deadline)));
+        let drops =
+            [2_686, 2_685].map(|deadline| shedder.sheds(at(2_000), usage, at(0)..at(deadline)));
         assert_eq!(drops, [false, true]);
         shedder.on_delivered(at(2_900), usage, at(2_000));
-        assert!(shedder.sheds(at(3_000), usage, at(3_899)));
-        assert!(!shedder.sheds(at(3_500), usage, at(3_501)), "a guess soon expires");
+        assert!(shedder.sheds(at(3_000), usage, at(0)..at(3_899)));
+    }
+
+    #[test]
+    fn drop_needs_a_sample_from_the_time_of_its_call() {
+        let mut shedder = after_failure(2_000, 1_000..2_000);
+        let usage = response(10_000);
+        assert!(shedder.sheds(at(2_100), usage, at(1_999)..at(2_200)));
+        assert!(!shedder.sheds(at(2_100), usage, at(2_000)..at(2_200)));
+        shedder.on_delivered(at(2_500), usage, at(2_100));
+        assert!(shedder.sheds(at(2_600), usage, at(2_000)..at(2_700)), "the link is still slow");
+        shedder.on_delivered(at(2_610), usage, at(2_600));
+        assert!(!shedder.sheds(at(2_610), usage, at(2_000)..at(2_700)), "the link is fast again");
     }
 
     #[test]
