@@ -196,9 +196,18 @@ impl Peer {
 
     /// Returns the first admitted request for which no dial is in progress.
     fn next_to_dial(&self, now: Instant, timeout: Duration) -> Option<Request<SocketAddr>> {
-        let dialing = self.recent(now, timeout).filter(|it| matches!(it.phase, Phase::Dialing));
+        let dialing = self.recent(now, timeout).filter(|it| it.is_dialing());
         let (_, position) = self.admitted(now, timeout).nth(dialing.count())?;
         Some(self.queue[position].request.clone())
+    }
+
+    /// Returns when a new dial times out. It ends with its request, so that later ones do not wait for its SYN backoff.
+    /// One dial lasts as long as any queued request, because short timeouts could otherwise end every slow handshake.
+    fn dial_deadline(&self, request: &Request<SocketAddr>) -> Instant {
+        let latest =
+            self.queue.iter().map(|it| it.request.deadline).fold(request.deadline, Ord::max);
+        let is_covered = self.connections.iter().any(|it| it.is_dialing() && latest <= it.deadline);
+        if is_covered { request.deadline } else { latest }
     }
 
     /// Returns which window limits a frame. A server without keep-alive may admit few connections, so it has only one.
@@ -242,6 +251,10 @@ struct Written {
 }
 
 impl Pooled {
+    fn is_dialing(&self) -> bool {
+        matches!(self.phase, Phase::Dialing)
+    }
+
     fn is_idle(&self) -> bool {
         matches!(self.phase, Phase::Idle { .. })
     }
@@ -288,7 +301,7 @@ impl Pool {
     pub(crate) fn on_connected(&mut self, now: Instant, id: PooledId) {
         let Some(&mut Pooled { since, .. }) = self.get_mut(id) else { return };
         let limit = 2 * now.saturating_duration_since(since) + DIAL_JITTER;
-        let is_stuck = |it: &&Pooled| matches!(it.phase, Phase::Dialing) && it.since + limit < now;
+        let is_stuck = |it: &&Pooled| it.is_dialing() && it.since + limit < now;
         if let Some(&Pooled { number, .. }) = self.peers[&id.key].connections.iter().find(is_stuck)
         {
             self.remove(PooledId { number, ..id });
@@ -422,9 +435,12 @@ impl Pool {
         now: Instant,
         id: PooledId,
     ) -> Option<(Request<SocketAddr>, bool)> {
+        let has_timed_out = self.get_mut(id)?.deadline <= now;
         let phase = self.remove(id)?;
         let peer = self.peers.get_mut(&id.key)?;
         let failed = match phase {
+            // The node fails the expired request by itself, and the others get another dial.
+            Phase::Dialing if has_timed_out => None,
             // Without the node's backoff for one request, the next dial would follow at once.
             Phase::Dialing => peer.queue.pop_front().map(|unsent| (unsent.request, false)),
             Phase::Idle { .. } => None,
@@ -485,8 +501,6 @@ impl Pool {
             self.due.push(connection.changed.clone());
             peer.defer_late_requests(now);
         }
-        // A dial may serve a later request than its own, unless that is a probe.
-        let earliest_end = if key.probe.is_some() { now } else { now + self.timeout };
         while let Some(request) = peer.next_to_dial(now, self.timeout) {
             let number = self.next_number;
             self.next_number += 1;
@@ -495,7 +509,7 @@ impl Pool {
                 number,
                 phase: Phase::Dialing,
                 since: now,
-                deadline: request.deadline.max(earliest_end),
+                deadline: peer.dial_deadline(&request),
                 previous: None,
                 changed: changed.clone(),
             });

@@ -11,18 +11,27 @@ struct Test {
     template: Request<SocketAddr>,
     is_retried: bool,
     len: usize,
+    timeout: Duration,
 }
 
 impl Test {
     fn new() -> Self {
         let pool = Pool::new(TIMEOUT, IdleBudget::isolated());
-        Self { pool, now: Instant::ORIGIN, template: any_request(), is_retried: false, len: 100 }
+        Self {
+            pool,
+            now: Instant::ORIGIN,
+            template: any_request(),
+            is_retried: false,
+            len: 100,
+            timeout: 6 * TIMEOUT,
+        }
     }
 
     /// Makes requests, and returns the connections that they dial.
     fn push(&mut self, key: PoolKey, count: usize) -> Vec<PooledId> {
         for _ in 0..count {
-            let request = Request { to: key.to, deadline: self.now + 6 * TIMEOUT, ..self.template };
+            let request =
+                Request { to: key.to, deadline: self.now + self.timeout, ..self.template };
             let retried_until = self.is_retried.then_some(request.deadline);
             let unsent = Unsent { request, frame: vec![7; self.len], retried_until };
             self.pool.push(self.now, key, unsent);
@@ -366,6 +375,32 @@ fn size_classes_share_one_window_without_keep_alive() {
     assert_eq!(test.push(key(1), 16).len(), INITIAL_WINDOW);
     test.len = 50_000;
     assert_eq!(test.push(key(1), 1), []);
+}
+
+#[test]
+fn request_does_not_wait_for_the_dial_of_an_expired_one() {
+    let mut test = Test { timeout: TIMEOUT / 10, ..Test::new() };
+    let stuck = test.push(key(1), 1)[0];
+    test.now = test.now + test.timeout / 2;
+    test.push(key(1), 1);
+    test.now = test.now + test.timeout / 2;
+    test.pool.retain(test.now, |_| true, |_| true);
+    assert_eq!(test.pool.poll_timeout(test.now, stuck), None);
+    assert!(test.pool.fail(test.now, stuck).is_none(), "the second request still has time");
+    assert_eq!(test.push(key(1), 1).len(), 1);
+}
+
+#[test]
+fn one_dial_lasts_until_the_latest_deadline() {
+    let mut test = Test { timeout: TIMEOUT / 10, ..Test::new() };
+    test.push(key(1), 1);
+    test.timeout = TIMEOUT / 2;
+    let taken_by_first = test.push(key(1), 1)[0];
+    test.write(taken_by_first);
+    test.timeout = TIMEOUT / 10;
+    let dials = test.push(key(1), 2).into_iter();
+    let ends = Vec::from_iter(dials.filter_map(|id| test.pool.poll_timeout(test.now, id)));
+    assert_eq!(ends, [test.now + TIMEOUT / 2, test.now + TIMEOUT / 10]);
 }
 
 #[test]
