@@ -362,6 +362,28 @@ async fn recovered_link_sheds_no_response() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn calls_succeed_as_soon_as_a_link_recovers() {
+    for (interval, spread) in [(110, 0), (310, 0), (310, 400), (500, 400)] {
+        let load = Load { response: Some(20_000), work: 50 * MS, spread: spread * MS, ..CALLS };
+        let (network, nodes) = load.start().await;
+        let offer = async |link| {
+            network.set_rate_limit([address(1)], link);
+            let mut calls = Vec::new();
+            for _ in 0..6_000 / interval {
+                calls.push(tokio::spawn(nodes[0].call(nodes[1].id(), "get", [7], TIMEOUT)));
+                sleep(interval * MS).await;
+            }
+            calls
+        };
+        // The full queue also drops SYNs.
+        offer(Some(Link::mbit(0.05).queue(100 * MS))).await;
+        for (turn, call) in offer(None).await.into_iter().enumerate() {
+            assert!(call.await.unwrap().is_ok(), "call {turn}, every {interval} ms: {load:?}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_and_sends_share_the_requests_to_a_member() {
     let (_, nodes) = Load { rtt: 80 * MS, ..CALLS }.start().await;
     let to = nodes[1].id();

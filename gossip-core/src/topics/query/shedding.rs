@@ -97,12 +97,14 @@ impl Shedder {
         let Some(index) = self.position(usage) else { return false };
         let Estimate { fastest, last_end, drops_left, drops_until, .. } =
             &mut self.estimates[index];
-        // The link may have recovered since the last sample, and only a transfer can show that.
-        if *last_end <= call.start {
+        let time_left = call.end.saturating_duration_since(now);
+        // Only a transfer can show that the link has recovered. So a response is tried if the last sample is older than
+        // its call, or if it has most of its time left.
+        if *last_end <= call.start || now < call.start + time_left {
             return false;
         }
         // The margin is for the queue of a congested link.
-        let duration = call.end.saturating_duration_since(now) * 7 / 8;
+        let duration = time_left * 7 / 8;
         let is_too_late = Transfer { len: usage.len, duration }.is_faster_than(*fastest);
         let is_dropped = is_too_late && *drops_left > 0 && now < *drops_until;
         *drops_left -= u8::from(is_dropped);
@@ -208,6 +210,13 @@ mod tests {
         assert!(shedder.sheds(at(2_600), usage, at(2_000)..at(2_700)), "the link is still slow");
         shedder.on_delivered(at(2_610), usage, at(2_600));
         assert!(!shedder.sheds(at(2_610), usage, at(2_000)..at(2_700)), "the link is fast again");
+    }
+
+    #[test]
+    fn response_with_most_of_its_time_left_is_tried() {
+        let mut shedder = after_failure(2_000, 1_000..2_000);
+        let sheds = |deadline| shedder.sheds(at(2_000), response(10_000), at(1_900)..at(deadline));
+        assert_eq!([2_100, 2_101].map(sheds), [true, false]);
     }
 
     #[test]
