@@ -18,6 +18,8 @@
 //!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
 //!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
 //!   A burst of slow replies only halves it.
+//! - **Dials** end with their requests, so that later requests do not wait for a SYN backoff. One dial per peer continues
+//!   outside the window for `requests.timeout`, because a handshake can take longer than any request waits.
 //! - **Order.** The queue is FIFO, but a request at its head goes last if it has less than an RTT left. Such a
 //!   request gets only a surplus connection, because its timeout will close it.
 //! - **Size classes** share the connections, but each has its own window, so that a small frame does not queue behind
@@ -196,18 +198,14 @@ impl Peer {
 
     /// Returns the first admitted request for which no dial is in progress.
     fn next_to_dial(&self, now: Instant, timeout: Duration) -> Option<Request<SocketAddr>> {
-        let dialing = self.recent(now, timeout).filter(|it| it.is_dialing());
+        let dialing = self.recent(now, timeout).filter(|it| it.is_awaited_dial(now));
         let (_, position) = self.admitted(now, timeout).nth(dialing.count())?;
         Some(self.queue[position].request.clone())
     }
 
-    /// Returns when a new dial times out. It ends with its request, so that later ones do not wait for its SYN backoff.
-    /// One dial lasts as long as any queued request, because short timeouts could otherwise end every slow handshake.
-    fn dial_deadline(&self, request: &Request<SocketAddr>) -> Instant {
-        let latest =
-            self.queue.iter().map(|it| it.request.deadline).fold(request.deadline, Ord::max);
-        let is_covered = self.connections.iter().any(|it| it.is_dialing() && latest <= it.deadline);
-        if is_covered { request.deadline } else { latest }
+    /// Returns whether a dial is in progress that has at least `timeout` to complete.
+    fn has_long_dial(&self, timeout: Duration) -> bool {
+        self.connections.iter().any(|it| it.is_dialing() && it.since + timeout <= it.deadline)
     }
 
     /// Returns which window limits a frame. A server without keep-alive may admit few connections, so it has only one.
@@ -231,7 +229,10 @@ struct Pooled {
 
 #[derive(Debug)]
 enum Phase {
-    Dialing,
+    Dialing {
+        /// The deadline of the request that caused the dial.
+        awaited_until: Instant,
+    },
     Idle {
         _permit: Option<IdlePermit>,
     },
@@ -252,7 +253,11 @@ struct Written {
 
 impl Pooled {
     fn is_dialing(&self) -> bool {
-        matches!(self.phase, Phase::Dialing)
+        matches!(self.phase, Phase::Dialing { .. })
+    }
+
+    fn is_awaited_dial(&self, now: Instant) -> bool {
+        matches!(self.phase, Phase::Dialing { awaited_until } if now < awaited_until)
     }
 
     fn is_idle(&self) -> bool {
@@ -263,7 +268,7 @@ impl Pooled {
         match &self.phase {
             Phase::Assigned(unsent) => Some(unsent.frame.len()),
             Phase::Busy(written) => Some(written.len),
-            Phase::Dialing | Phase::Idle { .. } => None,
+            Phase::Dialing { .. } | Phase::Idle { .. } => None,
         }
     }
 }
@@ -438,11 +443,12 @@ impl Pool {
         let has_timed_out = self.get_mut(id)?.deadline <= now;
         let phase = self.remove(id)?;
         let peer = self.peers.get_mut(&id.key)?;
+        let first_has_time = peer.queue.front().is_some_and(|it| now < it.request.deadline);
         let failed = match phase {
-            // The node fails the expired request by itself, and the others get another dial.
-            Phase::Dialing if has_timed_out => None,
+            // The timeout was that of another request, so this one gets a new dial.
+            Phase::Dialing { .. } if has_timed_out && first_has_time => None,
             // Without the node's backoff for one request, the next dial would follow at once.
-            Phase::Dialing => peer.queue.pop_front().map(|unsent| (unsent.request, false)),
+            Phase::Dialing { .. } => peer.queue.pop_front().map(|unsent| (unsent.request, false)),
             Phase::Idle { .. } => None,
             Phase::Assigned(unsent) => {
                 peer.queue.push_front(unsent);
@@ -475,7 +481,9 @@ impl Pool {
                 Phase::Assigned(Unsent { request, .. }) | Phase::Busy(Written { request, .. }) => {
                     !is_in_flight(request)
                 }
-                Phase::Dialing | Phase::Idle { .. } => peer.queue.is_empty() && !is_current(key),
+                Phase::Dialing { .. } | Phase::Idle { .. } => {
+                    peer.queue.is_empty() && !is_current(key)
+                }
             });
             self.due.extend(closed.map(|connection| connection.changed));
         }
@@ -505,11 +513,13 @@ impl Pool {
             let number = self.next_number;
             self.next_number += 1;
             let changed = Notifier::default();
+            let may_outlive_request = key.probe.is_none() && !peer.has_long_dial(self.timeout);
+            let earliest_end = if may_outlive_request { now + self.timeout } else { now };
             peer.connections.push(Pooled {
                 number,
-                phase: Phase::Dialing,
+                phase: Phase::Dialing { awaited_until: request.deadline },
                 since: now,
-                deadline: peer.dial_deadline(&request),
+                deadline: request.deadline.max(earliest_end),
                 previous: None,
                 changed: changed.clone(),
             });

@@ -41,7 +41,7 @@ impl Test {
 
     /// Completes a connection's dial if it has not opened yet, and writes its request.
     fn write(&mut self, id: PooledId) {
-        if matches!(self.pool.get_mut(id).unwrap().phase, Phase::Dialing) {
+        if self.pool.get_mut(id).unwrap().is_dialing() {
             self.pool.on_connected(self.now, id);
         }
         self.pool.take_request(self.now, id);
@@ -378,29 +378,29 @@ fn size_classes_share_one_window_without_keep_alive() {
 }
 
 #[test]
-fn request_does_not_wait_for_the_dial_of_an_expired_one() {
+fn request_does_not_wait_for_the_dials_of_expired_ones() {
     let mut test = Test { timeout: TIMEOUT / 10, ..Test::new() };
-    let stuck = test.push(key(1), 1)[0];
+    let stuck = test.push(key(1), INITIAL_WINDOW);
     test.now = test.now + test.timeout / 2;
-    test.push(key(1), 1);
+    assert_eq!(test.push(key(1), 1), []);
     test.now = test.now + test.timeout / 2;
     test.pool.retain(test.now, |_| true, |_| true);
-    assert_eq!(test.pool.poll_timeout(test.now, stuck), None);
-    assert!(test.pool.fail(test.now, stuck).is_none(), "the second request still has time");
-    assert_eq!(test.push(key(1), 1).len(), 1);
+    for &id in &stuck[1..] {
+        assert_eq!(test.pool.poll_timeout(test.now, id), None);
+        assert!(test.pool.fail(test.now, id).is_none(), "the last request still has time");
+    }
+    assert_eq!((test.dials().len(), test.open()), (1, 2));
 }
 
 #[test]
-fn one_dial_lasts_until_the_latest_deadline() {
+fn handshake_that_outlasts_its_request_serves_a_later_one() {
     let mut test = Test { timeout: TIMEOUT / 10, ..Test::new() };
+    let slow = test.push(key(1), 1)[0];
+    test.now = test.now + 2 * test.timeout;
     test.push(key(1), 1);
-    test.timeout = TIMEOUT / 2;
-    let taken_by_first = test.push(key(1), 1)[0];
-    test.write(taken_by_first);
-    test.timeout = TIMEOUT / 10;
-    let dials = test.push(key(1), 2).into_iter();
-    let ends = Vec::from_iter(dials.filter_map(|id| test.pool.poll_timeout(test.now, id)));
-    assert_eq!(ends, [test.now + TIMEOUT / 2, test.now + TIMEOUT / 10]);
+    assert!(test.pool.poll_timeout(test.now, slow).is_some());
+    test.pool.on_connected(test.now, slow);
+    assert!(test.pool.has_request(slow));
 }
 
 #[test]
