@@ -18,7 +18,7 @@
 //!   and many senders do not open all their connections to one receiver at once. The window is forgotten when the
 //!   peer has neither connections nor queued requests. After it shrinks, it does not grow for [`BUSY_BACKOFF`].
 //!   A burst of slow replies only halves it.
-//! - **Dials** end with their requests, so that later requests do not wait for a SYN backoff. One dial per peer continues
+//! - **Dials** end with their requests, so that later requests do not wait for a SYN backoff. One per peer continues
 //!   outside the window for `requests.timeout`, because a handshake can take longer than any request waits.
 //! - **Order.** The queue is FIFO, but a request at its head goes last if it has less than an RTT left. Such a
 //!   request gets only a surplus connection, because its timeout will close it.

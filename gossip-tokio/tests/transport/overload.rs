@@ -362,7 +362,7 @@ async fn recovered_link_sheds_no_response() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_succeed_as_soon_as_a_link_recovers() {
+async fn large_responses_succeed_as_soon_as_a_link_recovers() {
     for (interval, spread) in [(110, 0), (310, 0), (310, 400), (500, 400)] {
         let load = Load { response: Some(20_000), work: 50 * MS, spread: spread * MS, ..CALLS };
         let (network, nodes) = load.start().await;

@@ -376,7 +376,7 @@ impl IncomingQueries {
         self.entries.get(query).is_some() || self.is_finished(now, query)
     }
 
-    /// Returns the time from the arrival of an unanswered call to its deadline.
+    /// Returns the time from the admission of an unanswered call to its deadline.
     pub(super) fn call_lifetime(&self, query: &QuestionId) -> Option<Range<Instant>> {
         let call = self.entries.get(query).filter(|entry| entry.slot.is_some())?;
         Some(call.due..call.deadline)

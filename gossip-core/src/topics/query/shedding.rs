@@ -3,6 +3,9 @@
 //! A response that cannot arrive in time still fills a slow link, and makes the next one late too. The link counts as
 //! congested when a response that had ample time overlaps another and times out. The callee then drops a few responses
 //! that have hardly more time left than its fastest transfer took. Otherwise it drops none, because trying is free.
+//!
+//! Only a transfer can show that the link has recovered. So a response is always tried if it has most of its time left,
+//! or if there is no recent *sample*: another response that was delivered or timed out while its handler ran.
 
 use alloc::vec::Vec;
 use core::mem::replace;
@@ -17,6 +20,9 @@ use crate::transport::window::{Flow, MAX_FLOWS};
 /// A timeout allows this many drops, within [`DROP_PERIOD`]. Both limit the harm of a wrong estimate.
 const DROPS_PER_TIMEOUT: u8 = 6;
 const DROP_PERIOD: Duration = Duration::from_secs(6);
+
+/// A link that has carried no response for this long may have recovered.
+const MAX_SAMPLE_AGE: Duration = Duration::from_secs(1);
 
 /// The age at which an estimate is forgotten, because the link may have become slower.
 const TTL: Duration = Duration::from_secs(60);
@@ -92,15 +98,15 @@ impl Shedder {
         }
     }
 
-    /// Decides whether to drop a response, and counts the drop. The `call` lasts from its arrival to its deadline.
+    /// Decides whether to drop a response, and counts the drop. The `call` lasts from its admission to its deadline.
     pub(super) fn sheds(&mut self, now: Instant, usage: Usage, call: Range<Instant>) -> bool {
         let Some(index) = self.position(usage) else { return false };
         let Estimate { fastest, last_end, drops_left, drops_until, .. } =
             &mut self.estimates[index];
         let time_left = call.end.saturating_duration_since(now);
-        // Only a transfer can show that the link has recovered. So a response is tried if the last sample is older than
-        // its call, or if it has most of its time left.
-        if *last_end <= call.start || now < call.start + time_left {
+        let has_most_time_left = now < call.start + time_left;
+        let has_recent_sample = call.start < *last_end && now < *last_end + MAX_SAMPLE_AGE;
+        if has_most_time_left || !has_recent_sample {
             return false;
         }
         // The margin is for the queue of a congested link.
@@ -180,6 +186,7 @@ mod tests {
             ("old estimate", 61_000, 1_000..61_000, 61_000, 0),
         ] {
             let mut shedder = after_failure(end, awaited);
+            shedder.on_delivered(at(now), response(10_000), at(now - 350));
             let dropped =
                 (0..9).filter(|_| shedder.sheds(at(now), response(10_000), at(0)..at(now + 1)));
             assert_eq!(dropped.count(), drops, "{case}");
@@ -201,11 +208,12 @@ mod tests {
     }
 
     #[test]
-    fn drop_needs_a_sample_from_the_time_of_its_call() {
+    fn drop_needs_a_recent_sample() {
         let mut shedder = after_failure(2_000, 1_000..2_000);
         let usage = response(10_000);
         assert!(shedder.sheds(at(2_100), usage, at(1_999)..at(2_200)));
         assert!(!shedder.sheds(at(2_100), usage, at(2_000)..at(2_200)));
+        assert!(!shedder.sheds(at(3_000), usage, at(1_999)..at(3_100)), "too old");
         shedder.on_delivered(at(2_500), usage, at(2_100));
         assert!(shedder.sheds(at(2_600), usage, at(2_000)..at(2_700)), "the link is still slow");
         shedder.on_delivered(at(2_610), usage, at(2_600));
