@@ -12,7 +12,7 @@
 //!
 //! A candidate with a ticket retries immediately after an offer, a first missed quorum, a split first vote or a stale
 //! token from its clock. Other refusals add a random delay of up to two RTTs. That bound is clamped to between 1/16 and
-//! 1/4 of the duration.
+//! 1/4 of the duration. No attempt begins during the lease's [`COOLDOWN`].
 
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
@@ -38,6 +38,9 @@ const MAX_ROUNDS_TO_RELEASE: usize = 32;
 /// Number of rounds that a quorum has answered, and that keep retransmitting to the other voters.
 const MAX_ANSWERED_ROUNDS: usize = 32;
 
+/// The time from learning of a term to proposing its successor. Terms count milliseconds, so none outruns the clock.
+const COOLDOWN: Duration = Duration::from_millis(1);
+
 // A release that is sent after a later attempt would cancel that attempt's grants.
 const _: () = assert!(MAX_ROUNDS_TO_ATTEMPT <= MAX_ROUNDS_TO_RELEASE);
 
@@ -51,6 +54,8 @@ pub(super) struct Candidate {
     number: u64,
     /// The last term that a quorum has granted.
     last_term: u64,
+    /// The end of each [`COOLDOWN`]. It outlasts a release, because the lease may be requested again immediately.
+    cooldowns: BTreeMap<NameHash, Instant>,
     /// How long a quorum last took to respond.
     rtt: Duration,
     /// When a round last ended without a quorum, and who answered it, unless a quorum has answered since.
@@ -72,6 +77,7 @@ impl Candidate {
             rng,
             number: 0,
             last_term: 0,
+            cooldowns: BTreeMap::new(),
             rtt: Duration::ZERO,
             missed_quorum: None,
             wanted: BTreeMap::new(),
@@ -162,9 +168,10 @@ impl Candidate {
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
-        let may_request = |wanted: &&Wanted| wanted.tenure.is_some() || self.may_attempt();
-        let requests =
-            self.wanted.values().filter(may_request).filter_map(|wanted| wanted.request_at);
+        let requests = self.wanted.iter().filter_map(|(name, wanted)| {
+            let at = wanted.request_at.filter(|_| wanted.tenure.is_some() || self.may_attempt())?;
+            Some(self.cooldowns.get(name).map_or(at, |&end| at.max(end)))
+        });
         let rounds = self.rounds.iter().filter_map(|round| round.give_up_at);
         let release = if self.may_release() { self.release_at } else { None };
         requests.chain(rounds).chain(release).min()
@@ -237,16 +244,23 @@ impl Candidate {
     /// Returns the attempts that are due. Includes those that are nearly due, so that leases come to share requests.
     fn take_attempts<A: Address>(&mut self, cx: &Context<'_, A>) -> Vec<Item> {
         let now = cx.now;
-        let is_due = |wanted: &Wanted, at| wanted.tenure.is_none() && wanted.is_due(at);
-        if !self.may_attempt() || !self.wanted.values().any(|it| is_due(it, now.monotonic)) {
+        self.cooldowns.retain(|_, end| now.monotonic < *end);
+        let is_due = |name: &NameHash, wanted: &Wanted, at| {
+            wanted.tenure.is_none() && wanted.is_due(at) && !self.cooldowns.contains_key(name)
+        };
+        if !self.may_attempt()
+            || !self.wanted.iter().any(|(name, it)| is_due(name, it, now.monotonic))
+        {
             return Vec::new();
         }
-        let term = now.wall.max(self.last_term.saturating_add(1));
+        // During a cooldown, other leases share the last term, or together they would outrun the clock.
+        let step = u64::from(self.cooldowns.is_empty());
+        let term = now.wall.max(self.last_term.saturating_add(step));
         let may_enqueue = cx.directory.voters_support_queues(cx.node);
         let soon = now.monotonic + self.duration / 8;
         let attempt =
             |(&name, wanted): (&NameHash, &mut Wanted)| (name, wanted.attempt(term, may_enqueue));
-        self.wanted.iter_mut().filter(|(_, wanted)| is_due(wanted, soon)).map(attempt).collect()
+        self.wanted.iter_mut().filter(|(name, it)| is_due(name, it, soon)).map(attempt).collect()
     }
 
     /// Ends the tenures that were not renewed in time.
@@ -328,6 +342,9 @@ impl Candidate {
             if tenure.is_held(cx.now)
                 && let Some(wanted) = self.wanted.get_mut(&tally.name)
             {
+                if wanted.tenure.is_none() {
+                    self.cooldowns.insert(tally.name, cx.now.monotonic + COOLDOWN);
+                }
                 wanted.hold(cx, tenure, renew_at);
                 wanted.warn_at = Some(cx.now.monotonic + self.duration * WARN_AFTER);
                 tally.is_closed = true;
@@ -374,6 +391,9 @@ impl Candidate {
             let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
             if let Some(mut retry) = tally.retry(now) {
                 wanted.defer_future_term(cx.now, self.duration, &mut retry);
+                if retry.term.is_some() {
+                    self.cooldowns.insert(tally.name, now + COOLDOWN);
+                }
                 wanted.on_refused(now, tally, retry, jitter);
                 wanted.warn_at = Some(now + self.duration * WARN_AFTER);
             } else {

@@ -3,6 +3,7 @@
 mod clocks;
 mod limits;
 mod liveness;
+mod load;
 mod warnings;
 
 use std::time::Duration;

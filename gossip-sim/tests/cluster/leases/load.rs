@@ -1,0 +1,49 @@
+//! Short turns.
+
+use std::time::Duration;
+
+use gossip_core::Config;
+use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
+
+use super::{Listener, NAME, acquire, cluster_in, holder, release};
+
+/// Returns a cluster in which a turn could take far less than a millisecond.
+fn fast_cluster() -> Sim {
+    let latency = Latency::Constant(Duration::from_micros(20));
+    let network = Network { latency, ..Network::lan() };
+    cluster_in(SimConfig::new(1).network(network), &Config::lan(), 3)
+}
+
+/// Waits for a holder, and checks that its token is not ahead of node 0's clock.
+#[track_caller]
+fn next_holder(sim: &mut Sim, name: &str, limit: Duration) -> usize {
+    sim.run_until(limit, |sim| holder(sim, name).is_some()).expect("a holder in time");
+    let (node, term) = sim.lease_holder(name).unwrap();
+    let wall = sim.call(0, |_: &mut Listener, cx| cx.clocks().wall);
+    assert!(term <= wall, "the token is {} ms ahead", term - wall);
+    node
+}
+
+#[test]
+fn tokens_of_a_busy_lease_do_not_outrun_the_clock() {
+    for (nodes, ahead) in [(4..5, 0), (0..5, 0), (3..5, -7_200), (3..5, 7_200)] {
+        let mut sim = fast_cluster();
+        sim.apply(&Fault::WallClock { node: 4, ahead });
+        nodes.for_each(|node| acquire(&mut sim, node, NAME));
+        for _ in 0..200 {
+            let node = next_holder(&mut sim, NAME, Duration::from_millis(2));
+            release(&mut sim, node, NAME);
+            acquire(&mut sim, node, NAME);
+        }
+    }
+}
+
+#[test]
+fn distinct_leases_neither_delay_each_other_nor_outrun_the_clock() {
+    let mut sim = fast_cluster();
+    for name in (0..200).map(|number| number.to_string()) {
+        acquire(&mut sim, 3, &name);
+        next_holder(&mut sim, &name, Duration::from_micros(100));
+        release(&mut sim, 3, &name);
+    }
+}
