@@ -8,7 +8,8 @@
 //! requests, so a delayed release is harmless.
 //!
 //! A refused candidate retries on an offer, when the refusals show that a quorum may grant, or when the holder's key
-//! disappears. The last two let the voters skip a waiter that has crashed.
+//! disappears. The last two let the voters skip a waiter that has crashed. With a ticket, the next holder's key cancels
+//! the last kind of retry, so a handover does not make every waiter ask again.
 //!
 //! A candidate with a ticket retries immediately after an offer, a first missed quorum, a split first vote or a stale
 //! token from its clock. Other refusals add a random delay of up to two RTTs. That bound is clamped to between 1/16 and
@@ -125,11 +126,19 @@ impl Candidate {
         }
     }
 
-    /// Retries early for a lease whose holder key has disappeared, instead of waiting for its grants to expire.
+    /// Retries early for a lease that is left without a holder key, instead of waiting for its grants to expire.
     pub(super) fn on_key<A: Address>(&mut self, node: &Node<A>, now: Instant, event: &KeyEvent) {
-        let name = match event {
-            KeyEvent::Removed { owner: Some(_), key } => match directory::lease_of(key) {
-                Some(name) => Some(name),
+        let removed = match event {
+            KeyEvent::Changed { owner: Some(owner), key } => {
+                if let Some(name) = directory::lease_of(key)
+                    && let Some(wanted) = self.wanted.get_mut(&NameHash::new(name))
+                {
+                    wanted.on_announced(*owner);
+                }
+                return;
+            }
+            KeyEvent::Removed { owner: Some(owner), key } => match directory::lease_of(key) {
+                Some(name) => Some((name, *owner)),
                 None => return,
             },
             // The event does not say which keys the member had.
@@ -138,8 +147,11 @@ impl Candidate {
         };
         let request_at = now + self.jitter();
         for wanted in self.wanted.values_mut().filter(|wanted| wanted.tenure.is_none()) {
-            let is_vacated = match name {
-                Some(name) => *wanted.name == *name,
+            let is_vacated = match removed {
+                // The next holder's key can overtake the removal.
+                Some((name, owner)) => {
+                    *wanted.name == *name && wanted.holder.is_none_or(|it| it == owner)
+                }
                 None => directory::holder(node, &wanted.name).is_none(),
             };
             if is_vacated {
@@ -169,7 +181,8 @@ impl Candidate {
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         let requests = self.wanted.iter().filter_map(|(name, wanted)| {
-            let at = wanted.request_at.filter(|_| wanted.tenure.is_some() || self.may_attempt())?;
+            let at =
+                wanted.next_request().filter(|_| wanted.tenure.is_some() || self.may_attempt())?;
             Some(self.cooldowns.get(name).map_or(at, |&end| at.max(end)))
         });
         let rounds = self.rounds.iter().filter_map(|round| round.give_up_at);

@@ -9,7 +9,7 @@ use super::grants::clock_tolerance;
 use super::message::Action;
 use super::round::{Retry, Tally};
 use super::{Clocks, Context, LeaseEvent, Tenure, directory};
-use crate::{Address, Instant};
+use crate::{Address, Instant, NodeId};
 
 /// Number of lease durations for which a candidate defers a future term that only a minority demands.
 const FUTURE_TERM_DELAY: u32 = 3;
@@ -28,8 +28,10 @@ pub(super) struct Wanted {
     next_term: Option<u64>,
     /// When a minority of the voters first demanded a term from the future.
     future_term_since: Option<Instant>,
-    /// Whether a holder has given up the lease since the last request, so that the voters' retry delays are outdated.
-    is_vacated: bool,
+    /// The member that has last announced the lease while this node was queued, until its key disappears.
+    pub(super) holder: Option<NodeId>,
+    /// When to retry regardless of the voters' delays, because a holder has given up the lease since the last request.
+    vacancy_retry_at: Option<Instant>,
     /// Whether a voter has offered the lease since the last request.
     has_offer: bool,
     /// Whether the last attempt has missed the quorum.
@@ -46,20 +48,36 @@ impl Wanted {
             ticket: None,
             next_term: None,
             future_term_since: None,
-            is_vacated: false,
+            holder: None,
+            vacancy_retry_at: None,
             has_offer: false,
             has_missed_quorum: false,
         }
     }
 
+    pub(super) fn next_request(&self) -> Option<Instant> {
+        let planned = self.request_at?;
+        Some(self.vacancy_retry_at.map_or(planned, |at| at.min(planned)))
+    }
+
     pub(super) fn is_due(&self, now: Instant) -> bool {
-        self.request_at.is_some_and(|at| at <= now)
+        self.next_request().is_some_and(|at| at <= now)
+    }
+
+    /// Handles the start of another member's tenure.
+    pub(super) fn on_announced(&mut self, holder: NodeId) {
+        // Without a ticket, no offer may come, and a candidate gets its turn only by asking.
+        self.holder = self.ticket.map(|_| holder);
+        if self.ticket.is_some() {
+            self.vacancy_retry_at = None;
+        }
     }
 
     /// Handles the end of another member's tenure.
     pub(super) fn on_vacated(&mut self, request_at: Instant) {
-        self.is_vacated = true;
-        self.request_by(request_at);
+        self.holder = None;
+        self.vacancy_retry_at =
+            Some(self.vacancy_retry_at.map_or(request_at, |at| at.min(request_at)));
     }
 
     pub(super) fn on_offer(&mut self, now: Instant) {
@@ -77,7 +95,7 @@ impl Wanted {
     /// Begins an attempt to acquire the lease.
     pub(super) fn attempt(&mut self, clock_term: u64, may_enqueue: bool) -> Action {
         self.request_at = None;
-        self.is_vacated = false;
+        self.vacancy_retry_at = None;
         self.has_offer = false;
         let is_from_clock = self.next_term.is_none();
         let term = self.next_term.take().unwrap_or(clock_term);
@@ -111,8 +129,7 @@ impl Wanted {
     ) {
         self.has_missed_quorum = false;
         self.next_term = retry.term;
-        let earliest = if self.is_vacated { now } else { retry.at.max(now) };
-        self.request_at = Some(earliest + jitter);
+        self.request_at = Some(retry.at.max(now) + jitter);
         let Action::Enqueue { is_from_clock, ticket, .. } = tally.action else { return };
         self.ticket = ticket.or(tally.ticket());
         // The voters disagree on the order until they have seen the ticket.
@@ -159,6 +176,8 @@ impl Wanted {
         self.tenure = Some(tenure);
         self.request_at = Some(renew_at);
         self.ticket = None;
+        self.holder = None;
+        self.vacancy_retry_at = None;
         self.future_term_since = None;
         self.has_missed_quorum = false;
     }

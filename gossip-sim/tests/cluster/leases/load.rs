@@ -1,11 +1,11 @@
-//! Short turns.
+//! Short turns and many waiters.
 
 use std::time::Duration;
 
 use gossip_core::Config;
 use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
 
-use super::{Listener, NAME, acquire, cluster_in, holder, release};
+use super::{Listener, NAME, T, acquire, cluster, cluster_in, holder, release, run_until_held_by};
 
 /// Returns a cluster in which a turn could take far less than a millisecond.
 fn fast_cluster() -> Sim {
@@ -45,5 +45,47 @@ fn distinct_leases_neither_delay_each_other_nor_outrun_the_clock() {
         acquire(&mut sim, 3, &name);
         next_holder(&mut sim, &name, Duration::from_micros(100));
         release(&mut sim, 3, &name);
+    }
+}
+
+#[test]
+fn handover_does_not_make_the_other_waiters_ask_again() {
+    const NODES: usize = 40;
+    const TURNS: u64 = 80;
+    let mut sim = Sim::with_apps(NODES, SimConfig::new(1), &Config::lan(), |_| Listener::default());
+    (0..NODES).for_each(|node| sim.set_seeds(node, 0..3));
+    sim.set_seats(0..3);
+    sim.run_for(3 * T);
+    (0..NODES).for_each(|node| acquire(&mut sim, node, NAME));
+    sim.run_for(T);
+
+    let before = sim.node(0).stats().query.questions;
+    for _ in 0..TURNS {
+        let node = next_holder(&mut sim, NAME, Duration::from_millis(10));
+        sim.run_for(Duration::from_millis(100));
+        release(&mut sim, node, NAME);
+        acquire(&mut sim, node, NAME);
+    }
+    // A turn takes three requests, and the timers of a tenth of the waiters expire during it.
+    let requests = (sim.node(0).stats().query.questions - before) / TURNS;
+    assert!(requests <= 8, "{requests} requests per turn");
+}
+
+#[test]
+fn crashed_waiter_is_skipped_after_a_turn_of_any_length() {
+    for turn in [Duration::ZERO, T / 400, T / 8] {
+        let mut sim = cluster(3);
+        acquire(&mut sim, 0, NAME);
+        sim.run_for(T);
+        for node in [3, 4, 1] {
+            acquire(&mut sim, node, NAME);
+            sim.run_for(T / 100);
+        }
+        sim.crash(4);
+        release(&mut sim, 0, NAME);
+        run_until_held_by(&mut sim, 3, T / 100);
+        sim.run_for(turn);
+        release(&mut sim, 3, NAME);
+        run_until_held_by(&mut sim, 1, T / 3);
     }
 }
