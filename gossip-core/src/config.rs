@@ -142,6 +142,8 @@ pub struct KeysConfig {
     /// The maximum total size of all keys and values in the cluster, in bytes. Range: 0 to 2^40. Presets: 2^28.
     pub max_bytes: usize,
     /// The maximum number of keys that one member may own, and separately the number of shared keys that it may create.
+    /// The keys that announce its [leases](crate::lease::Leases::holder) may take a third more.
+    ///
     /// Range: 1 to 2^20. Presets: 2^10.
     pub max_per_member: u32,
     /// The maximum total size in bytes of the keys and values counted by `max_per_member`. Range: 1 KiB to 2^40.

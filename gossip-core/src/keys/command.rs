@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::ReplicatedKeys;
 use super::message::KeyRecord;
-use super::store::reserved::is_reserved;
+use super::store::reserved::{HOLDER_PREFIX, is_reserved};
 use super::store::saved::with_added_age;
 use super::store::{KeyChange, KeyMerge, Limit, Refusal, Saved, WriterId, read_saved};
 use crate::id::ShortId;
@@ -33,6 +33,10 @@ impl ReplicatedKeys {
             return Err(CommandError::TooLarge { limit });
         }
         let ttl = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1));
+        if key.starts_with(HOLDER_PREFIX) {
+            self.store.peers_have_headroom =
+                base.state.table.live().all(|slot| slot.member.claim.has_key_headroom());
+        }
         let written = self.store.set(base.state.now, scope, key, value, ttl);
         self.finish_write(base, written)?;
         Ok(())

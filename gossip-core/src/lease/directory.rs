@@ -6,13 +6,11 @@ use alloc::vec::Vec;
 use core::str::FromStr;
 
 use super::Seat;
+use crate::keys::store::reserved::HOLDER_PREFIX;
 use crate::{Address, CommandError, Instant, KeyEvent, Member, Node, NodeId, Scope};
 
 /// The key of a seat. Its value is like `0/3`.
 const SEAT_KEY: &[u8] = b"gossip/seat";
-
-/// The prefix of a holder's key, before the name of the lease. Its value is the term, in decimal.
-const HOLDER_PREFIX: &[u8] = b"gossip/lease/";
 
 /// The members that have announced a seat. It saves a scan of all members for each request.
 #[derive(Clone, Debug)]

@@ -105,6 +105,11 @@ impl<A, M> Claim<A, M> {
         self.minor_version() >= 1
     }
 
+    /// Returns whether the member accepts twice the key quota from each owner.
+    pub(crate) fn has_key_headroom(&self) -> bool {
+        self.minor_version() >= 1
+    }
+
     /// Returns whether the member shares its history even with nodes whose keys differ.
     pub(crate) fn always_shares_history(&self) -> bool {
         self.minor_version() >= 2

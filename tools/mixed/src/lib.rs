@@ -114,6 +114,21 @@ fn reliable_send_is_retried_only_where_that_cannot_duplicate_it() {
 }
 
 #[test]
+fn holder_key_exceeds_the_quota_only_where_peers_accept_it() {
+    const KEY: &str = "gossip/lease/job";
+    for (minor, old) in RELEASES.into_iter().enumerate() {
+        let mut cluster = Cluster::of(&[old, PRESENT]);
+        let (node, now) = cluster.present(1);
+        let mut set =
+            |key: &str| node.set_key(now, present::Scope::Own, key.as_bytes(), b"1", None);
+        assert!((0..2_000).any(|key| set(&key.to_string()).is_err()));
+        assert_eq!(set(KEY).is_ok(), minor > 0);
+        cluster.run_for(20_000);
+        assert_eq!(cluster.nodes[0].fingerprints(), cluster.nodes[1].fingerprints());
+    }
+}
+
+#[test]
 fn large_values_cross_between_releases() {
     let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
     let ttl = Some(Duration::from_secs(60 * 86_400));

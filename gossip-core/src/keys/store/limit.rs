@@ -2,7 +2,7 @@
 
 use core::fmt::{self, Display};
 
-use super::usage::Usage;
+use super::usage::{Limits, Usage};
 use super::{Scope, Store};
 
 /// The [`KeysConfig`](crate::KeysConfig) limit that a write would exceed.
@@ -62,25 +62,19 @@ impl Store {
         if after.fits(before) {
             return None;
         }
-        let check = |used: Usage, limit: Usage, scope, keys_setting, bytes_setting| {
+        let check = |used: Usage, limit: Usage, configured: Usage, scope, [keys, bytes]: [_; 2]| {
             let used = used - before + after;
             let counts_bytes = used.keys <= limit.keys;
-            let setting = if counts_bytes { bytes_setting } else { keys_setting };
-            let value = if counts_bytes { limit.bytes } else { limit.keys };
+            let setting = if counts_bytes { bytes } else { keys };
+            let value = if counts_bytes { configured.bytes } else { configured.keys };
             (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
         };
-        if let Some(limit) =
-            check(self.usage, self.limits.store, None, "keys.max", "keys.max_bytes")
-        {
+        let Limits { store, owner } = self.limits;
+        if let Some(limit) = check(self.usage, store, store, None, ["keys.max", "keys.max_bytes"]) {
             return Some(limit);
         }
         let used = self.quota_usage(scope, slot)?;
-        check(
-            used,
-            self.limits.owner,
-            Some(scope),
-            "keys.max_per_member",
-            "keys.max_bytes_per_member",
-        )
+        let settings = ["keys.max_per_member", "keys.max_bytes_per_member"];
+        check(used, self.quota(scope, key), owner, Some(scope), settings)
     }
 }

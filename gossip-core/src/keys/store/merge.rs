@@ -5,7 +5,7 @@ use core::cmp::Ordering;
 
 use super::entry::StoredKey;
 use super::history::Extract;
-use super::reserved::is_reserved;
+use super::reserved::{HOLDER_PREFIX, is_reserved};
 use super::usage::{Limit, Usage};
 use super::{Store, WriterId, millis};
 use crate::id::ShortId;
@@ -374,6 +374,9 @@ impl Store {
         if stored.is_created() {
             self.created += stored.usage();
         }
+        if self.is_own_holder_key(stored) {
+            self.holder_keys += stored.usage();
+        }
         self.writers.add(slot, stored);
         self.track_reserved_change(slot);
     }
@@ -387,7 +390,14 @@ impl Store {
         if stored.is_created() {
             self.created -= stored.usage();
         }
+        if self.is_own_holder_key(stored) {
+            self.holder_keys -= stored.usage();
+        }
         self.writers.remove(slot, stored);
+    }
+
+    fn is_own_holder_key(&self, stored: &StoredKey) -> bool {
+        stored.key().starts_with(HOLDER_PREFIX) && self.owner(stored) == Some(self.own.id)
     }
 
     fn track_reserved_change(&mut self, slot: u32) {

@@ -133,6 +133,10 @@ pub(crate) struct Store {
     usage: Usage,
     /// The number and bytes of the shared keys that this node created.
     created: Usage,
+    /// The number and bytes of the keys in which this node announces its leases.
+    holder_keys: Usage,
+    /// Whether all peers accepted more than an owner's quota when this node last announced a lease.
+    pub(crate) peers_have_headroom: bool,
     /// The limits for local writes.
     limits: Limits,
     /// The higher limits for replicated records.
@@ -170,6 +174,8 @@ impl Store {
             shared_fingerprint: 0,
             usage: Usage::default(),
             created: Usage::default(),
+            holder_keys: Usage::default(),
+            peers_have_headroom: false,
             limits,
             replica_limits: limits.with_headroom(),
             grace: keys.grace,

@@ -1,4 +1,4 @@
-//! Keys that are reserved for the protocol. Applications can neither read nor write them.
+//! Keys that are reserved for the protocol. Applications can neither read nor write them, except for holder keys.
 
 /// The key in which a member announces its keyring.
 pub(crate) const KEYRING: &[u8] = b"\0seal";
@@ -8,6 +8,9 @@ pub(crate) const ZONE_RTTS: &[u8] = b"\0zones";
 
 /// The key in which a member announces that its shared keys come from an old file without a history.
 pub(crate) const RESTORED: &[u8] = b"\0restored";
+
+/// The prefix of a holder's key, before the name of the lease. Its value is the term, in decimal.
+pub(crate) const HOLDER_PREFIX: &[u8] = b"gossip/lease/";
 
 pub(crate) fn is_reserved(key: &[u8]) -> bool {
     key == KEYRING || key == ZONE_RTTS || key == RESTORED

@@ -5,7 +5,7 @@ use core::cmp::Ordering;
 use core::time::Duration;
 
 use super::merge::{KeyChange, KeyMerge, Refusal};
-use super::reserved::is_reserved;
+use super::reserved::{HOLDER_PREFIX, is_reserved};
 use super::sequence::KeyWriter;
 use super::usage::Usage;
 use super::{OwnWriter, Scope, Store, WriterId};
@@ -78,7 +78,7 @@ impl Store {
         }
         // Reserved keys use the headroom, so that a full store cannot block a keyring rotation or a survey.
         let usage = Usage { keys: 1, bytes: key.len() + value.len() };
-        if !is_reserved(key) && !self.has_room(scope, slot, usage) {
+        if !is_reserved(key) && !self.has_room(scope, key, slot, usage) {
             return Err(Refusal::Quota);
         }
         let is_new = slot.is_none_or(|slot| !self.records.slot(slot).is_set());
@@ -96,14 +96,29 @@ impl Store {
 
     /// Returns whether a local write that replaces the record in `slot` is within the limits.
     /// [`exceeded_limit`](Self::exceeded_limit) follows the same rules.
-    fn has_room(&self, scope: Scope, slot: Option<u32>, after: Usage) -> bool {
+    fn has_room(&self, scope: Scope, key: &[u8], slot: Option<u32>, after: Usage) -> bool {
         let before = self.usage_at(slot);
         if after.fits(before) {
             return true;
         }
         let fits = |used: Usage, limit| (used - before + after).fits(limit);
         fits(self.usage, self.limits.store)
-            && self.quota_usage(scope, slot).is_none_or(|used| fits(used, self.limits.owner))
+            && self.quota_usage(scope, slot).is_none_or(|used| fits(used, self.quota(scope, key)))
+    }
+
+    /// Returns the per-member quota for a write. Holder keys extend it, so they do not compete with the application.
+    pub(super) fn quota(&self, scope: Scope, key: &[u8]) -> Usage {
+        let quota = self.limits.owner;
+        if scope == Scope::Shared || !self.peers_have_headroom {
+            return quota;
+        }
+        // Peers accept twice the quota. The rest of that headroom is for reserved keys and delayed removals.
+        let mut extra = Usage { keys: quota.keys / 3, bytes: quota.bytes / 3 };
+        if !key.starts_with(HOLDER_PREFIX) {
+            extra.keys = extra.keys.min(self.holder_keys.keys);
+            extra.bytes = extra.bytes.min(self.holder_keys.bytes);
+        }
+        quota + extra
     }
 
     /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for

@@ -1,8 +1,9 @@
-//! Short turns and many waiters.
+//! Short turns, many waiters and full key quotas.
 
 use std::time::Duration;
 
-use gossip_core::Config;
+use gossip_core::lease::Leases;
+use gossip_core::{CommandError, Config, Scope};
 use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
 
 use super::{Listener, NAME, T, acquire, cluster, cluster_in, holder, release, run_until_held_by};
@@ -88,4 +89,38 @@ fn crashed_waiter_is_skipped_after_a_turn_of_any_length() {
         release(&mut sim, 3, NAME);
         run_until_held_by(&mut sim, 1, T / 3);
     }
+}
+
+fn set_key(sim: &mut Sim, number: u32, value: &[u8]) -> Result<(), CommandError> {
+    let key = format!("user/{number}");
+    let limit = sim.node(3).keys().exceeded_limit(Scope::Own, key.as_bytes(), value);
+    let result =
+        sim.command(3, |node, now| node.set_key(now, Scope::Own, key.as_bytes(), value, None));
+    assert_eq!(limit.is_some(), result.is_err());
+    result
+}
+
+#[test]
+fn full_key_quota_does_not_hide_the_holder() {
+    let mut sim = cluster(3);
+    let quota = Config::lan().keys.max_per_member;
+    (0..quota).for_each(|number| set_key(&mut sim, number, b"").unwrap());
+    let names: Vec<_> = (0..Leases::MAX_LEASES).map(|number| number.to_string()).collect();
+    names.iter().for_each(|name| acquire(&mut sim, 3, name));
+    sim.run_for(T);
+    assert!(names.iter().all(|name| Leases::holder(sim.node(0), name).is_some()));
+    assert_eq!(set_key(&mut sim, 0, b"longer"), Ok(()));
+    assert_eq!(set_key(&mut sim, quota, b""), Err(CommandError::StoreFull));
+    names.iter().for_each(|name| release(&mut sim, 3, name));
+    assert_eq!(set_key(&mut sim, quota, b""), Err(CommandError::StoreFull));
+}
+
+#[test]
+fn holder_keys_stay_within_what_peers_accept() {
+    let config = Config::lan().with(|config| config.keys.max_per_member = 6);
+    let mut sim = cluster_in(SimConfig::new(1), &config, 3);
+    (0..20).for_each(|number| acquire(&mut sim, 3, &number.to_string()));
+    sim.run_for(T);
+    assert_eq!(sim.node(0).keys().of(&sim.id(3)).count(), 8);
+    assert_eq!(set_key(&mut sim, 0, b""), Err(CommandError::StoreFull));
 }
