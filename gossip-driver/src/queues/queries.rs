@@ -279,7 +279,7 @@ mod tests {
             id,
             from: member(number),
             payload: Vec::new(),
-            timeout: Timeout::NONE,
+            timeout: Timeout { start: Instant::ORIGIN, deadline: Instant::from_micros(u64::MAX) },
         };
         assert_eq!(queues.asked(topic, waiting(1)), Some(id), "nobody reads it");
         queues.add_reader(topic);

@@ -19,9 +19,6 @@ pub(crate) struct Timeout {
 }
 
 impl Timeout {
-    pub(crate) const NONE: Self =
-        Self { start: Instant::ORIGIN, deadline: Instant::from_micros(u64::MAX) };
-
     /// Returns whether a queue that starts with this operation is overloaded, and should serve its newest (LIFO).
     ///
     /// Strict FIFO would start each operation just before its deadline, so that all of them fail. A long queue alone is
@@ -282,7 +279,8 @@ mod tests {
     #[test]
     fn lanes_that_are_blocked_together_get_one_offer() {
         let mut backlog = Backlog::default();
-        (0..1_000).for_each(|lane| _ = backlog.push(lane, Timeout::NONE, ()));
+        let timeout = Timeout { start: Instant::ORIGIN, deadline: Instant::from_micros(9) };
+        (0..1_000).for_each(|lane| _ = backlog.push(lane, timeout, ()));
         let mut offers = Vec::new();
         let started = backlog.start_next(Instant::ORIGIN, |lane, _, ()| {
             offers.push(lane);
