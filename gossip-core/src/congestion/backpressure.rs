@@ -1,63 +1,161 @@
-//! Backpressure: messages stay in a publisher's send buffer while its own packets queue, and while most of its
-//! peers report an overload.
+//! Backpressure: messages stay in a publisher's send buffer while its own packets of their class queue, and while most
+//! of its peers report an overload.
 
 use core::time::Duration;
 
 use smallvec::SmallVec;
 
+use super::batching::Batching;
 use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
+use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{Load, MILLISECOND, Micros, micros, micros_between};
+use super::{Class, Load, MILLISECOND, Micros, Pacer, Packet, micros, micros_between};
 use crate::Instant;
 
-/// Bytes of own small messages that may wait for one peer.
-const MAX_OWN_QUEUED: u64 = 32 << 10;
-
-/// Time for which a burst may fill it. A standing queue only adds delay, and gets a quarter.
+/// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
 const BURST_TIME: Micros = 10 * MILLISECOND;
+const BURST_RTTS: u64 = 2;
+const SLOW_START_RTTS: u64 = 16;
 
-/// Number of peers with a full queue that block a publisher, unless fewer are a majority.
-const MAX_FULL_PEERS: usize = 3;
+/// The rate limit while no peer is reachable, in bytes per second, if the uplink is not measured yet, and its burst.
+const OUTAGE_RATE: u64 = 512 << 10;
+const OUTAGE_BURST: Duration = Duration::from_millis(100);
 
-/// Number of consecutive fragments that take the same route, so that GSO and GRO can batch them.
-const STRIPE: u64 = 16;
+/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
+const STRIPE: u64 = 18;
 
 /// Time for which a computed backlog is cached.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
 
+/// The state of a publisher's own packets.
+#[derive(Clone, Debug, Default)]
+pub(super) struct OwnPackets {
+    /// The bytes that wait, by [`Class`].
+    pub(super) queued: [u64; 3],
+    /// Since when interactive packets have been waiting.
+    queued_since: Instant,
+    /// The sequence numbers of the last message that was queued, and of the last interactive one.
+    last_queued: u32,
+    last_interactive: u32,
+    batching: Batching,
+    /// The rate limit while no peer is reachable.
+    outage_pacer: Pacer,
+}
+
 impl<P, T: Copy> Sender<P, T> {
-    /// Returns whether a publisher may add a fragment. A few wait, so that the link never idles.
-    pub(crate) fn has_room_for_bulk(&self) -> bool {
-        let window = &self.uplink.window;
-        self.own_queued.bulk < 4 * window.datagram_size + window.size / 4 && self.has_capacity()
+    /// Returns whether a publisher may add a packet of a class.
+    pub(crate) fn has_room(&self, class: Class) -> bool {
+        !self.is_full(class) && self.has_capacity()
     }
 
-    /// Returns whether a publisher with some `peers` may add a small message, or a `burst` that can share datagrams.
-    pub(crate) fn has_room_for_small(&self, now: Instant, peers: usize, burst: bool) -> bool {
-        let limit = if burst { MAX_OWN_QUEUED / 2 } else { MAX_OWN_QUEUED };
-        let is_full = |path: &Path<T>| {
-            let is_standing =
-                path.queue.peek(false).is_some_and(|it| micros_between(it.since, now) > BURST_TIME);
-            let limit = if is_standing { limit / 4 } else { limit };
-            path.queue.own.small >= limit && !path.is_silent()
-        };
-        let full = self.paths.iter().filter(|(_, path)| is_full(path));
-        let is_blocked =
-            self.own_queued.small >= limit / 4 && full.count() >= MAX_FULL_PEERS.min(peers / 2 + 1);
-        !is_blocked && self.has_capacity()
+    /// Returns the class in which a publisher may add a small message, or `None` if it must wait.
+    pub(crate) fn room_for_small(&self, now: Instant) -> Option<Class> {
+        let class =
+            if self.own.batching.is_active(now) { Class::Batched } else { Class::Interactive };
+        self.has_room(class).then_some(class)
+    }
+
+    /// Returns whether enough own packets of a class wait that the link never idles.
+    fn is_full(&self, class: Class) -> bool {
+        if self.own.queued[class as usize] < self.uplink.window.queue_limit() {
+            return false;
+        }
+        if class.is_bulk() {
+            return true;
+        }
+        // Bulk packets avoid a slow member, but interactive ones cannot. So one queue counts for 100% at most.
+        let mut percent = 0;
+        let mut hops = 0;
+        let mut waiting = 0;
+        for (_, path) in &self.paths {
+            let queued = path.queue.own_interactive;
+            percent += (100 * queued / path.window.queue_limit()).min(100);
+            if path.last_own == self.own.last_interactive {
+                hops += 1;
+                waiting += u64::from(queued > 0);
+            }
+        }
+        waiting.min(percent / 100) > hops / 2
+    }
+
+    /// Iterates over the paths that took a copy of the last own interactive message.
+    fn first_hops(&self) -> impl Iterator<Item = &Path<T>> {
+        self.paths
+            .iter()
+            .map(|(_, path)| &**path)
+            .filter(|path| path.last_own == self.own.last_interactive)
+    }
+
+    /// Starts batching if interactive messages have a standing queue.
+    fn update_batching(&mut self, now: Instant) {
+        if self.own.batching.is_active(now) || !self.is_full(Class::Interactive) {
+            return;
+        }
+        let Some(rate) = self.uplink.rate() else { return };
+        let window = &self.uplink.window;
+        let may_grow = window.is_in_slow_start() && self.uplink.latest_delay < LONG_DELAY;
+        let rtts = if may_grow { SLOW_START_RTTS } else { BURST_RTTS };
+        if micros_between(self.own.queued_since, now) > BURST_TIME + rtts * window.rtt {
+            let needs_relays =
+                self.first_hops().filter_map(|path| path.queue.peek(false)).any(|it| it.has_duty);
+            let direct_rate = (!needs_relays).then(|| rate / self.first_hops().count() as u64);
+            self.own.batching.start(now, window.rtt, direct_rate);
+        }
+    }
+
+    /// Counts a packet that was queued on the path with this index.
+    pub(super) fn on_queued(&mut self, now: Instant, index: usize, packet: &Packet<T>) {
+        if packet.class == Class::Batched {
+            self.batched_size = (15 * self.batched_size + packet.bytes()) / 16;
+        }
+        if packet.is_bulk() && !packet.is_repair {
+            self.own.batching.on_queued(packet.bytes());
+        }
+        if !packet.is_own {
+            return;
+        }
+        if self.own.queued[Class::Interactive as usize] == 0 {
+            self.own.queued_since = now;
+        }
+        self.own.queued[packet.class as usize] += packet.bytes();
+        // A duty that was handed over is no new message.
+        if packet.tries > 0 || packet.since < now {
+            return;
+        }
+        self.own.last_queued = packet.id.sequence;
+        if packet.class == Class::Interactive {
+            self.own.last_interactive = packet.id.sequence;
+            self.paths[index].1.last_own = packet.id.sequence;
+        }
+        if self.is_full(Class::Batched) {
+            self.own.batching.extend(now, self.uplink.window.rtt);
+        }
+    }
+
+    /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it
+    /// later, so the next messages must not leave the send buffer any faster than repair can follow.
+    pub(crate) fn on_published(&mut self, now: Instant, packet: &Packet<T>) {
+        if self.own.last_queued == packet.id.sequence {
+            return;
+        }
+        let rate = self.uplink.rate().map_or(OUTAGE_RATE, |rate| rate / 2);
+        self.own.outage_pacer.spend(now, packet.bytes(), rate);
+        let ready_at = Some(self.own.outage_pacer.ready_at(OUTAGE_BURST)).filter(|at| *at > now);
+        self.overloaded_until = self.overloaded_until.max(ready_at);
     }
 
     /// Returns whether the queued own fragments and some more `bytes` would leave within a time, at the measured rate.
     pub(crate) fn can_send_within(&self, bytes: usize, time: Duration) -> bool {
         let window = &self.uplink.window;
-        let bytes = self.own_queued.bulk + bytes as u64;
+        let bytes = self.own.queued[Class::Fragment as usize] + bytes as u64;
         window.largest_acked > INITIAL_WINDOW
             && bytes * window.rtt <= window.in_flight * micros(time)
             && self.has_capacity()
     }
 
-    fn has_capacity(&self) -> bool {
+    /// Returns whether the peers and this sender can take more packets at all.
+    pub(crate) fn has_capacity(&self) -> bool {
         self.overloaded_until.is_none() && self.in_flight < self.capacity / 4
     }
 
@@ -74,6 +172,9 @@ impl<P, T: Copy> Sender<P, T> {
             ends.insert(ends.partition_point(|other| *other > end), end);
         }
         self.overloaded_until = ends.get(ends.len() / 2).copied().filter(|end| *end > now);
+        if let Some(until) = self.overloaded_until {
+            self.own.batching.on_overload(now, until, self.uplink.window.rtt);
+        }
     }
 
     /// Finds how long a new packet would wait. Peers that others have overtaken are slow themselves, and do not count.
@@ -88,6 +189,7 @@ impl<P, T: Copy> Sender<P, T> {
             let window = &self.uplink.window;
             self.backlog = bytes * window.rtt / window.in_flight.max(window.size / 2);
             self.backlog_updated_at = now;
+            self.update_batching(now);
         }
     }
 
@@ -101,11 +203,26 @@ impl<P, T: Copy> Sender<P, T> {
         self.load(Duration::ZERO) != Load::NONE
     }
 
-    /// Returns the stripe of a fragment, which selects its relay, so that all members send about as much as they
-    /// receive (SplitStream, SOSP 2003). Under a backlog each fragment is a stripe, or one slow relay would stall the
+    /// Returns the stripe of a bulk packet, which selects its relay, so that all members send about as much as they
+    /// receive (SplitStream, SOSP 2003). Under a backlog each datagram is a stripe, or one slow relay would stall the
     /// payload.
-    pub(crate) fn stripe(&self, sequence: u64) -> u64 {
-        if self.has_backlog() { sequence } else { sequence / STRIPE }
+    pub(crate) fn stripe(&self, packet: &Packet<T>) -> u64 {
+        let per_datagram = match packet.class {
+            Class::Batched => {
+                self.uplink.window.datagram_size / self.batched_size.max(packet.bytes() / 4)
+            }
+            _ => 1,
+        };
+        // With a power of two, relays agree on where a stripe ends, although their averages differ.
+        let datagram = u64::from(packet.id.sequence) >> per_datagram.max(1).ilog2();
+        if self.has_backlog() { datagram } else { datagram / STRIPE }
+    }
+
+    /// Returns whether to upload an own message only once. On a congested uplink, further copies of interactive
+    /// messages would starve the bulk packets that they overtake.
+    pub(crate) fn prefers_one_relay(&self, now: Instant, packet: &Packet<T>) -> bool {
+        packet.is_bulk()
+            || (self.congested_rate().is_some() && !self.own.batching.avoids_relays(now))
     }
 
     /// Returns the bytes per second of the uplink while packets queue for it.

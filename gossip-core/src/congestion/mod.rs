@@ -19,12 +19,12 @@
 //! - **A standing queue is measured.** After one second of high delay the sender drains its packets, and counts the
 //!   remaining delay as part of the path. If that recurs, a TCP flow is filling the queue, and the sender competes with
 //!   it by loss for 30 s.
-//! - **A lost fragment is retransmitted to the same peer**, unless that peer is slow, because a second relay might
+//! - **A lost bulk packet is retransmitted to the same peer**, unless that peer is slow, because a second relay might
 //!   deliver it to a whole group twice. A peer that misses two timeouts loses its duties and gets one datagram at a
 //!   time.
-//! - **Small messages overtake fragments**, and each peer has its own queue, so a slow peer causes no head-of-line
-//!   blocking. Fragments that are 5 s behind are sent in the order of their payload's hash, so all senders complete the
-//!   same payloads.
+//! - **Interactive messages overtake bulk packets**, which are fragments and small messages from a standing queue. Each
+//!   peer has its own queue, so a slow peer causes no head-of-line blocking. Fragments that are 5 s behind are sent in
+//!   the order of their payload's hash, so all senders complete the same payloads.
 //! - **Relays report their load** in acks. Duties go to the least loaded peer, and messages stay in the send buffer while
 //!   the node's own packets are queued or most peers are overloaded. Relays never wait for each other. A partly sent
 //!   payload still sends one fragment per eighth of `broadcast.window`, because members would otherwise drop it.
@@ -41,6 +41,7 @@
 //! | --- | --- |
 //! | `sender` | the interface, and scheduling between peers |
 //! | `backpressure` | when a publisher must wait |
+//! | `batching` | when small messages are bulk |
 //! | `window` | one congestion window |
 //! | `uplink` | the shared window and pacing |
 //! | `path` | one peer's window and loss detection |
@@ -57,6 +58,7 @@
 mod acks;
 mod background;
 mod backpressure;
+mod batching;
 mod black_hole;
 mod lateness;
 mod load;
@@ -92,7 +94,7 @@ const MILLISECOND: Micros = 1_000;
 const SECOND: Micros = 1_000_000;
 
 /// Bytes that a packet counts besides its payload.
-const HEADER_BYTES: usize = 48;
+pub(crate) const HEADER_BYTES: usize = 48;
 
 /// Time for which first transmissions overtake a repair. Without a bound, a busy publisher would starve repair.
 const REPAIR_DELAY: Micros = 250 * MILLISECOND;
@@ -107,6 +109,30 @@ pub(crate) struct PacketId {
     pub(crate) level: u8,
 }
 
+/// The traffic class of a message, which its publisher chooses. All but the first are *bulk*.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Class {
+    /// A small message that takes the shortest route, and overtakes bulk packets.
+    Interactive,
+    /// A small message from a standing queue.
+    Batched,
+    Fragment,
+}
+
+impl Class {
+    pub(crate) fn new(is_fragment: bool, is_batched: bool) -> Self {
+        match (is_fragment, is_batched) {
+            (true, _) => Self::Fragment,
+            (false, true) => Self::Batched,
+            (false, false) => Self::Interactive,
+        }
+    }
+
+    pub(crate) fn is_bulk(self) -> bool {
+        self != Self::Interactive
+    }
+}
+
 /// A copy of a message, with the `route` that its host needs to send it or to hand it over.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Packet<T> {
@@ -116,8 +142,7 @@ pub(crate) struct Packet<T> {
     pub(crate) since: Instant,
     /// How often it was sent, to any peer.
     pub(crate) tries: u8,
-    /// Whether it is a fragment. Small messages overtake these.
-    pub(crate) is_bulk: bool,
+    pub(crate) class: Class,
     /// Whether it is the publisher's push, which blocks `publish` while it is queued.
     pub(crate) is_own: bool,
     /// Whether another peer could take it, because it is for a group of members.
@@ -132,20 +157,33 @@ pub(crate) struct Packet<T> {
 impl<T> Packet<T> {
     /// Returns a packet of another member with `len` bytes of payload, without a duty. A fragment has the sequence
     /// number of the first one as its `base`.
-    pub(crate) fn new(now: Instant, id: PacketId, len: usize, base: Option<u64>, route: T) -> Self {
+    pub(crate) fn new(
+        now: Instant,
+        id: PacketId,
+        len: usize,
+        class: Class,
+        base: u64,
+        route: T,
+    ) -> Self {
         Self {
             id,
             route,
             since: now,
             tries: 0,
-            is_bulk: base.is_some(),
+            class,
             is_own: false,
             has_duty: false,
             is_repair: false,
             bytes: (len + HEADER_BYTES) as u32,
-            payload_hash: base
-                .map_or(0, |base| HashKey::new(id.origin.0.into(), base).hash(&[]) as u32),
+            payload_hash: match class {
+                Class::Fragment => HashKey::new(id.origin.0.into(), base).hash(&[]) as u32,
+                _ => 0,
+            },
         }
+    }
+
+    pub(crate) fn is_bulk(&self) -> bool {
+        self.class.is_bulk()
     }
 
     /// Returns its place in the order in which packets leave.
@@ -162,7 +200,7 @@ impl<T> Packet<T> {
     }
 }
 
-/// One value for small packets, and one for fragments.
+/// One value for interactive packets, and one for bulk packets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct BySize<V> {
     small: V,

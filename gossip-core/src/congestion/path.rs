@@ -74,6 +74,8 @@ pub(super) struct Path<T> {
     pub(super) queue: Queue<T>,
     /// Its priority in the sender's ready queue for a small packet, and for a fragment.
     pub(super) scheduled: BySize<Option<Instant>>,
+    /// The last own interactive message that was queued here.
+    pub(super) last_own: u32,
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
     pub(super) load: ReportedLoad,
@@ -107,6 +109,7 @@ impl<T: Copy> Path<T> {
             window: CongestionWindow::new(datagram_size),
             queue: Queue::new(),
             scheduled: BySize::default(),
+            last_own: 0,
             last_lost: None,
             response_queued: Instant::ORIGIN,
             response_began: Instant::ORIGIN,
@@ -279,11 +282,12 @@ impl<T: Copy> Path<T> {
     ) -> Option<Micros> {
         self.black_hole.on_ack(packet.bytes());
         let rtt = self.rtt.latest;
-        let shared = uplink.window.queueing_delay;
+        let shared = uplink.latest_delay;
         if rtt == 0 {
             return None;
         }
-        // The first packet for a peer has waited in the uplink like all others.
+        // The first packet for a peer has waited in the uplink like the one before it. The least delay of a round would
+        // miss a queue that is growing, and each new path would then hide that queue from the window.
         let min_rtt = *self.rtt.min.get_or_insert(rtt - shared.min(rtt / 2));
         let sample = Sample {
             now,
@@ -318,8 +322,9 @@ impl<T: Copy> Path<T> {
 
     /// Returns when the oldest packet in flight is lost.
     pub(super) fn loss_time(&self, uplink: &Uplink) -> Option<Instant> {
-        let (_, &Sent { packet: Packet { is_bulk, tries, .. }, number, at }) =
+        let (_, &Sent { packet: Packet { class, tries, .. }, number, at }) =
             self.sent_packets.oldest()?;
+        let is_bulk = class.is_bulk();
         if self.window.largest_acked > number {
             return Some(after(at, self.rtt.loss_delay()));
         }

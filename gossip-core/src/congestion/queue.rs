@@ -6,7 +6,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::{BySize, Micros, Packet, SECOND, micros_between};
+use super::{Micros, Packet, SECOND, micros_between};
 use crate::Instant;
 use crate::util::queue::grow;
 
@@ -20,8 +20,8 @@ pub(super) struct Queue<T> {
     /// Sorted by payload hash.
     late: VecDeque<Packet<T>>,
     pub(super) bytes: u64,
-    /// Bytes of own small messages and of own fragments.
-    pub(super) own: BySize<u64>,
+    /// Bytes of own interactive messages.
+    pub(super) own_interactive: u64,
 }
 
 impl<T: Copy> Queue<T> {
@@ -31,7 +31,7 @@ impl<T: Copy> Queue<T> {
             bulk: VecDeque::new(),
             late: VecDeque::new(),
             bytes: 0,
-            own: BySize::default(),
+            own_interactive: 0,
         }
     }
 
@@ -49,8 +49,10 @@ impl<T: Copy> Queue<T> {
     /// Adds a packet. A retransmission goes first, and a repair last.
     pub(super) fn push(&mut self, packet: Packet<T>) {
         self.bytes += packet.bytes();
-        *self.own.get_mut(packet.is_bulk) += packet.own_bytes();
-        let queue = if packet.is_bulk { &mut self.bulk } else { &mut self.small };
+        if !packet.is_bulk() {
+            self.own_interactive += packet.own_bytes();
+        }
+        let queue = if packet.is_bulk() { &mut self.bulk } else { &mut self.small };
         grow(queue);
         let yields = |other: &Packet<T>| other.priority() > packet.priority();
         if packet.tries > 0 {
@@ -101,6 +103,8 @@ impl<T: Copy> Queue<T> {
 
     fn subtract_bytes(&mut self, packet: &Packet<T>) {
         self.bytes -= packet.bytes();
-        *self.own.get_mut(packet.is_bulk) -= packet.own_bytes();
+        if !packet.is_bulk() {
+            self.own_interactive -= packet.own_bytes();
+        }
     }
 }

@@ -7,12 +7,13 @@ use core::cmp::Reverse;
 use core::hash::Hash;
 use core::time::Duration;
 
+use super::backpressure::OwnPackets;
 use super::load::ReportedLoad;
 use super::outstanding::Outstanding;
 use super::path::Path;
 use super::sent_packets::Slot;
 use super::uplink::{DELAY_LIFETIME, Uplink};
-use super::{BySize, Cost, Estimate, Load, Loss, Micros, Packet, PacketId, micros, micros_between};
+use super::{Cost, Estimate, Load, Loss, Micros, Packet, PacketId, micros, micros_between};
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::util::queue;
@@ -42,8 +43,9 @@ pub(crate) struct Sender<P, T> {
     pub(super) newest_served: Instant,
     /// Number of packets in flight.
     pub(super) in_flight: usize,
-    /// Bytes of own small messages and of own fragments that wait.
-    pub(super) own_queued: BySize<u64>,
+    pub(super) own: OwnPackets,
+    /// The moving average of the bytes in a batched packet, or zero.
+    pub(super) batched_size: u64,
     /// How long a new packet would wait.
     pub(super) backlog: Micros,
     pub(super) backlog_updated_at: Instant,
@@ -79,7 +81,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             unsent: VecDeque::new(),
             newest_served: Instant::ORIGIN,
             in_flight: 0,
-            own_queued: BySize::default(),
+            own: OwnPackets::default(),
+            batched_size: 0,
             backlog: 0,
             backlog_updated_at: Instant::ORIGIN,
             overloaded_until: None,
@@ -135,7 +138,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             path.set_estimate(estimate());
         }
         path.queue.push(packet);
-        *self.own_queued.get_mut(packet.is_bulk) += packet.own_bytes();
+        self.on_queued(now, index, &packet);
         self.outstanding.insert((peer, packet.id), packet.is_own);
         self.schedule(index);
         true
@@ -186,7 +189,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             let Some(mut packet) = path.queue.pop(is_bulk, self.newest_served) else {
                 continue;
             };
-            *self.own_queued.get_mut(is_bulk) -= packet.own_bytes();
+            self.own.queued[packet.class as usize] -= packet.own_bytes();
             if is_bulk || self.ready.is_empty() {
                 self.newest_served = self.newest_served.max(packet.since);
             }
@@ -377,7 +380,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     fn reclaim_queued(&mut self, index: usize, is_taken: &dyn Fn(&Packet<T>) -> bool) {
         let peer = self.paths[index].0;
         for packet in self.paths[index].1.queue.take(is_taken) {
-            *self.own_queued.get_mut(packet.is_bulk) -= packet.own_bytes();
+            self.own.queued[packet.class as usize] -= packet.own_bytes();
             self.drop_queued(peer, packet.id);
             if packet.has_duty {
                 self.unsent.push_back((peer, packet));
@@ -439,9 +442,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         packet: &Packet<T>,
         loss: Loss,
     ) -> bool {
-        let is_cheap = !packet.is_bulk && self.backlog == 0;
+        let is_cheap = !packet.is_bulk() && self.backlog == 0;
         // An overflowing queue often drops both a burst of fragments and its first retransmission.
-        let has_another_try = packet.is_bulk && packet.tries < 3;
+        let has_another_try = packet.is_bulk() && packet.tries < 3;
         if self.is_silent(peer) && !has_another_try {
             return true;
         }

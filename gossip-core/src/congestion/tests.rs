@@ -46,7 +46,7 @@ impl Bench {
             route: 0,
             since,
             tries: 0,
-            is_bulk,
+            class: Class::new(is_bulk, false),
             is_own: true,
             has_duty: true,
             bytes,
@@ -198,23 +198,41 @@ fn publisher_waits_only_while_most_peers_are_overloaded() {
     let load = Load::new(SECOND, Duration::ZERO);
     let has_room = [0, 1].map(|peer| {
         bench.ack(peer, load, &[]);
-        bench.sender.has_room_for_bulk()
+        bench.sender.has_room(Class::Fragment)
     });
     assert_eq!(has_room, [true, false]);
     assert_eq!(bench.lost(), []);
-    assert!(bench.sender.has_room_for_bulk());
+    assert!(bench.sender.has_room(Class::Fragment));
 }
 
 #[test]
-fn send_buffer_takes_a_burst_and_no_standing_queue() {
-    let mut bench = Bench::new();
-    for _ in 0..200 {
-        let small = bench.packet(false);
-        bench.push(0, small);
+fn publisher_waits_for_most_first_hops_and_not_for_one() {
+    for (acking, accepted) in [(0, 100..250), (1, 100..250), (2, 1_000..1_001)] {
+        let mut bench = Bench::new();
+        while bench.last < 1_000 && bench.sender.has_room(Class::Interactive) {
+            let small = bench.packet(false);
+            (0..3).for_each(|peer| _ = bench.push(peer, small));
+            let sent = bench.sent();
+            bench.wait(1);
+            for (peer, sequence) in sent.into_iter().filter(|(peer, _)| *peer < acking) {
+                bench.ack(peer, Load::NONE, &[sequence]);
+            }
+        }
+        assert!(accepted.contains(&bench.last), "{acking}: {}", bench.last);
     }
-    assert!(bench.sender.has_room_for_small(bench.now, 1, false));
-    bench.wait(20);
-    assert!(!bench.sender.has_room_for_small(bench.now, 1, false));
+}
+
+#[test]
+fn first_rtt_of_a_path_does_not_hide_a_growing_queue() {
+    let mut bench = Bench::new();
+    bench.push_bulk(0, 2);
+    bench.push_bulk(1, 1);
+    bench.sent();
+    for (wait, peer, sequence) in [(40, 0, 1), (30, 0, 2), (0, 1, 3)] {
+        bench.wait(wait);
+        bench.ack(peer, Load::NONE, &[sequence]);
+    }
+    assert_eq!(bench.sender.paths[1].1.rtt.min, Some(40 * MILLISECOND));
 }
 
 proptest! {
@@ -239,8 +257,8 @@ proptest! {
             while bench.sender.poll_lost(bench.now).is_some() {}
             bench.sent();
         }
-        let Sender { uplink, in_flight, own_queued, .. } = &bench.sender;
-        prop_assert_eq!((uplink.window.in_flight, *in_flight, *own_queued), (0, 0, BySize::default()));
+        let Sender { uplink, in_flight, own, .. } = &bench.sender;
+        prop_assert_eq!((uplink.window.in_flight, *in_flight, own.queued), (0, 0, [0; 3]));
         prop_assert!(bench.sender.len() == 0 && !bench.sender.has_own());
         bench.sender.sweep(bench.now + LIFETIME, LIFETIME);
         prop_assert!(bench.sender.paths.is_empty());

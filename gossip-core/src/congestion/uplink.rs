@@ -44,6 +44,8 @@ pub(super) struct Uplink {
     pub(super) min_rto: Micros,
     /// Raises the timeout of all paths. Paths with little traffic would each learn of a shared queue too late.
     pub(super) lateness: Lateness,
+    /// The queueing delay of the last ack.
+    pub(super) latest_delay: Micros,
     pacer: Pacer,
     /// When the pacer lets the next packet go, if one waits for that.
     pub(super) paced_until: Option<Instant>,
@@ -61,6 +63,7 @@ impl Uplink {
             window: CongestionWindow::new(datagram_size),
             next_number: 1,
             min_rto,
+            latest_delay: 0,
             lateness: Lateness::default(),
             pacer: Pacer::default(),
             paced_until: None,
@@ -130,6 +133,7 @@ impl Uplink {
         let now = sample.now;
         let is_long = sample.queueing_delay > LONG_DELAY;
         let was_idle = micros_between(self.window.acked_at, now) > DELAY_LIFETIME;
+        self.latest_delay = sample.queueing_delay;
         self.window.on_ack(sample, TARGET_DELAY);
         let is_probe = self.probe_rtt == ProbeRtt::Sent(sample.number);
         if is_probe {

@@ -99,6 +99,11 @@ impl CongestionWindow {
         }
     }
 
+    /// Returns the bytes that a publisher may queue for this window. They suffice to refill it after any ack.
+    pub(super) fn queue_limit(&self) -> u64 {
+        4 * self.datagram_size + self.size / 4
+    }
+
     pub(super) fn is_in_slow_start(&self) -> bool {
         self.uncongested_rounds == UNCONGESTED_ROUNDS
     }

@@ -118,7 +118,16 @@ pub(super) fn credentials(fields: &mut Fields<'_>, author: AuthorRef<'_>) {
 
 pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeOrigin) {
     let MessageCopy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
-    fields.flags(&["first in, first out", "fragment", "pushed", "range", "in zone", "of zones"]);
+    fields.flags(&[
+        "first in, first out",
+        "fragment",
+        "pushed",
+        "range",
+        "in zone",
+        "of zones",
+        "requested",
+        "batched",
+    ]);
     origin(fields, copy.origin);
     fields.varint("sequence number", sequence);
     fields.varint("distance to the one before", predecessor);

@@ -11,7 +11,7 @@ use super::payload::{Shared, recycle};
 use super::seen::SequenceInfo;
 use super::topic::{Order, Topic};
 use crate::Instant;
-use crate::congestion::{Packet, PacketId};
+use crate::congestion::{Class, Packet, PacketId};
 use crate::signed::{Signature, digest};
 use crate::wire::Rest;
 
@@ -58,6 +58,7 @@ pub(crate) struct KeptMessage {
     pub(crate) topic: Topic,
     pub(crate) order: Order,
     pub(crate) fragment: Option<Fragment>,
+    pub(crate) is_batched: bool,
     pub(crate) hops: u8,
     pub(crate) forward_state: ForwardState,
     pub(crate) payload: Shared,
@@ -77,6 +78,7 @@ impl KeptMessage {
             topic: copy.topic,
             order: copy.order,
             fragment: copy.fragment,
+            is_batched: copy.is_batched,
             hops: copy.hops,
             forward_state: if matches!(copy.part, Part::Span(_)) {
                 ForwardState::Forwarded
@@ -99,6 +101,7 @@ impl KeptMessage {
             order: self.order,
             topic: self.topic,
             fragment: self.fragment,
+            is_batched: self.is_batched,
             part,
             payload: &self.payload,
             continuation_count: self.continuation_count,
@@ -119,7 +122,8 @@ impl KeptMessage {
     /// Returns the packet that represents a copy in congestion control.
     pub(crate) fn packet<T>(&self, origin: OriginName, now: Instant, route: T) -> Packet<T> {
         let id = PacketId { origin: origin.short, sequence: self.sequence as u32, level: 0 };
-        Packet::new(now, id, self.payload.len(), self.fragment.map(|_| self.base()), route)
+        let class = Class::new(self.fragment.is_some(), self.is_batched);
+        Packet::new(now, id, self.payload.len(), class, self.base(), route)
     }
 
     /// Returns the proof that the origin has published this sequence number. It is empty in unsigned mode.

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 
 use super::seen;
 use super::topic::{Order, Topic};
-use crate::congestion::{Load, PacketId};
+use crate::congestion::{Class, Load, PacketId};
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::signed::Signature;
@@ -23,6 +23,7 @@ const RANGE: u8 = 8;
 const IN_ZONE: u8 = 16;
 const OF_ZONES: u8 = 32;
 const REQUESTED: u8 = 64;
+const BATCHED: u8 = 128;
 
 /// Number of fragments of the largest payload.
 pub(crate) const MAX_FRAGMENTS: u32 = 1 << 16;
@@ -218,6 +219,8 @@ pub(crate) struct MessageCopy<'a> {
     pub(crate) order: Order,
     pub(crate) topic: Topic,
     pub(crate) fragment: Option<Fragment>,
+    /// Whether this is a small message from a standing queue, which travels like a fragment.
+    pub(crate) is_batched: bool,
     pub(crate) part: Part,
     pub(crate) payload: &'a [u8],
     pub(crate) continuation_count: ContinuationCount,
@@ -277,10 +280,15 @@ impl<'a> MessageCopy<'a> {
             order,
             topic,
             fragment,
+            is_batched: has(BATCHED),
             part,
             payload,
             continuation_count,
         })
+    }
+
+    pub(crate) fn class(&self) -> Class {
+        Class::new(self.fragment.is_some(), self.is_batched)
     }
 
     /// Returns the number up to which the origin had dropped its messages when it published this one.
@@ -301,6 +309,7 @@ impl<'a> MessageCopy<'a> {
         let flag = |set: bool, flag: u8| if set { flag } else { 0 };
         flag(self.order == Order::Fifo, FIFO)
             | flag(self.fragment.is_some(), FRAGMENT)
+            | flag(self.is_batched, BATCHED)
             | flag(self.part != Part::Pulled, PUSHED)
             | flag(self.part == Part::Answer, REQUESTED)
             | if let Part::Span(span) = self.part { span.to_wire().0 } else { 0 }

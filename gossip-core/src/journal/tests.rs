@@ -162,6 +162,7 @@ fn message(sequence: u64) -> MessageCopy<'static> {
         order: Order::Fifo,
         topic: TOPIC,
         fragment: None,
+        is_batched: false,
         part: Part::Leaf,
         payload: b"payload",
         continuation_count: ContinuationCount::default(),

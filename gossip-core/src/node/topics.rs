@@ -29,8 +29,8 @@ impl<A: Address> Node<A> {
     /// control limits the rate to what this node's uplink and most of its relays can carry, and a subscriber whose own
     /// link is too slow gets gaps.
     ///
-    /// A burst waits in a send buffer of 768 small messages or fragments. A publisher that fills it can then add only
-    /// what leaves immediately, until it slows down. This node receives its own message when that leaves the buffer.
+    /// A burst waits in a send buffer of at least 768 small messages or fragments. A publisher that fills it can then
+    /// add only what leaves soon, until it slows down. This node receives its own message when that leaves the buffer.
     /// If the node has to begin a new generation meanwhile, buffered messages get new numbers.
     ///
     /// # Errors

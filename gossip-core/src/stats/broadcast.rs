@@ -29,6 +29,8 @@ counters! {
         not_passed_on,
         /// Messages rejected because too many earlier ones were missing. This node requests them again later.
         refused,
+        /// Messages that this node accepted, and that no peer had acknowledged when they expired or this node left.
+        unsent,
     }
 }
 

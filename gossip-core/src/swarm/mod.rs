@@ -348,6 +348,8 @@ impl<A: Address> Swarm<A> {
 
     fn stop(&mut self) {
         self.phase = Phase::Stopped;
+        self.state.stats.broadcast.unsent +=
+            self.publisher.count_abandoned(self.journal.window.own());
         for peer in self.table.take_all() {
             self.send_to(peer.info(), Draft::Bye { has_left: true });
         }

@@ -141,6 +141,7 @@ impl<A: Address> Protocol<A> for Topics {
                 self.queries.refuse_waiting(&mut base.cx());
             }
             Notice::Stopped => {
+                self.broadcast.stop(&mut base.cx());
                 for finished in self.queries.stop() {
                     base.emit(Event::Query(finished));
                 }

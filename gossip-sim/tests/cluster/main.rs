@@ -5,6 +5,7 @@ mod access;
 mod always;
 mod apps;
 mod backoff;
+mod backpressure;
 mod broadcast;
 mod busy_host;
 mod caches;

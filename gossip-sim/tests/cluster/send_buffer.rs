@@ -9,7 +9,8 @@ use gossip_sim::{Access, Link, Network, Sim, SimConfig};
 const SECOND: Duration = Duration::from_secs(1);
 
 /// The numbers and sizes of messages that earlier releases accepted in a row.
-const BURSTS: [(usize, usize); 4] = [(256, 0), (130, 1_000), (129, 4_000), (27, 20_000)];
+const BURSTS: [(usize, usize); 5] =
+    [(1_616, 0), (1_043, 100), (807, 1_000), (129, 4_000), (27, 20_000)];
 const SWARM_BURSTS: [(usize, usize); 4] = [(205, 0), (43, 1_000), (11, 4_000), (3, 20_000)];
 
 fn uplink(mbit: f64) -> Access {
@@ -128,4 +129,32 @@ fn messages_after_leave_do_not_prolong_it() {
         sim.publish(0, Topic::new("bulk"), &[7; 20_000], Order::Fifo)
     });
     assert!(results.any(|result| result == Err(gossip_core::CommandError::Stopped)));
+}
+
+#[test]
+fn messages_count_as_unsent_once_if_they_expire_without_an_ack() {
+    let mut sim = cluster(10.0);
+    publish(&mut sim, (3, 5_000));
+    sim.run_for(SECOND);
+    sim.cut(|from, _| from == 0);
+    publish(&mut sim, (2, 5_000));
+    publish(&mut sim, (700, 1_000));
+    sim.run_for(90 * SECOND);
+    assert_eq!(sim.node(0).stats().broadcast.unsent, 702);
+
+    let mut alone = Sim::formed_cluster(1, SimConfig::new(1), &Config::lan());
+    publish(&mut alone, (2, 10));
+    alone.run_for(60 * SECOND);
+    assert_eq!(alone.node(0).stats().broadcast.unsent, 0);
+}
+
+#[test]
+fn swarm_counts_a_payload_that_leave_cuts_off() {
+    for (mbit, unsent) in [(0.5, 1), (100.0, 0)] {
+        let mut swarm = swarm(mbit);
+        swarm.publish(0, &vec![7; 1 << 20]).unwrap();
+        swarm.command(0, |member, now| member.leave(now));
+        swarm.run_for(10 * SECOND);
+        assert_eq!(swarm.command(0, |member, _| member.stats().broadcast.unsent), unsent);
+    }
 }

@@ -213,8 +213,8 @@ fn stored_messages_reach_all_or_leave_gaps() {
     for stats in runs.iter().flat_map(|run| &run.stats) {
         stats.broadcast.each(|name, count| *counters.entry(name).or_default() += count);
     }
-    // Nobody forges, and a few nodes leave neither a copy nor a thousand holes behind.
-    counters.retain(|name, _| !["forged", "not_passed_on", "refused"].contains(name));
+    // Nobody forges, and a few nodes leave neither a copy nor a thousand holes behind. The simulator tests `unsent`.
+    counters.retain(|name, _| !["forged", "not_passed_on", "refused", "unsent"].contains(name));
     assert!(counters.values().all(|count| *count > 0), "{counters:?}");
 }
 

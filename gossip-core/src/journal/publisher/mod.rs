@@ -12,24 +12,34 @@
 mod numbering;
 #[cfg(test)]
 mod tests;
+mod turn;
+mod unsent;
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use core::time::Duration;
 
 use numbering::Numbering;
+use turn::Turn;
 
 use super::message::Fragment;
 use super::payload::Shared;
 use super::topic::{Order, Topic};
 use crate::Instant;
+use crate::congestion::{Class, HEADER_BYTES};
 use crate::util::queue;
 
 /// Number of pieces at which the buffer is full. Applications rely on a burst of 512 fragments and 256 small messages.
 const CAPACITY: usize = 768;
 
+/// Number of pieces up to which the buffer is [short](Offer::is_buffer_short) on any link.
+const SHORT_PIECES: usize = 16;
+
 /// Time without backpressure after which a publisher that is never idle may fill the buffer again.
 const BURST_INTERVAL: Duration = Duration::from_millis(100);
+
+/// While the publisher batches, one in this many messages stays interactive if its topic is at least as sparse.
+const SPARSE_DISTANCE: u64 = 64;
 
 /// A message that the application wants to publish.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +52,10 @@ pub(crate) struct Offer<'a> {
     pub(crate) counts_continuations: bool,
     /// A lower capacity of the buffer in bytes, if a rate limit would drain it too slowly.
     pub(crate) max_buffered: Option<u32>,
+    /// Bytes of small messages that a burst may have beyond the capacity. Applications rely on bursts of that size.
+    pub(crate) headroom: usize,
+    /// Whether the buffer drains so soon that another payload would hardly delay the small messages after it.
+    pub(crate) is_buffer_short: bool,
 }
 
 impl Offer<'_> {
@@ -53,7 +67,8 @@ impl Offer<'_> {
 /// Which pieces congestion control, flow control and rate limits allow to be sent now.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Room {
-    pub(crate) small: bool,
+    /// The class in which a small message may leave.
+    pub(crate) small: Option<Class>,
     pub(crate) first_fragment: bool,
     pub(crate) next_fragment: bool,
 }
@@ -66,6 +81,7 @@ pub(crate) struct Piece {
     /// The last sequence number of the previous message on this topic, or zero.
     predecessor: u64,
     pub(crate) fragment: Option<Fragment>,
+    is_batched: bool,
     pub(crate) payload: Shared,
 }
 
@@ -113,7 +129,14 @@ impl LargePayload {
         let payload = payload[from..payload.len().min(from + fragment_size)].into();
         self.sent += 1;
         self.sent_at = now;
-        Piece { topic, order, predecessor: self.predecessor, fragment: Some(fragment), payload }
+        Piece {
+            topic,
+            order,
+            predecessor: self.predecessor,
+            fragment: Some(fragment),
+            is_batched: false,
+            payload,
+        }
     }
 }
 
@@ -127,6 +150,16 @@ pub(crate) struct Publisher {
     pub(crate) pieces: usize,
     /// The number of unsent payload bytes.
     pub(crate) bytes: usize,
+    /// The small messages of this burst that use its [headroom](Offer::headroom), and their bytes.
+    headroom_pieces: usize,
+    headroom_bytes: usize,
+    turn: Turn,
+    /// The sequence number up to which all members are known to have every message.
+    delivered: u64,
+    /// The first sequence number of the last payload that was counted as unsent.
+    unsent_payload: u64,
+    /// The sequence number before the last interactive message.
+    last_interactive: u64,
     /// The number of urgent messages.
     urgent: usize,
     /// Whether the application was refused, and has yet to learn that it may retry.
@@ -174,18 +207,34 @@ impl Publisher {
         if is_idle {
             self.next_burst = now;
         }
+        if self.is_empty() {
+            self.headroom_pieces = 0;
+            self.headroom_bytes = 0;
+        }
         let Offer { topic, order, payload, fragment_size, max_buffered, .. } = offer;
         let pieces = offer.pieces();
         let starts_now = self.queue.is_empty() && self.may_start(topic, pieces, room);
         let is_urgent = !starts_now && pieces == 1 && self.may_overtake(topic);
         let capacity =
             max_buffered.map_or(CAPACITY, |bytes| (bytes as usize).div_ceil(fragment_size));
-        let fits = self.pieces < capacity.min(CAPACITY);
+        let uses_headroom = pieces == 1 && self.headroom_bytes < offer.headroom;
+        let fits =
+            self.pieces < capacity.min(CAPACITY) + self.headroom_pieces.min(self.queue.len());
         let is_burst = !self.is_blocked && self.next_burst <= now;
-        let is_accepted = starts_now || (is_urgent && room.small) || (is_burst && fits);
-        if !is_accepted {
+        let has_room = starts_now || (is_urgent && room.small.is_some()) || (is_burst && fits);
+        let is_short = offer.is_buffer_short || self.pieces <= SHORT_PIECES;
+        let is_in_turn = (has_room || is_short) && self.turn.admit(topic, payload.len());
+        if !has_room && !is_in_turn {
             self.is_blocked = true;
             return None;
+        }
+        // A small message that leaves between fragments does not end their turn.
+        if !is_in_turn && (pieces > 1 || !self.has_fragments()) {
+            self.turn.begin(topic, payload.len());
+        }
+        if uses_headroom {
+            self.headroom_pieces += 1;
+            self.headroom_bytes += payload.len() + HEADER_BYTES;
         }
         let number = if starts_now { self.numbering.next_message() } else { self.next_number() };
         let was_counting = self
@@ -213,7 +262,10 @@ impl Publisher {
 
     fn may_start(&self, topic: Topic, pieces: usize, room: Room) -> bool {
         match pieces {
-            1 => room.small && self.large().is_none_or(|large| large.message.topic != topic),
+            1 => {
+                room.small.is_some()
+                    && self.large().is_none_or(|large| large.message.topic != topic)
+            }
             _ => room.first_fragment && self.large.is_none(),
         }
     }
@@ -245,7 +297,7 @@ impl Publisher {
             has_turn && self.may_start(next.topic, next.pieces as usize, room)
         });
         let piece = if may_start {
-            self.start_next(now)?
+            self.start_next(now, room.small == Some(Class::Batched))?
         } else if room.next_fragment {
             self.next_fragment(now)?
         } else {
@@ -261,12 +313,18 @@ impl Publisher {
         Some(piece)
     }
 
-    fn start_next(&mut self, now: Instant) -> Option<Piece> {
+    fn start_next(&mut self, now: Instant, is_batched: bool) -> Option<Piece> {
         let message = queue::pop(&mut self.queue)?;
         let predecessor = self.numbering.last_on(message.topic);
         self.urgent -= usize::from(message.is_urgent);
         if let Buffered { pieces: 1, topic, order, payload, .. } = message {
-            return Some(Piece { topic, order, predecessor, fragment: None, payload });
+            let is_sparse =
+                self.numbering.last >= predecessor.max(self.last_interactive) + SPARSE_DISTANCE;
+            let is_batched = is_batched && !is_sparse;
+            if !is_batched {
+                self.last_interactive = self.numbering.last;
+            }
+            return Some(Piece { topic, order, predecessor, fragment: None, is_batched, payload });
         }
         debug_assert!(self.large.is_none(), "one payload is fragmented at a time");
         self.numbering.counts_continuations |= message.counts_continuations;

@@ -42,7 +42,7 @@ impl Numbering {
         origin: &mut Origin,
         piece: Piece,
     ) -> KeptMessage {
-        let Piece { topic, order, predecessor, fragment, payload } = piece;
+        let Piece { topic, order, predecessor, fragment, is_batched, payload } = piece;
         origin.last_active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
@@ -71,6 +71,7 @@ impl Numbering {
             topic,
             order,
             fragment,
+            is_batched,
             hops: 0,
             forward_state: ForwardState::NotForwarded,
             payload,

@@ -11,8 +11,9 @@ use crate::journal::origin::Origin;
 use crate::util::hash::HashKey;
 
 const NOW: Instant = Instant::ORIGIN;
-const OPEN: Room = Room { small: true, first_fragment: true, next_fragment: true };
-const CLOSED: Room = Room { small: false, first_fragment: false, next_fragment: false };
+const OPEN: Room =
+    Room { small: Some(Class::Interactive), first_fragment: true, next_fragment: true };
+const CLOSED: Room = Room { small: None, first_fragment: false, next_fragment: false };
 
 fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
     let topic = Topic::new(topic);
@@ -23,6 +24,8 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
         fragment_size: 10,
         counts_continuations: true,
         max_buffered: None,
+        headroom: 0,
+        is_buffer_short: true,
     }
 }
 
@@ -49,7 +52,11 @@ fn messages_are_sent_intact_with_the_numbers_that_push_returned() {
         let mut sent = Vec::new();
         for step in 0..60 {
             let [a, b, c, topic, len, max, ..] = HashKey::new(seed, step).hash(&[]).to_le_bytes();
-            let room = Room { small: a > 60, first_fragment: b > 60, next_fragment: c > 60 };
+            let room = Room {
+                small: OPEN.small.filter(|_| a > 60),
+                first_fragment: b > 60,
+                next_fragment: c > 60,
+            };
             let payload = vec![step as u8; [0, 1, 10, 11, 45][usize::from(len % 5)]];
             let offer = offer(["a", "b"][usize::from(topic % 2)], &payload);
             let offer = Offer { counts_continuations: step > seed % 60 && max > 99, ..offer };
@@ -82,6 +89,16 @@ fn buffer_accepts_a_burst_but_no_standing_queue() {
     publisher.on_ready(NOW);
     let limited = Offer { max_buffered: Some(100), ..message };
     assert_eq!(fill(&mut publisher, NOW + BURST_INTERVAL, limited), 5);
+}
+
+#[test]
+fn other_topics_fill_up_a_turn_by_bytes_and_a_busy_one_leaves_room() {
+    let mut publisher = Publisher::default();
+    let large = offer("a", &[0; 10_000]);
+    publisher.push(NOW, large, OPEN, true).unwrap();
+    assert_eq!(fill(&mut publisher, NOW, offer("b", &[0; 10_000])), 0);
+    let accepted = ["a", "b", "c"].map(|topic| fill(&mut publisher, NOW, offer(topic, &[0; 436])));
+    assert_eq!(accepted, [0, 20, 10]);
 }
 
 #[test]

@@ -372,6 +372,7 @@ fn copy() -> MessageCopy<'static> {
         order: Order::Fifo,
         topic: Topic::new("deploy"),
         fragment: None,
+        is_batched: false,
         part: Part::Span(Span::All(part)),
         payload: b"v1.2",
         continuation_count: ContinuationCount::default(),
@@ -706,6 +707,7 @@ fn every_message<'a>(
         order: if flag { Order::Fifo } else { Order::None },
         topic: Topic(nonce),
         fragment: None,
+        is_batched: false,
         part: if flag {
             Part::Leaf
         } else {

@@ -25,13 +25,12 @@ impl<A: Address> Swarm<A> {
         let cannot_forward = (1..LEVELS).contains(&level) && self.table.below(level).is_empty();
         let mut feedback =
             AckFeedback { load: self.sender.load(lag), cannot_forward, ..AckFeedback::default() };
-        if copy.fragment.is_some() {
+        if copy.class().is_bulk() {
             let id = packet_id(origin, sequence, level);
             let same_stream =
-                self.acks.of(to).filter(|(it, _)| (it.origin, it.level) == (id.origin, level));
-            let distances = same_stream.filter_map(|(it, _)| {
-                i16::try_from(id.sequence.wrapping_sub(it.sequence) as i32).ok()
-            });
+                self.acks.of(to).filter(|it| (it.origin, it.level) == (id.origin, level));
+            let distances = same_stream
+                .filter_map(|it| i16::try_from(id.sequence.wrapping_sub(it.sequence) as i32).ok());
             for (slot, distance) in feedback.earlier.iter_mut().zip(distances) {
                 *slot = distance;
             }

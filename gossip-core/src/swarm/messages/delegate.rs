@@ -4,7 +4,7 @@
 
 use alloc::collections::VecDeque;
 
-use crate::congestion::{Estimate, Loss, Packet, PacketId};
+use crate::congestion::{Class, Estimate, Loss, Packet, PacketId};
 use crate::journal::kept::KeptMessage;
 use crate::journal::message::Part;
 use crate::swarm::event::{ContactEvent, Event};
@@ -114,13 +114,13 @@ impl<A: Address> Swarm<A> {
     /// Chooses the delegate for a packet, avoiding the `last` one if possible.
     fn assign_duty(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
         let delegation @ Delegation { origin, sequence, .. } = packet.route.delegation;
-        let choose = |turn| self.choose_delegate(delegation, turn, packet.is_bulk, last);
-        if !packet.is_bulk {
+        let choose = |turn| self.choose_delegate(delegation, turn, packet.is_bulk(), last);
+        if !packet.is_bulk() {
             // A burst takes a single path, so that its messages share datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         }
-        if !self.state.config.judge {
-            return choose(self.sender.stripe(sequence));
+        if !self.state.config.judge || packet.class == Class::Batched {
+            return choose(self.sender.stripe(packet));
         }
         let payload = Delegation { sequence: self.kept(origin, sequence)?.base(), ..delegation };
         let pinned =

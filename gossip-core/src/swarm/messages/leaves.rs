@@ -28,7 +28,7 @@ impl<A: Address> Swarm<A> {
         let mut fastest = None;
         if origin == self.name && self.table.tree().is_empty() {
             let leaves = self.table.leaves().iter().filter(is_served).map(|leaf| leaf.name);
-            fastest = leaves.min_by_key(|leaf| self.sender.cost(now, *leaf).of(packet.is_bulk));
+            fastest = leaves.min_by_key(|leaf| self.sender.cost(now, *leaf).of(packet.is_bulk()));
         }
         for index in 0..self.table.leaves().len() {
             let leaf = &self.table.leaves()[index];

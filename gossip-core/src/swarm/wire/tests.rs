@@ -112,6 +112,7 @@ fn copy(author: &Author) -> MessageCopy<'static> {
         order: Order::Fifo,
         topic: TOPIC,
         fragment: None,
+        is_batched: false,
         part: Part::Leaf,
         payload: b"v1.2",
         continuation_count: ContinuationCount::default(),

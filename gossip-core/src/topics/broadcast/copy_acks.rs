@@ -1,5 +1,4 @@
-//! Delayed acks for fragments, which are sent in batches. An ack waits at most 1 ms, and repeats the two acks before
-//! it.
+//! Delayed acks for bulk packets. An ack waits at most 1 ms for its batch, and repeats the two acks before it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,7 +17,7 @@ const ACK_DELAY: Duration = Duration::from_millis(1);
 const SPARSE_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Maximum number of acks in a batch, including the repeated ones.
-const MAX_BATCH: usize = 18;
+const MAX_BATCH: usize = 20;
 
 /// The pending batch of acks for each member. Without batching, every fragment would cost an extra datagram.
 #[derive(Clone, Debug)]
@@ -59,10 +58,10 @@ impl Broadcast {
         let mut is_sparse = false;
         let index = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
             let mut earlier = CopyAcks::new();
-            for (id, _) in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
+            for id in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
                 earlier.insert(0, CopyAck { origin: id.origin, sequence: id.sequence });
             }
-            is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE_INTERVAL < cx.now);
+            is_sparse = recent.last_at().is_none_or(|at| at + SPARSE_INTERVAL < cx.now);
             members.push((to, earlier));
             members.len() - 1
         });

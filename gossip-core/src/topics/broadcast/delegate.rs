@@ -6,13 +6,13 @@
 //!
 //! # Choice of the delegate
 //!
-//! A node leaves itself out, and splits the rest of its range into five parts of about equal size. In a part of n
-//! members it picks the live member nearest to index n × r / 16. Here r is a fragment's stripe, or else the sequence
-//! number divided by 4,096, modulo 16. A member that reports less load is preferred. The
-//! origin treats the whole ring as one part for a fragment, and whenever its uplink is congested.
+//! A node leaves itself out, and splits the rest of its range into five parts of about equal size. An interactive
+//! message goes to the first live member of each. Bulk packets rotate through all members of a part, stripe by stripe,
+//! because one relay with more than its share would limit the throughput. A member that reports less load is preferred.
+//! The origin treats the whole ring as one part for a bulk packet, and whenever its uplink is congested.
 //!
-//! A node accepts one range per fragment, and two per other message. At most five copies or two fragments are in flight
-//! to an unverified member, and a ping accompanies them.
+//! A node accepts one range per bulk packet, and two per other message. At most five copies or two fragments are in
+//! flight to an unverified member, and a ping accompanies them.
 //!
 //! # Zones
 //!
@@ -31,7 +31,7 @@
 
 use super::ring::{STEP, Segment};
 use super::{Broadcast, ring, timeout};
-use crate::congestion::{Cost, Estimate, Loss, Packet};
+use crate::congestion::{Class, Cost, Estimate, Loss, Packet};
 use crate::journal::kept::KeptMessage;
 use crate::journal::message::{OriginName, Part, Span};
 use crate::member::Group;
@@ -44,9 +44,6 @@ const MAX_TRIES: u8 = 7;
 
 /// Number of members of a part among which a node looks for the least loaded one.
 const CANDIDATES: usize = 6;
-
-/// Number of consecutive small messages that use the same tree, so that knowledge of silent members stays useful.
-const MESSAGES_PER_TREE: u64 = 4_096;
 
 /// A message, and the part of the ring that a copy of it is for.
 #[derive(Clone, Copy, Debug)]
@@ -109,34 +106,40 @@ impl Broadcast {
     ) -> Option<NodeId> {
         // A span of zones may contain the origin, which would not forward its own message again.
         let is_not_origin = |id: &NodeId| *id != packet.route.origin;
-        let sequence = packet.route.sequence;
-        let turn = if packet.is_bulk {
-            self.sender.stripe(sequence)
-        } else {
-            sequence / MESSAGES_PER_TREE
-        };
-        let first = turn as usize % 16 + STEP * usize::from(packet.tries);
+        // Interactive messages keep their tree, so that knowledge of silent members stays useful.
+        let part =
+            if packet.is_bulk() { part.rotated(self.sender.stripe(packet) as usize) } else { part };
+        let first = STEP * usize::from(packet.tries);
         if part.is_single(cx.table) {
             return part.nearest(cx.table, first, &is_not_origin);
         }
         let cost = |id: &NodeId| self.sender.cost(cx.now, *id);
         let is_eligible =
             |id: &NodeId| is_not_origin(id) && Some(*id) != last && !cost(id).is_silent;
-        let is_verified = |id: &NodeId| cx.table.is_verified(id) && is_eligible(id);
-        let candidate_at = |position| {
-            let verified =
-                if packet.is_bulk { part.nearest(cx.table, position, &is_verified) } else { None };
-            let id = verified.or_else(|| part.nearest(cx.table, position, &is_eligible))?;
-            Some((id, cost(&id).of(packet.is_bulk)))
+        // Verifying a member costs a ping. The detours of many relays even out, unlike the origin's.
+        let prefers_verified = packet.is_bulk() && !packet.is_own && !self.sender.has_backlog();
+        let candidate_at = |position, other_than: Option<NodeId>| {
+            let is_candidate = |id: &NodeId| Some(*id) != other_than && is_eligible(id);
+            let is_verified = |id: &NodeId| cx.table.is_verified(id) && is_candidate(id);
+            let verified = if prefers_verified {
+                part.nearest(cx.table, position, &is_verified)
+            } else {
+                None
+            };
+            let id = verified.or_else(|| part.nearest(cx.table, position, &is_candidate))?;
+            Some((id, cost(&id).of(packet.is_bulk())))
         };
-        let Some((mut best, mut best_cost)) = candidate_at(first) else {
+        let Some((mut best, mut best_cost)) = candidate_at(first, None) else {
             return part.nearest(cx.table, first, &is_not_origin);
         };
         for step in 1..CANDIDATES {
             if best_cost == Cost::default() {
                 break;
             }
-            if let Some((id, cost)) = candidate_at(first + STEP * step)
+            // A slow member may be the only other one in this zone. Small messages then take a relay outside it.
+            let slow = (packet.class == Class::Batched && best_cost.of(false) != Cost::default())
+                .then_some(best);
+            if let Some((id, cost)) = candidate_at(first + STEP * step, slow)
                 && cost < best_cost
             {
                 best = id;

@@ -7,10 +7,9 @@
 use core::time::Duration;
 
 use super::{Broadcast, timeout};
-use crate::congestion::Pacer;
+use crate::congestion::{Class, Pacer};
 use crate::journal::message::{Fragment, MAX_FRAGMENTS, MessageCopy};
 use crate::journal::publisher::Room;
-use crate::member::Group;
 use crate::membership::context::Context;
 use crate::signed::Signature;
 use crate::wire::max_body;
@@ -72,17 +71,13 @@ impl Broadcast {
         // Small messages can overtake fragments only in the congestion controller's queues. Payloads that block them
         // move there early, unless they would then age for too long.
         let ahead = self.publisher.bytes_before_urgent();
-        let has_room = self.sender.has_room_for_bulk()
+        let has_room = self.sender.has_room(Class::Fragment)
             || ahead.is_some_and(|bytes| self.sender.can_send_within(bytes, window / 4));
         let has_credit = self.retention.unconfirmed_bytes < self.flow.in_flight_limit;
         let is_due = self.publisher.large().is_some_and(|large| large.deadline(window) <= cx.now);
         let is_within_rate = self.flow.pacer.ready_at(Duration::ZERO) <= cx.now;
         Room {
-            small: self.sender.has_room_for_small(
-                cx.now,
-                cx.table.peer_count(Group::Topics),
-                false,
-            ),
+            small: self.sender.room_for_small(cx.now),
             first_fragment: has_room,
             next_fragment: ((has_room && has_credit) || is_due) && is_within_rate,
         }

@@ -87,7 +87,7 @@ impl Topics {
             && let Some(from) = from
         {
             let copy_ack = CopyAck { origin: copy.origin.short, sequence: copy.sequence as u32 };
-            if copy.fragment.is_some() {
+            if copy.class().is_bulk() {
                 let is_relayed = matches!(part, Part::Span(_));
                 self.broadcast.acknowledge(&mut base.cx(), from, copy_ack, is_relayed);
             } else {

@@ -187,7 +187,7 @@ impl Broadcast {
         }
         kept.forward_state = match kept.forward_state {
             ForwardState::NotForwarded => ForwardState::Forwarded,
-            ForwardState::Forwarded if kept.fragment.is_none() && !cx.timing.is_congested() => {
+            ForwardState::Forwarded if !copy.class().is_bulk() && !cx.timing.is_congested() => {
                 ForwardState::ForwardedTwice
             }
             _ => return,
@@ -204,7 +204,8 @@ impl Broadcast {
         load: Load,
         copy_acks: impl DoubleEndedIterator<Item = CopyAck>,
     ) {
-        let ids = copy_acks.rev().map(CopyAck::id);
+        let window = &mut self.journal.window;
+        let ids = copy_acks.rev().map(CopyAck::id).inspect(|id| self.publisher.on_ack(window, *id));
         let mut is_draining = false;
         let on_acked = |packet: &Packet<Route>| {
             is_draining |= packet.is_own && packet.route.sequence <= self.retention.drains_through;

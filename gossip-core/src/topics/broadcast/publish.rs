@@ -1,12 +1,14 @@
 //! Publishing: from the application into the [send buffer](crate::journal::publisher), and from there to the ring.
 
 use alloc::boxed::Box;
+use core::time::Duration;
 
 use super::flow::{fragment_size, max_payload, rate_limit};
 use super::legacy::has_member_without_checks;
 use super::{Broadcast, Outcome, delegate, ring};
+use crate::congestion::Class;
 use crate::events::topic::TopicEvent;
-use crate::journal::kept::{DatedSequence, published_at};
+use crate::journal::kept::{DatedSequence, ForwardState, published_at};
 use crate::journal::message::{MAX_SEQUENCE, OriginName, Part};
 use crate::journal::publisher::{Offer, Piece};
 use crate::journal::seen::Seen;
@@ -15,6 +17,13 @@ use crate::member::Group;
 use crate::membership::context::Context;
 use crate::signed::Statement;
 use crate::{Address, CommandError, Event, Instant};
+
+/// The send buffer's [headroom](Offer::headroom) for each relay that a burst can reach, and the number of those.
+const HEADROOM_PER_RELAY: usize = 32 << 10;
+const MAX_HEADROOM_RELAYS: usize = 12;
+
+/// Time within which a [short](Offer::is_buffer_short) send buffer drains.
+const SHORT_BUFFER: Duration = Duration::from_millis(200);
 
 impl Broadcast {
     /// Publishes a message to all members, and returns its message number.
@@ -33,6 +42,7 @@ impl Broadcast {
             return Err(CommandError::TooLarge { limit });
         }
         self.sync_generation(cx);
+        let peers = cx.table.peer_count(Group::Topics);
         let offer = Offer {
             topic,
             order,
@@ -40,24 +50,33 @@ impl Broadcast {
             fragment_size: fragment_size(cx),
             counts_continuations: !has_legacy_member,
             max_buffered: if is_large && self.exceeds_credit(cx) { Some(0) } else { rate_limit },
+            headroom: HEADROOM_PER_RELAY * (peers / 3).clamp(1, MAX_HEADROOM_RELAYS),
+            is_buffer_short: self.sender.can_send_within(self.publisher.bytes, SHORT_BUFFER),
         };
         if !self.can_retain(cx, offer.pieces()) {
             self.publisher.is_blocked = true;
             return Err(CommandError::Busy);
         }
         let room = self.room(cx);
-        // A query must not wait in the buffer, because it has a timeout and can fall back to unicast.
+        // A query waits in the buffer only as part of a burst, because it has a timeout and can fall back to unicast.
         let max_delay = cx.config.detector.probe_timeout;
         let is_slow = || {
             self.publisher.has_queue()
                 && !self.sender.can_send_within(self.publisher.bytes, max_delay)
         };
-        if topic == Topic::QUERIES && (!room.small || is_slow()) {
+        let is_burst = !self.publisher.has_fragments()
+            && self.publisher.bytes < HEADROOM_PER_RELAY
+            && self.sender.has_capacity();
+        if topic == Topic::QUERIES && !is_burst && (room.small.is_none() || is_slow()) {
             return Err(CommandError::Busy);
         }
         let is_idle = !self.sender.has_own();
         let number = self.publisher.push(cx.now, offer, room, is_idle).ok_or(CommandError::Busy)?;
         cx.stats.broadcast.published += 1;
+        if peers > 0 {
+            self.retention.owed_through =
+                self.publisher.numbering.last + self.publisher.pieces as u64;
+        }
         if is_large {
             self.flow.rate_limit = rate_limit;
         }
@@ -94,15 +113,20 @@ impl Broadcast {
             let copy = kept.copy(name, cx.now, Part::Leaf);
             Box::new(proofs.sign(Statement::Copy, &copy.signed(), copy.payload))
         });
+        if kept.sequence > self.retention.owed_through {
+            // No ack is missing, so the message does not count as unsent.
+            kept.forward_state = ForwardState::Forwarded;
+        }
         self.retention.unconfirmed += 1;
         self.retention.unconfirmed_bytes += kept.memory_size();
         let mut packet = delegate::packet(cx.now, id, name, &kept, Part::Leaf);
         packet.is_own = true;
         self.journal.keep(cx, name, kept, None);
-        // Fragments, and all messages while the uplink is congested, are uploaded only once, to a rotating relay.
-        let uses_one_relay = packet.is_bulk || self.sender.congested_rate().is_some();
-        let parts = if uses_one_relay { 1 } else { ring::FANOUT };
+        let parts = if self.sender.prefers_one_relay(cx.now, &packet) { 1 } else { ring::FANOUT };
         self.forward(cx, packet, ring::full_span(cx.table), parts);
+        if cx.table.peer_count(Group::Topics) > 0 {
+            self.sender.on_published(cx.now, &packet);
+        }
     }
 
     /// Restarts numbering if this node has begun a new generation since the last call.
@@ -151,8 +175,8 @@ impl Broadcast {
         if self.publisher.awaits_room()
             && !self.retention.is_leaving
             && self.can_retain(cx, 2)
-            && self.sender.has_room_for_bulk()
-            && self.sender.has_room_for_small(cx.now, cx.table.peer_count(Group::Topics), true)
+            && self.sender.has_room(Class::Fragment)
+            && self.sender.room_for_small(cx.now).is_some()
         {
             self.publisher.on_ready(cx.now);
             cx.emit(Event::Topic(TopicEvent::Ready));

@@ -33,6 +33,8 @@ pub(super) struct Retention {
     pub(super) silent: Vec<NodeId>,
     /// The number up to which messages have been considered for the stability check that legacy members need.
     legacy_checked: u64,
+    /// The end of the last message that was accepted while this node had peers.
+    pub(super) owed_through: u64,
     /// Whether this node is about to leave.
     pub(super) is_leaving: bool,
     /// The end of the last burst before the leave began. Each ack up to this number restarts `leave_timeout`.
@@ -115,6 +117,7 @@ impl Broadcast {
             && (origin.bytes > max || first.received + window <= cx.now)
         {
             let sequence = first.sequence;
+            cx.stats.broadcast.unsent += self.publisher.count_unsent(first);
             self.journal.window.drop(&own, sequence);
         }
     }
@@ -174,6 +177,11 @@ impl Broadcast {
             self.retention.drains_through = self.publisher.burst_end;
         }
         self.start_check(cx);
+    }
+
+    /// Counts the messages that this node abandons as it stops.
+    pub(crate) fn stop<A>(&mut self, cx: &mut Context<'_, A>) {
+        cx.stats.broadcast.unsent += self.publisher.count_abandoned(self.journal.window.own());
     }
 
     /// Returns whether all non-exempt members have all of this node's messages.

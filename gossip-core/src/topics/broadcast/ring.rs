@@ -24,6 +24,8 @@ pub(crate) struct Segment {
     list: List,
     first: usize,
     len: usize,
+    /// The number of members by which [`Self::nearest`] shifts all positions.
+    rotation: usize,
 }
 
 /// The list that a [`Segment`] indexes.
@@ -102,7 +104,7 @@ fn next_zones<A: Address>(
         border.min(zones.in_region(zone(last).region()).end)
     };
     rest.start = end;
-    Some(Segment { list: List::Zones, first, len: end - first })
+    Some(Segment { list: List::Zones, first, len: end - first, rotation: 0 })
 }
 
 /// Splits a range into at most `count` non-empty parts of roughly equal size. No part contains the id `without`.
@@ -128,7 +130,7 @@ pub(crate) fn split_range<A: Address>(
     parts.filter(|part| part.len > 0)
 }
 
-const EMPTY: Segment = Segment { list: List::All, first: 0, len: 0 };
+const EMPTY: Segment = Segment { list: List::All, first: 0, len: 0, rotation: 0 };
 
 impl Segment {
     /// Resolves a span. A node that knows no zones yet treats all members as being in its own zone.
@@ -140,24 +142,29 @@ impl Segment {
             }
             Span::Zones(first, last) => {
                 let numbers = table.zones.between(first, last);
-                return Self { list: List::Zones, first: numbers.start, len: numbers.len() };
+                return Self {
+                    list: List::Zones,
+                    first: numbers.start,
+                    len: numbers.len(),
+                    rotation: 0,
+                };
             }
         };
         let members = list.members(table);
         if first <= last {
             let indices = members.between(first, last);
-            Self { list, first: indices.start, len: indices.len() }
+            Self { list, first: indices.start, len: indices.len(), rotation: 0 }
         } else {
             let head = members.between(first, ShortId(u32::MAX));
             let tail = members.between(ShortId(0), last);
-            Self { list, first: head.start, len: head.len() + tail.len() }
+            Self { list, first: head.start, len: head.len() + tail.len(), rotation: 0 }
         }
     }
 
     /// Returns all members of a zone.
     fn whole_zone<A: Address>(table: &Table<A>, zone: usize) -> Self {
         let list = List::Zone(zone);
-        Self { list, first: 0, len: list.members(table).len() }
+        Self { list, first: 0, len: list.members(table).len(), rotation: 0 }
     }
 
     /// Returns the member at an offset from the start.
@@ -199,6 +206,10 @@ impl Segment {
         }
     }
 
+    pub(crate) fn rotated(self, rotation: usize) -> Self {
+        Self { rotation, ..self }
+    }
+
     /// Returns the eligible live member nearest to a position, given in `sixteenths` of the segment. It never returns
     /// this node.
     ///
@@ -215,13 +226,15 @@ impl Segment {
             let own = table.zones.number(table.own_zone());
             let own = own.filter(|own| (self.first..self.first + len).contains(own));
             let offset = sixteenths + table.local().short.0 as usize % (16 * STEP);
-            let others = (0..len).map(|step| self.first + (offset / STEP + step) % len);
+            let others = (0..len)
+                .map(|step| self.first + (offset / STEP + self.rotation % len + step) % len);
             let mut zones = own.into_iter().chain(others);
             return zones.find_map(|zone| {
-                Self::whole_zone(table, zone).nearest(table, offset, is_eligible)
+                let visits = if Some(zone) == own { self.rotation } else { self.rotation / len };
+                Self::whole_zone(table, zone).rotated(visits).nearest(table, offset, is_eligible)
             });
         }
-        let offset = len * (sixteenths % 16) / 16;
+        let offset = len * (sixteenths % 16) / 16 + self.rotation % len.max(1);
         let outwards = (0..len).map(|step| {
             let half = step.div_ceil(2);
             if step % 2 == 0 { (offset + half) % len } else { (offset + len - half) % len }

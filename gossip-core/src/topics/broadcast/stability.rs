@@ -350,6 +350,12 @@ impl Broadcast {
             let before = core::mem::take(&mut self.retention.silent);
             let is_silent = |branch: &&Branch| branch.is_silent() || before.contains(&branch.to);
             self.retention.silent.extend(check.branches.iter().filter(is_silent).map(|it| it.to));
+            if !check.branches.is_empty()
+                && check.late.is_empty()
+                && self.retention.silent.is_empty()
+            {
+                self.publisher.on_delivered(high);
+            }
         }
         let next = if check.is_open() { check.next_timeout() } else { check.deadline };
         self.checks.set(origin, next, check);

@@ -77,6 +77,7 @@ impl Bench {
             order: Order::Fifo,
             topic: TOPIC,
             fragment: None,
+            is_batched: false,
             part: Part::Leaf,
             payload: PAYLOADS.get(sequence as usize).copied().unwrap_or_default(),
             continuation_count: ContinuationCount::default(),

@@ -188,11 +188,25 @@ fn unacknowledged_bytes_bound_what_a_node_publishes() {
     let count = (0..1_000).take_while(|_| publish(&mut bench)).count();
     assert!((32..=48).contains(&(count - 768)), "{count}");
     let ready = Event::Topic(TopicEvent::Ready);
-    assert!(!bench.world.reported().contains(&ready));
+    let sent = bench.world.reported();
+    assert!(!sent.contains(&ready));
     bench.advance(Duration::from_secs(20));
-    assert_eq!(bench.world.reported()[768..], [ready], "after the buffered messages");
+    assert_eq!(
+        bench.world.reported()[count - sent.len()..],
+        [ready],
+        "after the buffered messages"
+    );
     assert_eq!(bench.broadcast.sender.len(), 0);
     assert!(publish(&mut bench));
+}
+
+#[test]
+fn burst_of_queries_is_broadcast_but_does_not_fill_the_send_buffer() {
+    let mut bench = Bench::new(5);
+    let mut publish =
+        || bench.broadcast.publish(&mut bench.world.cx(), Topic::QUERIES, &[7; 150], Order::None);
+    let count = (0..1_000).take_while(|_| publish().is_ok()).count();
+    assert!((200..300).contains(&count), "{count}");
 }
 
 #[test]

@@ -1,0 +1,63 @@
+//! When a publisher's small messages are bulk.
+//!
+//! An interactive message is uploaded several times, which saves a hop. Once such copies form a standing queue, the
+//! publisher *batches*: it uploads each message once, to a rotating relay.
+
+use core::time::Duration;
+
+use super::{MILLISECOND, Micros, SECOND, after};
+use crate::Instant;
+
+/// Time, beyond four RTTs, for which batching outlasts its queue.
+const HOLD: Micros = 100 * MILLISECOND;
+
+/// Time by which relays may fall behind direct copies, and for which they are then avoided.
+const MAX_RELAY_DEFICIT: Duration = Duration::from_secs(1);
+const RELAY_HOLD_DOWN: Micros = 60 * SECOND;
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Batching {
+    until: Instant,
+    /// The rate that interactive messages had, if they needed no relay, and when they would have left at that rate.
+    direct: Option<(u64, Instant)>,
+    disabled_until: Instant,
+}
+
+impl Batching {
+    pub(super) fn is_active(&self, now: Instant) -> bool {
+        !self.avoids_relays(now) && now < self.until
+    }
+
+    pub(super) fn avoids_relays(&self, now: Instant) -> bool {
+        now < self.disabled_until
+    }
+
+    pub(super) fn start(&mut self, now: Instant, rtt: Micros, direct_rate: Option<u64>) {
+        self.direct = direct_rate.map(|rate| (rate, now));
+        self.extend(now, rtt);
+    }
+
+    /// Records that the queue stands until a time.
+    pub(super) fn extend(&mut self, until: Instant, rtt: Micros) {
+        self.until = self.until.max(after(until, HOLD + 4 * rtt));
+    }
+
+    /// Counts a bulk packet of any publisher, because relays that others keep busy are not slow.
+    pub(super) fn on_queued(&mut self, bytes: u64) {
+        if let Some((rate, sent_at)) = &mut self.direct {
+            *sent_at = after(*sent_at, (bytes * SECOND).div_ceil((*rate).max(1)));
+        }
+    }
+
+    /// Records that the relays block the publisher until a time. If their uplinks are much slower than its own, as with
+    /// a server and a few clients, direct copies are faster.
+    pub(super) fn on_overload(&mut self, now: Instant, until: Instant, rtt: Micros) {
+        if !self.is_active(now) {
+            return;
+        }
+        self.extend(until, rtt);
+        if self.direct.is_some_and(|(_, sent_at)| sent_at + MAX_RELAY_DEFICIT < until) {
+            self.disabled_until = after(now, RELAY_HOLD_DOWN);
+        }
+    }
+}

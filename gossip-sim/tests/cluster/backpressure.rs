@@ -1,0 +1,108 @@
+//! Publishers that wait whenever they are busy lose nothing and fill their links, whatever the message size.
+
+use std::time::Duration;
+
+use gossip_core::{Config, Order, Topic};
+use gossip_sim::{Access, Link, Sim, SimConfig};
+
+const SECOND: Duration = Duration::from_secs(1);
+const STEP: Duration = Duration::from_millis(2);
+
+fn uplink(mbit: f64) -> Access {
+    Access::default().uplink(Link::mbit(mbit).queue(SECOND / 10))
+}
+
+fn cluster(nodes: usize, mbit: f64) -> Sim {
+    let config = SimConfig { checks: false, ..SimConfig::new(1) };
+    let mut sim = Sim::formed_cluster(nodes, config, &Config::lan());
+    for node in 0..nodes {
+        sim.subscribe(node, Topic::new("bulk"));
+        sim.set_access(node, uplink(mbit));
+    }
+    sim
+}
+
+/// Lets the first nodes publish as fast as they accept. Returns their total rate in Mbit/s.
+fn saturate(sim: &mut Sim, publishers: usize, len: usize, time: Duration) -> f64 {
+    let end = sim.now() + time;
+    let payload = vec![7; len];
+    let mut bits = 0;
+    while sim.now() < end {
+        for node in 0..publishers {
+            while sim.publish(node, Topic::new("bulk"), &payload, Order::Fifo).is_ok() {
+                bits += 8 * len;
+            }
+        }
+        sim.run_for(STEP);
+    }
+    bits as f64 / 1e6 / time.as_secs_f64()
+}
+
+#[test]
+fn several_publishers_of_small_messages_lose_nothing() {
+    for publishers in [2, 5] {
+        let mut sim = cluster(5, 2.0);
+        saturate(&mut sim, publishers, 1_000, 25 * SECOND);
+        sim.run_for(40 * SECOND);
+        assert!(sim.check_deliveries().unwrap() > 15_000);
+    }
+}
+
+#[test]
+fn crash_of_one_subscriber_costs_the_other_nothing() {
+    let mut sim = cluster(3, 1.0);
+    saturate(&mut sim, 1, 1_000, 10 * SECOND);
+    sim.crash(2);
+    assert!(saturate(&mut sim, 1, 1_000, 10 * SECOND) > 0.6);
+    sim.run_for(40 * SECOND);
+    sim.check_deliveries().unwrap();
+}
+
+#[test]
+fn unreachable_peer_does_not_lift_backpressure() {
+    let mut sim = cluster(2, 1.0);
+    saturate(&mut sim, 1, 1_000, 10 * SECOND);
+    sim.crash(1);
+    // The send buffer may take one more burst.
+    let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
+    assert!(rate < 5.0, "{rate}");
+}
+
+#[test]
+fn standing_queue_of_small_messages_is_uploaded_once_and_a_later_message_directly() {
+    let mut sim = cluster(8, 20.0);
+    saturate(&mut sim, 1, 1_000, SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 3 * SECOND);
+    assert!((14.0..22.0).contains(&rate), "{rate}");
+    sim.run_for(3 * SECOND);
+    let before = sim.access_stats(0).uplink.bytes;
+    sim.publish(0, Topic::new("bulk"), &[7; 1_000], Order::Fifo).unwrap();
+    sim.run_for(10 * STEP);
+    assert_eq!((sim.access_stats(0).uplink.bytes - before) / 1_000, 5);
+    sim.check_deliveries().unwrap();
+}
+
+#[test]
+fn all_members_relay_about_one_copy() {
+    let mut sim = cluster(30, 100.0);
+    for _ in 0..100 {
+        sim.publish(0, Topic::new("bulk"), &[7; 20_000], Order::Fifo).unwrap();
+        sim.run_for(10 * STEP);
+    }
+    for node in 0..30 {
+        let copies = sim.access_stats(node).uplink.bytes as f64 / 2e6;
+        assert!((0.6..1.6).contains(&copies), "node {node}: {copies}");
+    }
+}
+
+#[test]
+fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
+    let mut sim = cluster(5, 0.5);
+    sim.set_access(0, uplink(20.0));
+    saturate(&mut sim, 1, 1_000, 10 * SECOND);
+    // Relaying some of this must not end the bypass.
+    sim.publish(1, Topic::new("bulk"), &[7; 20_000], Order::Fifo).unwrap();
+    saturate(&mut sim, 1, 1_000, 5 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 5 * SECOND);
+    assert!(rate > 4.0, "{rate}");
+}
