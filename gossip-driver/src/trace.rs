@@ -99,6 +99,7 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
     match warning {
         Warning::NoSeed { .. }
         | Warning::NoRoom { .. }
+        | Warning::MessagesUnsent { .. }
         | Warning::Lease(_)
         | Warning::NotDialed { .. }
         | Warning::TooManyOpenFiles => {

@@ -14,6 +14,11 @@ use crate::{
 impl State {
     /// Publishes the events of the node, and the warnings.
     pub(crate) fn drain_events(&mut self, now: Instant) {
+        // This goes first, because readers may stop at `Left`.
+        let unsent = self.node.stats().broadcast.unsent;
+        if let Some(warning) = self.warning_filter.on_unsent(now, unsent, self.node.is_stopped()) {
+            self.publish_update(Update::Warning(warning), None);
+        }
         while let Some(event) = self.next_event() {
             if self.deliver_to_leases(&event, now) {
                 continue;

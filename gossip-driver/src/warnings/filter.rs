@@ -23,6 +23,9 @@ const ACCUSATION_WINDOW: Duration = Duration::from_secs(60);
 /// the two alternate in a store that stays at its limit.
 const KEY_LIMIT_WINDOW: Duration = Duration::from_secs(60);
 
+/// Minimum time between two warnings about unsent messages.
+const UNSENT_INTERVAL: Duration = Duration::from_secs(60);
+
 /// The side of a connection that this node is on. Each has its own limit, so port scanners hide no warning about a
 /// member.
 #[derive(Clone, Copy, Debug)]
@@ -55,6 +58,9 @@ pub(crate) struct WarningFilter {
     accused: Option<(Instant, bool)>,
     /// When each key limit last refused a write.
     key_limits: BoundedMap<KeyLimit, Instant>,
+    /// The number of unsent messages that were reported, and when the next may be.
+    unsent: u64,
+    next_unsent_at: Instant,
 }
 
 impl WarningFilter {
@@ -171,6 +177,20 @@ impl WarningFilter {
     /// Records that the process is out of file descriptors. Returns whether that is new.
     pub(crate) fn on_out_of_files(&mut self, now: Instant) -> bool {
         self.out_of_files.start_interval(now, ())
+    }
+
+    /// Returns the warning about unsent messages, if their `total` has grown. A stopped node cannot defer it.
+    pub(crate) fn on_unsent(
+        &mut self,
+        now: Instant,
+        total: u64,
+        is_stopped: bool,
+    ) -> Option<Warning> {
+        if total == self.unsent || (now < self.next_unsent_at && !is_stopped) {
+            return None;
+        }
+        self.next_unsent_at = now + UNSENT_INTERVAL;
+        Some(Warning::MessagesUnsent { count: total - std::mem::replace(&mut self.unsent, total) })
     }
 
     /// Records that a limit has refused a write. Returns whether that is new.

@@ -96,6 +96,13 @@ pub enum Warning {
     ///
     /// Requests are delayed or fail until descriptors are free. The warning repeats at most once per hour.
     TooManyOpenFiles,
+    /// Messages that `publish` accepted have expired, or `leave` has timed out, before any peer acknowledged them.
+    ///
+    /// The warning repeats at most once per minute, and when the node has left.
+    MessagesUnsent {
+        /// The number of messages since the last such warning.
+        count: u64,
+    },
 }
 
 impl Display for Warning {
@@ -141,6 +148,11 @@ impl Display for Warning {
             ),
             Self::TooManyOpenFiles => f.write_str(
                 "cannot open a connection: too many open files; raise the open-file limit (`ulimit -n`)",
+            ),
+            Self::MessagesUnsent { count } => write!(
+                f,
+                "dropped {count} published message(s) that no peer had acknowledged: the link is down, \
+                 or too slow for `broadcast.window` or `leave_timeout`"
             ),
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
             Self::FileDamaged { path } => write!(

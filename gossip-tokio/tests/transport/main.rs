@@ -19,6 +19,7 @@ mod retries;
 mod tcp;
 #[cfg(feature = "tls")]
 mod tls;
+mod topics;
 mod watch;
 
 use std::net::SocketAddr;
