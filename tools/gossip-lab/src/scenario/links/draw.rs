@@ -7,8 +7,8 @@ use crate::scenario::statistics::log_uniform;
 /// A random stream that no node uses.
 const STREAM: u64 = u64::MAX - 4;
 
-/// Bytes of each payload.
-const PAYLOAD: u64 = 128 << 10;
+/// Bytes of each payload in half of the runs. The others have 200 to 2,000.
+const LARGE_PAYLOAD: u64 = 128 << 10;
 
 /// Seconds that the links should need for the payloads: enough that slow start matters little.
 const SECONDS: f64 = 20.0;
@@ -37,7 +37,11 @@ pub(super) fn arguments(seed: u64) -> String {
         2 => (format!("--downlink {down:.2}"), down),
         _ => (format!("--uplink {up:.2} --downlink {down:.2}"), all_uplinks.min(down)),
     };
-    let fitting = (SECONDS * mbit * 1e6 / 8.0) as u64 / PAYLOAD;
+    let payload = match random.below(2) {
+        0 => LARGE_PAYLOAD,
+        _ => log_uniform(&mut random, 200.0, 2_000.0) as u64,
+    };
+    let fitting = (SECONDS * mbit * 1e6 / 8.0) as u64 / payload;
     let messages = (fitting / publishers).max(1) * publishers;
 
     let scenario = match (is_swarm, rtt > WAN_RTT) {
@@ -46,7 +50,7 @@ pub(super) fn arguments(seed: u64) -> String {
         (false, false) => "flow --payload",
     };
     format!(
-        "{scenario} {PAYLOAD} --nodes {nodes} --publishers {publishers} --messages {messages} \
+        "{scenario} {payload} --nodes {nodes} --publishers {publishers} --messages {messages} \
          {links} --queue {queue:.0} --latency {:.1} --loss {loss} --seed {seed}",
         rtt / 2.0
     )
