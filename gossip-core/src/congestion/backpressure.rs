@@ -5,12 +5,11 @@ use core::time::Duration;
 
 use smallvec::SmallVec;
 
-use super::batching::Batching;
 use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
 use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{Class, Load, MILLISECOND, Micros, Pacer, Packet, micros, micros_between};
+use super::{Class, Load, MILLISECOND, Micros, Packet, micros, micros_between};
 use crate::Instant;
 
 /// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
@@ -27,21 +26,6 @@ const STRIPE: u64 = 18;
 
 /// Time for which a computed backlog is cached.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
-
-/// The state of a publisher's own packets.
-#[derive(Clone, Debug, Default)]
-pub(super) struct OwnPackets {
-    /// The bytes that wait, by [`Class`].
-    pub(super) queued: [u64; 3],
-    /// Since when interactive packets have been waiting.
-    queued_since: Instant,
-    /// The sequence numbers of the last message that was queued, and of the last interactive one.
-    last_queued: u32,
-    last_interactive: u32,
-    batching: Batching,
-    /// The rate limit while no peer is reachable.
-    outage_pacer: Pacer,
-}
 
 impl<P, T: Copy> Sender<P, T> {
     /// Returns whether a publisher may add a packet of a class.

@@ -40,7 +40,7 @@
 //! | File | Purpose |
 //! | --- | --- |
 //! | `sender` | the interface, and scheduling between peers |
-//! | `backpressure` | when a publisher must wait |
+//! | `backpressure`, `own` | when a publisher must wait |
 //! | `batching` | when small messages are bulk |
 //! | `window` | one congestion window |
 //! | `uplink` | the shared window and pacing |
@@ -63,6 +63,7 @@ mod black_hole;
 mod lateness;
 mod load;
 mod outstanding;
+mod own;
 mod pacer;
 mod path;
 mod queue;

@@ -7,9 +7,9 @@ use core::cmp::Reverse;
 use core::hash::Hash;
 use core::time::Duration;
 
-use super::backpressure::OwnPackets;
 use super::load::ReportedLoad;
 use super::outstanding::Outstanding;
+use super::own::OwnPackets;
 use super::path::Path;
 use super::sent_packets::Slot;
 use super::uplink::{DELAY_LIFETIME, Uplink};
