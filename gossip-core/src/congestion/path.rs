@@ -282,11 +282,12 @@ impl<T: Copy> Path<T> {
     ) -> Option<Micros> {
         self.black_hole.on_ack(packet.bytes());
         let rtt = self.rtt.latest;
-        let shared = uplink.latest_delay;
+        // The delay of a single peer may be its own, and would make a healthy path look congested.
+        let shared = uplink.latest_delay.min(uplink.other_delay).max(uplink.window.queueing_delay);
         if rtt == 0 {
             return None;
         }
-        // The first packet for a peer has waited in the uplink like the one before it. The least delay of a round would
+        // The first packet for a peer has waited in the uplink like those before it. A round's least delay alone would
         // miss a queue that is growing, and each new path would then hide that queue from the window.
         let min_rtt = *self.rtt.min.get_or_insert(rtt - shared.min(rtt / 2));
         let sample = Sample {
@@ -298,6 +299,10 @@ impl<T: Copy> Path<T> {
             queueing_delay: rtt.saturating_sub(min_rtt),
             is_competing: uplink.is_competing(now),
         };
+        let is_other_peer = self.window.acked_at != uplink.window.acked_at;
+        if is_other_peer {
+            uplink.other_delay = uplink.latest_delay;
+        }
         self.window.on_ack(&sample, TARGET_DELAY);
         self.raise_min_rtt_if_starved(now, uplink);
         uplink.on_ack(&sample).then_some(sample.queueing_delay)

@@ -223,16 +223,17 @@ fn publisher_waits_for_most_first_hops_and_not_for_one() {
 }
 
 #[test]
-fn first_rtt_of_a_path_does_not_hide_a_growing_queue() {
-    let mut bench = Bench::new();
-    bench.push_bulk(0, 2);
-    bench.push_bulk(1, 1);
-    bench.sent();
-    for (wait, peer, sequence) in [(40, 0, 1), (30, 0, 2), (0, 1, 3)] {
-        bench.wait(wait);
-        bench.ack(peer, Load::NONE, &[sequence]);
+fn first_rtt_of_a_path_discounts_a_queue_only_if_two_peers_show_it() {
+    for (second_delayed_peer, min_rtt) in [(1, 50), (0, 80)] {
+        let mut bench = Bench::new();
+        for (peer, rtt) in [(0, 40), (1, 40), (0, 70), (second_delayed_peer, 70), (2, 80)] {
+            bench.push_bulk(peer, 1);
+            bench.sent();
+            bench.wait(rtt);
+            bench.ack(peer, Load::NONE, &[bench.last]);
+        }
+        assert_eq!(bench.sender.paths[2].1.rtt.min, Some(min_rtt * MILLISECOND));
     }
-    assert_eq!(bench.sender.paths[1].1.rtt.min, Some(40 * MILLISECOND));
 }
 
 proptest! {

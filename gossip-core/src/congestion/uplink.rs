@@ -46,6 +46,8 @@ pub(super) struct Uplink {
     pub(super) lateness: Lateness,
     /// The queueing delay of the last ack.
     pub(super) latest_delay: Micros,
+    /// That of the last ack from another peer.
+    pub(super) other_delay: Micros,
     pacer: Pacer,
     /// When the pacer lets the next packet go, if one waits for that.
     pub(super) paced_until: Option<Instant>,
@@ -64,6 +66,7 @@ impl Uplink {
             next_number: 1,
             min_rto,
             latest_delay: 0,
+            other_delay: 0,
             lateness: Lateness::default(),
             pacer: Pacer::default(),
             paced_until: None,
