@@ -24,13 +24,8 @@ impl<P: Copy + Eq> RecentAcks<P> {
         self.0.push_front((peer, id, now));
     }
 
-    /// Returns the time of the last ack for any peer.
-    pub(crate) fn last_at(&self) -> Option<Instant> {
-        self.0.front().map(|&(.., at)| at)
-    }
-
-    /// Returns the acks for a peer, the latest first.
-    pub(crate) fn of(&self, peer: P) -> impl Iterator<Item = PacketId> {
-        self.0.iter().filter(move |ack| ack.0 == peer).map(|&(_, id, _)| id)
+    /// Returns the acks for a peer with their times, the latest first.
+    pub(crate) fn of(&self, peer: P) -> impl Iterator<Item = (PacketId, Instant)> {
+        self.0.iter().filter(move |ack| ack.0 == peer).map(|&(_, id, at)| (id, at))
     }
 }

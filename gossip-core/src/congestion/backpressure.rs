@@ -21,9 +21,6 @@ const SLOW_START_RTTS: u64 = 16;
 const OUTAGE_RATE: u64 = 512 << 10;
 const OUTAGE_BURST: Duration = Duration::from_millis(100);
 
-/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
-const STRIPE: u64 = 18;
-
 /// Time for which a computed backlog is cached.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
 
@@ -182,6 +179,11 @@ impl<P, T: Copy> Sender<P, T> {
         Load::new(self.backlog, lag)
     }
 
+    /// Returns whether the uplink is known to send a datagram within a millisecond.
+    pub(crate) fn has_fast_uplink(&self) -> bool {
+        self.uplink.rate().is_some_and(|rate| rate > 1_000 * self.uplink.window.datagram_size)
+    }
+
     /// Returns whether a new packet would wait for long.
     pub(crate) fn has_backlog(&self) -> bool {
         self.load(Duration::ZERO) != Load::NONE
@@ -190,7 +192,7 @@ impl<P, T: Copy> Sender<P, T> {
     /// Returns the stripe of a bulk packet, which selects its relay, so that all members send about as much as they
     /// receive (SplitStream, SOSP 2003). Under a backlog each datagram is a stripe, or one slow relay would stall the
     /// payload.
-    pub(crate) fn stripe(&self, packet: &Packet<T>) -> u64 {
+    pub(crate) fn stripe(&self, packet: &Packet<T>, datagrams: u64) -> u64 {
         let per_datagram = match packet.class {
             Class::Batched => {
                 self.uplink.window.datagram_size / self.batched_size.max(packet.bytes() / 4)
@@ -199,7 +201,7 @@ impl<P, T: Copy> Sender<P, T> {
         };
         // With a power of two, relays agree on where a stripe ends, although their averages differ.
         let datagram = u64::from(packet.id.sequence) >> per_datagram.max(1).ilog2();
-        if self.has_backlog() { datagram } else { datagram / STRIPE }
+        if self.has_backlog() { datagram } else { datagram / datagrams }
     }
 
     /// Returns whether to upload an own message only once. On a congested uplink, further copies of interactive

@@ -28,9 +28,10 @@ impl<A: Address> Swarm<A> {
         if copy.class().is_bulk() {
             let id = packet_id(origin, sequence, level);
             let same_stream =
-                self.acks.of(to).filter(|it| (it.origin, it.level) == (id.origin, level));
-            let distances = same_stream
-                .filter_map(|it| i16::try_from(id.sequence.wrapping_sub(it.sequence) as i32).ok());
+                self.acks.of(to).filter(|(it, _)| (it.origin, it.level) == (id.origin, level));
+            let distances = same_stream.filter_map(|(it, _)| {
+                i16::try_from(id.sequence.wrapping_sub(it.sequence) as i32).ok()
+            });
             for (slot, distance) in feedback.earlier.iter_mut().zip(distances) {
                 *slot = distance;
             }

@@ -58,16 +58,17 @@ impl Broadcast {
         let mut is_sparse = false;
         let index = members.iter().position(|(member, _)| *member == to).unwrap_or_else(|| {
             let mut earlier = CopyAcks::new();
-            for id in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
+            for (id, _) in recent.of(to).take(RecentAcks::<NodeId>::REPEATED) {
                 earlier.insert(0, CopyAck { origin: id.origin, sequence: id.sequence });
             }
-            is_sparse = recent.last_at().is_none_or(|at| at + SPARSE_INTERVAL < cx.now);
+            is_sparse = recent.of(to).next().is_none_or(|(_, at)| at + SPARSE_INTERVAL < cx.now);
             members.push((to, earlier));
             members.len() - 1
         });
         recent.push(cx.now, to, copy_ack.id());
         members[index].1.push(copy_ack);
-        if members[index].1.len() < MAX_BATCH && !(is_relayed && is_sparse) {
+        let is_urgent = is_relayed && is_sparse && !self.sender.has_fast_uplink();
+        if members[index].1.len() < MAX_BATCH && !is_urgent {
             due.get_or_insert(cx.now + ACK_DELAY);
         } else {
             let (to, copy_acks) = members.swap_remove(index);
