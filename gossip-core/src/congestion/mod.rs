@@ -40,6 +40,7 @@
 //! | File | Purpose |
 //! | --- | --- |
 //! | `sender` | the interface, and scheduling between peers |
+//! | `recovery` | acks, timeouts and lost packets |
 //! | `backpressure`, `own` | when a publisher must wait |
 //! | `batching` | when small messages are bulk |
 //! | `window` | one congestion window |
@@ -67,6 +68,7 @@ mod own;
 mod pacer;
 mod path;
 mod queue;
+mod recovery;
 mod rtt;
 mod sender;
 mod sent_packets;
