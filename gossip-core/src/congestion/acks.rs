@@ -1,4 +1,4 @@
-//! The last fragments that a member has acknowledged. Each ack repeats two, so that a lost ack costs no retransmission.
+//! The bulk packets that were last acknowledged. Each ack repeats two, so that a lost ack costs no retransmission.
 
 use alloc::collections::VecDeque;
 

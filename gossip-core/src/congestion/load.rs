@@ -73,7 +73,7 @@ pub(crate) struct Cost {
 }
 
 impl Cost {
-    /// Returns the cost for a small message, or for a fragment. Small ones stay with a peer, and share datagrams.
+    /// Returns the cost for an interactive or a bulk packet. Interactive ones stay with a peer, and share datagrams.
     pub(crate) fn of(self, is_bulk: bool) -> Self {
         Self { is_full: self.is_full && is_bulk, ..self }
     }

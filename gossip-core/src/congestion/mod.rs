@@ -205,14 +205,14 @@ impl<T> Packet<T> {
 
 /// One value for interactive packets, and one for bulk packets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct BySize<V> {
-    small: V,
+struct ByPriority<V> {
+    interactive: V,
     bulk: V,
 }
 
-impl<V> BySize<V> {
+impl<V> ByPriority<V> {
     fn get_mut(&mut self, is_bulk: bool) -> &mut V {
-        if is_bulk { &mut self.bulk } else { &mut self.small }
+        if is_bulk { &mut self.bulk } else { &mut self.interactive }
     }
 }
 

@@ -12,8 +12,8 @@ use super::sent_packets::{Sent, SentPackets, Slot};
 use super::uplink::{LONG_DELAY, Uplink};
 use super::window::{CongestionWindow, INITIAL_WINDOW, MINIMUM_WINDOW, Sample};
 use super::{
-    BySize, Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after, micros,
-    micros_between,
+    ByPriority, Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after,
+    micros, micros_between,
 };
 use crate::Instant;
 use crate::util::backoff::Backoff;
@@ -72,8 +72,8 @@ const ANSWER_BURST: Duration = Duration::from_secs(2);
 pub(super) struct Path<T> {
     pub(super) window: CongestionWindow,
     pub(super) queue: Queue<T>,
-    /// Its priority in the sender's ready queue for a small packet, and for a fragment.
-    pub(super) scheduled: BySize<Option<Instant>>,
+    /// Its priority in the sender's ready queue for an interactive packet, and for a bulk one.
+    pub(super) scheduled: ByPriority<Option<Instant>>,
     /// The last own interactive message that was queued here.
     pub(super) last_own: u32,
     pub(super) is_verified: bool,
@@ -108,7 +108,7 @@ impl<T: Copy> Path<T> {
         Self {
             window: CongestionWindow::new(datagram_size),
             queue: Queue::new(),
-            scheduled: BySize::default(),
+            scheduled: ByPriority::default(),
             last_own: 0,
             last_lost: None,
             response_queued: Instant::ORIGIN,
@@ -176,7 +176,7 @@ impl<T: Copy> Path<T> {
         }
     }
 
-    /// Returns whether a packet may leave now. A small one has room alongside a full window of fragments.
+    /// Returns whether a packet may leave now. An interactive one has room alongside a full window of bulk packets.
     pub(super) fn can_send(&mut self, now: Instant, is_bulk: bool) -> bool {
         let CongestionWindow { datagram_size, size, in_flight, .. } = self.window;
         let headroom = if is_bulk || self.is_silent() { 0 } else { datagram_size };
@@ -339,7 +339,7 @@ impl<T: Copy> Path<T> {
         let is_cold = micros_between(self.window.acked_at, at) > COLD_AFTER && self.timeouts == 0;
         let rto = self.rtt.probe_timeout().max(uplink.min_rto);
         let timeout = if is_bulk { rto * 3 / 2 } else { rto };
-        // A few timeouts in a row are common under heavy loss, and a small packet is cheap to repeat.
+        // A few timeouts in a row are common under heavy loss, and an interactive packet is cheap to repeat.
         let prompt_tries = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
         // A duty moves from path to path, so each packet also has a backoff of its own.
         let doublings = self.backoff.max(tries).saturating_sub(prompt_tries);

@@ -10,12 +10,12 @@ use super::{Micros, Packet, SECOND, micros_between};
 use crate::Instant;
 use crate::util::queue::grow;
 
-/// Time by which packets for other peers must have overtaken a fragment until it is late.
+/// Time by which packets for other peers must have overtaken a bulk packet until it is late.
 const LATE_AFTER: Micros = 5 * SECOND;
 
 #[derive(Clone, Debug)]
 pub(super) struct Queue<T> {
-    small: VecDeque<Packet<T>>,
+    interactive: VecDeque<Packet<T>>,
     bulk: VecDeque<Packet<T>>,
     /// Sorted by payload hash.
     late: VecDeque<Packet<T>>,
@@ -27,7 +27,7 @@ pub(super) struct Queue<T> {
 impl<T: Copy> Queue<T> {
     pub(super) fn new() -> Self {
         Self {
-            small: VecDeque::new(),
+            interactive: VecDeque::new(),
             bulk: VecDeque::new(),
             late: VecDeque::new(),
             bytes: 0,
@@ -36,12 +36,12 @@ impl<T: Copy> Queue<T> {
     }
 
     pub(super) fn len(&self) -> usize {
-        self.small.len() + self.bulk.len() + self.late.len()
+        self.interactive.len() + self.bulk.len() + self.late.len()
     }
 
-    /// Returns whether other peers are well ahead: `newest_served` is when their last fragment was queued.
+    /// Returns whether other peers are well ahead: `newest_served` is when their last bulk packet was queued.
     pub(super) fn is_behind(&self, newest_served: Instant) -> bool {
-        let mut heads = [self.small.front(), self.bulk.front()].into_iter().flatten();
+        let mut heads = [self.interactive.front(), self.bulk.front()].into_iter().flatten();
         !self.late.is_empty()
             || heads.any(|head| micros_between(head.since, newest_served) > LATE_AFTER / 2)
     }
@@ -52,7 +52,7 @@ impl<T: Copy> Queue<T> {
         if !packet.is_bulk() {
             self.own_interactive += packet.own_bytes();
         }
-        let queue = if packet.is_bulk() { &mut self.bulk } else { &mut self.small };
+        let queue = if packet.is_bulk() { &mut self.bulk } else { &mut self.interactive };
         grow(queue);
         let yields = |other: &Packet<T>| other.priority() > packet.priority();
         if packet.tries > 0 {
@@ -64,12 +64,12 @@ impl<T: Copy> Queue<T> {
         }
     }
 
-    /// Returns the next small packet, or the next fragment.
+    /// Returns the next interactive or bulk packet.
     pub(super) fn peek(&self, is_bulk: bool) -> Option<&Packet<T>> {
-        if is_bulk { self.late.front().or(self.bulk.front()) } else { self.small.front() }
+        if is_bulk { self.late.front().or(self.bulk.front()) } else { self.interactive.front() }
     }
 
-    /// Takes the next small packet, or the next fragment.
+    /// Takes the next interactive or bulk packet.
     pub(super) fn pop(&mut self, is_bulk: bool, newest_served: Instant) -> Option<Packet<T>> {
         let packet = if is_bulk {
             while self
@@ -84,7 +84,7 @@ impl<T: Copy> Queue<T> {
             }
             self.late.pop_front().or_else(|| self.bulk.pop_front())?
         } else {
-            self.small.pop_front()?
+            self.interactive.pop_front()?
         };
         self.subtract_bytes(&packet);
         Some(packet)
@@ -93,7 +93,7 @@ impl<T: Copy> Queue<T> {
     /// Takes some of the packets, in their order.
     pub(super) fn take(&mut self, is_taken: &dyn Fn(&Packet<T>) -> bool) -> Vec<Packet<T>> {
         let mut taken = Vec::new();
-        for queue in [&mut self.small, &mut self.late, &mut self.bulk] {
+        for queue in [&mut self.interactive, &mut self.late, &mut self.bulk] {
             taken.extend(queue.iter().filter(|packet| is_taken(packet)));
             queue.retain(|packet| !is_taken(packet));
         }

@@ -32,7 +32,7 @@ pub(crate) struct Sender<P, T> {
     /// By peer.
     pub(super) paths: Vec<(P, Box<Path<T>>)>,
     pub(super) outstanding: Outstanding<P>,
-    /// The peers that are ready to send: small packets first, then the one that has waited longest.
+    /// The peers that are ready to send: interactive packets first, then the one that has waited longest.
     pub(super) ready: BinaryHeap<Reverse<(bool, Instant, P)>>,
     pub(super) timers: Deadlines<P>,
     /// Queued packets that were reclaimed from silent peers.

@@ -91,7 +91,7 @@ impl Uplink {
         self.rate().map(|rate| if self.window.is_in_slow_start() { 2 * rate } else { rate * 5 / 4 })
     }
 
-    /// Returns whether a packet may leave now. A small one has room alongside a full window of fragments.
+    /// Returns whether a packet may leave now. An interactive one has room alongside a full window of bulk packets.
     pub(super) fn can_send(&mut self, now: Instant, is_bulk: bool) -> bool {
         let CongestionWindow { datagram_size, size, in_flight, rtt, .. } = self.window;
         if self.probe_rtt == ProbeRtt::Draining {
