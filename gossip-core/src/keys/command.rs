@@ -54,6 +54,17 @@ impl ReplicatedKeys {
         self.finish_write(base, written)
     }
 
+    /// Removes the holder keys beyond the quota if a member lacks the headroom. It would refuse arbitrary keys instead.
+    pub(super) fn fit_quota_of<A: Address>(&mut self, base: &mut Membership<A>, id: &NodeId) {
+        if base.state.table.get(id).is_none_or(|slot| slot.member.claim.has_key_headroom()) {
+            return;
+        }
+        self.store.peers_have_headroom = false;
+        while let Some(key) = self.store.excess_holder_key()
+            && self.remove_key(base, Scope::Own, &key) == Ok(true)
+        {}
+    }
+
     /// Spreads a write by the application. Returns whether it changed the store.
     fn finish_write<A: Address>(
         &mut self,

@@ -165,6 +165,7 @@ impl ReplicatedKeys {
         let supports_keys = base.state.table.is_live_in(&id, Group::Keys);
         if supports_keys {
             self.request_welcome(base);
+            self.fit_quota_of(base, &id);
         }
         if change.before == Some(Status::Dead) && supports_keys {
             // A partition may have healed, with writes on the other side.

@@ -212,6 +212,9 @@ pub struct Cluster {
     pub nodes: Vec<Box<dyn Member>>,
     /// The nodes that neither send nor receive.
     pub cut_off: Vec<usize>,
+    /// The datagrams that node 0 can send per millisecond, and those that wait.
+    pub first_uplink: Option<usize>,
+    queued: Vec<(u32, Vec<u8>)>,
     pub events: Events,
     streams: Streams,
 }
@@ -257,8 +260,12 @@ impl Cluster {
     pub fn run_for(&mut self, millis: u64) {
         for _ in 0..millis {
             (0..self.nodes.len()).for_each(|node| self.send_requests(node));
-            let sent: Vec<_> =
+            let mut sent: Vec<_> =
                 self.nodes.iter_mut().map(|node| node.poll(self.now, &mut self.events)).collect();
+            if let Some(rate) = self.first_uplink {
+                self.queued.append(&mut sent[0]);
+                sent[0].extend(self.queued.drain(..rate.min(self.queued.len())));
+            }
             self.now += 1;
             for (from, datagrams) in sent.into_iter().enumerate() {
                 for (to, mut datagram) in datagrams {

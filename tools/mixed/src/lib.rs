@@ -129,6 +129,36 @@ fn holder_key_exceeds_the_quota_only_where_peers_accept_it() {
 }
 
 #[test]
+fn member_without_headroom_that_joins_later_gets_all_application_keys() {
+    let mut cluster = Cluster::of(&[PRESENT, PRESENT]);
+    let (node, now) = cluster.present(1);
+    let mut set = |key: String| node.set_key(now, present::Scope::Own, key.as_bytes(), b"1", None);
+    (0..50).for_each(|lease| set(format!("gossip/lease/{lease}")).unwrap());
+    assert!((0..2_000).any(|key| set(key.to_string()).is_err()));
+    cluster.run_for(5_000);
+    cluster.add(RELEASES[0]);
+    cluster.run_for(40_000);
+    assert_eq!(cluster.nodes[2].fingerprints(), cluster.nodes[1].fingerprints());
+}
+
+#[test]
+fn releases_verify_and_relay_batched_messages() {
+    for old in RELEASES {
+        let mut cluster = Cluster::of(&[PRESENT, old, old, old, old, old, PRESENT, PRESENT]);
+        cluster.first_uplink = Some(2);
+        let (node, now) = cluster.present(0);
+        for _ in 0..500 {
+            let topic = present::Topic::new("news");
+            node.publish(now, topic, &[7; 900], present::Order::Fifo).unwrap();
+        }
+        // Five direct copies of each would take 1,250 ms.
+        cluster.run_for(700);
+        assert_eq!(cluster.events, Events { messages: 8 * 500, gaps: 0, suspicions: 0 });
+        assert!(cluster.nodes.iter().all(|node| node.refused_signatures() == 0));
+    }
+}
+
+#[test]
 fn large_values_cross_between_releases() {
     let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
     let ttl = Some(Duration::from_secs(60 * 86_400));

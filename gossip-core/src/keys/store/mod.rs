@@ -135,7 +135,7 @@ pub(crate) struct Store {
     created: Usage,
     /// The number and bytes of the keys in which this node announces its leases.
     holder_keys: Usage,
-    /// Whether all peers accepted more than an owner's quota when this node last announced a lease.
+    /// Whether all peers have accepted more than an owner's quota since this node last announced a lease.
     pub(crate) peers_have_headroom: bool,
     /// The limits for local writes.
     limits: Limits,

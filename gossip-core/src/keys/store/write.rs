@@ -121,6 +121,15 @@ impl Store {
         quota + extra
     }
 
+    /// Returns one of this node's holder keys, if its keys exceed the plain quota.
+    pub(crate) fn excess_holder_key(&self) -> Option<Vec<u8>> {
+        if self.quota_usage(Scope::Own, None)?.fits(self.limits.owner) {
+            return None;
+        }
+        let mut keys = self.visible_keys_of(self.own.id).map(|stored| stored.key());
+        keys.find(|key| key.starts_with(HOLDER_PREFIX)).map(Vec::from)
+    }
+
     /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for
     /// the member that created it, so overwriting another member's key returns `None`.
     pub(super) fn quota_usage(&self, scope: Scope, slot: Option<u32>) -> Option<Usage> {
