@@ -29,7 +29,8 @@ counters! {
         not_passed_on,
         /// Messages rejected because too many earlier ones were missing. This node requests them again later.
         refused,
-        /// Messages that this node accepted, and that no peer had acknowledged when they expired or this node left.
+        /// Messages that this node accepted, and that no peer had acknowledged when they expired, or when this node
+        /// left or began a new generation.
         unsent,
     }
 }

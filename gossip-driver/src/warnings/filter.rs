@@ -360,6 +360,17 @@ mod tests {
     }
 
     #[test]
+    fn unsent_messages_are_reported_once_a_minute_and_on_stopping() {
+        let mut filter = WarningFilter::default();
+        let unsent = |count| Some(Warning::MessagesUnsent { count });
+        assert_eq!(filter.on_unsent(at(0), 2, false), unsent(2));
+        assert_eq!(filter.on_unsent(at(59), 5, false), None);
+        assert_eq!(filter.on_unsent(at(60), 5, false), unsent(3));
+        assert_eq!(filter.on_unsent(at(61), 6, true), unsent(1));
+        assert_eq!(filter.on_unsent(at(200), 6, true), None);
+    }
+
+    #[test]
     fn suspicion_is_reported_again_only_if_more_severe() {
         let mut filter = WarningFilter::default();
         let accused = [(0, false), (30, false), (80, true), (90, true), (95, false), (155, false)];

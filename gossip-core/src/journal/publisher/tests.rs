@@ -102,6 +102,16 @@ fn other_topics_fill_up_a_turn_by_bytes_and_a_busy_one_leaves_room() {
 }
 
 #[test]
+fn short_turns_add_up_for_a_larger_message_of_another_topic() {
+    let mut turn = Turn::default();
+    let turns = (1..100).find(|_| {
+        turn.begin(Topic::new("a"), 36);
+        turn.admit(Topic::new("b"), 936)
+    });
+    assert_eq!(turns, Some(20));
+}
+
+#[test]
 fn new_generation_sends_the_buffer_from_the_start() {
     let mut publisher = Publisher::default();
     publisher.push(NOW, offer("a", &[0; 30]), OPEN, true);

@@ -37,10 +37,17 @@ impl Publisher {
         is_unsent.into()
     }
 
-    /// Returns the number of unsent messages in the send buffer and in the retransmit buffer of this member's origin.
-    pub(crate) fn count_abandoned(&mut self, own: Option<&Origin>) -> u64 {
+    /// Returns the number of unsent messages in the retransmit buffer of this member's origin, except for a payload that
+    /// is still in the send buffer.
+    pub(crate) fn count_unacked(&mut self, own: Option<&Origin>) -> u64 {
+        let buffered = self.large().map(|large| large.base);
         let retained = own.into_iter().flat_map(|own| own.kept.tail(0));
-        let unacked: u64 = retained.map(|kept| self.count_unsent(kept)).sum();
+        retained.filter(|it| Some(it.base()) != buffered).map(|it| self.count_unsent(it)).sum()
+    }
+
+    /// Returns the number of unsent messages in both buffers.
+    pub(crate) fn count_abandoned(&mut self, own: Option<&Origin>) -> u64 {
+        let unacked = self.count_unacked(own);
         let is_cut_off = self.large().is_some_and(|large| large.base != self.unsent_payload);
         let waiting = self.queue.iter().filter(|message| message.topic != Topic::QUERIES);
         unacked + u64::from(is_cut_off) + waiting.count() as u64

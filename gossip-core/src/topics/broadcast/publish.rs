@@ -130,19 +130,24 @@ impl Broadcast {
     }
 
     /// Restarts numbering if this node has begun a new generation since the last call.
-    fn sync_generation<A: Address>(&mut self, cx: &Context<'_, A>) {
+    fn sync_generation<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let former = self.journal.window.own;
         let generation_tag = cx.table.local_tag();
         if former.generation_tag != generation_tag {
+            cx.stats.broadcast.unsent += self.publisher.count_unacked(self.journal.window.own());
+            let is_buffer_owed = self.retention.owed_through > self.publisher.numbering.last;
             self.publisher.restart();
             self.retention.restart();
+            if is_buffer_owed {
+                self.retention.owed_through = self.publisher.pieces as u64;
+            }
             self.checks.remove(&former);
             self.journal.window.set_own(OriginName { generation_tag, ..former });
         }
     }
 
     /// Returns whether a name refers to this node's current generation.
-    pub(super) fn is_own<A: Address>(&mut self, cx: &Context<'_, A>, name: OriginName) -> bool {
+    pub(super) fn is_own<A: Address>(&mut self, cx: &mut Context<'_, A>, name: OriginName) -> bool {
         self.sync_generation(cx);
         name == self.journal.window.own
     }

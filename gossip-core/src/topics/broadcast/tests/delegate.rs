@@ -56,6 +56,30 @@ fn members(bench: &Bench, part: Part) -> BTreeSet<NodeId> {
 }
 
 #[test]
+fn late_ack_keeps_a_message_from_counting_as_unsent() {
+    let mut bench = Bench::new(1);
+    publish(&mut bench, b"acked");
+    publish(&mut bench, b"lost");
+    bench.advance(Duration::from_secs(20));
+    assert!(!bench.broadcast.sender.has_own());
+    acknowledge(&mut bench, id(1), 1);
+    bench.broadcast.stop(&mut bench.world.cx());
+    assert_eq!(bench.world.stats.broadcast.unsent, 1);
+}
+
+#[test]
+fn each_message_counts_as_unsent_once_across_generations() {
+    let mut bench = Bench::new(1);
+    publish(&mut bench, b"in flight");
+    publish(&mut bench, &[7; 100_000]);
+    let now = bench.world.now;
+    bench.world.table.claim(now, |claim| claim.incarnation.nonce += 1);
+    bench.advance(Duration::from_secs(120));
+    bench.broadcast.stop(&mut bench.world.cx());
+    assert_eq!(bench.world.stats.broadcast.unsent, 2);
+}
+
+#[test]
 fn each_member_is_in_one_part() {
     let mut bench = Bench::new(30);
     let sent = publish(&mut bench, b"x");
