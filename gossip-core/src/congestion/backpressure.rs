@@ -21,6 +21,12 @@ const SLOW_START_RTTS: u64 = 16;
 const OUTAGE_RATE: u64 = 512 << 10;
 const OUTAGE_BURST: Duration = Duration::from_millis(100);
 
+/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
+const STRIPE: u64 = 16;
+
+/// That number under a backlog, where one slow relay would stall a payload. Later acks still reveal most losses.
+const SHORT_STRIPE: u64 = 4;
+
 /// Time for which a computed backlog is cached.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
 
@@ -190,9 +196,8 @@ impl<P, T: Copy> Sender<P, T> {
     }
 
     /// Returns the stripe of a bulk packet, which selects its relay, so that all members send about as much as they
-    /// receive (SplitStream, SOSP 2003). Under a backlog each datagram is a stripe, or one slow relay would stall the
-    /// payload.
-    pub(crate) fn stripe(&self, packet: &Packet<T>, datagrams: u64) -> u64 {
+    /// receive (SplitStream, SOSP 2003).
+    pub(crate) fn stripe(&self, packet: &Packet<T>) -> u64 {
         let per_datagram = match packet.class {
             Class::Batched => {
                 self.uplink.window.datagram_size / self.batched_size.max(packet.bytes() / 4)
@@ -201,7 +206,7 @@ impl<P, T: Copy> Sender<P, T> {
         };
         // With a power of two, relays agree on where a stripe ends, although their averages differ.
         let datagram = u64::from(packet.id.sequence) >> per_datagram.max(1).ilog2();
-        if self.has_backlog() { datagram } else { datagram / datagrams }
+        datagram / if self.has_backlog() { SHORT_STRIPE } else { STRIPE }
     }
 
     /// Returns whether to upload an own message only once. On a congested uplink, further copies of interactive

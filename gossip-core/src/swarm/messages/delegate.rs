@@ -24,9 +24,6 @@ const EXTRA_TRIES: u8 = 6;
 /// Time for which the small messages of an origin go to the same peers.
 const ROTATION_MICROS: u64 = 47_000;
 
-/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
-const STRIPE: u64 = 16;
-
 /// Number of neighbours that are asked for help.
 const HELPERS: usize = 3;
 
@@ -123,7 +120,7 @@ impl<A: Address> Swarm<A> {
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         }
         if !self.state.config.judge || packet.class == Class::Batched {
-            return choose(self.sender.stripe(packet, STRIPE));
+            return choose(self.sender.stripe(packet));
         }
         let payload = Delegation { sequence: self.kept(origin, sequence)?.base(), ..delegation };
         let pinned =

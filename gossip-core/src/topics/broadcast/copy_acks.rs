@@ -17,7 +17,7 @@ const ACK_DELAY: Duration = Duration::from_millis(1);
 const SPARSE_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Maximum number of acks in a batch, including the repeated ones.
-const MAX_BATCH: usize = 20;
+const MAX_BATCH: usize = 18;
 
 /// The pending batch of acks for each member. Without batching, every fragment would cost an extra datagram.
 #[derive(Clone, Debug)]

@@ -45,10 +45,6 @@ const MAX_TRIES: u8 = 7;
 /// Number of members of a part among which a node looks for the least loaded one.
 const CANDIDATES: usize = 6;
 
-/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
-/// One batch of acks covers them.
-const STRIPE: u64 = 18;
-
 /// A message, and the part of the ring that a copy of it is for.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
@@ -111,11 +107,8 @@ impl Broadcast {
         // A span of zones may contain the origin, which would not forward its own message again.
         let is_not_origin = |id: &NodeId| *id != packet.route.origin;
         // Interactive messages keep their tree, so that knowledge of silent members stays useful.
-        let part = if packet.is_bulk() {
-            part.rotated(self.sender.stripe(packet, STRIPE) as usize)
-        } else {
-            part
-        };
+        let part =
+            if packet.is_bulk() { part.rotated(self.sender.stripe(packet) as usize) } else { part };
         let first = STEP * usize::from(packet.tries);
         if part.is_single(cx.table) {
             return part.nearest(cx.table, first, &is_not_origin);
