@@ -41,6 +41,9 @@ const RESTART_WINDOW: u64 = 6;
 const SILENT_TIMEOUTS: u8 = 2;
 const UNREACHABLE_TIMEOUTS: u8 = 5;
 
+/// The time that those must also span. With a short RTT, they can all expire while a burst sits in a deep queue.
+const UNREACHABLE_AFTER: Micros = SECOND;
+
 /// Time after its last timeout for which a silent peer gets no duty. Then it gets one at a time.
 const SILENT_HOLD_DOWN: Micros = 3 * SECOND;
 
@@ -95,6 +98,8 @@ pub(super) struct Path<T> {
     timeouts: u8,
     backoff: u8,
     last_timeout_at: Instant,
+    /// When the packet of the first of these timeouts left.
+    unanswered_since: Instant,
     /// The first packet sent after the last timeout. Losing an earlier packet is not a new timeout.
     first_after_timeout: u64,
     /// The last packet that timed out, and when it had left.
@@ -125,6 +130,7 @@ impl<T: Copy> Path<T> {
             timeouts: 0,
             backoff: 0,
             last_timeout_at: Instant::ORIGIN,
+            unanswered_since: Instant::ORIGIN,
             first_after_timeout: 0,
             starved_since: None,
         }
@@ -158,6 +164,7 @@ impl<T: Copy> Path<T> {
 
     pub(super) fn is_unreachable(&self) -> bool {
         self.timeouts >= UNREACHABLE_TIMEOUTS
+            && micros_between(self.unanswered_since, self.last_timeout_at) >= UNREACHABLE_AFTER
     }
 
     /// Returns the bytes that may be in flight.
@@ -375,6 +382,9 @@ impl<T: Copy> Path<T> {
             return Some((packet, Loss::Dropped));
         }
         if number >= self.first_after_timeout {
+            if self.timeouts == 0 {
+                self.unanswered_since = at;
+            }
             self.last_timeout_at = now;
             self.first_after_timeout = uplink.next_number;
             self.timeouts = self.timeouts.saturating_add(1);

@@ -131,6 +131,25 @@ fn silent_peer_gets_two_packets_and_then_loses_its_duties() {
 }
 
 #[test]
+fn queue_of_a_near_peer_survives_a_second_of_timeouts() {
+    let mut bench = Bench::new();
+    bench.push_bulk(0, 1);
+    bench.sent();
+    bench.wait(2);
+    bench.ack(0, Load::NONE, &[1]);
+    for _ in 0..100 {
+        let packet = Packet { has_duty: false, ..bench.packet(true) };
+        bench.push(0, packet);
+    }
+    let began = bench.now;
+    while !bench.sent().is_empty() {
+        bench.lost();
+    }
+    assert_eq!(bench.sender.len(), 0);
+    assert!((SECOND..3 * SECOND).contains(&micros_between(began, bench.now)));
+}
+
+#[test]
 fn small_packets_for_a_silent_peer_do_not_wait_for_each_other() {
     let mut bench = Bench::new();
     for _ in 0..2 {

@@ -128,8 +128,11 @@ fn small_message_is_forwarded_for_two_spans_and_a_fragment_for_one() {
 #[test]
 fn unreachable_member_gets_one_message_at_a_time() {
     let mut bench = Bench::new(1);
-    publish(&mut bench, b"x");
-    while !next(&mut bench).is_empty() && bench.world.stats.broadcast.handed_over < 5 {}
+    for _ in 0..2 {
+        publish(&mut bench, b"x");
+        bench.advance(Duration::from_secs(10));
+    }
+    assert_eq!(publish(&mut bench, b"x").len(), 1);
     assert!((0..50).all(|_| publish(&mut bench, b"x").is_empty()));
     assert_eq!(bench.broadcast.sender.len(), 1);
 }
