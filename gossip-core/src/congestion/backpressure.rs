@@ -98,6 +98,9 @@ impl<P, T: Copy> Sender<P, T> {
         }
         if packet.is_bulk() && !packet.is_repair {
             self.own.batching.on_queued(packet.bytes());
+            if !packet.is_own {
+                self.on_relayed(now);
+            }
         }
         if !packet.is_own {
             return;
@@ -117,6 +120,16 @@ impl<P, T: Copy> Sender<P, T> {
         }
         if self.is_full(Class::Batched) {
             self.own.batching.extend(now, self.uplink.window.rtt);
+        }
+    }
+
+    /// Notes that a bulk packet of another publisher was queued.
+    fn on_relayed(&mut self, now: Instant) {
+        if self.has_backlog() {
+            self.own.batching.on_relay_backlog();
+        }
+        if self.own.queued.iter().any(|bytes| *bytes > 0) {
+            self.uplink.on_two_way_traffic(now);
         }
     }
 

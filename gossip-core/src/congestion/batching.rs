@@ -49,6 +49,11 @@ impl Batching {
         }
     }
 
+    /// Records that this publisher is a backlogged relay itself. It has no spare bandwidth for direct copies.
+    pub(super) fn on_relay_backlog(&mut self) {
+        self.direct = None;
+    }
+
     /// Records that the relays block the publisher until a time. If their uplinks are much slower than its own, as with
     /// a server and a few clients, direct copies are faster.
     pub(super) fn on_overload(&mut self, now: Instant, until: Instant, rtt: Micros) {

@@ -20,7 +20,7 @@ use crate::util::backoff::Backoff;
 use crate::util::hash::HashKey;
 
 /// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
-const TARGET_DELAY: Micros = 20 * MILLISECOND;
+pub(super) const TARGET_DELAY: Micros = 20 * MILLISECOND;
 
 /// The longest timeout that backoff leads to, unless the minimum RTO is long.
 const MAX_BACKOFF: Micros = SECOND;
@@ -223,8 +223,7 @@ impl<T: Copy> Path<T> {
         let latest = self.rtt.latest_queueing_delay();
         let downlink = queueing_delay.max(latest).saturating_sub(uplink.window.queueing_delay);
         let downlink = if micros_between(acked_at, now) < LOAD_LIFETIME { downlink } else { 0 };
-        // All senders see the same backlog, and at its full weight they would all turn to the same other peer.
-        let delay = local + downlink + self.load.backlog(now) / 4;
+        let delay = local + downlink + self.load.backlog(now);
         let may_retry =
             self.is_empty() && micros_between(self.last_timeout_at, now) >= SILENT_HOLD_DOWN;
         Cost {

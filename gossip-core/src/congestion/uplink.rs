@@ -5,7 +5,7 @@
 use core::time::Duration;
 
 use super::window::{CongestionWindow, INITIAL_WINDOW, Sample};
-use super::{Lateness, MILLISECOND, Micros, Pacer, SECOND, after, micros_between};
+use super::{Lateness, MILLISECOND, Micros, Pacer, SECOND, after, micros_between, path};
 use crate::Instant;
 
 /// The queueing delay at which the window aims.
@@ -57,6 +57,7 @@ pub(super) struct Uplink {
     /// When a probe last found a queue of cross traffic.
     cross_traffic_at: Option<Instant>,
     competing_until: Instant,
+    two_way_until: Instant,
 }
 
 impl Uplink {
@@ -74,11 +75,18 @@ impl Uplink {
             low_delay_at: Instant::ORIGIN,
             cross_traffic_at: None,
             competing_until: Instant::ORIGIN,
+            two_way_until: Instant::ORIGIN,
         }
     }
 
     pub(super) fn is_competing(&self, now: Instant) -> bool {
         now < self.competing_until
+    }
+
+    /// Notes that a busy publisher also receives bulk traffic. Its acks then wait in its downlink, where the other
+    /// publishers aim at the delay of a path. With a lower target than theirs, it would starve.
+    pub(super) fn on_two_way_traffic(&mut self, now: Instant) {
+        self.two_way_until = after(now, DELAY_LIFETIME);
     }
 
     /// Returns the bytes per second of one window in each RTT, once that is measured.
@@ -137,7 +145,8 @@ impl Uplink {
         let is_long = sample.queueing_delay > LONG_DELAY;
         let was_idle = micros_between(self.window.acked_at, now) > DELAY_LIFETIME;
         self.latest_delay = sample.queueing_delay;
-        self.window.on_ack(sample, TARGET_DELAY);
+        let target = if now < self.two_way_until { path::TARGET_DELAY } else { TARGET_DELAY };
+        self.window.on_ack(sample, target);
         let is_probe = self.probe_rtt == ProbeRtt::Sent(sample.number);
         if is_probe {
             self.probe_rtt = ProbeRtt::Idle;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::{Config, Order, Topic};
-use gossip_sim::{Access, Link, Sim, SimConfig};
+use gossip_sim::{Access, Fault, Link, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(2);
@@ -105,4 +105,33 @@ fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
     saturate(&mut sim, 1, 1_000, 5 * SECOND);
     let rate = saturate(&mut sim, 1, 1_000, 5 * SECOND);
     assert!(rate > 4.0, "{rate}");
+}
+
+#[test]
+fn publishers_on_equal_lossy_links_keep_using_relays() {
+    let mut sim = cluster(5, 1.0);
+    sim.set_distances(|_, _| Duration::from_millis(19));
+    let shallow = Link::mbit(1.0).queue(Duration::from_millis(39));
+    (0..5).for_each(|node| sim.set_access(node, Access::default().uplink(shallow)));
+    sim.apply(&Fault::Loss(0.16));
+    saturate(&mut sim, 4, 440, 25 * SECOND);
+    let rate = saturate(&mut sim, 4, 440, 10 * SECOND);
+    assert!(rate > 0.6, "{rate}");
+}
+
+/// The two earlier publishers fill the downlink through which its acks arrive.
+#[test]
+fn late_publisher_gets_a_share() {
+    for mbit in [4.0, 10.0] {
+        let mut sim = cluster(3, mbit);
+        let link = Link::mbit(mbit).queue(SECOND / 10);
+        (0..3).for_each(|node| sim.set_access(node, uplink(mbit).downlink(link)));
+        saturate(&mut sim, 2, 40_000, 2 * SECOND);
+        saturate(&mut sim, 3, 40_000, 6 * SECOND);
+        let published = |sim: &Sim, node| sim.node(node).stats().broadcast.published;
+        let before = [0, 1, 2].map(|node| published(&sim, node));
+        saturate(&mut sim, 3, 40_000, 6 * SECOND);
+        let counts = [0, 1, 2].map(|node| published(&sim, node) - before[node]);
+        assert!(counts.iter().all(|count| 8 * count > counts.iter().sum()), "{counts:?}");
+    }
 }
