@@ -52,6 +52,10 @@ impl<T: Copy> Queue<T> {
         if !packet.is_bulk() {
             self.own_interactive += packet.own_bytes();
         }
+        // Behind the late packets, it would expire and leave its payload incomplete.
+        if packet.is_bulk() && packet.tries > 0 && !self.late.is_empty() {
+            return self.late.push_front(Packet { payload_hash: 0, ..packet });
+        }
         let queue = if packet.is_bulk() { &mut self.bulk } else { &mut self.interactive };
         grow(queue);
         let yields = |other: &Packet<T>| other.priority() > packet.priority();

@@ -150,6 +150,17 @@ fn queue_of_a_near_peer_survives_a_second_of_timeouts() {
 }
 
 #[test]
+fn retransmission_overtakes_late_packets() {
+    let mut bench = Bench::new();
+    let mut queue = queue::Queue::new();
+    (0..3).for_each(|_| queue.push(bench.packet(true)));
+    bench.wait(6_000);
+    let lost = queue.pop(true, bench.now).unwrap();
+    queue.push(Packet { tries: 1, since: bench.now, ..lost });
+    assert_eq!(queue.pop(true, bench.now).unwrap().id, lost.id);
+}
+
+#[test]
 fn small_packets_for_a_silent_peer_do_not_wait_for_each_other() {
     let mut bench = Bench::new();
     for _ in 0..2 {
