@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::{Config, Order, Topic};
-use gossip_sim::{Access, Fault, Link, Sim, SimConfig};
+use gossip_sim::{Access, Fault, Link, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(2);
@@ -134,4 +134,18 @@ fn late_publisher_gets_a_share() {
         let counts = [0, 1, 2].map(|node| published(&sim, node) - before[node]);
         assert!(counts.iter().all(|count| 8 * count > counts.iter().sum()), "{counts:?}");
     }
+}
+
+#[test]
+fn batches_avoid_a_slow_member_that_is_the_only_relay_in_the_zone() {
+    let mut sim = Sim::new(SimConfig { checks: false, ..SimConfig::new(1) });
+    for (node, zone) in ["a", "a", "b", "b", "c", "c", "d", "d"].into_iter().enumerate() {
+        sim.add(local(node).tags([("zone", zone)]), Config::lan());
+        sim.set_seeds(node, [0]);
+        sim.set_access(node, uplink(if node == 1 { 0.5 } else { 10.0 }));
+    }
+    sim.run_for(20 * SECOND);
+    saturate(&mut sim, 1, 1_000, 3 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 3 * SECOND);
+    assert!(rate > 2.0, "{rate}");
 }
