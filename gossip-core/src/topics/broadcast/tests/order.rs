@@ -369,3 +369,23 @@ fn message_numbers_increase_while_payloads_are_buffered() {
     assert!(numbers.is_sorted_by(|one, next| one < next), "{numbers:?}");
     assert!(numbers.len() > 150, "{} messages", numbers.len());
 }
+
+#[test]
+fn duplicate_answer_delays_requests_only_while_repair_is_behind() {
+    let is_delayed = |highest: u64, second_responder| {
+        let mut bench = Bench::new(3);
+        let answer = MessageCopy { part: Part::Answer, ..bench.copy(2) };
+        bench.reports([bench.copy(1), bench.copy(highest), answer]);
+        bench.advance(Duration::from_millis(50));
+        bench.receive_from(second_responder, answer);
+        let rest = [3, 4].map(|number| MessageCopy { age: 50, ..bench.copy(number) });
+        bench.reports(rest);
+        bench.requests();
+        bench.receive(bench.copy(6));
+        bench.advance(Duration::from_millis(99));
+        bench.requests().is_empty()
+    };
+    assert!(is_delayed(4, 2));
+    assert!(!is_delayed(3, 2), "no hole was left");
+    assert!(!is_delayed(4, 1), "only the ack was lost");
+}
