@@ -24,7 +24,7 @@ const OUTAGE_BURST: Duration = Duration::from_millis(100);
 /// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
 const STRIPE: u64 = 16;
 
-/// That number under a backlog, where one slow relay would stall a payload. Later acks still reveal most losses.
+/// The stripe under a backlog, where one slow relay would stall a payload. Later acks still reveal most losses.
 const SHORT_STRIPE: u64 = 4;
 
 /// Time for which a computed backlog is cached.
@@ -74,7 +74,7 @@ impl<P, T: Copy> Sender<P, T> {
             .filter(|path| path.last_own == self.own.last_interactive)
     }
 
-    /// Starts batching if interactive messages have a standing queue.
+    /// Starts batching if interactive messages have a standing queue on most of their paths.
     fn update_batching(&mut self, now: Instant) {
         if self.own.batching.is_active(now) || !self.is_full(Class::Interactive) {
             return;
@@ -83,10 +83,15 @@ impl<P, T: Copy> Sender<P, T> {
         let window = &self.uplink.window;
         let may_grow = window.is_in_slow_start() && self.uplink.latest_delay < LONG_DELAY;
         let rtts = if may_grow { SLOW_START_RTTS } else { BURST_RTTS };
-        if micros_between(self.own.queued_since, now) > BURST_TIME + rtts * window.rtt {
+        let is_standing = |path: &&Path<T>| {
+            path.queue.own_interactive > 0
+                && micros_between(path.queue.own_since, now) > BURST_TIME + rtts * window.rtt
+        };
+        let hops = self.first_hops().count();
+        if self.first_hops().filter(is_standing).count() > hops / 2 {
             let needs_relays =
                 self.first_hops().filter_map(|path| path.queue.peek(false)).any(|it| it.has_duty);
-            let direct_rate = (!needs_relays).then(|| rate / self.first_hops().count() as u64);
+            let direct_rate = (!needs_relays).then(|| rate / hops as u64);
             self.own.batching.start(now, window.rtt, direct_rate);
         }
     }
@@ -104,9 +109,6 @@ impl<P, T: Copy> Sender<P, T> {
         }
         if !packet.is_own {
             return;
-        }
-        if self.own.queued[Class::Interactive as usize] == 0 {
-            self.own.queued_since = now;
         }
         self.own.queued[packet.class as usize] += packet.bytes();
         // A duty that was handed over is no new message.
@@ -126,7 +128,7 @@ impl<P, T: Copy> Sender<P, T> {
     /// Notes that a bulk packet of another publisher was queued.
     fn on_relayed(&mut self, now: Instant) {
         if self.has_backlog() {
-            self.own.batching.on_relay_backlog();
+            self.own.batching.on_relay_backlog(now);
         }
         if self.own.queued.iter().any(|bytes| *bytes > 0) {
             self.uplink.on_two_way_traffic(now);
@@ -177,13 +179,17 @@ impl<P, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Finds how long a new packet would wait. Peers that others have overtaken are slow themselves, and do not count.
+    /// Finds how long a new packet would wait. Queues of peers that are slow themselves do not count.
     pub(super) fn update_backlog(&mut self, now: Instant) {
         if self.outstanding.len() == self.in_flight {
             self.backlog = 0;
         } else if micros_between(self.backlog_updated_at, now) >= BACKLOG_REFRESH {
-            let keeps_up =
-                |path: &&Path<T>| !path.is_silent() && !path.queue.is_behind(self.newest_served);
+            // With an idle uplink, a lagging peer is the bottleneck, and it reports that to publishers itself.
+            let is_slow = |path: &Path<T>| {
+                path.queue.is_behind(self.newest_served)
+                    || (self.ready.is_empty() && path.load.is_lagging(now))
+            };
+            let keeps_up = |path: &&Path<T>| !path.is_silent() && !is_slow(path);
             let paths = self.paths.iter().map(|(_, path)| &**path).filter(keeps_up);
             let bytes = paths.map(|it| it.queue.bytes).sum::<u64>();
             let window = &self.uplink.window;

@@ -15,6 +15,9 @@ const HOLD: Micros = 100 * MILLISECOND;
 const MAX_RELAY_DEFICIT: Duration = Duration::from_secs(1);
 const RELAY_HOLD_DOWN: Micros = 60 * SECOND;
 
+/// Further time by which relays may fall behind after the publisher had a backlog of relayed packets itself.
+const BACKLOG_GRACE: Micros = 5 * SECOND;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Batching {
     until: Instant,
@@ -50,8 +53,10 @@ impl Batching {
     }
 
     /// Records that this publisher is a backlogged relay itself. It has no spare bandwidth for direct copies.
-    pub(super) fn on_relay_backlog(&mut self) {
-        self.direct = None;
+    pub(super) fn on_relay_backlog(&mut self, now: Instant) {
+        if let Some((_, sent_at)) = &mut self.direct {
+            *sent_at = after(now, BACKLOG_GRACE).max(*sent_at);
+        }
     }
 
     /// Records that the relays block the publisher until a time. If their uplinks are much slower than its own, as with

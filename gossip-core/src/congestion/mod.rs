@@ -13,7 +13,7 @@
 //! - **Two congestion windows** bound the bytes in flight, one per peer and one overall. Queueing delay is the RTT
 //!   minus the peer's minimum RTT. Its minimum for one peer reflects that peer's downlink, and its minimum over all
 //!   peers reflects the local uplink. The windows target 20 ms and 10 ms of delay, and at most 32 KiB of queued data,
-//!   which sockets can buffer.
+//!   which sockets can buffer. Both target 20 ms while a busy publisher also relays.
 //! - **Loss alone is not congestion.** Above 3%, the delay target is quartered in case the queue is shallow. Above a
 //!   third, the window shrinks.
 //! - **A standing queue is measured.** After one second of high delay the sender drains its packets, and counts the

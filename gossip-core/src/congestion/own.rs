@@ -2,14 +2,11 @@
 
 use super::Pacer;
 use super::batching::Batching;
-use crate::Instant;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct OwnPackets {
     /// The bytes that wait, by [class](super::Class).
     pub(super) queued: [u64; 3],
-    /// Since when interactive packets have been waiting.
-    pub(super) queued_since: Instant,
     /// The sequence numbers of the last message that was queued, and of the last interactive one.
     pub(super) last_queued: u32,
     pub(super) last_interactive: u32,

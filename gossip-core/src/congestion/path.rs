@@ -41,7 +41,7 @@ const RESTART_WINDOW: u64 = 6;
 const SILENT_TIMEOUTS: u8 = 2;
 const UNREACHABLE_TIMEOUTS: u8 = 5;
 
-/// The time that those must also span. With a short RTT, they can all expire while a burst sits in a deep queue.
+/// Minimum silence before a peer is unreachable. With a short RTT, many timeouts expire while a burst is still queued.
 const UNREACHABLE_AFTER: Micros = SECOND;
 
 /// Time after its last timeout for which a silent peer gets no duty. Then it gets one at a time.
@@ -162,8 +162,12 @@ impl<T: Copy> Path<T> {
         self.timeouts >= SILENT_TIMEOUTS
     }
 
-    pub(super) fn is_unreachable(&self) -> bool {
+    pub(super) fn may_be_unreachable(&self) -> bool {
         self.timeouts >= UNREACHABLE_TIMEOUTS
+    }
+
+    pub(super) fn is_unreachable(&self) -> bool {
+        self.may_be_unreachable()
             && micros_between(self.unanswered_since, self.last_timeout_at) >= UNREACHABLE_AFTER
     }
 

@@ -22,6 +22,8 @@ pub(super) struct Queue<T> {
     pub(super) bytes: u64,
     /// Bytes of own interactive messages.
     pub(super) own_interactive: u64,
+    /// Since when such packets have been waiting.
+    pub(super) own_since: Instant,
 }
 
 impl<T: Copy> Queue<T> {
@@ -32,6 +34,7 @@ impl<T: Copy> Queue<T> {
             late: VecDeque::new(),
             bytes: 0,
             own_interactive: 0,
+            own_since: Instant::ORIGIN,
         }
     }
 
@@ -49,6 +52,9 @@ impl<T: Copy> Queue<T> {
     /// Adds a packet. A retransmission goes first, and a repair last.
     pub(super) fn push(&mut self, packet: Packet<T>) {
         self.bytes += packet.bytes();
+        if self.own_interactive == 0 {
+            self.own_since = packet.since;
+        }
         if !packet.is_bulk() {
             self.own_interactive += packet.own_bytes();
         }

@@ -125,9 +125,14 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     ) -> bool {
         let index = self.path_or_insert(now, peer);
         let path = &mut self.paths[index].1;
-        // Slow peers leave half of the room to the others.
-        let is_slow = path.is_silent() || path.queue.is_behind(self.newest_served);
-        let room = if is_slow { self.capacity / 2 } else { self.capacity };
+        // Unresponsive and slow peers leave room to the others.
+        let room = if path.may_be_unreachable() {
+            self.capacity / 4
+        } else if path.queue.is_behind(self.newest_served) {
+            self.capacity / 2
+        } else {
+            self.capacity
+        };
         let is_full = self.outstanding.len() >= room || path.queue.len() >= self.capacity / 4;
         if is_full || (path.is_unreachable() && !path.is_empty()) {
             return false;

@@ -150,6 +150,20 @@ fn queue_of_a_near_peer_survives_a_second_of_timeouts() {
 }
 
 #[test]
+fn queue_for_a_lagging_peer_is_no_backlog() {
+    for (lag, has_backlog) in [(0, true), (4, false)] {
+        let mut bench = Bench::new();
+        bench.push_bulk(0, 200);
+        bench.sent();
+        bench.wait(100);
+        bench.ack(0, Load::new(0, Duration::from_secs(lag)), &[1]);
+        bench.wait(400);
+        bench.sent();
+        assert_eq!(bench.sender.has_backlog(), has_backlog);
+    }
+}
+
+#[test]
 fn retransmission_overtakes_late_packets() {
     let mut bench = Bench::new();
     let mut queue = queue::Queue::new();

@@ -149,3 +149,14 @@ fn batches_avoid_a_slow_member_that_is_the_only_relay_in_the_zone() {
     let rate = saturate(&mut sim, 1, 1_000, 3 * SECOND);
     assert!(rate > 2.0, "{rate}");
 }
+
+#[test]
+fn slow_member_does_not_hold_back_small_messages() {
+    for slow in 1..5 {
+        let mut sim = cluster(5, 10.0);
+        sim.set_access(slow, uplink(0.5).downlink(Link::mbit(0.5).queue(SECOND / 10)));
+        saturate(&mut sim, 1, 1_000, 8 * SECOND);
+        let rate = saturate(&mut sim, 1, 1_000, 12 * SECOND);
+        assert!(rate > 2.0, "node {slow}: {rate}");
+    }
+}

@@ -16,7 +16,7 @@ const ACK_DELAY: Duration = Duration::from_millis(1);
 /// A relay acknowledges fragments immediately if they arrive further apart than this.
 const SPARSE_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Maximum number of acks in a batch, including the repeated ones.
+/// Maximum number of acks in a batch: one stripe, and the repeated ones.
 const MAX_BATCH: usize = 18;
 
 /// The pending batch of acks for each member. Without batching, every fragment would cost an extra datagram.
