@@ -2,8 +2,9 @@
 
 use alloc::collections::BTreeSet;
 use alloc::string::ToString;
-use alloc::vec::Vec;
 use core::str::FromStr;
+
+use smallvec::SmallVec;
 
 use super::Seat;
 use crate::keys::store::reserved::HOLDER_PREFIX;
@@ -83,6 +84,11 @@ pub(super) fn announce_holder<A: Address>(
     };
 }
 
+/// Returns whether this node has a holder key for a lease.
+pub(super) fn is_announced<A: Address>(node: &Node<A>, name: &str) -> bool {
+    node.keys().get(&node.local().id(), &holder_key(name)).is_some()
+}
+
 pub(super) fn holder<A: Address>(node: &Node<A>, name: &str) -> Option<(NodeId, u64)> {
     let key = holder_key(name);
     let ids = node.live_members().map(Member::id);
@@ -94,8 +100,8 @@ pub(super) fn lease_of(key: &[u8]) -> Option<&str> {
     str::from_utf8(key.strip_prefix(HOLDER_PREFIX)?).ok()
 }
 
-fn holder_key(name: &str) -> Vec<u8> {
-    [HOLDER_PREFIX, name.as_bytes()].concat()
+fn holder_key(name: &str) -> SmallVec<[u8; 128]> {
+    HOLDER_PREFIX.iter().copied().chain(name.bytes()).collect()
 }
 
 fn seat_of<A: Address>(node: &Node<A>, member: &NodeId) -> Option<Seat> {

@@ -162,16 +162,17 @@ impl Wanted {
         tenure: Tenure,
         renew_at: Instant,
     ) {
-        match self.tenure {
-            // The answers to a later renewal came first.
-            Some(held) if held.end() >= tenure.end() => return,
-            Some(_) => {}
-            None => {
-                let name = self.name.to_string();
-                let term = tenure.term();
-                directory::announce_holder(cx.node, cx.now.monotonic, &name, Some(term));
-                cx.events.push_back(LeaseEvent::Acquired { name, term });
-            }
+        // The answers to a later renewal came first.
+        if self.tenure.is_some_and(|held| held.end() >= tenure.end()) {
+            return;
+        }
+        let term = tenure.term();
+        // The key quota may have refused the announcement, so each renewal checks it.
+        if self.tenure.is_none() || !directory::is_announced(cx.node, &self.name) {
+            directory::announce_holder(cx.node, cx.now.monotonic, &self.name, Some(term));
+        }
+        if self.tenure.is_none() {
+            cx.events.push_back(LeaseEvent::Acquired { name: self.name.to_string(), term });
         }
         self.tenure = Some(tenure);
         self.request_at = Some(renew_at);

@@ -124,3 +124,16 @@ fn holder_keys_stay_within_what_peers_accept() {
     assert_eq!(sim.node(0).keys().of(&sim.id(3)).count(), 8);
     assert_eq!(set_key(&mut sim, 0, b""), Err(CommandError::StoreFull));
 }
+
+#[test]
+fn renewal_announces_a_holder_that_the_quota_had_refused() {
+    let config = Config::lan().with(|config| config.keys.max_per_member = 2);
+    let mut sim = cluster_in(SimConfig::new(1), &config, 3);
+    (0..2).for_each(|number| set_key(&mut sim, number, b"").unwrap());
+    acquire(&mut sim, 3, NAME);
+    run_until_held_by(&mut sim, 3, T);
+    assert_eq!(Leases::holder(sim.node(3), NAME), None);
+    sim.command(3, |node, now| node.remove_key(now, Scope::Own, b"user/0")).unwrap();
+    sim.run_for(T);
+    assert!(Leases::holder(sim.node(0), NAME).is_some());
+}
