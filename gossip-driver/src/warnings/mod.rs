@@ -97,6 +97,7 @@ pub enum Warning {
     /// Requests are delayed or fail until descriptors are free. The warning repeats at most once per hour.
     TooManyOpenFiles,
     /// Messages that `publish` accepted have expired, or `leave` has timed out, before any peer acknowledged them.
+    /// Unacknowledged messages also count if the node must begin a new generation, although they may still arrive.
     ///
     /// The warning repeats at most once per minute, and when the node has left.
     MessagesUnsent {
@@ -151,7 +152,7 @@ impl Display for Warning {
             ),
             Self::MessagesUnsent { count } => write!(
                 f,
-                "dropped {count} published message(s) that no peer had acknowledged: the link is down, \
+                "dropped {count} published message(s) that no peer had acknowledged: the link may be down, \
                  or too slow for `broadcast.window` or `leave_timeout`"
             ),
             Self::FileNotWritten { reason, .. } => f.write_str(reason),
