@@ -1,5 +1,7 @@
 //! The payloads that a member has received, and their delays.
 
+use std::collections::BTreeMap;
+
 use gossip_core::Instant;
 
 /// Writes the time of publication into a payload, if it has room for it.
@@ -21,8 +23,8 @@ pub(crate) struct Arrivals {
     pub(crate) count: u64,
     /// The time of the last one.
     pub(crate) last: Instant,
-    /// Their number by delay in milliseconds. A run can have too many to keep each delay.
-    histogram: Vec<u64>,
+    /// Their number by delay in tenths of a millisecond. A run can have too many to keep each delay.
+    histogram: BTreeMap<u64, u64>,
 }
 
 impl Arrivals {
@@ -30,23 +32,22 @@ impl Arrivals {
         self.count += 1;
         self.last = now;
         if let Some(age) = age_ms(payload, now) {
-            let bucket = age.ceil() as usize;
-            self.histogram.resize(self.histogram.len().max(bucket + 1), 0);
-            self.histogram[bucket] += 1;
+            *self.histogram.entry((10.0 * age).ceil() as u64).or_default() += 1;
         }
     }
 }
 
-/// Returns the seconds within which 99 % of the payloads reached these members.
-pub(super) fn p99_seconds(members: &[&Arrivals]) -> Option<f64> {
-    let total: u64 = members.iter().flat_map(|member| &member.histogram).sum();
-    let buckets = members.iter().map(|member| member.histogram.len()).max()?;
+/// Returns the seconds within which a percentage of the payloads reached these members.
+pub(super) fn percentile(members: &[&Arrivals], percent: u64) -> Option<f64> {
+    let mut buckets: Vec<_> = members.iter().flat_map(|member| &member.histogram).collect();
+    buckets.sort_unstable();
+    let total: u64 = buckets.iter().map(|(_, count)| *count).sum();
     let mut arrived = 0;
-    let millis = (0..buckets).find(|&bucket| {
-        arrived += members.iter().filter_map(|member| member.histogram.get(bucket)).sum::<u64>();
-        arrived * 100 >= total * 99
-    });
-    millis.map(|millis| millis as f64 / 1e3)
+    let (delay, _) = buckets.into_iter().find(|(_, count)| {
+        arrived += *count;
+        arrived * 100 >= total * percent
+    })?;
+    Some(*delay as f64 / 1e4)
 }
 
 #[cfg(test)]
@@ -56,12 +57,13 @@ mod tests {
     #[test]
     fn percentile_covers_all_members() {
         let mut members = [Arrivals::default(), Arrivals::default()];
-        assert_eq!(p99_seconds(&members.each_ref()), None);
+        assert_eq!(percentile(&members.each_ref(), 99), None);
         let mut payload = [0; 8];
         stamp(&mut payload, Instant::from_micros(5_000));
         for delay in 1..=200 {
             members[delay % 2].add(Instant::from_micros(5_000 + 1_000 * delay as u64), &payload);
         }
-        assert_eq!(p99_seconds(&members.each_ref()), Some(0.198));
+        assert_eq!(percentile(&members.each_ref(), 99), Some(0.198));
+        assert_eq!(percentile(&members.each_ref(), 50), Some(0.1));
     }
 }

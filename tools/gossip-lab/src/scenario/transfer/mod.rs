@@ -36,6 +36,7 @@ Transfer figures:
                     against the protocol, but random loss does not: it reduces an uplink's
                     effective rate, and occurs before downlinks. Omitted if the traffic can
                     avoid every limited link.
+  latency_s_median  Median latency from acceptance to delivery, in seconds.
   limited_heard     Deliveries to members with limited links.
   others_p99_s      p99 latency from acceptance to delivery for the other members, in seconds.
   queue_drops       Packets dropped because a link's queue was full.
@@ -46,6 +47,7 @@ Transfer figures:
 pub(super) struct Figures {
     pub(super) transfer_s: f64,
     goodput_share: Option<f64>,
+    latency_s_median: Option<f64>,
     limited_heard: u64,
     others_p99_s: Option<f64>,
     queue_drops: u64,
@@ -131,7 +133,8 @@ impl Transfer {
     ) -> Figures {
         let (mut limited_heard, mut others, mut received) = (0, Vec::new(), Vec::new());
         let mut last = self.begin + STEP;
-        for (member, arrivals) in arrivals.enumerate() {
+        let all: Vec<_> = arrivals.collect();
+        for (member, &arrivals) in all.iter().enumerate() {
             last = last.max(arrivals.last);
             received.push(arrivals.count);
             if self.plan.is_limited(member) {
@@ -145,8 +148,9 @@ impl Transfer {
         Figures {
             transfer_s,
             goodput_share: self.plan.least_seconds(&received).map(|least| least / transfer_s),
+            latency_s_median: arrivals::percentile(&all, 50),
             limited_heard,
-            others_p99_s: arrivals::p99_seconds(&others),
+            others_p99_s: arrivals::percentile(&others, 99),
             queue_drops: links.map(|links| links.uplink.dropped + links.downlink.dropped).sum(),
             bytes_to_crashed: self.plan.crashed().map(|member| stats(member).downlink.bytes),
         }
