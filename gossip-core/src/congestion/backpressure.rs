@@ -45,11 +45,12 @@ impl<P, T: Copy> Sender<P, T> {
 
     /// Returns whether enough own packets of a class wait that the link never idles.
     fn is_full(&self, class: Class) -> bool {
-        if self.own.queued[class as usize] < self.uplink.window.queue_limit() {
+        let queued = self.own.queued[class as usize];
+        if queued < self.uplink.window.queue_limit() {
             return false;
         }
         if class.is_bulk() {
-            return true;
+            return queued >= self.own.reserved;
         }
         // Bulk packets avoid a slow member, but interactive ones cannot. So one queue counts for 100% at most.
         let mut percent = 0;
@@ -183,6 +184,7 @@ impl<P, T: Copy> Sender<P, T> {
     pub(super) fn update_backlog(&mut self, now: Instant) {
         if self.outstanding.len() == self.in_flight {
             self.backlog = 0;
+            self.own.reserved = 0;
         } else if micros_between(self.backlog_updated_at, now) >= BACKLOG_REFRESH {
             // With an idle uplink, a lagging peer is the bottleneck, and it reports that to publishers itself.
             let is_slow = |path: &Path<T>| {
@@ -194,6 +196,11 @@ impl<P, T: Copy> Sender<P, T> {
             let bytes = paths.map(|it| it.queue.bytes).sum::<u64>();
             let window = &self.uplink.window;
             self.backlog = bytes * window.rtt / window.in_flight.max(window.size / 2);
+            // At a relay that is far busier than its peers, their packets would crowd out its own.
+            let is_busiest =
+                self.paths.iter().all(|(_, it)| 4 * it.load.backlog(now) < self.backlog);
+            self.own.reserved =
+                if is_busiest { bytes.div_ceil(self.paths.len() as u64 + 1) } else { 0 };
             self.backlog_updated_at = now;
             self.update_batching(now);
         }

@@ -7,6 +7,8 @@ use super::batching::Batching;
 pub(super) struct OwnPackets {
     /// The bytes that wait, by [class](super::Class).
     pub(super) queued: [u64; 3],
+    /// The bytes of the backlog that own bulk packets may take, if that exceeds their usual limit.
+    pub(super) reserved: u64,
     /// The sequence numbers of the last message that was queued, and of the last interactive one.
     pub(super) last_queued: u32,
     pub(super) last_interactive: u32,

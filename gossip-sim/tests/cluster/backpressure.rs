@@ -121,7 +121,7 @@ fn publishers_on_equal_lossy_links_keep_using_relays() {
 
 /// The two earlier publishers fill the downlink through which its acks arrive.
 #[test]
-fn late_publisher_gets_a_share() {
+fn late_publisher_gets_a_quarter_of_its_share() {
     for mbit in [4.0, 10.0] {
         let mut sim = cluster(3, mbit);
         let link = Link::mbit(mbit).queue(SECOND / 10);
@@ -132,7 +132,7 @@ fn late_publisher_gets_a_share() {
         let before = [0, 1, 2].map(|node| published(&sim, node));
         saturate(&mut sim, 3, 40_000, 6 * SECOND);
         let counts = [0, 1, 2].map(|node| published(&sim, node) - before[node]);
-        assert!(counts.iter().all(|count| 8 * count > counts.iter().sum()), "{counts:?}");
+        assert!(counts.iter().all(|count| 4 * 3 * count > counts.iter().sum()), "{counts:?}");
     }
 }
 
