@@ -9,7 +9,7 @@ use super::load::{Cost, ReportedLoad};
 use super::queue::Queue;
 use super::rtt::RttEstimator;
 use super::sent_packets::{Sent, SentPackets, Slot};
-use super::uplink::{LONG_DELAY, Uplink};
+use super::uplink::{LONG_DELAY, PATH_TARGET_DELAY, Uplink};
 use super::window::{CongestionWindow, INITIAL_WINDOW, MINIMUM_WINDOW, Sample};
 use super::{
     ByPriority, Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after,
@@ -18,9 +18,6 @@ use super::{
 use crate::Instant;
 use crate::util::backoff::Backoff;
 use crate::util::hash::HashKey;
-
-/// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
-pub(super) const TARGET_DELAY: Micros = 20 * MILLISECOND;
 
 /// The longest timeout that backoff leads to, unless the minimum RTO is long.
 const MAX_BACKOFF: Micros = SECOND;
@@ -313,7 +310,7 @@ impl<T: Copy> Path<T> {
         if is_other_peer {
             uplink.other_delay = uplink.latest_delay;
         }
-        self.window.on_ack(&sample, TARGET_DELAY);
+        self.window.on_ack(&sample, PATH_TARGET_DELAY);
         self.raise_min_rtt_if_starved(now, uplink);
         uplink.on_ack(&sample).then_some(sample.queueing_delay)
     }

@@ -5,11 +5,14 @@
 use core::time::Duration;
 
 use super::window::{CongestionWindow, INITIAL_WINDOW, Sample};
-use super::{Lateness, MILLISECOND, Micros, Pacer, SECOND, after, micros_between, path};
+use super::{Lateness, MILLISECOND, Micros, Pacer, SECOND, after, micros_between};
 use crate::Instant;
 
 /// The queueing delay at which the window aims.
 const TARGET_DELAY: Micros = 10 * MILLISECOND;
+
+/// The queueing delay at which a peer's window aims. It exceeds that of the uplink, which each path includes.
+pub(super) const PATH_TARGET_DELAY: Micros = 20 * MILLISECOND;
 
 /// Queueing delay that this member's own window cannot explain for long.
 pub(super) const LONG_DELAY: Micros = 40 * MILLISECOND;
@@ -145,7 +148,7 @@ impl Uplink {
         let is_long = sample.queueing_delay > LONG_DELAY;
         let was_idle = micros_between(self.window.acked_at, now) > DELAY_LIFETIME;
         self.latest_delay = sample.queueing_delay;
-        let target = if now < self.two_way_until { path::TARGET_DELAY } else { TARGET_DELAY };
+        let target = if now < self.two_way_until { PATH_TARGET_DELAY } else { TARGET_DELAY };
         self.window.on_ack(sample, target);
         let is_probe = self.probe_rtt == ProbeRtt::Sent(sample.number);
         if is_probe {
