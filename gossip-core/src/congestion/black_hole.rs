@@ -7,7 +7,7 @@ const LOSS_THRESHOLD: u8 = 16;
 pub(super) struct BlackHoleDetector {
     losses: u8,
     /// The size of the largest lost packet. Only the ack of one as large resets the count.
-    lost_bytes: u64,
+    lost_bytes: u32,
     /// Whether the peer has sent a request since the last loss.
     has_requested: bool,
 }
@@ -17,14 +17,14 @@ impl BlackHoleDetector {
         self.has_requested = true;
     }
 
-    pub(super) fn on_large_loss(&mut self, bytes: u64) {
+    pub(super) fn on_large_loss(&mut self, bytes: u32) {
         if core::mem::take(&mut self.has_requested) {
             self.lost_bytes = self.lost_bytes.max(bytes);
             self.losses = self.losses.saturating_add(1);
         }
     }
 
-    pub(super) fn on_ack(&mut self, bytes: u64) {
+    pub(super) fn on_ack(&mut self, bytes: u32) {
         if bytes >= self.lost_bytes {
             self.losses = 0;
             self.lost_bytes = 0;

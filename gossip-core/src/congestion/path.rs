@@ -287,7 +287,7 @@ impl<T: Copy> Path<T> {
         &Sent { ref packet, number, .. }: &Sent<T>,
         uplink: &mut Uplink,
     ) -> Option<Micros> {
-        self.black_hole.on_ack(packet.bytes());
+        self.black_hole.on_ack(packet.bytes);
         let rtt = self.rtt.latest;
         // The delay of a single peer may be its own, and would make a healthy path look congested.
         let shared = uplink.latest_delay.min(uplink.other_delay).max(uplink.window.queueing_delay);
@@ -371,7 +371,7 @@ impl<T: Copy> Path<T> {
     ) -> Option<(Packet<T>, Loss)> {
         let Sent { packet, number, at } = self.remove(self.sent_packets.oldest()?.0, uplink)?;
         if packet.bytes() > self.window.datagram_size / 2 {
-            self.black_hole.on_large_loss(packet.bytes());
+            self.black_hole.on_large_loss(packet.bytes);
         }
         if self.window.largest_acked < number {
             self.last_lost = Some((packet.id, at));

@@ -14,17 +14,17 @@ pub(super) const MINIMUM_WINDOW: u64 = 2;
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
 /// Number of acks in the shortest round.
-const MIN_SAMPLES: u64 = 4;
+const MIN_SAMPLES: u32 = 4;
 
 /// Number of rounds in a row without a queue after which slow start resumes.
 const UNCONGESTED_ROUNDS: u8 = 3;
 
 /// The fixed-point scale of loss rates: this value is 100%.
-const LOSS_SCALE: u64 = 1 << 16;
+const LOSS_SCALE: u32 = 1 << 16;
 
 /// Loss rate that suggests a queue too shallow for the target, and the one that only congestion explains.
-const SOME_LOSS: u64 = LOSS_SCALE * 3 / 100;
-const HEAVY_LOSS: u64 = LOSS_SCALE / 3;
+const SOME_LOSS: u32 = LOSS_SCALE * 3 / 100;
+const HEAVY_LOSS: u32 = LOSS_SCALE / 3;
 
 /// Bytes that the target delay may stand for. More overflow the buffers of sockets.
 const MAX_QUEUED: u64 = 32 << 10;
@@ -64,7 +64,7 @@ pub(super) struct CongestionWindow {
     pub(super) acked_at: Instant,
     uncongested_rounds: u8,
     /// The moving average of the loss rate, scaled by [`LOSS_SCALE`].
-    loss_rate: u64,
+    loss_rate: u32,
     round: Round,
 }
 
@@ -73,9 +73,9 @@ pub(super) struct CongestionWindow {
 struct Round {
     /// The ack of this packet, or of a later one, ends it.
     last: u64,
-    samples: u64,
+    samples: u32,
     rtt_sum: Micros,
-    min_delay: Option<Micros>,
+    min_delay: Micros,
     /// The most bytes in flight.
     max_in_flight: u64,
     /// Whether a packet has waited for the window. An application-limited window does not grow.
@@ -146,11 +146,12 @@ impl CongestionWindow {
         let round = &mut self.round;
         round.samples += 1;
         round.rtt_sum += rtt;
-        let least = queueing_delay.min(round.min_delay.unwrap_or(Micros::MAX));
-        round.min_delay = Some(least);
+        if round.samples == 1 || queueing_delay < round.min_delay {
+            round.min_delay = queueing_delay;
+        }
         if number >= round.last && round.samples >= MIN_SAMPLES {
-            self.rtt = (round.rtt_sum / round.samples).max(1);
-            self.queueing_delay = least;
+            self.rtt = (round.rtt_sum / u64::from(round.samples)).max(1);
+            self.queueing_delay = round.min_delay;
             self.resize(target, sample.is_competing);
             self.round =
                 Round { last: next_number, max_in_flight: self.in_flight, ..Round::default() };
