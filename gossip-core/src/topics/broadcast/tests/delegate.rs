@@ -132,6 +132,7 @@ fn unreachable_member_gets_one_message_at_a_time() {
         publish(&mut bench, b"x");
         bench.advance(Duration::from_secs(10));
     }
+    bench.sent();
     assert_eq!(publish(&mut bench, b"x").len(), 1);
     assert!((0..50).all(|_| publish(&mut bench, b"x").is_empty()));
     assert_eq!(bench.broadcast.sender.len(), 1);
