@@ -134,7 +134,13 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             self.capacity
         };
         let is_full = self.outstanding.len() >= room || path.queue.len() >= self.capacity / 4;
-        if is_full || (path.is_unreachable() && !path.is_empty()) {
+        // Own and bulk packets must queue for backpressure to work. Others would only slow the recovery from a crash.
+        let is_given_up = if packet.is_own || packet.is_bulk() {
+            path.is_unreachable()
+        } else {
+            path.may_be_unreachable()
+        };
+        if is_full || (is_given_up && !path.is_empty()) {
             return false;
         }
         if !path.is_established() {
