@@ -54,15 +54,19 @@ impl ReplicatedKeys {
         self.finish_write(base, written)
     }
 
-    /// Removes the holder keys beyond the quota if a member lacks the headroom. It would refuse arbitrary keys instead.
+    /// Lets the holder keys expire if they exceed the quota of a member without headroom, which would refuse arbitrary
+    /// keys instead. Removing them would not help, because it counts tombstones.
     pub(super) fn fit_quota_of<A: Address>(&mut self, base: &mut Membership<A>, id: &NodeId) {
-        if base.state.table.get(id).is_none_or(|slot| slot.member.claim.has_key_headroom()) {
+        if base.state.table.get(id).is_none_or(|slot| slot.member.claim.has_key_headroom())
+            || !core::mem::take(&mut self.store.peers_have_headroom)
+        {
             return;
         }
-        self.store.peers_have_headroom = false;
-        while let Some(key) = self.store.excess_holder_key()
-            && self.remove_key(base, Scope::Own, &key) == Ok(true)
-        {}
+        // A member that misses the whole TTL would still cause a tombstone.
+        let ttl = 100 * base.state.config.rumors.interval;
+        for key in self.store.excess_holder_keys() {
+            _ = self.set_key(base, Scope::Own, &key, &[], Some(ttl));
+        }
     }
 
     /// Spreads a write by the application. Returns whether it changed the store.

@@ -129,16 +129,17 @@ fn holder_key_exceeds_the_quota_only_where_peers_accept_it() {
 }
 
 #[test]
-#[ignore = "fails: 0.1.0 counts the tombstones of the holder keys towards the quota"]
 fn member_without_headroom_that_joins_later_gets_all_application_keys() {
     let mut cluster = Cluster::of(&[PRESENT, PRESENT]);
     let (node, now) = cluster.present(1);
     let mut set = |key: String| node.set_key(now, present::Scope::Own, key.as_bytes(), b"1", None);
     (0..50).for_each(|lease| set(format!("gossip/lease/{lease}")).unwrap());
-    assert!((0..2_000).any(|key| set(key.to_string()).is_err()));
+    // The keyring takes the last place in the quota, because it is announced for that release.
+    (0..1_023).for_each(|key| set(key.to_string()).unwrap());
     cluster.run_for(5_000);
     cluster.add(RELEASES[0]);
-    cluster.run_for(40_000);
+    // That release counts an expired key for another minute, and a tombstone for an hour.
+    cluster.run_for(90_000);
     assert_eq!(cluster.nodes[2].fingerprints(), cluster.nodes[1].fingerprints());
 }
 

@@ -121,13 +121,13 @@ impl Store {
         quota + extra
     }
 
-    /// Returns one of this node's holder keys, if its keys exceed the plain quota.
-    pub(crate) fn excess_holder_key(&self) -> Option<Vec<u8>> {
-        if self.quota_usage(Scope::Own, None)?.fits(self.limits.owner) {
-            return None;
+    /// Returns this node's holder keys, if its keys exceed the plain quota.
+    pub(crate) fn excess_holder_keys(&self) -> Vec<Vec<u8>> {
+        if self.writers.usage(self.writer_id(Scope::Own)).fits(self.limits.owner) {
+            return Vec::new();
         }
-        let mut keys = self.visible_keys_of(self.own.id).map(|stored| stored.key());
-        keys.find(|key| key.starts_with(HOLDER_PREFIX)).map(Vec::from)
+        let keys = self.visible_keys_of(self.own.id).map(|stored| stored.key());
+        keys.filter(|key| key.starts_with(HOLDER_PREFIX)).map(Vec::from).collect()
     }
 
     /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for
