@@ -204,7 +204,7 @@ impl Candidate {
 
     pub(super) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.expire(cx);
-        self.limit_answered_rounds(cx);
+        self.cancel_obsolete_rounds(cx);
         for index in 0..self.rounds.len() {
             let round = &mut self.rounds[index];
             if round.give_up_at.is_some_and(|at| at <= cx.now.monotonic) {
@@ -221,16 +221,21 @@ impl Candidate {
         }
     }
 
-    /// Cancels the oldest rounds that only wait for a silent voter.
-    fn limit_answered_rounds<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let is_answered =
-            |round: &&Round| round.rtt.is_some() && round.tallies.iter().all(|it| it.is_closed);
-        while let Some(&Round { query: Some(query), .. }) =
-            self.rounds.iter().filter(is_answered).nth_back(MAX_ANSWERED_ROUNDS)
-        {
+    /// Cancels the oldest rounds that only wait for a silent voter, and the overdue renewals that no longer count. Their
+    /// retries would outlast a release.
+    fn cancel_obsolete_rounds<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        let horizon = cx.now.monotonic.saturating_sub(self.duration / 4);
+        while let Some(query) = self.obsolete_round(horizon) {
             cx.node.cancel_query(query);
             self.end_round(cx, query);
         }
+    }
+
+    fn obsolete_round(&self, horizon: Instant) -> Option<QueryId> {
+        let closed =
+            || self.rounds.iter().filter(|round| round.tallies.iter().all(|it| it.is_closed));
+        let excess = closed().filter(|round| round.rtt.is_some()).nth_back(MAX_ANSWERED_ROUNDS);
+        excess.or_else(|| closed().find(|round| round.sent_at.monotonic < horizon))?.query
     }
 
     fn take_releases(&mut self) -> Vec<Item> {
@@ -309,10 +314,11 @@ impl Candidate {
         let voters = Targets::Members(voters);
         // Voters send their offers as queries.
         cx.node.accept_queries(Topic::LEASES);
-        let query = cx
-            .node
-            .query(cx.now.monotonic, Topic::LEASES, &request, &voters, self.duration / 4)
-            .ok();
+        // On a congested link, grants arrive late or only after several retries, and can still save the lease.
+        let is_overdue = self.unanswered_rounds() > 0
+            && items.iter().all(|(_, action)| matches!(action, Action::Renew { .. }));
+        let timeout = if is_overdue { self.duration * 3 / 4 } else { self.duration / 4 };
+        let query = cx.node.query(cx.now.monotonic, Topic::LEASES, &request, &voters, timeout).ok();
         let round = Round {
             query,
             number,

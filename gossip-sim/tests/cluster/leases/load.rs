@@ -137,3 +137,14 @@ fn renewal_announces_a_holder_that_the_quota_had_refused() {
     sim.run_for(T);
     assert!(Leases::holder(sim.node(0), NAME).is_some());
 }
+
+#[test]
+fn holder_keeps_its_lease_while_grants_take_a_third_of_the_duration() {
+    let mut sim = cluster(3);
+    acquire(&mut sim, 3, NAME);
+    sim.run_for(T);
+    let before = sim.lease_holder(NAME).unwrap();
+    sim.set_distances(|_, _| T / 6);
+    sim.run_for(3 * T / 2);
+    assert_eq!(sim.lease_holder(NAME), Some(before));
+}
