@@ -9,7 +9,7 @@ use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
 use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{Class, Load, MILLISECOND, Micros, Packet, micros, micros_between};
+use super::{Class, HEADER_BYTES, Load, MILLISECOND, Micros, Packet, micros, micros_between};
 use crate::Instant;
 
 /// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
@@ -75,12 +75,25 @@ impl<P, T: Copy> Sender<P, T> {
             .filter(|path| path.last_own == self.own.last_interactive)
     }
 
-    /// Starts batching if interactive messages have a standing queue on most of their paths.
-    fn update_batching(&mut self, now: Instant) {
-        if self.own.batching.is_active(now) || !self.is_full(Class::Interactive) {
+    /// Keeps batching while its queue stands, unless that is the fault of slow relays.
+    fn continue_batching(&mut self, now: Instant) {
+        if !self.is_full(Class::Batched) {
             return;
         }
-        let Some(rate) = self.uplink.rate() else { return };
+        let rtt = self.uplink.window.rtt;
+        self.own.batching.extend(now, rtt);
+        let backlogged = self.first_hops().filter(|path| path.load.backlog(now) > 0).count();
+        if backlogged > self.first_hops().count() / 2 {
+            self.own.batching.on_overload(now, now, rtt);
+        }
+    }
+
+    /// Starts batching if interactive messages have a standing queue on most of their paths.
+    fn start_batching(&mut self, now: Instant) {
+        if !self.is_full(Class::Interactive) {
+            return;
+        }
+        let Some(rate) = self.own.delivery_rate(now) else { return };
         let window = &self.uplink.window;
         let may_grow = window.is_in_slow_start() && self.uplink.latest_delay < LONG_DELAY;
         let rtts = if may_grow { SLOW_START_RTTS } else { BURST_RTTS };
@@ -103,13 +116,18 @@ impl<P, T: Copy> Sender<P, T> {
             self.batched_size = (15 * self.batched_size + packet.bytes()) / 16;
         }
         if packet.is_bulk() && !packet.is_repair {
-            self.own.batching.on_queued(packet.bytes());
-            if !packet.is_own {
-                self.on_relayed(now);
+            if packet.is_own {
+                self.own.batching.on_queued(packet.bytes());
+            } else if self.own.queued.iter().any(|bytes| *bytes > 0) {
+                self.uplink.on_two_way_traffic(now);
             }
         }
         if !packet.is_own {
             return;
+        }
+        if self.own.queued[Class::Interactive as usize] == 0 {
+            self.own.queued_since = now;
+            self.own.acked = 0;
         }
         self.own.queued[packet.class as usize] += packet.bytes();
         // A duty that was handed over is no new message.
@@ -126,14 +144,9 @@ impl<P, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Notes that a bulk packet of another publisher was queued.
-    fn on_relayed(&mut self, now: Instant) {
-        if self.has_backlog() {
-            self.own.batching.on_relay_backlog(now);
-        }
-        if self.own.queued.iter().any(|bytes| *bytes > 0) {
-            self.uplink.on_two_way_traffic(now);
-        }
+    /// Notes that a new message or fragment of another publisher has arrived, with `len` bytes of payload.
+    pub(crate) fn on_received(&mut self, len: usize) {
+        self.own.batching.on_received((len + HEADER_BYTES) as u64);
     }
 
     /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it
@@ -202,7 +215,11 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.reserved =
                 if is_busiest { bytes.div_ceil(self.paths.len() as u64 + 1) } else { 0 };
             self.backlog_updated_at = now;
-            self.update_batching(now);
+            if self.own.batching.is_active(now) {
+                self.continue_batching(now);
+            } else {
+                self.start_batching(now);
+            }
         }
     }
 

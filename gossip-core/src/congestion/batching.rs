@@ -15,8 +15,8 @@ const HOLD: Micros = 100 * MILLISECOND;
 const MAX_RELAY_DEFICIT: Duration = Duration::from_secs(1);
 const RELAY_HOLD_DOWN: Micros = 60 * SECOND;
 
-/// Further time by which relays may fall behind after the publisher had a backlog of relayed packets itself.
-const BACKLOG_GRACE: Micros = 5 * SECOND;
+/// The weight of other publishers' bytes in the throughput of relays. Relays that others keep busy are not slow.
+const OTHERS_WEIGHT: u64 = 8;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Batching {
@@ -35,7 +35,16 @@ impl Batching {
         now < self.disabled_until
     }
 
+    /// Returns whether there is a standing queue of direct copies.
+    pub(super) fn is_bypassing(&self, now: Instant) -> bool {
+        self.avoids_relays(now) && now < self.until
+    }
+
     pub(super) fn start(&mut self, now: Instant, rtt: Micros, direct_rate: Option<u64>) {
+        // The cluster may have outgrown direct copies.
+        if direct_rate.is_none() {
+            self.disabled_until = now;
+        }
         self.direct = direct_rate.map(|rate| (rate, now));
         self.extend(now, rtt);
     }
@@ -45,18 +54,16 @@ impl Batching {
         self.until = self.until.max(after(until, HOLD + 4 * rtt));
     }
 
-    /// Counts a bulk packet of any publisher, because relays that others keep busy are not slow.
+    /// Counts an own bulk packet.
     pub(super) fn on_queued(&mut self, bytes: u64) {
         if let Some((rate, sent_at)) = &mut self.direct {
             *sent_at = after(*sent_at, (bytes * SECOND).div_ceil((*rate).max(1)));
         }
     }
 
-    /// Records that this publisher is a backlogged relay itself. It has no spare bandwidth for direct copies.
-    pub(super) fn on_relay_backlog(&mut self, now: Instant) {
-        if let Some((_, sent_at)) = &mut self.direct {
-            *sent_at = after(now, BACKLOG_GRACE).max(*sent_at);
-        }
+    /// Counts a message of another publisher.
+    pub(super) fn on_received(&mut self, bytes: u64) {
+        self.on_queued(OTHERS_WEIGHT * bytes);
     }
 
     /// Records that the relays block the publisher until a time. If their uplinks are much slower than its own, as with

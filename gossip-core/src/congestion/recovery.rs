@@ -60,6 +60,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
                 continue;
             };
             on_acked(&sent.packet);
+            self.own.acked += sent.packet.bytes();
             if index_in_message == 0 && rtt.is_none() && sent.packet.tries == 1 {
                 path.on_rtt(micros(*rtt.insert(now.saturating_duration_since(sent.at))));
             }

@@ -195,6 +195,10 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             if !is_ready {
                 continue;
             }
+            // A standing queue must not overtake bulk packets, or they would starve.
+            let is_bulk = is_bulk
+                || (self.own.batching.is_bypassing(now)
+                    && path.queue.peek(true).is_some_and(|it| it.priority() < priority));
             let Some(mut packet) = path.queue.pop(is_bulk, self.newest_served) else {
                 continue;
             };

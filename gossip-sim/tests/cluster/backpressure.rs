@@ -108,6 +108,28 @@ fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
 }
 
 #[test]
+fn small_messages_that_bypass_the_relays_do_not_starve_a_large_one() {
+    for joiners in [0, 6] {
+        let mut sim = cluster(5, 0.1);
+        sim.set_access(0, uplink(4.0));
+        saturate(&mut sim, 1, 1_000, 12 * SECOND);
+        (1..5).for_each(|node| sim.set_access(node, uplink(20.0)));
+        for node in 5..5 + joiners {
+            sim.add(local(node), Config::lan());
+            sim.set_seeds(node, [0]);
+        }
+        saturate(&mut sim, 1, 1_000, 5 * SECOND);
+        (0..5).for_each(|node| sim.subscribe(node, Topic::new("large")));
+        while sim.publish(0, Topic::new("large"), &[7; 20_000], Order::Fifo).is_err() {
+            sim.run_for(STEP);
+        }
+        saturate(&mut sim, 1, 1_000, 35 * SECOND);
+        sim.run_for(10 * SECOND);
+        sim.check_deliveries().unwrap();
+    }
+}
+
+#[test]
 fn publishers_on_equal_lossy_links_keep_using_relays() {
     let mut sim = cluster(5, 1.0);
     sim.set_distances(|_, _| Duration::from_millis(19));
