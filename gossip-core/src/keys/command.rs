@@ -64,8 +64,8 @@ impl ReplicatedKeys {
         }
         // A member that misses the whole TTL would still cause a tombstone.
         let ttl = 100 * base.state.config.rumors.interval;
-        for key in self.store.excess_holder_keys() {
-            _ = self.set_key(base, Scope::Own, &key, &[], Some(ttl));
+        for (key, value) in self.store.excess_holder_keys() {
+            _ = self.set_key(base, Scope::Own, &key, &value, Some(ttl));
         }
     }
 

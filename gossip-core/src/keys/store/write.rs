@@ -121,13 +121,14 @@ impl Store {
         quota + extra
     }
 
-    /// Returns this node's holder keys, if its keys exceed the plain quota.
-    pub(crate) fn excess_holder_keys(&self) -> Vec<Vec<u8>> {
+    /// Returns this node's holder keys and their values, if its keys exceed the plain quota.
+    pub(crate) fn excess_holder_keys(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
         if self.writers.usage(self.writer_id(Scope::Own)).fits(self.limits.owner) {
             return Vec::new();
         }
-        let keys = self.visible_keys_of(self.own.id).map(|stored| stored.key());
-        keys.filter(|key| key.starts_with(HOLDER_PREFIX)).map(Vec::from).collect()
+        let keys =
+            self.visible_keys_of(self.own.id).filter(|it| it.key().starts_with(HOLDER_PREFIX));
+        keys.map(|it| (it.key().to_vec(), it.value().to_vec())).collect()
     }
 
     /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for
