@@ -51,8 +51,9 @@ pub(super) struct Candidate {
     rng: Rng,
     /// The random id under which voters know this process.
     process: u64,
-    /// The number of the last request.
+    /// The number of the last request, and the greatest that a quorum has answered.
     number: u64,
+    last_answered: u64,
     /// The last term that a quorum has granted.
     last_term: u64,
     /// The end of each [`COOLDOWN`]. It outlasts a release, because the lease may be requested again immediately.
@@ -77,6 +78,7 @@ impl Candidate {
             process: rng.next_u64(),
             rng,
             number: 0,
+            last_answered: 0,
             last_term: 0,
             cooldowns: BTreeMap::new(),
             rtt: Duration::ZERO,
@@ -185,13 +187,14 @@ impl Candidate {
                 wanted.next_request().filter(|_| wanted.tenure.is_some() || self.may_attempt())?;
             Some(self.cooldowns.get(name).map_or(at, |&end| at.max(end)))
         });
-        let rounds = self.rounds.iter().filter_map(|round| round.give_up_at);
+        let rounds =
+            self.rounds.iter().filter_map(|round| round.give_up_at.or(self.cancel_at(round)));
         let release = if self.may_release() { self.release_at } else { None };
         requests.chain(rounds).chain(release).min()
     }
 
     fn unanswered_rounds(&self) -> usize {
-        self.rounds.iter().filter(|round| round.rtt.is_none()).count()
+        self.rounds.iter().filter(|round| round.rtt.is_none() && !round.is_overdue).count()
     }
 
     fn may_attempt(&self) -> bool {
@@ -221,21 +224,27 @@ impl Candidate {
         }
     }
 
-    /// Cancels the oldest rounds that only wait for a silent voter, and the overdue renewals that no longer count. Their
-    /// retries would outlast a release.
+    /// Cancels the oldest rounds that only wait for a silent voter, and the overdue renewals that are obsolete.
     fn cancel_obsolete_rounds<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let horizon = cx.now.monotonic.saturating_sub(self.duration / 4);
-        while let Some(query) = self.obsolete_round(horizon) {
+        while let Some(query) = self.obsolete_round(cx.now.monotonic) {
             cx.node.cancel_query(query);
             self.end_round(cx, query);
         }
     }
 
-    fn obsolete_round(&self, horizon: Instant) -> Option<QueryId> {
-        let closed =
-            || self.rounds.iter().filter(|round| round.tallies.iter().all(|it| it.is_closed));
-        let excess = closed().filter(|round| round.rtt.is_some()).nth_back(MAX_ANSWERED_ROUNDS);
-        excess.or_else(|| closed().find(|round| round.sent_at.monotonic < horizon))?.query
+    fn obsolete_round(&self, now: Instant) -> Option<QueryId> {
+        let is_answered =
+            |round: &&Round| round.rtt.is_some() && round.tallies.iter().all(|it| it.is_closed);
+        let is_due = |round: &&Round| self.cancel_at(round).is_some_and(|at| at <= now);
+        let excess = self.rounds.iter().filter(is_answered).nth_back(MAX_ANSWERED_ROUNDS);
+        excess.or_else(|| self.rounds.iter().find(is_due))?.query
+    }
+
+    /// Returns the usual deadline for an overdue renewal that is superseded. Its retries must not outlast a release.
+    fn cancel_at(&self, round: &Round) -> Option<Instant> {
+        let is_superseded =
+            || round.number <= self.last_answered || round.tallies.iter().any(|it| it.is_closed);
+        (round.is_overdue && is_superseded()).then(|| round.sent_at.monotonic + self.duration / 4)
     }
 
     fn take_releases(&mut self) -> Vec<Item> {
@@ -315,14 +324,17 @@ impl Candidate {
         // Voters send their offers as queries.
         cx.node.accept_queries(Topic::LEASES);
         // On a congested link, grants arrive late or only after several retries, and can still save the lease.
-        let is_overdue = self.unanswered_rounds() > 0
-            && items.iter().all(|(_, action)| matches!(action, Action::Renew { .. }));
+        let is_overdue = items.iter().all(|(name, _)| {
+            let tenure = self.wanted.get(name).and_then(|wanted| wanted.tenure);
+            tenure.is_some_and(|tenure| tenure.remaining(cx.now) < self.duration * 5 / 8)
+        });
         let timeout = if is_overdue { self.duration * 3 / 4 } else { self.duration / 4 };
         let query = cx.node.query(cx.now.monotonic, Topic::LEASES, &request, &voters, timeout).ok();
         let round = Round {
             query,
             number,
             sent_at: cx.now,
+            is_overdue,
             targets: if query.is_some() { count } else { 0 },
             answered: Votes::default(),
             rtt: None,
@@ -351,6 +363,7 @@ impl Candidate {
         round.count(cx.now.monotonic, answer, self.duration);
         if let Some(rtt) = round.rtt {
             self.rtt = rtt;
+            self.last_answered = self.last_answered.max(round.number);
             self.missed_quorum = None;
         }
         let renew_at =
@@ -387,7 +400,7 @@ impl Candidate {
             return false;
         };
         let round = self.rounds.remove(index);
-        if !round.answered.is_quorum() {
+        if round.number > self.last_answered {
             self.missed_quorum = Some((cx.now.monotonic, round.answered));
         }
         self.plan_retries(cx, &round);

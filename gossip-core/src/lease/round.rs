@@ -17,6 +17,8 @@ pub(super) struct Round {
     pub(super) number: u64,
     /// When the request was sent. A tenure counts from then, because every grant begins later.
     pub(super) sent_at: Clocks,
+    /// Whether it only renews leases whose last renewal has not succeeded in time. It then has a longer timeout.
+    pub(super) is_overdue: bool,
     /// Number of voters that the request was sent to.
     pub(super) targets: usize,
     pub(super) answered: Votes,

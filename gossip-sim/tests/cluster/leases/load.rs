@@ -145,6 +145,25 @@ fn holder_keeps_its_lease_while_grants_take_a_third_of_the_duration() {
     sim.run_for(T);
     let before = sim.lease_holder(NAME).unwrap();
     sim.set_distances(|_, _| T / 6);
-    sim.run_for(3 * T / 2);
+    sim.run_for(10 * T);
     assert_eq!(sim.lease_holder(NAME), Some(before));
+}
+
+#[test]
+fn overdue_renewal_is_not_retried_after_a_release() {
+    for others in [None, Some("other")] {
+        // No member dies during the outage.
+        let config = Config::lan().with(|config| config.detector.probe_interval = T);
+        let mut sim = cluster_in(SimConfig::new(1), &config, 3);
+        others.into_iter().chain([NAME]).for_each(|name| acquire(&mut sim, 3, name));
+        sim.run_for(T);
+        sim.apply(&Fault::Loss(1.0));
+        sim.run_for(T / 2);
+        release(&mut sim, 3, NAME);
+        sim.run_for(3 * T / 10);
+        sim.apply(&Fault::Loss(0.0));
+        sim.run_for(T / 2);
+        acquire(&mut sim, 4, NAME);
+        run_until_held_by(&mut sim, 4, T / 8);
+    }
 }
