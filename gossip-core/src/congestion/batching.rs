@@ -52,6 +52,10 @@ impl Batching {
     /// Records that the queue stands until a time.
     pub(super) fn extend(&mut self, until: Instant, rtt: Micros) {
         self.until = self.until.max(after(until, HOLD + 4 * rtt));
+        // Relays that have been fast for long may still become slow.
+        if let Some((_, sent_at)) = &mut self.direct {
+            *sent_at = after(until, RELAY_HOLD_DOWN).min(*sent_at);
+        }
     }
 
     /// Counts an own bulk packet.

@@ -108,8 +108,19 @@ fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
 }
 
 #[test]
+fn lone_publisher_on_equal_links_with_deep_queues_keeps_using_relays() {
+    let mut sim = cluster(3, 1.4);
+    let deep = Link::mbit(1.4).queue(3 * SECOND / 10);
+    (0..3).for_each(|node| sim.set_access(node, Access::default().uplink(deep).downlink(deep)));
+    saturate(&mut sim, 1, 180, 15 * SECOND);
+    let rate = saturate(&mut sim, 1, 180, 10 * SECOND);
+    assert!(rate > 0.8, "{rate}");
+}
+
+#[test]
 fn small_messages_that_bypass_the_relays_do_not_starve_a_large_one() {
-    for joiners in [0, 6] {
+    // With six more members, direct copies no longer reach all, so the bypass ends.
+    for (joiners, min_rate) in [(0, 0.8), (6, 3.0)] {
         let mut sim = cluster(5, 0.1);
         sim.set_access(0, uplink(4.0));
         saturate(&mut sim, 1, 1_000, 12 * SECOND);
@@ -123,7 +134,8 @@ fn small_messages_that_bypass_the_relays_do_not_starve_a_large_one() {
         while sim.publish(0, Topic::new("large"), &[7; 20_000], Order::Fifo).is_err() {
             sim.run_for(STEP);
         }
-        saturate(&mut sim, 1, 1_000, 35 * SECOND);
+        let rate = saturate(&mut sim, 1, 1_000, 35 * SECOND);
+        assert!(rate > min_rate, "{rate}");
         sim.run_for(10 * SECOND);
         sim.check_deliveries().unwrap();
     }
