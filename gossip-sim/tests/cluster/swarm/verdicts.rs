@@ -5,6 +5,7 @@ use std::sync::mpsc::Receiver;
 use gossip_core::swarm::{Config, ContactEvent, Event, Parting, Verdict};
 use gossip_core::{Order, Swarm};
 use gossip_sim::swarm::SwarmSim;
+use gossip_sim::{Access, Link};
 
 use super::{SECOND, events_of, outcome, payload, swarm};
 
@@ -89,4 +90,21 @@ fn lost_messages_are_found_among_the_holes_of_ignored_ones() {
     sim.heal();
     stream(&mut sim, 200, 5);
     assert_eq!(messages(&events), 900);
+}
+
+#[test]
+fn saturating_publisher_of_small_messages_loses_nothing() {
+    let mut sim = swarm(8, judged());
+    sim.judge_with(|_, _| Verdict::Accept);
+    let access = Access::default().uplink(Link::mbit(1.0).queue(SECOND / 10));
+    (0..8).for_each(|member| sim.set_access(member, access));
+    let mut published = 0;
+    for _ in 0..1_000 {
+        while sim.publish(0, &payload(50)).is_ok() {
+            published += 1;
+        }
+        sim.run_for(SECOND / 200);
+    }
+    assert_eq!(outcome(&mut sim, 10 * SECOND), (7 * published, 0, 0));
+    assert!(published > 4_000, "{published}");
 }
