@@ -105,7 +105,8 @@ impl<P, T: Copy> Sender<P, T> {
         if self.first_hops().filter(is_standing).count() > hops / 2 {
             let needs_relays =
                 self.first_hops().filter_map(|path| path.queue.peek(false)).any(|it| it.has_duty);
-            let direct_rate = (!needs_relays).then(|| rate / hops as u64);
+            // Direct copies go to all peers, even if the last message took a single relay.
+            let direct_rate = (!needs_relays).then(|| rate / self.paths.len() as u64);
             self.own.batching.start(now, window.rtt, direct_rate);
         }
     }

@@ -118,6 +118,21 @@ fn lone_publisher_on_equal_links_with_deep_queues_keeps_using_relays() {
 }
 
 #[test]
+fn publisher_that_speeds_up_slowly_keeps_using_relays() {
+    for (nodes, len) in [(4, 350), (5, 350), (4, 1_000), (6, 1_000)] {
+        let mut sim = cluster(nodes, 2.0);
+        sim.set_distances(|_, _| STEP);
+        for bytes_per_second in (20_000..200_000).step_by(len as usize / 4) {
+            sim.publish(0, Topic::new("bulk"), &vec![7; len as usize], Order::Fifo).unwrap();
+            sim.run_for(len * SECOND / bytes_per_second);
+        }
+        saturate(&mut sim, 1, len as usize, 15 * SECOND);
+        let rate = saturate(&mut sim, 1, len as usize, 5 * SECOND);
+        assert!(rate > 1.0, "{nodes} nodes, {len} B: {rate}");
+    }
+}
+
+#[test]
 fn small_messages_that_bypass_the_relays_do_not_starve_a_large_one() {
     // With six more members, direct copies no longer reach all, so the bypass ends.
     for (joiners, min_rate) in [(0, 0.8), (6, 3.0)] {
