@@ -108,6 +108,25 @@ fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
 }
 
 #[test]
+fn slow_relays_are_bypassed_within_two_seconds() {
+    let mut sim = cluster(5, 2.0);
+    sim.set_access(0, uplink(100.0));
+    saturate(&mut sim, 1, 1_000, 2 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
+    assert!(rate > 15.0, "{rate}");
+}
+
+#[test]
+fn relays_that_slow_down_after_a_long_time_are_bypassed() {
+    let mut sim = cluster(6, 2.0);
+    saturate(&mut sim, 1, 1_000, 90 * SECOND);
+    (1..6).for_each(|node| sim.set_access(node, uplink(0.1)));
+    saturate(&mut sim, 1, 1_000, 120 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 60 * SECOND);
+    assert!(rate > 0.2, "{rate}");
+}
+
+#[test]
 fn lone_publisher_on_equal_links_with_deep_queues_keeps_using_relays() {
     let mut sim = cluster(3, 1.4);
     let deep = Link::mbit(1.4).queue(3 * SECOND / 10);
