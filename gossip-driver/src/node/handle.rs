@@ -717,8 +717,8 @@ impl Gossip {
     /// - enough members know that it is leaving.
     ///
     /// Calls, sends and keys get at most 92% of the timeout, which restarts while a buffered burst of messages drains.
-    /// Abandoned messages cause [`Warning::MessagesUnsent`]. The result resolves once
-    /// the sockets are closed and the files are written.
+    /// Abandoned messages cause [`Warning::MessagesUnsent`]. The result resolves once the sockets are closed and the
+    /// files are written.
     ///
     /// # Cancel safety
     ///
