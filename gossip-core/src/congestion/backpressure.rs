@@ -140,6 +140,7 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.last_interactive = packet.id.sequence;
             self.paths[index].1.last_own = packet.id.sequence;
         }
+        // On a fast link, the queue can fill and drain between two calls of `continue_batching`.
         if self.is_full(Class::Batched) {
             self.own.batching.extend(now, self.uplink.window.rtt);
         }

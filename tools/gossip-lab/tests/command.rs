@@ -126,6 +126,14 @@ fn goodput_is_the_share_of_the_link_that_a_paced_publisher_uses() {
 }
 
 #[test]
+fn small_messages_keep_a_fast_link_busy() {
+    let link = "--uplink 100 --downlink 100 --queue 40 --latency 0.5";
+    let arguments = format!("flow {link} --nodes 8 --payload 1000 --total 30 --json");
+    let object: Value = serde_json::from_slice(&run(&arguments).stdout).unwrap();
+    assert!(object["goodput_share"].as_f64().unwrap() > 0.6, "{object}");
+}
+
+#[test]
 fn line_of_a_random_link_names_the_arguments_that_repeat_it() {
     let text = |arguments: &str| String::from_utf8(run(arguments).stdout).unwrap();
     let lines = text("links --runs 2");
