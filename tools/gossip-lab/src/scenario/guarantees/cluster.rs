@@ -55,7 +55,10 @@ fn network(plan: &Plan) -> Network {
     for site in 0..sites.count {
         let (inside, outside): (Vec<_>, Vec<_>) =
             members.clone().partition(|&it| plan.site_of(it) == site);
-        network.set_rate_limit(inside.iter().copied().map(address), sites.link.map(link));
+        // A group has one limit. Without its gateway, a site of one member would replace that member's own.
+        let gateway = address(plan.members() + site);
+        let group = inside.iter().copied().map(address).chain([gateway]);
+        network.set_rate_limit(group, sites.link.map(link));
         for &one in &inside {
             for &other in &outside {
                 network.set_latency_between(address(one), address(other), sites.latency);

@@ -10,7 +10,8 @@ use crate::scenario::guarantees::history::{
     Arrival, Gap, History, Listed, MemberChange, Process, Request, RequestError, Seen, Tenure,
 };
 use crate::scenario::guarantees::plan::{
-    FORMED, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Seeds, Stop, Target, Transport,
+    FORMED, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Seeds, Sites, Stop, Target,
+    Transport,
 };
 use crate::scenario::guarantees::{Subject, cluster};
 
@@ -317,4 +318,16 @@ fn quotations_are_in_the_guarantees_and_goals_are_not() {
             Sentence::Goal(sentence) => assert!(!text.contains(sentence), "{sentence}"),
         }
     }
+}
+
+#[test]
+fn only_member_of_a_site_keeps_its_host_link() {
+    let latency = Duration::from_millis(1);
+    let sites = Sites { count: 3, is_last_new: false, latency, link: None, has_zone_tags: false };
+    let loads = vec![load(LoadKind::Publish, 37, 125_000, 1.0)];
+    let history = cluster::run(&Plan { sites: Some(sites), loads, ..idle(3) });
+    let arrivals = history.processes[0].seen.messages.iter();
+    let remote = arrivals.filter(|it| history.messages[it.operation].process != 0);
+    let latencies = remote.map(|it| it.at - history.messages[it.operation].begun);
+    assert!(latencies.min().unwrap() > seconds(1));
 }
