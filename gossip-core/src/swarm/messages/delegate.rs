@@ -119,6 +119,7 @@ impl<A: Address> Swarm<A> {
             // A burst takes a single path, so that its messages share datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         }
+        // Small messages need no pinned peer, and would evict those of large payloads.
         if !self.state.config.judge || packet.class == Class::Batched {
             return choose(self.sender.stripe(packet));
         }

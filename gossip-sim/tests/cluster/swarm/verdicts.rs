@@ -1,6 +1,6 @@
 //! Swarms whose applications validate messages.
 
-use std::sync::mpsc::Receiver;
+use std::sync::mpsc::{Receiver, channel};
 
 use gossip_core::swarm::{Config, ContactEvent, Event, Parting, Verdict};
 use gossip_core::{Order, Swarm};
@@ -107,4 +107,29 @@ fn saturating_publisher_of_small_messages_loses_nothing() {
     }
     assert_eq!(outcome(&mut sim, 10 * SECOND), (7 * published, 0, 0));
     assert!(published > 4_000, "{published}");
+}
+
+/// A relay validates only whole payloads, so it must remember the route of each among many small messages.
+#[test]
+fn large_payload_gets_through_a_flood_of_small_messages() {
+    let mut sim = swarm(8, judged());
+    sim.judge_with(|_, _| Verdict::Accept);
+    let access = Access::default().uplink(Link::mbit(2.0).queue(SECOND / 10));
+    (0..8).for_each(|member| sim.set_access(member, access));
+    let flood = |sim: &mut SwarmSim, seconds: u32| {
+        for _ in 0..500 * seconds {
+            while sim.publish(0, &[7; 200]).is_ok() {}
+            sim.run_for(SECOND / 500);
+        }
+    };
+    let (sender, receivers) = channel();
+    sim.on_event(move |member, event| {
+        if member != 1 && matches!(event, Event::Message(it) if it.payload.len() == 100_000) {
+            sender.send(member).unwrap();
+        }
+    });
+    flood(&mut sim, 1);
+    sim.publish(1, &payload(100_000)).unwrap();
+    flood(&mut sim, 8);
+    assert_eq!(receivers.try_iter().count(), 7);
 }
