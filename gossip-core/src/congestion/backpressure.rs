@@ -9,7 +9,7 @@ use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
 use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{Class, HEADER_BYTES, Load, MILLISECOND, Micros, Packet, micros, micros_between};
+use super::{Class, Load, MILLISECOND, Micros, Packet, micros, micros_between};
 use crate::Instant;
 
 /// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
@@ -75,16 +75,12 @@ impl<P, T: Copy> Sender<P, T> {
             .filter(|path| path.last_own == self.own.last_interactive)
     }
 
-    /// Keeps batching while its queue stands, unless that is the fault of slow relays.
-    fn continue_batching(&mut self, now: Instant) {
-        if !self.is_full(Class::Batched) {
-            return;
-        }
-        let rtt = self.uplink.window.rtt;
-        self.own.batching.extend(now, rtt);
-        let backlogged = self.first_hops().filter(|path| path.load.backlog(now) > 0).count();
-        if backlogged > self.first_hops().count() / 2 {
-            self.own.batching.on_overload(now, now, rtt);
+    /// Starts batching, or continues it while its queue stands.
+    fn update_batching(&mut self, now: Instant) {
+        if !self.own.batching.is_active(now) {
+            self.start_batching(now);
+        } else if self.is_full(Class::Batched) {
+            self.own.batching.on_blocked(now, now, self.uplink.window.rtt);
         }
     }
 
@@ -140,20 +136,13 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.last_interactive = packet.id.sequence;
             self.paths[index].1.last_own = packet.id.sequence;
         }
-        // On a fast link, the queue can fill and drain between two calls of `continue_batching`.
-        if self.is_full(Class::Batched) {
-            self.own.batching.extend(now, self.uplink.window.rtt);
-        }
-    }
-
-    /// Notes that a new message or fragment of another publisher has arrived, with `len` bytes of payload.
-    pub(crate) fn on_received(&mut self, len: usize) {
-        self.own.batching.on_received((len + HEADER_BYTES) as u64);
     }
 
     /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it
     /// later, so the next messages must not leave the send buffer any faster than repair can follow.
     pub(crate) fn on_published(&mut self, now: Instant, packet: &Packet<T>) {
+        // The queue is fullest now. The backlog is updated after acks, which may always have just made room.
+        self.update_batching(now);
         if self.own.last_queued == packet.id.sequence {
             return;
         }
@@ -191,7 +180,7 @@ impl<P, T: Copy> Sender<P, T> {
         }
         self.overloaded_until = ends.get(ends.len() / 2).copied().filter(|end| *end > now);
         if let Some(until) = self.overloaded_until {
-            self.own.batching.on_overload(now, until, self.uplink.window.rtt);
+            self.own.batching.on_blocked(now, until, self.uplink.window.rtt);
         }
     }
 
@@ -217,11 +206,7 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.reserved =
                 if is_busiest { bytes.div_ceil(self.paths.len() as u64 + 1) } else { 0 };
             self.backlog_updated_at = now;
-            if self.own.batching.is_active(now) {
-                self.continue_batching(now);
-            } else {
-                self.start_batching(now);
-            }
+            self.update_batching(now);
         }
     }
 

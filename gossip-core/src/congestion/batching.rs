@@ -15,9 +15,6 @@ const HOLD: Micros = 100 * MILLISECOND;
 const MAX_RELAY_DEFICIT: Duration = Duration::from_secs(1);
 const RELAY_HOLD_DOWN: Micros = 60 * SECOND;
 
-/// The weight of other publishers' bytes in the throughput of relays. Relays that others keep busy are not slow.
-const OTHERS_WEIGHT: u64 = 8;
-
 #[derive(Clone, Debug, Default)]
 pub(super) struct Batching {
     until: Instant,
@@ -50,7 +47,7 @@ impl Batching {
     }
 
     /// Records that the queue stands until a time.
-    pub(super) fn extend(&mut self, until: Instant, rtt: Micros) {
+    fn extend(&mut self, until: Instant, rtt: Micros) {
         self.until = self.until.max(after(until, HOLD + 4 * rtt));
         // Relays that have been fast for long may still become slow.
         if let Some((_, sent_at)) = &mut self.direct {
@@ -65,14 +62,9 @@ impl Batching {
         }
     }
 
-    /// Counts a message of another publisher.
-    pub(super) fn on_received(&mut self, bytes: u64) {
-        self.on_queued(OTHERS_WEIGHT * bytes);
-    }
-
-    /// Records that the relays block the publisher until a time. If their uplinks are much slower than its own, as with
-    /// a server and a few clients, direct copies are faster.
-    pub(super) fn on_overload(&mut self, now: Instant, until: Instant, rtt: Micros) {
+    /// Records that a full queue or overloaded relays block the publisher until a time. If the relays' uplinks are much
+    /// slower than its own, as with a server and a few clients, direct copies are faster.
+    pub(super) fn on_blocked(&mut self, now: Instant, until: Instant, rtt: Micros) {
         if !self.is_active(now) {
             return;
         }

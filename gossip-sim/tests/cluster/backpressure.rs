@@ -109,11 +109,14 @@ fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
 
 #[test]
 fn slow_relays_are_bypassed_within_two_seconds() {
-    let mut sim = cluster(5, 2.0);
-    sim.set_access(0, uplink(100.0));
-    saturate(&mut sim, 1, 1_000, 2 * SECOND);
-    let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
-    assert!(rate > 15.0, "{rate}");
+    // The slower relays report no backlog: their delayed acks shrink the publisher's congestion window.
+    for (nodes, relays, publisher, min_rate) in [(5, 2.0, 100.0, 15.0), (3, 0.5, 20.0, 7.0)] {
+        let mut sim = cluster(nodes, relays);
+        sim.set_access(0, uplink(publisher));
+        saturate(&mut sim, 1, 1_000, 2 * SECOND);
+        let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
+        assert!(rate > min_rate, "{nodes} nodes: {rate}");
+    }
 }
 
 #[test]
