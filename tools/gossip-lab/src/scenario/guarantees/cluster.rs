@@ -55,9 +55,9 @@ fn network(plan: &Plan) -> Network {
     for site in 0..sites.count {
         let (inside, outside): (Vec<_>, Vec<_>) =
             members.clone().partition(|&it| plan.site_of(it) == site);
-        // A group has one limit. Without its gateway, a site of one member would replace that member's own.
-        let gateway = address(plan.members() + site);
-        let group = inside.iter().copied().map(address).chain([gateway]);
+        // A group has one limit. Without a placeholder, a site of one member would replace that member's own.
+        let placeholder = address(plan.members() + site);
+        let group = inside.iter().copied().map(address).chain([placeholder]);
         network.set_rate_limit(group, sites.link.map(link));
         for &one in &inside {
             for &other in &outside {
