@@ -9,7 +9,7 @@ use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
 use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{Class, Load, MILLISECOND, Micros, Packet, micros, micros_between};
+use super::{Class, Load, MILLISECOND, Micros, Packet, SECOND, micros, micros_between};
 use crate::Instant;
 
 /// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
@@ -75,7 +75,7 @@ impl<P, T: Copy> Sender<P, T> {
             .filter(|path| path.last_own == self.own.last_interactive)
     }
 
-    /// Starts batching, or continues it while its queue stands.
+    /// Starts batching, or continues it while its queue stands, unless that is the fault of slow relays.
     fn update_batching(&mut self, now: Instant) {
         if !self.own.batching.is_active(now) {
             self.start_batching(now);
@@ -89,7 +89,6 @@ impl<P, T: Copy> Sender<P, T> {
         if !self.is_full(Class::Interactive) {
             return;
         }
-        let Some(rate) = self.own.delivery_rate(now) else { return };
         let window = &self.uplink.window;
         let may_grow = window.is_in_slow_start() && self.uplink.latest_delay < LONG_DELAY;
         let rtts = if may_grow { SLOW_START_RTTS } else { BURST_RTTS };
@@ -98,13 +97,25 @@ impl<P, T: Copy> Sender<P, T> {
                 && micros_between(path.queue.own_since, now) > BURST_TIME + rtts * window.rtt
         };
         let hops = self.first_hops().count();
-        if self.first_hops().filter(is_standing).count() > hops / 2 {
+        if self.first_hops().filter(is_standing).count() > hops / 2
+            // A slow peer's queue may date from a time of light load.
+            && let Some(newest) = self.first_hops().filter(is_standing).max_by_key(|it| it.queue.own_since)
+            && let Some(rate) = self.delivery_rate(now, newest)
+        {
             let needs_relays =
                 self.first_hops().filter_map(|path| path.queue.peek(false)).any(|it| it.has_duty);
             // Direct copies go to all peers, even if the last message took a single relay.
             let direct_rate = (!needs_relays).then(|| rate / self.paths.len() as u64);
             self.own.batching.start(now, window.rtt, direct_rate);
         }
+    }
+
+    /// Returns the bytes per second that have arrived at all peers since own packets began to queue on a path. In slow
+    /// start, the congestion window would suggest several times as many.
+    fn delivery_rate(&self, now: Instant, path: &Path<T>) -> Option<u64> {
+        let bytes = self.own.acked - path.acked_before_queue;
+        let time = micros_between(path.queue.own_since, now);
+        bytes.saturating_mul(SECOND).checked_div(time).filter(|rate| *rate > 0)
     }
 
     /// Counts a packet that was queued on the path with this index.
@@ -122,9 +133,9 @@ impl<P, T: Copy> Sender<P, T> {
         if !packet.is_own {
             return;
         }
-        if self.own.queued[Class::Interactive as usize] == 0 {
-            self.own.queued_since = now;
-            self.own.acked = 0;
+        let path = &mut self.paths[index].1;
+        if !packet.is_bulk() && path.queue.own_interactive == packet.bytes() {
+            path.acked_before_queue = self.own.acked;
         }
         self.own.queued[packet.class as usize] += packet.bytes();
         // A duty that was handed over is no new message.
@@ -134,14 +145,14 @@ impl<P, T: Copy> Sender<P, T> {
         self.own.last_queued = packet.id.sequence;
         if packet.class == Class::Interactive {
             self.own.last_interactive = packet.id.sequence;
-            self.paths[index].1.last_own = packet.id.sequence;
+            path.last_own = packet.id.sequence;
         }
     }
 
     /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it
     /// later, so the next messages must not leave the send buffer any faster than repair can follow.
     pub(crate) fn on_published(&mut self, now: Instant, packet: &Packet<T>) {
-        // The queue is fullest now. The backlog is updated after acks, which may always have just made room.
+        // Sample the queue here too: after an ack it may never look full.
         self.update_batching(now);
         if self.own.last_queued == packet.id.sequence {
             return;
@@ -180,6 +191,7 @@ impl<P, T: Copy> Sender<P, T> {
         }
         self.overloaded_until = ends.get(ends.len() / 2).copied().filter(|end| *end > now);
         if let Some(until) = self.overloaded_until {
+            self.own.batching.on_relay_backlog(now);
             self.own.batching.on_blocked(now, until, self.uplink.window.rtt);
         }
     }
@@ -206,6 +218,10 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.reserved =
                 if is_busiest { bytes.div_ceil(self.paths.len() as u64 + 1) } else { 0 };
             self.backlog_updated_at = now;
+            let backlogged = self.first_hops().filter(|path| path.load.backlog(now) > 0).count();
+            if backlogged > self.first_hops().count() / 2 {
+                self.own.batching.on_relay_backlog(now);
+            }
             self.update_batching(now);
         }
     }

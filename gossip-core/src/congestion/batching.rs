@@ -15,11 +15,16 @@ const HOLD: Micros = 100 * MILLISECOND;
 const MAX_RELAY_DEFICIT: Duration = Duration::from_secs(1);
 const RELAY_HOLD_DOWN: Micros = 60 * SECOND;
 
+/// Time after a backlog at the relays for which a deficit is their fault, not the application's or the own uplink's.
+/// Slow relays report no lasting backlog if their late acks throttle the publisher.
+const BACKLOG_LIFETIME: Micros = 2 * SECOND;
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Batching {
     until: Instant,
     /// The rate that interactive messages had, if they needed no relay, and when they would have left at that rate.
     direct: Option<(u64, Instant)>,
+    backlogged_until: Instant,
     disabled_until: Instant,
 }
 
@@ -62,6 +67,11 @@ impl Batching {
         }
     }
 
+    /// Records that most relays report a backlog.
+    pub(super) fn on_relay_backlog(&mut self, now: Instant) {
+        self.backlogged_until = after(now, BACKLOG_LIFETIME);
+    }
+
     /// Records that a full queue or overloaded relays block the publisher until a time. If the relays' uplinks are much
     /// slower than its own, as with a server and a few clients, direct copies are faster.
     pub(super) fn on_blocked(&mut self, now: Instant, until: Instant, rtt: Micros) {
@@ -69,7 +79,8 @@ impl Batching {
             return;
         }
         self.extend(until, rtt);
-        if self.direct.is_some_and(|(_, sent_at)| sent_at + MAX_RELAY_DEFICIT < until) {
+        let is_behind = self.direct.is_some_and(|(_, sent_at)| sent_at + MAX_RELAY_DEFICIT < until);
+        if is_behind && now < self.backlogged_until {
             self.disabled_until = after(now, RELAY_HOLD_DOWN);
         }
     }

@@ -76,6 +76,8 @@ pub(super) struct Path<T> {
     pub(super) scheduled: ByPriority<Option<Instant>>,
     /// The last own interactive message that was queued here.
     pub(super) last_own: u32,
+    /// The bytes that all peers had acknowledged when such messages began to queue here.
+    pub(super) acked_before_queue: u64,
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
     pub(super) load: ReportedLoad,
@@ -112,6 +114,7 @@ impl<T: Copy> Path<T> {
             queue: Queue::new(),
             scheduled: ByPriority::default(),
             last_own: 0,
+            acked_before_queue: 0,
             last_lost: None,
             response_queued: Instant::ORIGIN,
             response_began: Instant::ORIGIN,

@@ -109,13 +109,56 @@ fn publisher_bypasses_a_few_relays_with_slow_uplinks() {
 
 #[test]
 fn slow_relays_are_bypassed_within_two_seconds() {
-    // The slower relays report no backlog: their delayed acks shrink the publisher's congestion window.
-    for (nodes, relays, publisher, min_rate) in [(5, 2.0, 100.0, 15.0), (3, 0.5, 20.0, 7.0)] {
-        let mut sim = cluster(nodes, relays);
-        sim.set_access(0, uplink(publisher));
+    let mut sim = cluster(5, 2.0);
+    sim.set_access(0, uplink(100.0));
+    saturate(&mut sim, 1, 1_000, 2 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
+    assert!(rate > 15.0, "{rate}");
+}
+
+/// Their backlog soon ends, because their late acks shrink the publisher's congestion window.
+#[test]
+fn slow_relays_without_a_lasting_backlog_are_bypassed() {
+    let mut sim = cluster(3, 0.5);
+    sim.set_access(0, uplink(20.0));
+    saturate(&mut sim, 1, 1_000, 4 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
+    assert!(rate > 7.0, "{rate}");
+}
+
+#[test]
+fn old_queue_for_a_slow_member_does_not_delay_the_bypass() {
+    let mut sim = cluster(5, 0.5);
+    sim.set_access(0, uplink(20.0));
+    sim.set_access(4, uplink(0.5).downlink(Link::mbit(0.2).queue(SECOND / 10)));
+    for _ in 0..600 {
+        sim.publish(0, Topic::new("bulk"), &[7; 1_000], Order::Fifo).unwrap();
+        sim.run_for(SECOND / 30);
+    }
+    saturate(&mut sim, 1, 1_000, 4 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 4 * SECOND);
+    // The relays together carry less than half of this.
+    assert!(rate > 1.5, "{rate}");
+}
+
+#[test]
+fn publisher_whose_own_uplink_slows_down_keeps_using_relays() {
+    let mut sim = cluster(5, 20.0);
+    saturate(&mut sim, 1, 1_000, SECOND);
+    sim.set_access(0, uplink(2.0));
+    saturate(&mut sim, 1, 1_000, 20 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 5 * SECOND);
+    assert!(rate > 1.4, "{rate}");
+}
+
+#[test]
+fn late_publishers_of_small_messages_keep_the_links_busy() {
+    for publishers in 2..=5 {
+        let mut sim = cluster(5, 2.0);
         saturate(&mut sim, 1, 1_000, 2 * SECOND);
-        let rate = saturate(&mut sim, 1, 1_000, 2 * SECOND);
-        assert!(rate > min_rate, "{nodes} nodes: {rate}");
+        saturate(&mut sim, publishers, 1_000, 30 * SECOND);
+        let rate = saturate(&mut sim, publishers, 1_000, 10 * SECOND);
+        assert!(rate > 1.6, "{publishers} publishers: {rate}");
     }
 }
 
