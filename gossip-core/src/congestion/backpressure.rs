@@ -226,9 +226,9 @@ impl<P, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Returns what this member reports in its acks, given the [lag](crate::journal::lag) of copies that reach it.
-    pub(crate) fn load(&self, lag: Duration) -> Load {
-        Load::new(self.backlog, lag)
+    /// Returns what this member reports in its acks, given whether copies reach it [late](crate::journal::lag).
+    pub(crate) fn load(&self, is_lagging: bool) -> Load {
+        Load::new(self.backlog, is_lagging)
     }
 
     /// Returns whether the uplink is known to send a datagram within a millisecond.
@@ -238,7 +238,7 @@ impl<P, T: Copy> Sender<P, T> {
 
     /// Returns whether a new packet would wait for long.
     pub(crate) fn has_backlog(&self) -> bool {
-        self.load(Duration::ZERO) != Load::NONE
+        self.load(false) != Load::NONE
     }
 
     /// Returns the stripe of a bulk packet, which selects its relay, so that all members send about as much as they

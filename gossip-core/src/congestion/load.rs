@@ -15,9 +15,6 @@ const BACKLOG_UNIT: Micros = 40 * MILLISECOND;
 const LAGGING: u8 = 0x80;
 const LAGGING_FOR: Micros = SECOND;
 
-/// The [lag](crate::journal::lag) above which a relay is lagging.
-const MAX_LAG: Duration = Duration::from_secs(3);
-
 /// One byte: how long a new packet would wait at a relay, and whether copies reach it late. Zero is no load.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Load(pub(crate) u8);
@@ -25,9 +22,9 @@ pub(crate) struct Load(pub(crate) u8);
 impl Load {
     pub(crate) const NONE: Self = Self(0);
 
-    pub(super) fn new(backlog: Micros, lag: Duration) -> Self {
+    pub(super) fn new(backlog: Micros, is_lagging: bool) -> Self {
         let units = (backlog / BACKLOG_UNIT).min((LAGGING - 1).into()) as u8;
-        Self(units | if lag > MAX_LAG { LAGGING } else { 0 })
+        Self(units | if is_lagging { LAGGING } else { 0 })
     }
 }
 

@@ -151,15 +151,15 @@ fn queue_of_a_near_peer_survives_a_second_of_timeouts() {
 
 #[test]
 fn queue_for_a_lagging_peer_is_no_backlog() {
-    for (lag, has_backlog) in [(0, true), (4, false)] {
+    for is_lagging in [false, true] {
         let mut bench = Bench::new();
         bench.push_bulk(0, 200);
         bench.sent();
         bench.wait(100);
-        bench.ack(0, Load::new(0, Duration::from_secs(lag)), &[1]);
+        bench.ack(0, Load::new(0, is_lagging), &[1]);
         bench.wait(400);
         bench.sent();
-        assert_eq!(bench.sender.has_backlog(), has_backlog);
+        assert_eq!(bench.sender.has_backlog(), !is_lagging);
     }
 }
 
@@ -239,7 +239,7 @@ fn publisher_waits_only_while_most_peers_are_overloaded() {
     bench.sent();
     bench.wait(10);
     (0..3).for_each(|peer| _ = bench.ack(peer, Load::NONE, &[u32::from(peer) + 1]));
-    let load = Load::new(SECOND, Duration::ZERO);
+    let load = Load::new(SECOND, false);
     let has_room = [0, 1].map(|peer| {
         bench.ack(peer, load, &[]);
         bench.sender.has_room(Class::Fragment)

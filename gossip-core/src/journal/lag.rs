@@ -11,14 +11,18 @@ use crate::Instant;
 /// The half-life of the lag in milliseconds.
 const HALF_LIFE_MILLIS: u64 = 1_200;
 
+/// The age in milliseconds above which a copy is late, and the time for which its receiver is then lagging. With the
+/// lag's half-life instead, publishers would wait for seconds after the queues have drained.
+const LATE_AGE_MILLIS: u32 = 2_000;
+const LAGGING_HOLD: Duration = Duration::from_millis(300);
+
 /// One and a half times the greatest recent age of pushed copies, in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Lag {
     peak: u32,
     at: Instant,
-    /// Whether the peak came from a [trusted](super::Sender::is_trusted) peer.
-    is_trusted: bool,
     last_age: u32,
+    lagging_until: Instant,
 }
 
 impl Lag {
@@ -30,13 +34,16 @@ impl Lag {
         if lag > self.millis(now) {
             self.peak = lag.min(max.as_millis() as u32);
             self.at = now;
-            self.is_trusted = is_trusted;
+        }
+        // No signature covers an age, and a lying relay must not hold up publishers.
+        if is_trusted && age > LATE_AGE_MILLIS {
+            self.lagging_until = now + LAGGING_HOLD;
         }
     }
 
-    /// Returns the lag to report to peers. No signature covers an age, and a lying relay must not hold up publishers.
-    pub(crate) fn reported(&self, now: Instant) -> Duration {
-        if self.is_trusted { self.get(now) } else { Duration::ZERO }
+    /// Returns whether copies from [trusted](super::Sender::is_trusted) peers are arriving late.
+    pub(crate) fn is_lagging(&self, now: Instant) -> bool {
+        now < self.lagging_until
     }
 
     pub(crate) fn get(&self, now: Instant) -> Duration {

@@ -264,6 +264,22 @@ fn batches_avoid_a_slow_member_that_is_the_only_relay_in_the_zone() {
     assert!(rate > 2.0, "{rate}");
 }
 
+/// The small message can only overtake them in the congestion controller's queues, where they age for seconds.
+#[test]
+fn publisher_resumes_as_soon_as_late_payloads_have_arrived() {
+    let mut sim = cluster(3, 2.0);
+    for _ in 0..30 {
+        sim.publish(0, Topic::new("bulk"), &[7; 20_000], Order::Fifo).unwrap();
+    }
+    sim.publish(0, Topic::new("small"), &[7; 100], Order::Fifo).unwrap();
+    for second in 0..8 {
+        let before = sim.access_stats(0).uplink.bytes;
+        saturate(&mut sim, 1, 20_000, SECOND);
+        let sent = sim.access_stats(0).uplink.bytes - before;
+        assert!(sent > 100_000, "second {second}: {sent} bytes");
+    }
+}
+
 #[test]
 fn slow_member_does_not_hold_back_small_messages() {
     for slow in 1..5 {

@@ -20,11 +20,10 @@ impl<A: Address> Swarm<A> {
         let sequence = copy.sequence;
         let now = self.state.now;
         // With validation, the lag includes the applications' processing time, so it does not indicate load.
-        let lag =
-            if self.state.config.judge { Duration::ZERO } else { self.journal.lag.reported(now) };
+        let is_lagging = !self.state.config.judge && self.journal.lag.is_lagging(now);
+        let load = self.sender.load(is_lagging);
         let cannot_forward = (1..LEVELS).contains(&level) && self.table.below(level).is_empty();
-        let mut feedback =
-            AckFeedback { load: self.sender.load(lag), cannot_forward, ..AckFeedback::default() };
+        let mut feedback = AckFeedback { load, cannot_forward, ..AckFeedback::default() };
         if copy.class().is_bulk() {
             let id = packet_id(origin, sequence, level);
             let same_stream =
