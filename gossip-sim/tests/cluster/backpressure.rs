@@ -280,6 +280,38 @@ fn publisher_resumes_as_soon_as_late_payloads_have_arrived() {
     }
 }
 
+/// The slower member delays stability checks, and each other publisher lowers the limit on unconfirmed fragments.
+#[test]
+fn small_messages_do_not_use_up_the_flow_control_credit_of_large_ones() {
+    let mut sim = cluster(3, 20.0);
+    sim.set_access(2, uplink(20.0).downlink(Link::mbit(8.0).queue(SECOND / 10)));
+    let mut bytes = [0, 0];
+    for step in 0..7_500 {
+        let mut before = None;
+        while before.replace(bytes) != Some(bytes) {
+            for (index, (topic, len)) in
+                [("large", 20_000), ("bulk", 1_000)].into_iter().enumerate()
+            {
+                if sim.publish(0, Topic::new(topic), &vec![7; len], Order::Fifo).is_ok() {
+                    bytes[index] += len;
+                }
+            }
+        }
+        // Both topics get their share at first.
+        if step == 1_000 {
+            bytes = [0, 0];
+        }
+        if step % 25 == 0 {
+            for node in 1..3 {
+                sim.publish(node, Topic::new("large"), &[7; 2_000], Order::Fifo).unwrap();
+            }
+        }
+        sim.run_for(STEP);
+    }
+    let [large, small] = bytes;
+    assert!(large > (large + small) / 8, "{bytes:?}");
+}
+
 #[test]
 fn slow_member_does_not_hold_back_small_messages() {
     for slow in 1..5 {

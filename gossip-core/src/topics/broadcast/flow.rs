@@ -37,7 +37,7 @@ pub(super) struct Flow {
     /// In bytes per second.
     pub(super) rate_limit: Option<u32>,
     pacer: Pacer,
-    /// Maximum number of unconfirmed bytes. It is recomputed at `next_tick`.
+    /// Maximum number of unconfirmed bytes in fragments. It is recomputed at `next_tick`.
     pub(super) in_flight_limit: usize,
     pub(super) next_tick: Instant,
     /// When the last fragment left.
@@ -73,7 +73,7 @@ impl Broadcast {
         let ahead = self.publisher.bytes_before_urgent();
         let has_room = self.sender.has_room(Class::Fragment)
             || ahead.is_some_and(|bytes| self.sender.can_send_within(bytes, window / 4));
-        let has_credit = self.retention.unconfirmed_bytes < self.flow.in_flight_limit;
+        let has_credit = self.retention.fragment_bytes < self.flow.in_flight_limit;
         let is_due = self.publisher.large().is_some_and(|large| large.deadline(window) <= cx.now);
         let is_within_rate = self.flow.pacer.ready_at(Duration::ZERO) <= cx.now;
         Room {
@@ -92,7 +92,7 @@ impl Broadcast {
             None if self.publisher.has_fragments() => cx.config.broadcast.window_bytes / 2,
             None => return false,
         };
-        let unconfirmed = self.retention.unconfirmed_bytes;
+        let unconfirmed = self.retention.fragment_bytes;
         // The first condition exempts the burst of an idle publisher, which has little in flight.
         unconfirmed > limit / 2 && unconfirmed + self.buffered_size() > limit
     }

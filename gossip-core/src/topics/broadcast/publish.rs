@@ -117,8 +117,7 @@ impl Broadcast {
             // No ack is missing, so the message does not count as unsent.
             kept.forward_state = ForwardState::Forwarded;
         }
-        self.retention.unconfirmed += 1;
-        self.retention.unconfirmed_bytes += kept.memory_size();
+        self.retention.on_sent(&kept);
         let mut packet = delegate::packet(cx.now, id, name, &kept, Part::Leaf);
         packet.is_own = true;
         self.journal.keep(cx, name, kept, None);

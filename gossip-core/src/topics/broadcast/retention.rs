@@ -23,8 +23,10 @@ pub(super) struct Retention {
     /// The number up to which all non-exempt members have every message.
     confirmed: u64,
     /// The number of messages above `confirmed`.
-    pub(super) unconfirmed: usize,
-    pub(super) unconfirmed_bytes: usize,
+    unconfirmed: usize,
+    unconfirmed_bytes: usize,
+    /// The bytes that flow control counts. Small messages, which it does not limit, would take all its credit.
+    pub(super) fragment_bytes: usize,
     /// The members that still lacked messages when the last stability check ended.
     pub(super) late: ShortIds,
     /// Until then, checks wait for neither `late` nor `silent` members.
@@ -42,6 +44,23 @@ pub(super) struct Retention {
 }
 
 impl Retention {
+    /// Counts an own message or fragment that leaves the send buffer.
+    pub(super) fn on_sent(&mut self, kept: &KeptMessage) {
+        self.unconfirmed += 1;
+        self.unconfirmed_bytes += kept.memory_size();
+        if kept.fragment.is_some() {
+            self.fragment_bytes += kept.memory_size();
+        }
+    }
+
+    fn on_confirmed(&mut self, kept: &KeptMessage) {
+        self.unconfirmed -= 1;
+        self.unconfirmed_bytes -= kept.memory_size();
+        if kept.fragment.is_some() {
+            self.fragment_bytes -= kept.memory_size();
+        }
+    }
+
     /// Records that a member responds, so stability checks wait for it.
     pub(super) fn on_response(&mut self, member: NodeId) {
         self.silent.retain(|silent| *silent != member);
@@ -91,11 +110,12 @@ impl Broadcast {
 
     /// Marks the messages up to `high` as confirmed.
     fn advance_confirmed(&mut self, high: u64) {
-        let confirmed = self.pending().take_while(|kept| kept.sequence <= high);
-        let (count, bytes) =
-            confirmed.fold((0, 0), |(count, bytes), kept| (count + 1, bytes + kept.memory_size()));
-        self.retention.unconfirmed -= count;
-        self.retention.unconfirmed_bytes -= bytes;
+        if let Some(own) = self.journal.window.own() {
+            let pending = own.kept.tail(self.retention.confirmed + 1);
+            for kept in pending.take_while(|kept| kept.sequence <= high) {
+                self.retention.on_confirmed(kept);
+            }
+        }
         self.retention.confirmed = high;
     }
 
