@@ -716,9 +716,9 @@ impl Gossip {
     /// - a remaining member has its shared keys, and all live members have its topic messages;
     /// - enough members know that it is leaving.
     ///
-    /// Calls, sends and keys get at most 92% of the timeout, which restarts while a buffered burst of messages drains.
-    /// Abandoned messages cause [`Warning::MessagesUnsent`]. The result resolves once the sockets are closed and the
-    /// files are written.
+    /// Calls, sends, keys and messages get at most 92% of the timeout, which restarts while a buffered burst of
+    /// messages drains. Abandoned messages cause [`Warning::MessagesUnsent`]. The result resolves once the sockets are
+    /// closed and the files are written.
     ///
     /// # Cancel safety
     ///

@@ -93,9 +93,10 @@ impl TopicHandle {
     /// that publishes and exits should await [`ready`](crate::Gossip::ready) first and [`leave`](crate::Gossip::leave)
     /// afterwards.
     ///
-    /// For backpressure, the call waits while too much data is unacknowledged or a large payload is being sent. A slow
-    /// member slows the publisher down, but not below about 0.8 MB/s by default. A member that is slower than that gets
-    /// gaps.
+    /// For backpressure, the call waits while too much data is unacknowledged or a large payload is being sent. After a
+    /// burst has filled the send buffer, it waits until that is empty, which can take tens of seconds on a slow link. A
+    /// slow member slows the publisher down, but not below about 0.8 MB/s by default. A member that is slower than that
+    /// gets gaps.
     ///
     /// Messages on one topic are sent in the order of the calls, and topics take turns. A burst of small messages
     /// shares datagrams, so you do not need to batch them yourself.
