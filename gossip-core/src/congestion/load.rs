@@ -11,7 +11,7 @@ use crate::Instant;
 /// The unit of a reported backlog.
 const BACKLOG_UNIT: Micros = 40 * MILLISECOND;
 
-/// The flag of a lagging relay, and the time for which it counts.
+/// The flag of a lagging relay, and the time for which a report with it counts.
 const LAGGING: u8 = 0x80;
 const LAGGING_FOR: Micros = SECOND;
 

@@ -123,8 +123,8 @@ impl Broadcast {
         flow.sent_at = Some(cx.now);
     }
 
-    /// Returns the limit on unconfirmed bytes: this node's share of half of a receiver's window. The payload whose turn
-    /// it is may exceed that share, so that every payload eventually completes.
+    /// Returns the limit on unconfirmed fragment bytes: this node's share of half of a receiver's window. The payload
+    /// whose turn it is may exceed that share, so that every payload eventually completes.
     fn in_flight_limit<A: Address>(&self, cx: &Context<'_, A>) -> usize {
         let Some(large) = self.publisher.large() else { return 0 };
         let own = cx.table.local().member.id;

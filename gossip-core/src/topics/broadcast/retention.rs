@@ -25,7 +25,7 @@ pub(super) struct Retention {
     /// The number of messages above `confirmed`.
     unconfirmed: usize,
     unconfirmed_bytes: usize,
-    /// The bytes that flow control counts. Small messages, which it does not limit, would take all its credit.
+    /// The unconfirmed bytes in fragments. Flow control does not limit small messages, which would take all its credit.
     pub(super) fragment_bytes: usize,
     /// The members that still lacked messages when the last stability check ended.
     pub(super) late: ShortIds,
