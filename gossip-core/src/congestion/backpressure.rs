@@ -94,12 +94,12 @@ impl<P, T: Copy> Sender<P, T> {
         let rtts = if may_grow { SLOW_START_RTTS } else { BURST_RTTS };
         let is_standing = |path: &&Path<T>| {
             path.queue.own_interactive > 0
-                && micros_between(path.queue.own_since, now) > BURST_TIME + rtts * window.rtt
+                && micros_between(path.queued_since, now) > BURST_TIME + rtts * window.rtt
         };
-        let hops = self.first_hops().count();
-        if self.first_hops().filter(is_standing).count() > hops / 2
+        let standing = || self.first_hops().filter(is_standing);
+        if standing().count() > self.first_hops().count() / 2
             // A slow peer's queue may date from a time of light load.
-            && let Some(newest) = self.first_hops().filter(is_standing).max_by_key(|it| it.queue.own_since)
+            && let Some(newest) = standing().max_by_key(|it| it.queued_since)
             && let Some(rate) = self.delivery_rate(now, newest)
         {
             let needs_relays =
@@ -114,7 +114,7 @@ impl<P, T: Copy> Sender<P, T> {
     /// start, the congestion window would suggest several times as many.
     fn delivery_rate(&self, now: Instant, path: &Path<T>) -> Option<u64> {
         let bytes = self.own.acked - path.acked_before_queue;
-        let time = micros_between(path.queue.own_since, now);
+        let time = micros_between(path.queued_since, now);
         bytes.saturating_mul(SECOND).checked_div(time).filter(|rate| *rate > 0)
     }
 
@@ -135,6 +135,7 @@ impl<P, T: Copy> Sender<P, T> {
         }
         let path = &mut self.paths[index].1;
         if !packet.is_bulk() && path.queue.own_interactive == packet.bytes() {
+            path.queued_since = now;
             path.acked_before_queue = self.own.acked;
         }
         self.own.queued[packet.class as usize] += packet.bytes();
@@ -185,13 +186,17 @@ impl<P, T: Copy> Sender<P, T> {
             .iter()
             .filter(|(_, it)| micros_between(it.window.acked_at, now) < LOAD_LIFETIME);
         let mut ends: SmallVec<[Instant; SAMPLE]> = SmallVec::new();
+        let mut backlogged = 0;
         for (_, path) in recent.take(SAMPLE) {
+            backlogged += usize::from(path.load.backlog(now) > 0);
             let end = path.overloaded_until();
             ends.insert(ends.partition_point(|other| *other > end), end);
         }
         self.overloaded_until = ends.get(ends.len() / 2).copied().filter(|end| *end > now);
-        if let Some(until) = self.overloaded_until {
+        if 2 * backlogged >= ends.len().max(1) {
             self.own.batching.on_relay_backlog(now);
+        }
+        if let Some(until) = self.overloaded_until {
             self.own.batching.on_blocked(now, until, self.uplink.window.rtt);
         }
     }
@@ -218,10 +223,6 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.reserved =
                 if is_busiest { bytes.div_ceil(self.paths.len() as u64 + 1) } else { 0 };
             self.backlog_updated_at = now;
-            let backlogged = self.first_hops().filter(|path| path.load.backlog(now) > 0).count();
-            if backlogged > self.first_hops().count() / 2 {
-                self.own.batching.on_relay_backlog(now);
-            }
             self.update_batching(now);
         }
     }

@@ -67,7 +67,7 @@ impl Batching {
         }
     }
 
-    /// Records that most relays report a backlog.
+    /// Records that at least half of the relays report a backlog.
     pub(super) fn on_relay_backlog(&mut self, now: Instant) {
         self.backlogged_until = after(now, BACKLOG_LIFETIME);
     }
@@ -79,9 +79,16 @@ impl Batching {
             return;
         }
         self.extend(until, rtt);
-        let is_behind = self.direct.is_some_and(|(_, sent_at)| sent_at + MAX_RELAY_DEFICIT < until);
-        if is_behind && now < self.backlogged_until {
+        let Some((rate, sent_at)) = &mut self.direct else { return };
+        if until <= *sent_at + MAX_RELAY_DEFICIT {
+            return;
+        }
+        if now < self.backlogged_until {
             self.disabled_until = after(now, RELAY_HOLD_DOWN);
+        } else {
+            // The own uplink has become slower, which would slow down direct copies too.
+            *rate /= 2;
+            *sent_at = now;
         }
     }
 }

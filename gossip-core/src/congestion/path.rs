@@ -76,7 +76,8 @@ pub(super) struct Path<T> {
     pub(super) scheduled: ByPriority<Option<Instant>>,
     /// The last own interactive message that was queued here.
     pub(super) last_own: u32,
-    /// The bytes that all peers had acknowledged when such messages began to queue here.
+    /// When such messages began to queue here, and the bytes that all peers had acknowledged by then.
+    pub(super) queued_since: Instant,
     pub(super) acked_before_queue: u64,
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
@@ -114,6 +115,7 @@ impl<T: Copy> Path<T> {
             queue: Queue::new(),
             scheduled: ByPriority::default(),
             last_own: 0,
+            queued_since: Instant::ORIGIN,
             acked_before_queue: 0,
             last_lost: None,
             response_queued: Instant::ORIGIN,

@@ -22,8 +22,6 @@ pub(super) struct Queue<T> {
     pub(super) bytes: u64,
     /// Bytes of own interactive messages.
     pub(super) own_interactive: u64,
-    /// Since when such packets have been waiting.
-    pub(super) own_since: Instant,
 }
 
 impl<T: Copy> Queue<T> {
@@ -34,7 +32,6 @@ impl<T: Copy> Queue<T> {
             late: VecDeque::new(),
             bytes: 0,
             own_interactive: 0,
-            own_since: Instant::ORIGIN,
         }
     }
 
@@ -52,9 +49,6 @@ impl<T: Copy> Queue<T> {
     /// Adds a packet. A retransmission goes first, and a repair last.
     pub(super) fn push(&mut self, packet: Packet<T>) {
         self.bytes += packet.bytes();
-        if self.own_interactive == 0 {
-            self.own_since = packet.since;
-        }
         if !packet.is_bulk() {
             self.own_interactive += packet.own_bytes();
         }

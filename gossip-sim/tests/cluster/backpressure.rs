@@ -116,7 +116,7 @@ fn slow_relays_are_bypassed_within_two_seconds() {
     assert!(rate > 15.0, "{rate}");
 }
 
-/// Their backlog soon ends, because their late acks shrink the publisher's congestion window.
+/// The relays' backlog soon ends, because their late acks shrink the publisher's congestion window.
 #[test]
 fn slow_relays_without_a_lasting_backlog_are_bypassed() {
     let mut sim = cluster(3, 0.5);
@@ -135,10 +135,11 @@ fn old_queue_for_a_slow_member_does_not_delay_the_bypass() {
         sim.publish(0, Topic::new("bulk"), &[7; 1_000], Order::Fifo).unwrap();
         sim.run_for(SECOND / 30);
     }
-    saturate(&mut sim, 1, 1_000, 4 * SECOND);
-    let rate = saturate(&mut sim, 1, 1_000, 4 * SECOND);
-    // The relays together carry less than half of this.
-    assert!(rate > 1.5, "{rate}");
+    // The relays need several seconds for what they received before the bypass.
+    saturate(&mut sim, 1, 1_000, 8 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 8 * SECOND);
+    // They carry less than a quarter of this.
+    assert!(rate > 3.0, "{rate}");
 }
 
 #[test]
@@ -149,6 +150,33 @@ fn publisher_whose_own_uplink_slows_down_keeps_using_relays() {
     saturate(&mut sim, 1, 1_000, 20 * SECOND);
     let rate = saturate(&mut sim, 1, 1_000, 5 * SECOND);
     assert!(rate > 1.4, "{rate}");
+}
+
+#[test]
+fn later_backlog_at_the_relays_is_not_blamed_for_a_slow_uplink() {
+    let mut sim = cluster(5, 20.0);
+    saturate(&mut sim, 1, 1_000, SECOND);
+    sim.set_access(0, uplink(2.0));
+    saturate(&mut sim, 1, 1_000, 20 * SECOND);
+    for node in 1..5 {
+        sim.publish(node, Topic::new("bulk"), &[7; 200_000], Order::Fifo).unwrap();
+    }
+    saturate(&mut sim, 1, 1_000, 5 * SECOND);
+    let rate = saturate(&mut sim, 1, 1_000, 5 * SECOND);
+    assert!(rate > 1.4, "{rate}");
+}
+
+/// Copies then reach the relays late, but those have no backlog.
+#[test]
+fn publisher_whose_own_uplink_collapses_keeps_using_relays() {
+    let mut sim = cluster(5, 20.0);
+    saturate(&mut sim, 1, 1_000, SECOND);
+    sim.set_access(0, uplink(0.2));
+    saturate(&mut sim, 1, 1_000, 50 * SECOND);
+    let before = sim.node(1).stats().broadcast.learned;
+    saturate(&mut sim, 1, 1_000, 10 * SECOND);
+    let received = sim.node(1).stats().broadcast.learned - before;
+    assert!(received > 120, "{received}");
 }
 
 #[test]
@@ -264,7 +292,7 @@ fn batches_avoid_a_slow_member_that_is_the_only_relay_in_the_zone() {
     assert!(rate > 2.0, "{rate}");
 }
 
-/// The small message can only overtake them in the congestion controller's queues, where they age for seconds.
+/// The small message can only overtake the payloads in the congestion controller's queues, where they age for seconds.
 #[test]
 fn publisher_resumes_as_soon_as_late_payloads_have_arrived() {
     let mut sim = cluster(3, 2.0);
