@@ -99,14 +99,14 @@ fn saturating_publisher_of_small_messages_loses_nothing() {
     let access = Access::default().uplink(Link::mbit(1.0).queue(SECOND / 10));
     (0..8).for_each(|member| sim.set_access(member, access));
     let mut published = 0;
-    for _ in 0..1_000 {
+    for _ in 0..3_000 {
         while sim.publish(0, &payload(50)).is_ok() {
             published += 1;
         }
         sim.run_for(SECOND / 200);
     }
     assert_eq!(outcome(&mut sim, 10 * SECOND), (7 * published, 0, 0));
-    assert!(published > 4_000, "{published}");
+    assert!(published > 10_000, "{published}");
 }
 
 /// A relay validates only whole payloads, so it must remember the route of each among many small messages.
