@@ -9,7 +9,9 @@ use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
 use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{Class, Load, MILLISECOND, Micros, Packet, SECOND, micros, micros_between};
+use super::{
+    Class, HEADER_BYTES, Load, MILLISECOND, Micros, Packet, SECOND, micros, micros_between,
+};
 use crate::Instant;
 
 /// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
@@ -125,7 +127,7 @@ impl<P, T: Copy> Sender<P, T> {
         }
         if packet.is_bulk() && !packet.is_repair {
             if packet.is_own {
-                self.own.batching.on_queued(packet.bytes());
+                self.own.batching.on_relayed(packet.bytes());
             } else if self.own.queued.iter().any(|bytes| *bytes > 0) {
                 self.uplink.on_two_way_traffic(now);
             }
@@ -148,6 +150,11 @@ impl<P, T: Copy> Sender<P, T> {
             self.own.last_interactive = packet.id.sequence;
             path.last_own = packet.id.sequence;
         }
+    }
+
+    /// Notes a new message or fragment of another publisher. Relays that others keep busy are not slow.
+    pub(crate) fn on_received(&mut self, len: usize) {
+        self.own.batching.on_relayed((len + HEADER_BYTES) as u64);
     }
 
     /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it

@@ -60,8 +60,8 @@ impl Batching {
         }
     }
 
-    /// Counts an own bulk packet.
-    pub(super) fn on_queued(&mut self, bytes: u64) {
+    /// Counts bytes that the relays carry.
+    pub(super) fn on_relayed(&mut self, bytes: u64) {
         if let Some((rate, sent_at)) = &mut self.direct {
             *sent_at = after(*sent_at, (bytes * SECOND).div_ceil((*rate).max(1)));
         }

@@ -13,7 +13,11 @@ fn uplink(mbit: f64) -> Access {
 }
 
 fn cluster(nodes: usize, mbit: f64) -> Sim {
-    let config = SimConfig { checks: false, ..SimConfig::new(1) };
+    seeded_cluster(nodes, mbit, 1)
+}
+
+fn seeded_cluster(nodes: usize, mbit: f64, seed: u64) -> Sim {
+    let config = SimConfig { checks: false, ..SimConfig::new(seed) };
     let mut sim = Sim::formed_cluster(nodes, config, &Config::lan());
     for node in 0..nodes {
         sim.subscribe(node, Topic::new("bulk"));
@@ -251,14 +255,17 @@ fn small_messages_that_bypass_the_relays_do_not_starve_a_large_one() {
 
 #[test]
 fn publishers_on_equal_lossy_links_keep_using_relays() {
-    let mut sim = cluster(5, 1.0);
-    sim.set_distances(|_, _| Duration::from_millis(19));
-    let shallow = Link::mbit(1.0).queue(Duration::from_millis(39));
-    (0..5).for_each(|node| sim.set_access(node, Access::default().uplink(shallow)));
-    sim.apply(&Fault::Loss(0.16));
-    saturate(&mut sim, 4, 440, 25 * SECOND);
-    let rate = saturate(&mut sim, 4, 440, 10 * SECOND);
-    assert!(rate > 0.6, "{rate}");
+    for seed in 1..=4 {
+        let mut sim = seeded_cluster(5, 1.0, seed);
+        sim.set_distances(|_, _| Duration::from_millis(19));
+        let shallow = Link::mbit(1.0).queue(Duration::from_millis(39));
+        (0..5).for_each(|node| sim.set_access(node, Access::default().uplink(shallow)));
+        sim.apply(&Fault::Loss(0.16));
+        sim.run_for(10 * SECOND);
+        saturate(&mut sim, 4, 440, 25 * SECOND);
+        let rate = saturate(&mut sim, 4, 440, 10 * SECOND);
+        assert!(rate > 0.6, "seed {seed}: {rate}");
+    }
 }
 
 /// The two earlier publishers fill the downlink through which its acks arrive.
