@@ -280,6 +280,23 @@ fn first_rtt_of_a_path_discounts_a_queue_only_if_two_peers_show_it() {
     }
 }
 
+#[test]
+fn unfilled_window_shrinks_on_heavy_loss_only_if_there_is_a_queue() {
+    for (queueing_delay, shrinks) in [(0, false), (35, true)] {
+        let mut bench = Bench::new();
+        for round in 0..40 {
+            bench.push_bulk(0, 6);
+            let sent = bench.sent();
+            bench.wait(if round == 0 { 40 } else { 40 + queueing_delay });
+            let arrived: Vec<_> = sent.iter().rev().take(3).map(|it| it.1).collect();
+            bench.ack(0, Load::NONE, &arrived);
+            bench.lost();
+        }
+        let size = bench.sender.uplink.window.size;
+        assert_eq!(size < 10 * DATAGRAM as u64, shrinks, "{size}");
+    }
+}
+
 proptest! {
     #[test]
     fn no_packet_or_path_leaks(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {

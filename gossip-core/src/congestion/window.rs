@@ -169,7 +169,8 @@ impl CongestionWindow {
             (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM_WINDOW * self.datagram_size;
         let is_lossy = self.loss_rate > HEAVY_LOSS;
         let size = match queued.checked_sub(allowed) {
-            Some(_) if is_competing && has_lost => used * 7 / 10,
+            // An uplink also overflows while packets wait only for the windows of their paths.
+            Some(_) if is_lossy || (is_competing && has_lost) => used * 7 / 10,
             _ if !is_limited => self.size,
             _ if is_lossy => used * 7 / 10,
             Some(_) if is_competing => self.size + self.datagram_size,
