@@ -9,9 +9,7 @@ use super::path::{LOAD_LIFETIME, Path};
 use super::sender::Sender;
 use super::uplink::LONG_DELAY;
 use super::window::INITIAL_WINDOW;
-use super::{
-    Class, HEADER_BYTES, Load, MILLISECOND, Micros, Packet, SECOND, micros, micros_between,
-};
+use super::{Class, Load, MILLISECOND, Micros, Packet, SECOND, micros, micros_between};
 use crate::Instant;
 
 /// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
@@ -153,8 +151,11 @@ impl<P, T: Copy> Sender<P, T> {
     }
 
     /// Notes a new message or fragment of another publisher. Relays that others keep busy are not slow.
-    pub(crate) fn on_received(&mut self, len: usize) {
-        self.own.batching.on_relayed((len + HEADER_BYTES) as u64);
+    pub(crate) fn on_received<R>(&mut self, packet: &Packet<R>) {
+        // Interactive messages may have come directly.
+        if packet.is_bulk() {
+            self.own.batching.on_relayed(packet.bytes());
+        }
     }
 
     /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it

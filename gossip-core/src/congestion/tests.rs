@@ -297,6 +297,29 @@ fn unfilled_window_shrinks_on_heavy_loss_only_if_there_is_a_queue() {
     }
 }
 
+/// Returns a publisher that has begun to batch. Its direct copies had a rate of ten datagrams per second.
+fn batching_publisher() -> Bench {
+    let mut bench = Bench::new();
+    bench.sender.own.batching.start(bench.now, SECOND, Some(10 * DATAGRAM as u64));
+    bench
+}
+
+#[test]
+fn only_bulk_packets_of_other_publishers_excuse_slow_relays() {
+    for is_bulk in [false, true] {
+        let mut bench = batching_publisher();
+        for _ in 0..500 {
+            let packet = bench.packet(is_bulk);
+            bench.sender.on_received(&packet);
+        }
+        bench.wait(2_000);
+        let batching = &mut bench.sender.own.batching;
+        batching.on_relay_backlog(bench.now);
+        batching.on_blocked(bench.now, bench.now, SECOND);
+        assert_eq!(batching.avoids_relays(bench.now), !is_bulk);
+    }
+}
+
 proptest! {
     #[test]
     fn no_packet_or_path_leaks(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {

@@ -151,7 +151,7 @@ impl Broadcast {
         };
         kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.last_signature()));
         let packet = delegate::packet(cx.now, id, name, &kept, copy.part);
-        self.sender.on_received(copy.payload.len());
+        self.sender.on_received(&packet);
         self.journal.keep(cx, name, kept, from);
         let table = cx.table;
         self.journal.skip_dropped(cx, name, || has_member_without_heads(table));
