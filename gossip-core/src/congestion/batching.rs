@@ -22,7 +22,7 @@ const BACKLOG_LIFETIME: Micros = 2 * SECOND;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Batching {
     until: Instant,
-    /// The rate that interactive messages had, if they needed no relay, and when they would have left at that rate.
+    /// The estimated rate of direct copies, if they need no relay, and when the messages would have left at that rate.
     direct: Option<(u64, Instant)>,
     backlogged_until: Instant,
     disabled_until: Instant,
@@ -86,9 +86,9 @@ impl Batching {
         if now < self.backlogged_until {
             self.disabled_until = after(now, RELAY_HOLD_DOWN);
         } else {
-            // The own uplink has become slower, which would slow down direct copies too.
+            // The publisher's uplink has become slower, which would slow down direct copies too.
             *rate /= 2;
-            *sent_at = now;
+            *sent_at = until;
         }
     }
 }

@@ -320,6 +320,22 @@ fn only_bulk_packets_of_other_publishers_excuse_slow_relays() {
     }
 }
 
+#[test]
+fn repeated_reports_of_one_lag_do_not_prevent_a_later_bypass() {
+    let mut bench = batching_publisher();
+    for _ in 0..10 {
+        bench.wait(10);
+        bench.sender.own.batching.on_blocked(bench.now, after(bench.now, SECOND), SECOND);
+    }
+    // The relays carry one datagram in four seconds.
+    bench.push_bulk(0, 1);
+    bench.wait(4_000);
+    let batching = &mut bench.sender.own.batching;
+    batching.on_relay_backlog(bench.now);
+    batching.on_blocked(bench.now, bench.now, SECOND);
+    assert!(batching.avoids_relays(bench.now));
+}
+
 proptest! {
     #[test]
     fn no_packet_or_path_leaks(steps in prop::collection::vec((0..6u8, 0..3u8, 0..40u32), 0..300)) {
