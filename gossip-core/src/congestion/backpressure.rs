@@ -201,6 +201,7 @@ impl<P, T: Copy> Sender<P, T> {
             ends.insert(ends.partition_point(|other| *other > end), end);
         }
         self.overloaded_until = ends.get(ends.len() / 2).copied().filter(|end| *end > now);
+        // Of two slow relays, often only one has a backlog at a time.
         if 2 * backlogged >= ends.len().max(1) {
             self.own.batching.on_relay_backlog(now);
         }

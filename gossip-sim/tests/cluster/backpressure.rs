@@ -170,7 +170,7 @@ fn later_backlog_at_the_relays_is_not_blamed_for_a_slow_uplink() {
     assert!(rate > 1.4, "{rate}");
 }
 
-/// Copies then reach the relays late, but those have no backlog.
+/// Copies then reach the relays late, but the relays have no backlog.
 #[test]
 fn publisher_whose_own_uplink_collapses_keeps_using_relays() {
     let mut sim = cluster(5, 20.0);
