@@ -214,7 +214,6 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        self.limit_wants(base, source);
         self.replication.finish_reply(&mut base.cx(), &self.store, source, reply);
     }
 

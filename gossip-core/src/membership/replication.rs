@@ -27,7 +27,7 @@ pub(crate) struct Replication {
     pub(crate) rumors: Rumors,
     pub(crate) reconciler: Reconciler,
     /// The differences found in the current datagram or frame, which [`finish_reply`](Self::finish_reply) answers.
-    pub(crate) difference: Difference,
+    pub(super) difference: Difference,
 }
 
 impl Replication {

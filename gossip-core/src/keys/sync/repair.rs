@@ -100,20 +100,6 @@ impl ReplicatedKeys {
         self.replication.reconciler.begin_repair(&mut base.cx(), &self.store, with, repair);
     }
 
-    /// Leaves the keys that a datagram has listed to the gateway, if they are many and in another zone.
-    pub(crate) fn limit_wants<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        source: &Source<'_, A>,
-    ) {
-        if self.replication.difference.wants.len() >= BULK_THRESHOLD
-            && source.is_verified
-            && source.member.is_some_and(|from| !self.may_import(base, from))
-        {
-            self.replication.difference.wants.clear();
-        }
-    }
-
     /// Starts to exchange all differing keys with a member, by bulk transfer or else by datagram. With
     /// `prefer_request`, even a small store uses a transfer.
     pub(crate) fn begin_exchange<A: Address>(

@@ -370,13 +370,8 @@ impl Downloads {
         let possible = self
             .offered_by(peer.id)
             .filter(|wanted| has_room || wanted.is_started() || is_whole(wanted));
-        let overtakes =
-            |wanted: &Wanted| peer.prefers_rumors && wanted.is_rumor() && !wanted.is_large();
-        // Small rumours come first if it is their turn, then started values, then the oldest.
-        let Some(next) = possible.min_by_key(|wanted| (!overtakes(wanted), !wanted.is_started()))
-        else {
-            return;
-        };
+        // Started values come first, and then the oldest.
+        let Some(next) = possible.min_by_key(|wanted| !wanted.is_started()) else { return };
         let mut request = Request {
             keys: ShortIds::from_slice(&[next.key]),
             offset: next.partial.prefix.len(),
@@ -420,7 +415,6 @@ impl Downloads {
         if request.deadline.is_none() && request.offset == 0 {
             cx.stats.keys.fetched += request.keys.len() as u64;
         }
-        peer.prefers_rumors = !peer.prefers_rumors;
         peer.request = Some(request);
     }
 

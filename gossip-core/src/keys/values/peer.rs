@@ -87,8 +87,6 @@ pub(super) struct Peer {
     /// The earliest time of the next request.
     pub(super) ready_at: Instant,
     pub(super) slice: TimeSlice,
-    /// Whether small rumours overtake the queue. They do so in every other request, so neither starves.
-    pub(super) prefers_rumors: bool,
     /// Number of requests in a row that failed or were refused.
     pub(super) failures: u8,
     /// Bytes per request on a stream.
@@ -106,7 +104,6 @@ impl Peer {
             request: None,
             ready_at: now,
             slice: TimeSlice::default(),
-            prefers_rumors: true,
             failures: 0,
             part: FIRST_PART,
             window: 2 * MIN_WINDOW,
