@@ -16,7 +16,6 @@ use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
 use crate::keys::transfer::BULK_THRESHOLD;
 use crate::keys::values::upload::take_large;
-use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::repair::message::{RepairMessage, Roots, SyncEnd};
 use crate::membership::repair::{Method, differing_digits};
@@ -31,8 +30,8 @@ use crate::{Address, NodeId};
 const BULK_DIGITS: u32 = 7;
 
 impl ReplicatedKeys {
-    /// Handles an anti-entropy message. The sweep takes its own replies first, and an exclusive transfer suppresses
-    /// other datagrams.
+    /// Handles an anti-entropy message. The sweep takes its own replies first, and an overflow pause suppresses other
+    /// datagrams.
     pub(crate) fn on_repair_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -157,14 +156,9 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns whether anti-entropy with a member must wait for an exclusive pass or an overflow pause to end. A
-    /// leaving member never waits.
+    /// Returns whether anti-entropy with a member must wait for an overflow pause to end. A leaving member never waits.
     fn defers_keys_of<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
-        let table = &base.state.table;
-        let source = self.transfer.exclusive_source(base.state.now);
-        let is_exclusive = source.is_some_and(|source| table.is_live_in(&source, Group::Keys));
-        (is_exclusive || self.store.is_paused)
-            && !member.is_some_and(|member| table.is_leaving(&member))
+        self.store.is_paused && !member.is_some_and(|member| base.state.table.is_leaving(&member))
     }
 
     /// Returns whether to decline the `keys` that a member offers to push over a stream. May start to pull them
@@ -204,8 +198,7 @@ impl ReplicatedKeys {
             || (is_bulk && (!self.may_import(base, from) || self.pull_keys(base, from)))
     }
 
-    /// Starts a transfer from a member, or makes the running one exclusive. Returns whether this node will pull the
-    /// keys.
+    /// Starts a transfer from a member unless one is running. Returns whether this node will pull the keys.
     fn pull_keys<A: Address>(&mut self, base: &mut Membership<A>, member: NodeId) -> bool {
         if self.transfer.may_begin(base.state.now) {
             let is_begun = base.state.table.is_verified(&member)

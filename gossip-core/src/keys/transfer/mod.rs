@@ -11,17 +11,7 @@
 //! covers 1/256 of the short ids. Each further page is at most 16 times as wide, and sized so that its reply takes a
 //! third of `requests.timeout`, or has 32 KiB if that is more.
 //!
-//! # Exclusive passes
-//!
-//! A pass is *exclusive* while the node is known to be missing keys, the source is live, and the page is not overdue. A
-//! page is overdue after `detector.probe_interval` plus the time that its expected reply, at least 32 KiB, takes at 16
-//! KiB/s. During an exclusive pass, except towards a leaving member, the node:
-//!
-//! - omits the want from its reply to a key sync, and sets `more` if that leaves the reply without records;
-//! - ignores key roots, digests and syncs in datagrams, unless they answer its own sweep;
-//! - ignores offers of values that a page would include, unless they are rumours.
-//!
-//! Rumours and a leaving member's keys therefore never wait for a transfer, but the sweeps of peers do.
+//! Descents and sweeps continue during a pass, because each page takes an RTT. Some keys therefore arrive twice.
 //!
 //! # Failures
 //!
@@ -56,8 +46,8 @@ const MAX_GROWTH: u64 = 16;
 /// Size of a reply below which pages do not shrink. The time of a smaller reply shows latency or loss, not bandwidth.
 const MIN_REPLY: u64 = 32 << 10;
 
-/// Bytes per second that a pass must deliver to stay exclusive.
-const MIN_RATE: u64 = 16 << 10;
+/// Time for the transfer of a first page, which is [`MIN_REPLY`] at 16 KiB/s.
+const FIRST_PAGE_TIME: Duration = Duration::from_secs(2);
 
 /// Number of pages that fit into `requests.timeout`. The margin is for unevenly distributed keys.
 const PAGES_PER_TIMEOUT: u64 = 3;
@@ -102,8 +92,9 @@ struct Pass {
     remaining: u64,
     /// Maximum number of short ids in the current page.
     width: u64,
-    /// When the current page was requested, and when it is overdue.
+    /// When the current page was requested.
     requested_at: Instant,
+    /// When peers may push again if the pass has had no reply.
     overdue_at: Instant,
     has_reply: bool,
     /// Whether this node is known to lack keys. Otherwise the pass may only find that the source lacks some.
@@ -153,12 +144,6 @@ impl Transfer {
         Some(Page { source: pass.source, first: self.cursor, last })
     }
 
-    /// Returns the source of the pass, if that is exclusive.
-    pub(crate) fn exclusive_source(&self, now: Instant) -> Option<NodeId> {
-        let Stage::Running(pass) = &self.stage else { return None };
-        (pass.lacks_keys && now < pass.overdue_at).then_some(pass.source)
-    }
-
     /// Returns whether a peer may cause a pass to begin.
     pub(crate) fn may_begin(&self, now: Instant) -> bool {
         matches!(self.stage, Stage::Cooldown { until } | Stage::Failed { until } if until <= now)
@@ -173,8 +158,7 @@ impl Transfer {
         }
     }
 
-    /// Starts a pass and requests its first page. Returns `false` during a backoff, or if the request fails. With
-    /// `lacks_keys`, the pass is exclusive from the start.
+    /// Starts a pass and requests its first page. Returns `false` during a backoff, or if the request fails.
     pub(crate) fn pull<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -204,7 +188,7 @@ impl Transfer {
         false
     }
 
-    /// Begins a pass. After a failure it is not exclusive before its first reply.
+    /// Begins a pass. After a failure, peers may push until its first reply.
     fn begin(&mut self, now: Instant, config: &Config, source: NodeId, lacks_keys: bool) {
         self.stage = Stage::Running(Pass {
             source,
@@ -214,7 +198,7 @@ impl Transfer {
             width: FIRST_WIDTH / u64::from(self.backoff.factor().pow(2)),
             requested_at: now,
             overdue_at: if self.can_pull(now) {
-                now + page_timeout(config, MIN_REPLY)
+                now + config.detector.probe_interval + FIRST_PAGE_TIME
             } else {
                 now
             },
@@ -223,7 +207,7 @@ impl Transfer {
         });
     }
 
-    /// Makes the running pass exclusive, because this node turns out to lack many keys.
+    /// Keeps the running pass going even if its source declines, because this node turns out to lack many keys.
     pub(crate) fn on_missing_keys(&mut self) {
         if let Stage::Running(pass) = &mut self.stage {
             pass.lacks_keys = true;
@@ -312,13 +296,7 @@ impl Pass {
         let expected = (bytes * target / elapsed).max(MIN_REPLY).min(bytes * MAX_GROWTH);
         self.width = (width * expected / bytes).clamp(1, ID_SPACE);
         self.requested_at = now;
-        self.overdue_at = now + page_timeout(config, if reply.is_progress { expected } else { 0 });
         self.has_reply = true;
         self.lacks_keys |= reply.is_progress;
     }
-}
-
-/// Returns the time after which a page with an expected reply of `bytes` is overdue.
-fn page_timeout(config: &Config, bytes: u64) -> Duration {
-    config.detector.probe_interval + Duration::from_millis(bytes.max(MIN_REPLY) * 1_000 / MIN_RATE)
 }

@@ -42,10 +42,6 @@ impl Running {
         };
         core::iter::from_fn(next).collect()
     }
-
-    fn is_exclusive_after(&self, time: Duration) -> bool {
-        self.transfer.exclusive_source(self.now + time).is_some()
-    }
 }
 
 #[test]
@@ -83,13 +79,6 @@ fn truncated_page_resumes_where_the_reply_stopped() {
 }
 
 #[test]
-fn trickling_source_is_exclusive_for_seconds_only() {
-    let mut running = Running::new(true);
-    running.reply(SECOND, 100);
-    assert!(running.is_exclusive_after(2 * SECOND) && !running.is_exclusive_after(3 * SECOND));
-}
-
-#[test]
 fn successor_takes_over_after_a_turn_and_ends_the_pass() {
     let mut running = Running::new(true);
     running.transfer.on_difference(id(2));
@@ -124,7 +113,7 @@ fn failed_page_is_narrowed_and_then_skipped() {
 
     running.transfer.begin(running.now, &CONFIG, id(2), true);
     assert_eq!(running.page().first.0, first.0 + FIRST_WIDTH as u32);
-    assert!(!running.is_exclusive_after(Duration::ZERO), "streams may be blocked");
+    assert!(!running.transfer.can_pull(running.now), "streams may be blocked");
     assert_eq!(running.width(), FIRST_WIDTH / 4);
 }
 
@@ -132,7 +121,6 @@ fn failed_page_is_narrowed_and_then_skipped() {
 fn declined_pass_ends_unless_keys_are_missing() {
     for lacks_keys in [false, true] {
         let mut running = Running::new(lacks_keys);
-        assert_eq!(running.is_exclusive_after(Duration::ZERO), lacks_keys);
         running.transfer.on_declined(running.now, &CONFIG);
         assert_eq!(running.transfer.page().is_some(), lacks_keys);
     }
