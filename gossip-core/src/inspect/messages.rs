@@ -93,13 +93,17 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         }
         Read::Repair(_, message) => of_repair(fields, message),
         Read::Join(JoinMessage::Join(join::Join { nonce })) => fields.hash("nonce", nonce),
-        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, stamp, status })) => {
+        Read::Join(JoinMessage::Welcome(join::Welcome { nonce, id, admitted, keys })) => {
+            let join::KeysStatus { stamp, status, referral } = keys;
             fields.hash("nonce", nonce);
             fields.id("sender", &id);
             fields.flag("admitted", admitted);
             reading(fields, stamp);
             if !status.is_joined() {
                 fields.variant("join status", status);
+            }
+            if let Some(referral) = referral {
+                fields.hash("referral", referral.0);
             }
         }
         Read::Direct(DirectMessage::Payload(it)) => {

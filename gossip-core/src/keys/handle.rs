@@ -20,7 +20,7 @@ use crate::membership::replication::on_want;
 use crate::replica::Set;
 use crate::signed::Signature;
 use crate::transport::draft::{KeysDraft, RumorDraft};
-use crate::transport::source::{Reply, Source, Via};
+use crate::transport::source::{Reply, Source};
 use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
@@ -369,9 +369,10 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let Some(from) = source.member else { return };
-        if page.is_answer && source.is_verified && source.via == Via::Datagram {
+        if page.is_answer && source.proven_member().is_some() {
             self.on_history_page(base, from, page);
-        } else if !page.is_answer && !self.sync.lacks_history() {
+        } else if !page.is_answer && self.sync.state.source.is_none() {
+            // A node that still waits for the cluster's history stays silent, because its own would mislead others.
             let store = &self.store;
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(HistoryPosition::FIRST),

@@ -89,7 +89,7 @@ use crate::membership::Membership;
 use crate::membership::cached_timer::CachedTimer;
 use crate::membership::context::{Context, State};
 use crate::membership::detector::message::Ack;
-use crate::membership::join::encode::KeysStatus;
+use crate::membership::join::message::KeysStatus;
 use crate::membership::protocol::{Notice, Protocol};
 use crate::membership::repair::message::RepairMessage;
 use crate::membership::replication::Replication;
@@ -163,8 +163,10 @@ impl ReplicatedKeys {
         change: &Change,
     ) {
         let supports_keys = base.state.table.is_live_in(&id, Group::Keys);
+        if !supports_keys || change.visible.is_some_and(|changes| changes.restarted) {
+            self.sync.lose_seed(&base.cx(), id);
+        }
         if supports_keys {
-            self.request_welcome(base);
             self.fit_quota_of(base, &id);
         }
         if change.before == Some(Status::Dead) && supports_keys {
@@ -179,6 +181,7 @@ impl ReplicatedKeys {
             self.on_new_peer(base, supports_keys);
             self.forget_owner_history(base, &id);
         }
+        self.request_welcome(base);
     }
 }
 
@@ -236,6 +239,9 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                 RequestKind::Fetch(_) | RequestKind::Part(_) => {
                     self.downloads.on_reply(&base.cx(), request.to, delivered);
                 }
+                RequestKind::History(from) => {
+                    self.sync.history.on_request_ended(&mut base.cx(), request.to, from);
+                }
                 _ => {}
             },
             Notice::RequestFailed { request } => match request.kind {
@@ -245,9 +251,12 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
                     // This notice can arrive after `flush`, so the retry cannot be left to it.
                     self.downloads.advance(&mut base.cx());
                 }
+                RequestKind::History(from) => {
+                    self.sync.history.on_request_ended(&mut base.cx(), request.to, from);
+                }
                 _ => {}
             },
-            Notice::Joined { seed, stamp, status } => self.on_welcome(base, seed, stamp, status),
+            Notice::Joined { seed, keys } => self.on_welcome(base, seed, keys),
             Notice::NewGeneration if self.store.begin_generation(base.state.table.local_tag()) => {
                 self.on_keys_changed(base);
                 self.sign_keys(base);
@@ -283,6 +292,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
     }
 
     fn flush(&mut self, base: &mut Membership<A>) {
+        self.review_join(base);
         if self.downloads.is_dirty() || self.downloads.is_due(base.state.now) {
             self.downloads.advance(&mut base.cx());
         }

@@ -5,12 +5,11 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::join::message::JoinStatus;
+use super::join::message::KeysStatus;
 use crate::member::{Accusation, Annotation};
 use crate::replica::Set;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{InFlight, RequestKind};
-use crate::wire::keys::ClockReading;
 use crate::{ConnectionOutcome, DetectorEvent, Instant, NodeId};
 
 /// An action that a component has queued.
@@ -30,7 +29,7 @@ pub(crate) enum Effect<A> {
     /// Exchange all differing records with a member, over a stream if datagrams seem to fail.
     Exchange { set: Set, with: NodeId, prefer_request: bool },
     /// Compare all records with the cluster, whose member `seed` has admitted this node.
-    CatchUp { seed: NodeId, stamp: ClockReading, status: JoinStatus },
+    CatchUp { seed: NodeId, keys: KeysStatus },
     /// Merge an accusation that this node makes.
     Accuse { id: NodeId, accusation: Accusation },
     /// Merge the verdict of another node, which this node has verified.

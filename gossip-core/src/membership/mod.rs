@@ -181,6 +181,11 @@ impl<A: Address> Membership<A> {
         self.seeds.is_waiting(&self.state.cx())
     }
 
+    /// Returns whether this node has other seeds, and none has admitted it.
+    pub(crate) fn lacks_welcome(&self) -> bool {
+        self.seeds.lacks_welcome(&self.state.table)
+    }
+
     /// Returns whether the last few peers had the same members as this node.
     pub(crate) fn has_all_members(&self) -> bool {
         self.replication.reconciler.is_settled(self.state.table.live().len())

@@ -5,8 +5,7 @@ use core::time::Duration;
 use super::Membership;
 use super::context::{Context, State};
 use super::detector::message::Ack;
-use super::join::encode::KeysStatus;
-use super::join::message::JoinStatus;
+use super::join::message::KeysStatus;
 use super::repair::message::SyncEnd;
 use super::rumor::Rumors;
 use crate::member::{Annotation, Change};
@@ -14,7 +13,6 @@ use crate::replica::View;
 use crate::transport::draft::Draft;
 use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source};
-use crate::wire::keys::ClockReading;
 use crate::wire::{ReadError, Writer};
 use crate::{Instant, NodeId};
 
@@ -118,8 +116,8 @@ pub(crate) enum Notice<'a> {
     Replied { request: &'a InFlight, is_acked: bool, end: Option<SyncEnd>, delivered: Delivered },
     /// A request has failed.
     RequestFailed { request: &'a InFlight },
-    /// A seed has admitted this node, and sent the reading of its hybrid clock.
-    Joined { seed: NodeId, stamp: ClockReading, status: JoinStatus },
+    /// A seed has admitted this node.
+    Joined { seed: NodeId, keys: KeysStatus },
     /// This node has begun a new generation.
     NewGeneration,
     /// This process was paused, so timeouts on other members should be extended by this duration.

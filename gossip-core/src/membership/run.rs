@@ -67,9 +67,9 @@ impl<A: Address> Membership<A> {
             Effect::Exchange { with, prefer_request, .. } => {
                 protocols.notify(self, Notice::Exchange { with, prefer_request });
             }
-            Effect::CatchUp { seed, stamp, status } => {
+            Effect::CatchUp { seed, keys } => {
                 self.replication.reconciler.catch_up(&self.state.cx());
-                protocols.notify(self, Notice::Joined { seed, stamp, status });
+                protocols.notify(self, Notice::Joined { seed, keys });
             }
             Effect::Accuse { id, accusation } => self.accuse(protocols, id, &accusation),
             Effect::ApplyVerdict { id, verdict } => self.apply_verdict(protocols, id, &verdict),

@@ -159,16 +159,32 @@ impl<'a, A: Address> Keys<'a, A> {
     /// Returns whether this node has received the cluster's keys and is keeping up with changes, regardless of its own
     /// writes.
     ///
-    /// This becomes `true` once the node has the keys of three peers and of the member that admitted it (unless that
-    /// member runs an older release), and has checked with a peer which keys were removed. During a rolling restart, it
-    /// is then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
-    /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
+    /// This becomes `true` once the node has the keys of three peers and of an established member, which is usually
+    /// the one that admitted it, and has learned from that member which keys were removed (unless it runs 0.1.0 or
+    /// 0.1.1). During a rolling restart, it is then safe to stop the next member. It becomes `false` if keys change or
+    /// differ for 15 s (with the default settings) without a completed comparison, and while the node
+    /// [refuses keys](crate::KeyEvent::Refused).
     ///
-    /// Unreachable peers are skipped once one has confirmed, and so is a seed or a check for removals that fails.
-    /// A seed that is itself still joining delays this by up to [`JoinConfig::timeout`](crate::JoinConfig::timeout).
+    /// Unreachable peers are skipped once one has confirmed, but other newcomers never replace the established member.
+    /// See [`awaited_source`](Self::awaited_source) and [`joining_seed`](Self::joining_seed).
     #[must_use]
     pub fn is_caught_up(self) -> bool {
         self.is_complete_and(|keys| keys.is_caught_up(&self.0.membership))
+    }
+
+    /// Returns the member whose keys this node must receive before it is [caught up](Self::is_caught_up).
+    ///
+    /// If that member dies, the node waits until it returns or is forgotten, or another established member responds.
+    #[must_use]
+    pub fn awaited_source(self) -> Option<NodeId> {
+        self.0.attached.keys.get()?.awaited_source(&self.0.membership.state.table)
+    }
+
+    /// Returns a seed that is itself still joining. It delays [`is_caught_up`](Self::is_caught_up) by up to
+    /// [`JoinConfig::timeout`](crate::JoinConfig::timeout).
+    #[must_use]
+    pub fn joining_seed(self) -> Option<NodeId> {
+        self.0.attached.keys.get()?.joining_seed()
     }
 
     /// Returns whether a barrier from [`Node::keys_barrier`] has completed. A barrier also completes if no live peer

@@ -92,7 +92,7 @@ pub(crate) struct ImportStatus {
 }
 
 /// Serialises a field that a minor version has appended. `None` takes no bytes.
-fn serialize_appended<T: Serialize, S: Serializer>(
+pub(crate) fn serialize_appended<T: Serialize, S: Serializer>(
     field: &Option<T>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {

@@ -29,10 +29,8 @@ impl ReplicatedKeys {
     }
 
     pub(crate) fn has_passed<A: Address>(&self, base: &Membership<A>, barrier: Barrier) -> bool {
-        if base.state.table.peer_count(Group::Keys) == 0 {
-            return self.sync.state.search().is_none();
-        }
-        barrier <= self.sync.passed_barrier && !self.sync.state.is_joining()
+        let is_alone = base.state.table.peer_count(Group::Keys) == 0;
+        (is_alone || barrier <= self.sync.passed_barrier) && !self.sync.state.is_joining()
     }
 
     /// Returns whether the keys have converged: this node recently had its peers' keys, and they have its writes.
@@ -40,10 +38,9 @@ impl ReplicatedKeys {
         self.sync.state.is_settled(base.state.now, self.are_keys_quiet(base))
     }
 
-    /// Returns whether this node recently had its peers' keys, and is not still fetching its first history.
+    /// Returns whether this node recently had its peers' keys.
     pub(crate) fn is_caught_up<A: Address>(&self, base: &Membership<A>) -> bool {
         self.sync.state.is_caught_up(base.state.now, self.do_digests_agree(base))
-            && !self.sync.history.is_first_running()
     }
 
     /// Returns whether digests agree and no rumour is active.

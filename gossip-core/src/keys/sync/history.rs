@@ -3,14 +3,17 @@
 //! A node requests a peer's history page by page: four times after startup, first from the member that admitted it,
 //! then once per `keys.grace`, and earlier after 64 new gaps.
 //!
+//! The first page travels by datagram, because most histories fit into one. Further pages, and retries after two lost
+//! datagrams, use a stream unless that fails.
+//!
 //! The node may apply a page only if it has all keys that the peer had at the time, or it would treat the missing keys
 //! as removed. It applies a page immediately if the fingerprints are equal. Otherwise it keeps the page until it has
 //! completed a [sweep](super::sweep) of that peer that began at least `detector.probe_timeout` later.
 //!
 //! A response omits the shared keys if the history digests are equal. It includes a live owner only if that owner wrote
 //! in the last 10 s, and only up to the first gap. If the fingerprints differ, any recent writer with more than 64 gaps
-//! is cut in the same way, and minor version 1 does not respond at all. A node whose welcome carried a hybrid clock
-//! responds only after its own first exchange.
+//! is cut in the same way, and minor version 1 does not respond at all. Nor does a newcomer that waits for an
+//! established member.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -20,24 +23,28 @@ use crate::keys::context::StoreContext;
 use crate::keys::message::HistoryPage;
 use crate::membership::context::Context;
 use crate::transport::draft::KeysDraft;
+use crate::transport::requests::RequestKind;
 use crate::util::backoff::Backoff;
 use crate::wire::keys::HistoryPosition;
 use crate::{Address, Instant, NodeId};
 
 /// Number of requests for one page before a node gives up on the peer.
-const MAX_TRIES: u8 = 3;
+const MAX_TRIES: u8 = 6;
+
+/// Number of lost datagrams after which the path may pass only streams.
+const DATAGRAM_TRIES: u8 = 2;
 
 /// Number of fetches that soon follow the first, because the first peer may be new and have little history.
 const EARLY_REPEATS: u8 = 3;
 
-/// Minimum pause between two fetches, per page fetched.
+/// Minimum pause between two fetches, per datagram of history fetched.
 const MIN_PAUSE: Duration = Duration::from_secs(1);
 
 /// Number of new gaps in the local history that trigger an early fetch, and the minimum pause before it.
 const GAP_THRESHOLD: usize = 64;
 const GAP_PAUSE: Duration = Duration::from_secs(10);
 
-/// Number of pages that may wait for a sweep.
+/// Number of pages that may wait for a sweep. They also stop at `requests.max_frame` bytes.
 const MAX_PAGES: usize = 64;
 
 /// The generation of the peer whose history is fetched.
@@ -51,47 +58,53 @@ struct Source {
 enum Stage {
     /// The next fetch starts at `due`, or after `earliest` if the history has more than `gaps` gaps.
     Idle { due: Instant, earliest: Instant, gaps: usize },
-    /// A page request is in flight.
-    Requesting { source: Source, timeout: Instant, tries: u8 },
+    /// A page request is in flight. On a stream, the transport has the timeout.
+    Requesting { source: Source, timeout: Option<Instant>, tries: u8 },
     /// Pages wait for a sweep that begins after `ready`. By then, no older reply from the peer is still in transit.
     Waiting { source: Source, ready: Instant },
 }
 
 /// This node's fetch of a peer's history.
 #[derive(Clone, Debug)]
-pub(super) struct HistoryFetch {
+pub(crate) struct HistoryFetch {
     stage: Stage,
     /// Where the next page begins, or `None` after the last one.
     next_page: Option<HistoryPosition>,
+    /// The first page that is not applied yet. The next fetch resumes there if this one fails.
+    resume_at: HistoryPosition,
     /// The pages that wait for a sweep.
     pages: Vec<Box<[u8]>>,
-    /// Number of pages received in this fetch.
-    page_count: u32,
-    /// Number of finished fetches. A failed fetch counts only if it is the first.
+    /// The size of this fetch so far, in datagrams.
+    size: u32,
+    /// Whether a stream has failed in this fetch.
+    has_stream_failed: bool,
+    /// Number of complete fetches.
     finished: u8,
-    /// Whether a member with keys has admitted this node, so the cluster has a history.
-    pub(super) is_expected: bool,
 }
 
 impl HistoryFetch {
     pub(super) fn new(now: Instant) -> Self {
-        let stage = Stage::Idle { due: now, earliest: now, gaps: 0 };
         Self {
-            stage,
+            stage: Stage::Idle { due: now, earliest: now, gaps: 0 },
             next_page: None,
+            resume_at: HistoryPosition::FIRST,
             pages: Vec::new(),
-            page_count: 0,
+            size: 0,
+            has_stream_failed: false,
             finished: 0,
-            is_expected: false,
         }
     }
 
-    /// Returns whether the first fetch is in progress, which delays readiness.
-    pub(super) fn is_first_running(&self) -> bool {
-        self.finished == 0 && !matches!(self.stage, Stage::Idle { .. })
+    /// Makes the first fetch due, because any earlier one came from a newcomer or has failed.
+    pub(super) fn expect(&mut self, now: Instant) {
+        *self = Self { resume_at: self.resume_at, ..Self::new(now) };
     }
 
-    pub(super) fn has_finished_once(&self) -> bool {
+    pub(super) fn is_running(&self) -> bool {
+        !matches!(self.stage, Stage::Idle { .. })
+    }
+
+    pub(super) fn has_arrived(&self) -> bool {
         self.finished > 0
     }
 
@@ -124,22 +137,45 @@ impl HistoryFetch {
         let will_reply = claim.always_shares_history() || (is_equal && claim.supports_histories());
         if will_reply && let Some(source) = source_of(cx, with) {
             debug_assert!(self.pages.is_empty(), "no page outlives its fetch");
-            self.next_page = Some(HistoryPosition::FIRST);
-            self.page_count = 0;
+            self.next_page = Some(self.resume_at);
+            self.size = 0;
+            self.has_stream_failed = false;
             self.request_page(cx, source, 0);
         }
     }
 
-    fn request_page<A>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
+    fn request_page<A: Address>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
         debug_assert!(self.pages.len() < MAX_PAGES, "the requested page has room to wait");
-        let timeout = cx.now + cx.timing.probe_timeout();
-        self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
         let from = self.next_page.unwrap_or(HistoryPosition::FIRST);
-        cx.send(source.id, KeysDraft::HistoryRequest { from });
+        if self.pages.is_empty() {
+            self.resume_at = from;
+        }
+        let prefers_stream = (self.size > 0 || tries >= DATAGRAM_TRIES) && !self.has_stream_failed;
+        let mut timeout = None;
+        if !(prefers_stream && cx.request(source.id, RequestKind::History(from))) {
+            cx.send(source.id, KeysDraft::HistoryRequest { from });
+            timeout = Some(cx.now + cx.timing.probe_timeout());
+        }
+        self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
+    }
+
+    /// Handles the end of a request on a stream, and falls back to datagrams if it has not brought its page.
+    pub(crate) fn on_request_ended<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        to: NodeId,
+        from: HistoryPosition,
+    ) {
+        if let Stage::Requesting { source, timeout: None, tries } = self.stage
+            && (source.id, self.next_page) == (to, Some(from))
+        {
+            self.has_stream_failed = true;
+            self.request_page(cx, source, tries);
+        }
     }
 
     /// Handles a page. If the fingerprints match (`is_equal`), the caller has already applied it.
-    pub(super) fn on_page<A>(
+    pub(super) fn on_page<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
         from: NodeId,
@@ -152,16 +188,19 @@ impl HistoryFetch {
             return;
         }
         self.next_page = page.place;
-        self.page_count = self.page_count.saturating_add(1);
+        self.size += 1 + (page.extracts.len() / cx.config.datagram_budget) as u32;
         // A full history takes about 64 bytes for each key that fits into the store.
-        if self.page_count > MAX_PAGES as u32 + cx.config.keys.max / 4 {
+        if self.size > MAX_PAGES as u32 + cx.config.keys.max / 4 {
+            self.resume_at = HistoryPosition::FIRST;
             return self.give_up(cx.now);
         }
         if !is_equal && !page.extracts.is_empty() {
             self.pages.push(page.extracts.into());
         }
         self.stage = Stage::Waiting { source, ready: cx.now + cx.config.detector.probe_timeout };
-        if self.pages.is_empty() || (self.next_page.is_some() && self.pages.len() < MAX_PAGES) {
+        let bytes: usize = self.pages.iter().map(|page| page.len()).sum();
+        let has_room = self.pages.len() < MAX_PAGES && bytes < cx.config.requests.max_frame;
+        if self.pages.is_empty() || (self.next_page.is_some() && has_room) {
             self.request_next_page(cx);
         }
     }
@@ -187,12 +226,13 @@ impl HistoryFetch {
     }
 
     /// Requests the next page, or finishes the fetch and schedules the next one.
-    pub(super) fn request_next_page<A>(&mut self, cx: &mut StoreContext<'_, A>) {
+    pub(super) fn request_next_page<A: Address>(&mut self, cx: &mut StoreContext<'_, A>) {
         let Stage::Waiting { source, .. } = self.stage else { return };
         if self.next_page.is_some() {
             return self.request_page(cx, source, 0);
         }
-        let min_pause = MIN_PAUSE.saturating_mul(self.page_count);
+        self.resume_at = HistoryPosition::FIRST;
+        let min_pause = MIN_PAUSE.saturating_mul(self.size);
         let pause = if self.finished < EARLY_REPEATS {
             Backoff::new(self.finished).delay(min_pause)
         } else {
@@ -208,7 +248,6 @@ impl HistoryFetch {
     pub(super) fn give_up(&mut self, now: Instant) {
         self.stage = Stage::Idle { due: now + MIN_PAUSE, earliest: now + MIN_PAUSE, gaps: 0 };
         self.pages = Vec::new();
-        self.finished = self.finished.max(1);
     }
 
     /// Drops the pages of a peer, if they wait for the sweep that has failed.
@@ -220,13 +259,13 @@ impl HistoryFetch {
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         match self.stage {
-            Stage::Requesting { timeout, .. } => Some(timeout),
+            Stage::Requesting { timeout, .. } => timeout,
             _ => None,
         }
     }
 
-    pub(super) fn on_timeout<A>(&mut self, cx: &mut Context<'_, A>) {
-        if let Stage::Requesting { source, timeout, tries } = self.stage
+    pub(super) fn on_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        if let Stage::Requesting { source, timeout: Some(timeout), tries } = self.stage
             && timeout <= cx.now
         {
             if tries < MAX_TRIES {

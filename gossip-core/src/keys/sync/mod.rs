@@ -19,11 +19,14 @@
 //!
 //! # Joining
 //!
-//! 1. [`seed`] finds a member that knows whether the cluster has keys, usually the one that admitted this node.
+//! 1. [`seed`] finds an established member, which has the cluster's keys. That is usually the one that admitted this
+//!    node.
 //! 2. Anti-entropy fetches the keys. [`repair`] chooses datagrams or a bulk transfer, and [`import`] leaves other zones
 //!    to this zone's gateway.
 //! 3. The seed confirms, and so do three random peers, by equal digests or in a round.
 //! 4. [`history`] fetches the versions that the seed has seen, so that this node recognises deleted keys.
+//!
+//! If the seed fails before the end, the node returns to the first step, and keeps the keys that have arrived.
 //!
 //! # Structure
 //!
@@ -43,7 +46,8 @@ mod tests;
 
 use history::HistoryFetch;
 use round::{Round, RoundEvent};
-use state::SyncState;
+use seed::SeedSearch;
+use state::{Phase, SyncState};
 use sweep::Sweep;
 
 use super::context::StoreContext;
@@ -98,7 +102,7 @@ pub(crate) struct Synchronizer {
     /// Whether the application has written since the last round began.
     has_written: bool,
     handover: Option<Handover>,
-    history: HistoryFetch,
+    pub(super) history: HistoryFetch,
     gateway: Gateway,
     /// The earliest time at which this node, as a gateway, contacts another zone for a member.
     next_import_at: Instant,
@@ -120,11 +124,6 @@ impl Synchronizer {
             gateway: Gateway::default(),
             next_import_at: now,
         }
-    }
-
-    /// Returns whether the cluster has a history that this node has yet to learn, so its own would mislead others.
-    pub(crate) fn lacks_history(&self) -> bool {
-        self.history.is_expected && !self.history.has_finished_once()
     }
 
     /// Returns whether leaving waits for a peer to confirm the shared keys.
@@ -179,12 +178,32 @@ impl Synchronizer {
         peer: NodeId,
         is_equal: bool,
     ) {
-        self.state.release_seed(peer);
         if is_equal {
             self.gateway.on_agreement(cx, peer);
         }
-        if self.state.seed().is_none() && self.handover.is_none() {
+        let is_seed = self.state.seed() == Some(peer);
+        if is_seed && self.state.is_newcomer {
+            self.history.expect(cx.now);
+        }
+        if (is_seed || !self.state.is_joining()) && self.handover.is_none() {
             self.history.begin_if_due(cx, peer, is_equal);
+        }
+        if is_seed && self.state.is_newcomer && self.history.is_running() {
+            self.state.phase = Phase::FetchingHistory { seed: peer };
+        } else if is_seed {
+            self.state.finish_join();
+        }
+    }
+
+    /// Stops waiting for a peer if it is the seed. If it was established, only another such member can replace it.
+    pub(super) fn lose_seed<A>(&mut self, cx: &Context<'_, A>, peer: NodeId) {
+        if self.state.awaited_seed() != Some(peer) {
+            return;
+        }
+        if self.state.source.is_some() {
+            self.state.phase = Phase::FindingSeed(SeedSearch::new(cx));
+        } else {
+            self.state.finish_join();
         }
     }
 
@@ -197,18 +216,14 @@ impl Synchronizer {
     }
 
     /// Returns the peer that must confirm before the round can finish: the seed, or else the source of waiting history
-    /// pages. Stops waiting for either if it is no longer live.
+    /// pages. Gives up on that source if it is no longer live.
     fn required_peer<A: Address>(&mut self, cx: &Context<'_, A>) -> Option<NodeId> {
         if self.handover.is_some() {
             return None;
         }
         let began = self.round.as_ref()?.began;
-        let is_live = |id: &NodeId| cx.table.is_live_in(id, Group::Keys);
-        if let Some(seed) = self.state.seed().filter(|seed| !is_live(seed)) {
-            self.state.release_seed(seed);
-        }
         let source = self.history.source_to_sweep(began);
-        if source.is_some_and(|source| !is_live(&source)) {
+        if source.is_some_and(|source| !cx.table.is_live_in(&source, Group::Keys)) {
             self.history.give_up(cx.now);
             return self.state.seed();
         }
@@ -305,7 +320,7 @@ impl Synchronizer {
             Some(round) => {
                 if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_transferring) {
                     if round.is_exhausted() {
-                        self.state.release_seed(peer);
+                        self.lose_seed(cx, peer);
                     }
                     self.history.on_sweep_failed(cx.now, peer);
                 }

@@ -1,33 +1,42 @@
-//! Finding a seed that has the cluster's keys.
+//! Finding an established member, which has the cluster's keys.
 //!
 //! A welcome carries a reading of the hybrid clock if the cluster has ever had keys. A seed cannot know that if it
-//! lacks the key-value protocol or is still joining, so the newcomer then sends joins to random members that have the
-//! protocol. The search ends with the welcome of a member that has joined. It also ends once the newcomer knows all
-//! members, and they, or 16 of them, are searching too: nodes that have only each other as seeds form a new cluster.
+//! lacks the key-value protocol or is a newcomer itself, so the node then sends joins to random members that have the
+//! protocol. A newcomer's welcome refers to the member that it waits for, and the node asks that member too. The search
+//! ends with the welcome of an established member, or else:
 //!
-//! A member that waits for its own seed prolongs the search, by at most `join.timeout`.
+//! - If no established member is known, once the node knows all members, and they, or 16 of them, are searching too.
+//!   Nodes that have only each other as seeds thus form a new cluster. A member that waits for its own seed prolongs
+//!   this search, by at most `join.timeout`.
+//! - If one is known (the *source*), once it has left, restarted or been forgotten, and all live members have turned
+//!   out to be newcomers. No timeout applies, because the cluster's keys exist.
 //!
 //! Older releases do not report that they are searching. So if some members lack the protocol, only a welcome with a
-//! reading ends the search early.
+//! reading ends the search early, and the search does not time out.
 
 use alloc::vec::Vec;
 
+use smallvec::SmallVec;
+
+use super::Synchronizer;
+use super::state::Phase;
+use crate::id::ShortId;
 use crate::keys::ReplicatedKeys;
 use crate::member::{Group, Slot, Table};
 use crate::membership::Membership;
-use crate::membership::context::{Context, State};
-use crate::membership::join::encode::KeysStatus;
-use crate::membership::join::message::JoinStatus;
+use crate::membership::context::Context;
+use crate::membership::join::message::{JoinStatus, KeysStatus};
 use crate::util::backoff::Backoff;
+use crate::util::rng::Rng;
 use crate::wire::keys::ClockReading;
-use crate::{Address, Instant, NodeId};
+use crate::{Address, Instant, NodeId, Status};
 
 /// Number of inconclusive welcomes after which this node assumes that the cluster has no keys.
 const MAX_ASKED: usize = 16;
 
 const MAX_BACKOFF: Backoff = Backoff::new(3);
 
-/// The search for a seed that has the cluster's keys.
+/// The search for an established member.
 #[derive(Clone, Debug)]
 pub(super) struct SeedSearch {
     /// When to send the next join, or `None` to send it as soon as there is a member to ask.
@@ -36,30 +45,60 @@ pub(super) struct SeedSearch {
     backoff: Backoff,
     /// The backoff for joins that get no welcome.
     unanswered: Backoff,
-    /// The members that did not have the cluster's keys.
+    /// The members that have turned out to be newcomers.
     asked: Vec<NodeId>,
     /// A member that is waiting for its own seed. This node polls it until `deadline`.
     waiting: Option<NodeId>,
     deadline: Instant,
-    /// A member that was still joining, but had keys. It becomes the seed if no other is found.
+    /// The first newcomer that had keys, or the restarted source. It becomes the seed if no other is found.
     fallback: Option<(NodeId, ClockReading)>,
 }
 
 impl SeedSearch {
-    fn new<A>(state: &State<A>) -> Self {
+    pub(super) fn new<A>(cx: &Context<'_, A>) -> Self {
         Self {
             retry_at: None,
             backoff: Backoff::NONE,
             unanswered: Backoff::NONE,
             asked: Vec::new(),
             waiting: None,
-            deadline: state.now + state.config.join.timeout,
+            deadline: cx.now + cx.config.join.timeout,
             fallback: None,
         }
     }
 
-    fn may_ask(&self, id: &NodeId) -> bool {
-        self.asked.len() < MAX_ASKED && !self.asked.contains(id)
+    /// Returns the source if it may still deliver its keys, even though it may be dead.
+    fn pending<A: Address>(&self, table: &Table<A>, source: Option<ShortId>) -> Option<NodeId> {
+        let slot = table.by_short(source?)?;
+        let id = slot.member.id;
+        let is_gone = slot.is_hidden() || slot.status() == Status::Left;
+        (!is_gone && id != table.local().member.id && !self.asked.contains(&id)).then_some(id)
+    }
+
+    /// Returns the members to ask next: one at random, and those that this node waits for. With `asks_all`, the search
+    /// does not stop at [`MAX_ASKED`].
+    fn next_peers<A: Address>(
+        &self,
+        table: &Table<A>,
+        rng: &mut Rng,
+        source: Option<NodeId>,
+        asks_all: bool,
+    ) -> SmallVec<[NodeId; 8]> {
+        let awaited = [self.waiting, source.filter(|id| table.is_live_in(id, Group::Keys))];
+        let is_candidate = |slot: &Slot<A>| {
+            let id = slot.member.id;
+            (asks_all || self.asked.len() < MAX_ASKED)
+                && !self.asked.contains(&id)
+                && !awaited.contains(&Some(id))
+        };
+        let mut peers = table.sample_of(Group::Keys, rng, 1, &is_candidate);
+        if peers.is_empty() && asks_all {
+            // Sampling misses the last few members of a large cluster.
+            let rest = table.peers(Group::Keys).find(|slot| is_candidate(slot));
+            peers.extend(rest.map(|slot| slot.member.id));
+        }
+        peers.extend(awaited.into_iter().flatten());
+        peers
     }
 }
 
@@ -69,39 +108,55 @@ impl ReplicatedKeys {
         &mut self,
         base: &mut Membership<A>,
         seed: NodeId,
-        stamp: ClockReading,
-        status: JoinStatus,
+        KeysStatus { stamp, status, referral }: KeysStatus,
     ) {
-        let State { now, ref config, ref table, .. } = base.state;
-        let sync = &mut *self.sync;
-        if seed == base.local_id() {
+        let cx = &base.cx();
+        let table = cx.table;
+        let Synchronizer { state, rng, .. } = &mut *self.sync;
+        if seed == table.local().member.id {
             return;
         }
-        if table.is_outside(&seed, Group::Keys) || (!status.is_joined() && sync.state.is_new()) {
-            sync.state.begin_search(SeedSearch::new(&base.state));
+        let is_new = matches!(state.phase, Phase::New);
+        if table.is_outside(&seed, Group::Keys) || (!status.is_joined() && is_new) {
+            state.begin_search(SeedSearch::new(cx));
         }
-        let is_conclusive = status.is_joined() && (stamp.0.is_some() || all_support_keys(table));
-        let search = match sync.state.search_mut() {
-            Some(search) if !is_conclusive => search,
-            _ => return self.accept_seed(base, seed, stamp),
+        // A member without any key may have restarted, and cannot replace a known source.
+        let may_be_empty = all_support_keys(table) && state.source.is_none();
+        let is_conclusive = status.is_joined() && (stamp.0.is_some() || may_be_empty);
+        let search = match &mut state.phase {
+            Phase::FindingSeed(search) if !is_conclusive => search,
+            _ => return self.accept_seed(base, seed, stamp, status.is_joined()),
         };
         search.unanswered = Backoff::NONE;
-        if stamp.0.is_some() {
+        let source = search.pending(table, state.source);
+        if stamp.0.is_some() && (search.fallback.is_none() || source == Some(seed)) {
             search.fallback = Some((seed, stamp));
         }
-        if status == JoinStatus::Waiting && now < search.deadline {
+        if status == JoinStatus::Waiting && cx.now < search.deadline {
             search.waiting = Some(seed);
             search.retry_at =
-                Some(now + search.backoff.jittered_delay(config.repair.interval, &mut sync.rng));
+                Some(cx.now + search.backoff.jittered_delay(cx.config.repair.interval, rng));
             search.backoff.increase(MAX_BACKOFF);
         } else {
             search.waiting.take_if(|waiting| *waiting == seed);
-            if search.may_ask(&seed) && !table.is_outside(&seed, Group::Keys) {
+            if !search.asked.contains(&seed) && !table.is_outside(&seed, Group::Keys) {
                 search.asked.push(seed);
                 if search.waiting.is_none() {
                     search.retry_at = None;
                 }
             }
+        }
+        match referral {
+            Some(_) if status == JoinStatus::Waiting => {
+                if state.is_newcomer && source.is_none() && state.source != referral {
+                    state.source = referral;
+                    search.retry_at = None;
+                }
+            }
+            Some(short) if search.waiting.is_none() => {
+                search.waiting = search.pending(table, Some(short));
+            }
+            _ => {}
         }
         self.request_welcome(base);
     }
@@ -112,27 +167,52 @@ impl ReplicatedKeys {
         base: &mut Membership<A>,
         seed: NodeId,
         stamp: ClockReading,
+        is_established: bool,
     ) {
-        let cluster_has_keys = stamp.0.is_some();
-        self.sync.state.end_search(cluster_has_keys.then_some(seed));
-        self.sync.history.is_expected |= cluster_has_keys;
+        let table = &base.state.table;
+        let state = &mut self.sync.state;
+        if stamp.0.is_some() {
+            state.fetch_from(seed, is_established.then(|| table.short(&seed)));
+        } else if state.awaited_seed().is_none() {
+            state.finish_join();
+        }
+        if !table.is_live_in(&seed, Group::Keys) {
+            // This node may hold a newer record of the seed's death, which the seed has yet to refute.
+            self.sync.lose_seed(&base.cx(), seed);
+        }
         self.replication.reconciler.catch_up_if_different();
         self.on_clock_reading(base, stamp);
         self.sync.fall_behind(&base.cx());
     }
 
-    /// Starts the search if a peer appears before any seed has replied, or if it lacks the key-value protocol and may
-    /// be a seed whose welcome was lost.
+    /// Starts the search if a peer appears before any welcome, or if it lacks the key-value protocol and may be a seed
+    /// whose welcome was lost.
     pub(crate) fn on_new_peer<A: Address>(
         &mut self,
         base: &mut Membership<A>,
         supports_keys: bool,
     ) {
+        let state = &mut self.sync.state;
         let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
-        if (!supports_keys && may_be_seed && !self.sync.history.is_expected)
-            || (self.sync.state.is_new() && base.awaits_seed())
-        {
-            self.sync.state.begin_search(SeedSearch::new(&base.state));
+        let is_unwelcomed = matches!(state.phase, Phase::New) && base.lacks_welcome();
+        if state.may_lack_keys() && (is_unwelcomed || (!supports_keys && may_be_seed)) {
+            state.begin_search(SeedSearch::new(&base.cx()));
+        }
+    }
+
+    /// Ends the join once the history fetch is over, and the newcomer status once no other seed can respond.
+    pub(crate) fn review_join<A: Address>(&mut self, base: &mut Membership<A>) {
+        let Synchronizer { state, history, .. } = &*self.sync;
+        match state.phase {
+            Phase::FetchingHistory { .. } if history.has_arrived() => self.sync.state.finish_join(),
+            Phase::FetchingHistory { seed } if !history.is_running() => {
+                self.sync.lose_seed(&base.cx(), seed);
+                self.request_welcome(base);
+            }
+            Phase::Joined if state.is_newcomer && !base.is_joining() => {
+                self.sync.state.is_newcomer = false;
+            }
+            _ => {}
         }
     }
 
@@ -142,28 +222,39 @@ impl ReplicatedKeys {
         if self.sync.state.search().is_none_or(|search| search.retry_at > Some(now)) {
             return;
         }
-        let sync = &mut *self.sync;
-        let Some(search) = sync.state.search_mut() else { return };
+        let Synchronizer { state, rng, .. } = &mut *self.sync;
+        let Phase::FindingSeed(search) = &mut state.phase else { return };
+        let knows_all = !base.awaits_seed() && base.has_all_members();
         let table = &base.state.table;
         let is_overdue = search.deadline <= now;
         search.waiting.take_if(|id| is_overdue || !table.is_live_in(id, Group::All));
-        let is_candidate = |slot: &Slot<A>| {
-            search.may_ask(&slot.member.id) && Some(slot.member.id) != search.waiting
+        let source = search.pending(table, state.source);
+        let mut peers = search.next_peers(table, rng, source, state.source.is_some());
+        let is_over = if state.source.is_some() {
+            peers.is_empty() && knows_all && source.is_none()
+        } else {
+            // A live member that stays silent may be unreachable from this node only.
+            let has_tried = peers.is_empty() || search.unanswered == MAX_BACKOFF;
+            (peers.is_empty() && knows_all) || (is_overdue && has_tried && all_support_keys(table))
         };
-        let mut peers = table.sample_of(Group::Keys, &mut sync.rng, 1, &is_candidate);
-        peers.extend(search.waiting);
-        let gives_up = is_overdue && all_support_keys(table);
-        if gives_up || (peers.is_empty() && base.has_all_members() && !base.awaits_seed()) {
-            match search.fallback {
-                Some((seed, stamp)) => self.accept_seed(base, seed, stamp),
-                None => sync.state.end_search(None),
+        if is_over {
+            let fallback = search.fallback;
+            state.source = None;
+            state.finish_join();
+            if let Some((seed, stamp)) = fallback {
+                self.accept_seed(base, seed, stamp, false);
             }
             return;
         }
+        let mut backoff = search.unanswered;
+        if peers.is_empty() && source.is_some() {
+            // The source is dead. A newcomer may have got its keys in time, or may still reach it.
+            peers = table.sample_of(Group::Keys, rng, 1, &|_| true);
+            backoff = MAX_BACKOFF;
+        }
         search.retry_at = None;
         if !peers.is_empty() {
-            search.retry_at =
-                Some(now + search.unanswered.delay(base.state.timing.probe_timeout()));
+            search.retry_at = Some(now + backoff.delay(base.state.timing.probe_timeout()));
             search.unanswered.increase(MAX_BACKOFF);
         }
         for peer in peers {
@@ -171,19 +262,35 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns the join status and clock reading for a welcome that this node sends.
+    /// Returns the member whose keys this node waits for.
+    pub(crate) fn awaited_source<A: Address>(&self, table: &Table<A>) -> Option<NodeId> {
+        let state = &self.sync.state;
+        state.awaited_seed().or_else(|| state.search()?.pending(table, state.source))
+    }
+
+    /// Returns the member that this node waits for because it is still joining.
+    pub(crate) fn joining_seed(&self) -> Option<NodeId> {
+        self.sync.state.search()?.waiting
+    }
+
+    /// Returns this protocol's part of a welcome that this node sends. A node that only rejoins counts as joined.
     pub(crate) fn status_for<A: Address>(
         &self,
         cx: &Context<'_, A>,
         to: Option<NodeId>,
     ) -> KeysStatus {
-        let status = self.sync.state.join_status();
+        let state = &self.sync.state;
+        let (status, referral) = match self.awaited_source(cx.table) {
+            _ if !state.is_newcomer || !state.is_joining() => (JoinStatus::Joined, None),
+            Some(_) => (JoinStatus::Waiting, state.source),
+            None => (JoinStatus::Searching, self.joining_seed().map(|id| cx.table.short(&id))),
+        };
         // An older release would end its search at a reading, and take this node's early writes for the cluster's keys.
         let is_misleading = !status.is_joined()
             && !all_support_keys(cx.table)
             && !to.is_some_and(|to| cx.table.supports_parts(&to));
         let stamp = if is_misleading { None } else { self.store.clock_reading(cx.now) };
-        KeysStatus { stamp: ClockReading(stamp), status }
+        KeysStatus { stamp: ClockReading(stamp), status, referral }
     }
 }
 

@@ -1,41 +1,47 @@
 //! The state machine that decides whether a node has the cluster's keys. Readiness and barriers derive from it.
 //!
+//! A node has the cluster's keys once an *established* member, which has them, has confirmed, and that member's history
+//! has arrived. Until then it is a *newcomer*.
+//!
 //! A state is a [`Phase`], which follows the join, and a [`Freshness`], which follows the comparisons with peers. The
 //! two advance concurrently, because a newcomer compares with random peers while it waits for its seed. A node starts
 //! as `New` and `Stale`.
 //!
 //! | From | Event | To |
 //! | --- | --- | --- |
-//! | `New` | A seed is still joining, or a peer arrives before any seed. | `FindingSeed` |
-//! | any phase | A seed lacks the key-value protocol. | `FindingSeed` |
-//! | any phase | A fully joined seed reports that the cluster has keys. | `Fetching` |
-//! | `New`, `FindingSeed` | A fully joined seed reports that it has none. | `Joined` |
-//! | `FindingSeed` | All members are searching, or `join.timeout` has passed. | `Fetching` if one had keys, else `Joined` |
-//! | `Fetching` | The seed has equal keys, was swept, is gone, or fails a round. | `Joined` |
+//! | `New` | A seed is still joining, or a peer arrives before any welcome. | `FindingSeed` |
+//! | `New`, `Joined` | A seed lacks the key-value protocol. | `FindingSeed` |
+//! | `New`, `FindingSeed`, `Joined` | An established member reports that the cluster has keys. | `Fetching` |
+//! | `New`, `FindingSeed` | An established member reports that it has none. | `Joined` |
+//! | `FindingSeed` | The [search](super::seed) finds only newcomers. | `Fetching` if one had keys, else `Joined` |
+//! | `Fetching` | The seed confirms. | `FetchingHistory` |
+//! | `FetchingHistory` | The history has arrived, the seed is too old to send it, or this node is no newcomer. | `Joined` |
+//! | `Fetching`, `FetchingHistory` | The seed departs, restarts or keeps failing. | `FindingSeed` if it is the `source`, else `Joined` |
 //! | any freshness | A seed is accepted, or a dead member returns. | `Stale` |
 //! | `Stale` | Three peers in a row have equal keys. | `Quiet` |
 //! | `Quiet` | A key changes, or a peer differs. | `Busy` |
 //! | any freshness | A round finishes with a confirmation. | `Busy` |
 //! | any freshness | A round is due, but peers agree and no rumour is active. | `Quiet` |
 //!
-//! A node in `FindingSeed` or `Fetching` is not caught up, is not settled, and passes no barrier (except in `Fetching`
-//! once it has no peer left). A search does not time out while a member lacks the key-value protocol.
+//! Only in `New` and `Joined` is a node caught up or settled, and only there does it pass a barrier.
 
 use core::mem;
 
 use super::seed::SeedSearch;
-use crate::membership::join::message::JoinStatus;
+use crate::id::ShortId;
 use crate::{Instant, NodeId};
 
-/// The progress of a join. `is_newcomer` is `false` for a node that has had the cluster's keys before, and rejoins.
+/// The progress of a join.
 #[derive(Clone, Debug)]
-enum Phase {
+pub(super) enum Phase {
     /// No seed has admitted the node. The first node of a cluster stays here.
     New,
-    /// The node looks for a member that knows the cluster's keys. It may still be fetching from an earlier `seed`.
-    FindingSeed { search: SeedSearch, seed: Option<NodeId>, is_newcomer: bool },
+    /// The node looks for an established member.
+    FindingSeed(SeedSearch),
     /// The node waits for the keys of the member that admitted it, because all other peers may be new as well.
-    Fetching { seed: NodeId, is_newcomer: bool },
+    Fetching { seed: NodeId },
+    /// The node has the seed's keys, and waits for its history.
+    FetchingHistory { seed: NodeId },
     /// The node waits for no seed.
     Joined,
 }
@@ -59,8 +65,12 @@ enum Freshness {
 /// The synchronisation state of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct SyncState {
-    phase: Phase,
+    pub(super) phase: Phase,
     freshness: Freshness,
+    /// Whether the node had never had the cluster's keys when it began to join. Otherwise it only rejoins.
+    pub(super) is_newcomer: bool,
+    /// The established member whose keys this newcomer is known to lack. It may have departed since.
+    pub(crate) source: Option<ShortId>,
     /// Whether this node's writes may have stamps below the cluster's hybrid clock, because it has received neither
     /// that clock nor the cluster's keys.
     needs_restamp: bool,
@@ -68,48 +78,38 @@ pub(crate) struct SyncState {
 
 /// Queries.
 impl SyncState {
-    pub(super) const NEW: Self =
-        Self { phase: Phase::New, freshness: Freshness::Stale, needs_restamp: true };
+    pub(super) const NEW: Self = Self {
+        phase: Phase::New,
+        freshness: Freshness::Stale,
+        is_newcomer: false,
+        source: None,
+        needs_restamp: true,
+    };
 
-    /// Returns whether this node is searching for a seed or waiting for its keys.
+    /// Returns whether this node is searching for a seed, or waiting for its keys or history.
     pub(super) fn is_joining(&self) -> bool {
-        matches!(self.phase, Phase::FindingSeed { .. } | Phase::Fetching { .. })
-    }
-
-    pub(super) fn is_new(&self) -> bool {
-        matches!(self.phase, Phase::New)
-    }
-
-    /// Returns the status for a welcome. A member that has had the cluster's keys before counts as joined.
-    pub(super) fn join_status(&self) -> JoinStatus {
-        match self.phase {
-            Phase::FindingSeed { is_newcomer: true, .. } => JoinStatus::Searching,
-            Phase::Fetching { is_newcomer: true, .. } => JoinStatus::Waiting,
-            _ => JoinStatus::Joined,
-        }
+        !matches!(self.phase, Phase::New | Phase::Joined)
     }
 
     /// Returns whether the keys of this node may be only its own early writes.
-    fn is_newcomer(&self) -> bool {
-        self.needs_restamp || !self.join_status().is_joined()
+    pub(super) fn may_lack_keys(&self) -> bool {
+        self.is_newcomer || self.needs_restamp
     }
 
-    /// Returns the seed whose keys this node waits for.
+    /// Returns the seed whose confirmation this node waits for.
     pub(super) fn seed(&self) -> Option<NodeId> {
-        match self.phase {
-            Phase::FindingSeed { seed, .. } => seed,
-            Phase::Fetching { seed, .. } => Some(seed),
-            Phase::New | Phase::Joined => None,
-        }
+        let Phase::Fetching { seed } = self.phase else { return None };
+        Some(seed)
+    }
+
+    /// Returns the seed whose confirmation or history this node waits for.
+    pub(super) fn awaited_seed(&self) -> Option<NodeId> {
+        let Phase::FetchingHistory { seed } = self.phase else { return self.seed() };
+        Some(seed)
     }
 
     pub(super) fn search(&self) -> Option<&SeedSearch> {
-        let Phase::FindingSeed { search, .. } = &self.phase else { return None };
-        Some(search)
-    }
-
-    pub(super) fn search_mut(&mut self) -> Option<&mut SeedSearch> {
-        let Phase::FindingSeed { search, .. } = &mut self.phase else { return None };
+        let Phase::FindingSeed(search) = &self.phase else { return None };
         Some(search)
     }
 
@@ -118,7 +118,7 @@ impl SyncState {
     }
 
     pub(super) fn is_catching_up(&self) -> bool {
-        self.is_stale() || self.is_joining()
+        self.is_stale() || self.search().is_some() || self.seed().is_some()
     }
 
     /// Returns whether this node has its peers' keys, or had them recently.
@@ -140,33 +140,33 @@ impl SyncState {
 
 /// Transitions.
 impl SyncState {
+    /// Starts a search, unless the node is already joining.
     pub(super) fn begin_search(&mut self, search: SeedSearch) {
-        if self.search().is_none() {
-            let is_newcomer = self.is_newcomer();
-            self.phase = Phase::FindingSeed { search, seed: self.seed(), is_newcomer };
+        if !self.is_joining() {
+            self.is_newcomer = self.may_lack_keys();
+            self.phase = Phase::FindingSeed(search);
         }
     }
 
-    /// Ends the search, if there is one, and waits for the keys of the seed that was `found`.
-    pub(super) fn end_search(&mut self, found: Option<NodeId>) {
-        let is_newcomer = self.is_newcomer();
-        if found.is_some() && is_newcomer && self.search().is_some() {
-            // Any earlier agreement or clock reading may have come from other newcomers.
-            self.needs_restamp = true;
+    /// Ends the search, if there is one, and waits for the keys of a seed. `source` is its short id if it is
+    /// established. An earlier seed stays, unless only the new one is established.
+    pub(super) fn fetch_from(&mut self, seed: NodeId, source: Option<ShortId>) {
+        self.is_newcomer = self.may_lack_keys();
+        let source = source.filter(|_| self.is_newcomer);
+        if self.awaited_seed().is_some() && (self.source.is_some() || source.is_none()) {
+            return;
         }
-        self.phase = match self.seed().or(found) {
-            Some(seed) => Phase::Fetching { seed, is_newcomer },
-            None => Phase::Joined,
-        };
+        // Any earlier agreement or clock reading may have come from other newcomers.
+        self.needs_restamp = self.is_newcomer;
+        self.source = source;
+        self.phase = Phase::Fetching { seed };
     }
 
-    /// Stops waiting for a peer, if it is the seed.
-    pub(super) fn release_seed(&mut self, peer: NodeId) {
-        match &mut self.phase {
-            Phase::FindingSeed { seed, .. } if *seed == Some(peer) => *seed = None,
-            Phase::Fetching { seed, .. } if *seed == peer => self.phase = Phase::Joined,
-            _ => {}
-        }
+    /// Stops waiting for any seed. A node that no established member has confirmed stays a newcomer for now, because
+    /// one of its other seeds may yet turn out to be established.
+    pub(super) fn finish_join(&mut self) {
+        self.is_newcomer &= self.source.take().is_none();
+        self.phase = Phase::Joined;
     }
 
     pub(super) fn become_stale(&mut self) {

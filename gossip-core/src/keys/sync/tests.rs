@@ -20,7 +20,7 @@ fn fetching_history(config: Config) -> (World, Synchronizer) {
     let mut world = World::new(config, 1);
     let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
     sync.history.begin_if_due(&mut world.cx(), id(1), false);
-    assert!(sync.history.is_first_running());
+    assert!(sync.history.is_running());
     (world, sync)
 }
 
@@ -46,7 +46,7 @@ fn endless_history_fetch_is_abandoned() {
     let pages = (2..1_000).position(|version| {
         let next = HistoryPosition { version, ..HistoryPosition::FIRST };
         history.on_page(&mut world.cx(), id(1), &page(Some(next), &[]), true);
-        !history.is_first_running()
+        !history.is_running()
     });
     assert!(pages.is_some_and(|pages| pages >= 250), "{pages:?}");
 }

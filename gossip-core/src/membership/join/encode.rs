@@ -1,13 +1,12 @@
 //! Encoding of joins and welcomes.
 
 use super::Seeds;
-use super::message::{Join, JoinStatus, Welcome};
+use super::message::{Join, JoinStatus, KeysStatus, Welcome};
 use crate::member::Slot;
 use crate::member::message::write_record;
 use crate::membership::context::Context;
 use crate::transport::draft::JoinDraft;
 use crate::util::rng::Rng;
-use crate::wire::keys::ClockReading;
 use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{AMPLIFICATION, NOT_A_RUMOR, Writer};
 use crate::{Address, NodeId};
@@ -20,13 +19,6 @@ const SAMPLE_SIZE: usize = 8;
 
 /// Bytes of a join message.
 const JOIN_LEN: usize = 6;
-
-/// What the key-value protocol contributes to a welcome.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct KeysStatus {
-    pub(crate) stamp: ClockReading,
-    pub(crate) status: JoinStatus,
-}
 
 impl JoinDraft {
     /// Writes the message. `receiver` is the joiner, if this node knows it.
@@ -49,21 +41,12 @@ impl JoinDraft {
             }
             Self::Welcome { nonce, admitted } => {
                 let id = cx.table.local().member.id;
-                let mut welcome = Welcome {
-                    nonce,
-                    id,
-                    admitted,
-                    stamp: ClockReading(None),
-                    status: JoinStatus::Joined,
-                };
-                if admitted && let Some(keys) = keys {
-                    welcome.stamp = keys.stamp;
-                    welcome.status = keys.status;
+                let mut keys = keys.filter(|_| admitted).unwrap_or_default();
+                if admitted && seeds.is_waiting(cx) && keys.status != JoinStatus::Waiting {
+                    keys.status = JoinStatus::Waiting;
+                    keys.referral = None;
                 }
-                if admitted && seeds.is_waiting(cx) {
-                    welcome.status = JoinStatus::Waiting;
-                }
-                writer.put(WELCOME, &welcome);
+                writer.put(WELCOME, &Welcome { nonce, id, admitted, keys });
                 if admitted {
                     write_initial_members(cx, &mut seeds.rng, receiver, writer);
                 }

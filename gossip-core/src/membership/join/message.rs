@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use crate::NodeId;
-use crate::wire::keys::ClockReading;
+use crate::id::ShortId;
+use crate::wire::keys::{ClockReading, serialize_appended};
 use crate::wire::kind::{JOIN, WELCOME};
 use crate::wire::{ReadError, Reader, take};
 
@@ -40,15 +41,26 @@ pub(crate) struct Welcome {
     pub(crate) id: NodeId,
     /// Whether the sender admitted the joiner. It refuses if its table is full.
     pub(crate) admitted: bool,
-    /// The reading of its hybrid clock, if it holds or has seen any key.
+    pub(crate) keys: KeysStatus,
+}
+
+/// What the key-value protocol contributes to a welcome.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub(crate) struct KeysStatus {
+    /// The reading of the sender's hybrid clock, if it holds or has seen any key.
     pub(crate) stamp: ClockReading,
     #[serde(skip_serializing_if = "JoinStatus::is_joined")]
     pub(crate) status: JoinStatus,
+    /// The member that the sender waits for, since minor version 4. That member is established if the sender is
+    /// waiting, and waiting if the sender is searching.
+    #[serde(serialize_with = "serialize_appended")]
+    pub(crate) referral: Option<ShortId>,
 }
 
 /// The progress of a seed's own join. Members before minor version 3 count as joined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum JoinStatus {
+    #[default]
     Joined,
     /// Its seeds were still joining, so it asks other members.
     Searching,
@@ -69,8 +81,11 @@ impl Welcome {
             nonce: reader.fixed32()?,
             id: NodeId(reader.array()?),
             admitted: reader.flag()?,
-            stamp: ClockReading::take(&mut reader),
-            status: reader.value().unwrap_or(JoinStatus::Joined),
+            keys: KeysStatus {
+                stamp: ClockReading::take(&mut reader),
+                status: reader.value().unwrap_or_default(),
+                referral: reader.fixed32().map(ShortId),
+            },
         })
     }
 }

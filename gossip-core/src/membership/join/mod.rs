@@ -61,6 +61,8 @@ pub(crate) struct Seeds<A> {
     prefers_seed: bool,
     /// Whether the driver has seeds that it may not have resolved yet.
     pub(super) are_expected: bool,
+    /// Whether a seed has admitted this node, or the node has turned out to be its only seed.
+    is_welcomed: bool,
     /// When this node stops waiting for its seeds. It is set once the node has a peer.
     wait_deadline: Option<Instant>,
     next_reconnect: Instant,
@@ -110,6 +112,7 @@ impl<A: Address> Seeds<A> {
             cursor: 0,
             prefers_seed: false,
             are_expected: false,
+            is_welcomed: false,
             wait_deadline: None,
             next_reconnect,
         }
@@ -146,15 +149,19 @@ impl<A: Address> Seeds<A> {
         if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
             return false;
         }
-        let has_seeds = self.are_expected || self.find(cx.table, &|_| true).is_some();
         let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
-        let is_waiting = has_seeds && self.find(cx.table, &is_listed).is_none();
+        let is_waiting = self.lacks_welcome(cx.table) && self.find(cx.table, &is_listed).is_none();
         if is_waiting {
             self.wait_deadline.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
             self.wait_deadline = Some(cx.now);
         }
         is_waiting
+    }
+
+    /// Returns whether this node has other seeds, and none has admitted it.
+    pub(crate) fn lacks_welcome(&self, table: &Table<A>) -> bool {
+        !self.is_welcomed && (self.are_expected || self.find(table, &|_| true).is_some())
     }
 
     /// Returns the first matching seed other than this node.
@@ -208,11 +215,7 @@ impl<A: Address> Seeds<A> {
             None => return,
         }
         if welcome.admitted {
-            cx.push(Effect::CatchUp {
-                seed: welcome.id,
-                stamp: welcome.stamp,
-                status: welcome.status,
-            });
+            cx.push(Effect::CatchUp { seed: welcome.id, keys: welcome.keys });
             let ends_wait = if is_own {
                 // The node founds the cluster if it has no other seed. Only a join's nonce reveals which seed is this
                 // node, so without a known alias, assume the first.
@@ -220,8 +223,9 @@ impl<A: Address> Seeds<A> {
                     if self.aliases.is_empty() { self.find(cx.table, &|_| true) } else { None };
                 self.find(cx.table, &|seed| Some(seed) != alias).is_none()
             } else {
-                !is_rejoin || welcome.status.is_joined()
+                !is_rejoin || welcome.keys.status.is_joined()
             };
+            self.is_welcomed |= ends_wait;
             if ends_wait {
                 self.wait_deadline = Some(cx.now);
             }

@@ -3,28 +3,17 @@
 use super::*;
 use crate::membership::testing::{World, id};
 use crate::transport::draft::Draft;
-use crate::wire::keys::ClockReading;
 
 fn seeds(world: &World) -> Seeds<u32> {
     Seeds::new(world.now, &world.config, &[3; 32])
 }
 
 fn welcome_from(nonce: u32, seed: u32, admitted: bool) -> Welcome {
-    Welcome {
-        nonce,
-        id: id(seed),
-        admitted,
-        stamp: ClockReading(None),
-        status: message::JoinStatus::Joined,
-    }
+    Welcome { nonce, id: id(seed), admitted, keys: message::KeysStatus::default() }
 }
 
 fn catch_up(seed: u32) -> Effect<u32> {
-    Effect::CatchUp {
-        seed: id(seed),
-        stamp: ClockReading(None),
-        status: message::JoinStatus::Joined,
-    }
+    Effect::CatchUp { seed: id(seed), keys: message::KeysStatus::default() }
 }
 
 /// Takes the address and nonce of each queued join.

@@ -30,7 +30,7 @@ use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
 use crate::membership::direct::message::{DirectMessage, Payload, Sender};
-use crate::membership::join::message::{Join, JoinMessage, JoinStatus, Welcome};
+use crate::membership::join::message::{Join, JoinMessage, JoinStatus, KeysStatus, Welcome};
 use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, SyncEnd};
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
@@ -300,13 +300,7 @@ fn vector_join() {
 #[test]
 fn vector_welcome() {
     let vector = include_str!("../../../tests/vectors/welcome.hex");
-    let welcome = Welcome {
-        nonce: NONCE,
-        id: ALICE,
-        admitted: true,
-        stamp: ClockReading(None),
-        status: JoinStatus::Joined,
-    };
+    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, keys: KeysStatus::default() };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
@@ -314,8 +308,8 @@ fn vector_welcome() {
 fn vector_welcome_with_stamp() {
     let vector = include_str!("../../../tests/vectors/welcome_with_stamp.hex");
     let stamp = ClockReading(Some(1_700_000_000_000 << 16 | 5));
-    let welcome =
-        Welcome { nonce: NONCE, id: ALICE, admitted: true, stamp, status: JoinStatus::Joined };
+    let keys = KeysStatus { stamp, ..KeysStatus::default() };
+    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, keys };
     check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
 }
 
@@ -746,8 +740,11 @@ fn every_message<'a>(
             nonce,
             id,
             admitted: flag,
-            stamp,
-            status: JoinStatus::Waiting,
+            keys: KeysStatus {
+                stamp,
+                status: JoinStatus::Waiting,
+                referral: flag.then_some(ShortId(nonce)),
+            },
         })),
         Message::Repair(
             set,

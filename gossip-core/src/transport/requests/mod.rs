@@ -19,7 +19,7 @@ use crate::replica::Set;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::util::rng::Rng;
-use crate::wire::keys::PieceWant;
+use crate::wire::keys::{HistoryPosition, PieceWant};
 use crate::wire::{Channel, SealTag};
 use crate::{Address, Config, Instant, NodeId, QuestionId, SendId, TrafficStats};
 
@@ -88,6 +88,8 @@ pub(crate) enum RequestKind {
     Fetch(ShortIds),
     /// A download of a part of one such value.
     Part(PieceWant),
+    /// A download of one page of a member's history.
+    History(HistoryPosition),
     /// Delivery of a call that is too large for a datagram.
     Question(u32),
     /// Delivery of an answer that is too large for a datagram.
@@ -132,6 +134,7 @@ impl RequestKind {
                 Draft::Rumor(RumorDraft::Records(*set, core::mem::take(items)))
             }
             Self::Part(want) => Draft::Keys(KeysDraft::WantPieces(*want)),
+            &mut Self::History(from) => Draft::Keys(KeysDraft::HistoryRequest { from }),
             Self::Fetch(keys) => {
                 let items = core::mem::take(keys);
                 Draft::Rumor(RumorDraft::Want { set: Set::Keys, items, padded: false })
