@@ -310,7 +310,7 @@ impl<A: Address> Node<A> {
     /// even under a heavy write load.
     ///
     /// After one peer has confirmed, any peer that stays unreachable or has a full store is skipped after a few
-    /// seconds. The barrier does not complete while this node has to reject a peer's keys because its own store is full
+    /// seconds, but not one that is still downloading. The barrier does not complete while this node has to reject a peer's keys because its own store is full
     /// or its limits are lower.
     pub fn keys_barrier(&mut self, now: Instant) -> Barrier {
         self.command_keys(now, |keys, base| keys.keys_barrier(base)).unwrap_or_default()

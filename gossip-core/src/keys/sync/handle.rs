@@ -1,7 +1,7 @@
 //! The inputs of the [`Synchronizer`](super::Synchronizer): application calls, digests, replies and timeouts.
 
 use super::round::RoundEvent;
-use super::sweep::Progress;
+use super::sweep::{Health, Progress};
 use super::{Barrier, Handover, trust_deadline};
 use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
@@ -215,11 +215,11 @@ impl ReplicatedKeys {
         }
         if !self.sync.is_handing_over()
             && let Some(round) = &mut self.sync.round
-            && let Some(sweep) = &round.sweep
+            && let Some(sweep) = &mut round.sweep
             && self.downloads.keys().any(|key| sweep.awaits_value(key))
         {
             // The peer is not at fault, and the download has its own retries.
-            round.on_downloading();
+            sweep.health = Health::Downloading;
             return self.advance_round(base);
         }
         let is_quiet = self.are_keys_quiet(base);

@@ -4,6 +4,7 @@
 //! gateway contacts that peer, and reports whether it is still importing. The member then gets the keys within its
 //! zone. It bypasses gateways that do not deliver.
 
+use super::sweep::Health;
 use crate::id::ShortIds;
 use crate::keys::ReplicatedKeys;
 use crate::member::Group;
@@ -81,7 +82,7 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Handles the gateway's reply to a poll, and resumes a round that was waiting for it.
+    /// Handles the reply to a poll of a gateway or a swept peer, and resumes a round that was waiting for the gateway.
     pub(crate) fn on_import_status<A: Address>(
         &mut self,
         base: &mut Membership<A>,
@@ -92,6 +93,10 @@ impl ReplicatedKeys {
         else {
             return;
         };
+        if let Some(sweep) = self.sync.sweep_with(Some(from)) {
+            let health = if status.is_importing { Health::Downloading } else { Health::Idle };
+            sweep.health = sweep.health.max(health);
+        }
         if status.key.is_some() {
             self.downloads.gateway.on_status(from, status.is_importing);
         } else if self.sync.gateway.on_status(from, status.is_importing)

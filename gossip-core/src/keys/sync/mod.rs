@@ -3,8 +3,8 @@
 //! In a quiet cluster, equal digests in pings show this at no extra cost. Under constant writes, digests rarely match,
 //! so the node runs a [`round`]: it pings a few peers, and [`sweep`]s each peer whose digest differs. A sweep checks
 //! off the trie subtree by subtree, and exchanges the keys that differ. A peer has *confirmed* once its digest was
-//! equal or its sweep is complete. This node then has every key that the peer had when the round began. Failures can
-//! lower the quorums below to one.
+//! equal or its sweep is complete. This node then has every key that the peer had when the round began. Peers that are
+//! unreachable or full can lower the quorums below to one.
 //!
 //! | Reason for a round | Starts | Peers that must confirm |
 //! | --- | --- | --- |

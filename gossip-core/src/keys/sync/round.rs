@@ -5,16 +5,20 @@
 //!    this zone first.
 //! 3. Once the quorum is reached, the round does the same with its required peer, if it has one.
 //!
-//! Retransmissions back off exponentially. After four consecutive timeouts, the round abandons the sweep and tries
-//! other peers. After a fifth, or after two failed sweeps, it lowers its quorum to the confirmations that it has, but
-//! not below one. A node whose store overflows keeps its quorum, except in a hand-over.
+//! Retransmissions back off exponentially. After four consecutive timeouts, the round abandons the sweep and pings
+//! again.
+//!
+//! Once a peer has confirmed, the round skips the peers that cannot: those that ignore five pings, and those whose
+//! sweeps keep failing. A slow peer polls as [`Health::Downloading`], and is never skipped. A node whose store
+//! overflows skips nobody, except in a hand-over.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use smallvec::SmallVec;
 
 use super::import::route_or_poll;
-use super::sweep::Sweep;
+use super::sweep::{Health, Sweep};
 use crate::keys::context::StoreContext;
 use crate::keys::transfer::BULK_THRESHOLD;
 use crate::member::{Group, Phase, Slot, Table};
@@ -31,6 +35,10 @@ const MAX_TIMEOUTS: u8 = 4;
 
 /// Number of failed sweeps after which a round is exhausted.
 const MAX_FAILURES: u8 = 4;
+
+/// Number of strikes at which a round skips a peer, and at which it skips all that have not confirmed.
+const PEER_STRIKES: usize = 8;
+const MAX_STRIKES: usize = 4 * PEER_STRIKES;
 
 /// Maximum backoff exponent due to consecutive timeouts.
 const MAX_TIMEOUT_DOUBLINGS: u8 = 3;
@@ -80,6 +88,8 @@ pub(super) struct Round {
     pub(super) timeouts: u8,
     /// Number of sweeps that were abandoned, or skipped because the store is full.
     failures: u8,
+    /// The peers whose sweeps have failed since the first confirmation, once per strike.
+    strikes: Vec<NodeId>,
     /// Whether the local store was full when the round last advanced.
     was_full: bool,
 }
@@ -114,6 +124,7 @@ impl Round {
             sweep: None,
             timeouts: 0,
             failures: 0,
+            strikes: Vec::new(),
             was_full: false,
         }
     }
@@ -134,15 +145,10 @@ impl Round {
         backoff.max(rtt_timeout.min(cx.config.requests.timeout / 2))
     }
 
-    /// Returns whether the round has failed for far longer than it takes to detect a crash. The node then stops waiting
-    /// for its seed.
+    /// Returns whether the round has failed for far longer than it takes to detect a crash. The node then looks for
+    /// another seed.
     pub(super) fn is_exhausted(&self) -> bool {
         self.timeouts >= 4 * MAX_TIMEOUTS || self.failures >= MAX_FAILURES
-    }
-
-    /// Keeps the round from becoming exhausted while its sweep waits for a download.
-    pub(super) fn on_downloading(&mut self) {
-        self.failures = self.failures.min(MAX_FAILURES / 2);
     }
 
     /// Handles an ack for this round. `is_equal` is whether it carries this node's digest.
@@ -187,7 +193,7 @@ impl Round {
             return Some(RoundEvent::Swept(sweep.with));
         }
         if let Some(sweep) = self.sweep.take_if(|sweep| sweep.deadline <= cx.now) {
-            self.failures = self.failures.saturating_add(1);
+            self.on_abandoned(&sweep);
             return Some(RoundEvent::Overdue(sweep.with));
         }
         let is_full = !self.is_handover && cx.store.view().is_overflowing();
@@ -195,11 +201,13 @@ impl Round {
             // The full store caused the failures so far, not the peers.
             self.timeouts = 0;
             self.failures = 0;
+            self.strikes.clear();
         }
         self.was_full = is_full;
         // Unreachable or full peers must not block the round. A full local store does.
-        if !is_full && (self.timeouts > MAX_TIMEOUTS || self.failures > 1) {
-            self.quorum = self.quorum.min(self.confirmed.len().max(1));
+        let has_tried = self.timeouts > MAX_TIMEOUTS || self.strikes.len() >= MAX_STRIKES;
+        if !is_full && has_tried && !self.confirmed.is_empty() {
+            self.quorum = self.quorum.min(self.confirmed.len());
         }
         if self.sweep.is_none() {
             let missing = self.missing_confirmations(cx.table);
@@ -279,16 +287,34 @@ impl Round {
         };
         let with = sweep.with;
         if is_timed_out || !cx.table.is_live_in(&with, Group::Keys) {
-            self.sweep = None;
-            self.unanswered = 0;
-            self.failures = self.failures.saturating_add(1);
+            let sweep = self.sweep.take()?;
+            self.on_abandoned(&sweep);
             return Some(with);
+        }
+        if self.timeouts > 1 && cx.table.supports_parts(&with) {
+            sweep.poll_health(cx);
         }
         if !is_transferring && (is_bulk || (self.timeouts > 1 && sweep.pushes)) {
             cx.push(Effect::Exchange { set: Set::Keys, with, prefer_request: true });
         }
         sweep.retry(cx);
         None
+    }
+
+    /// Counts a failed sweep against its peer, unless that is only slow.
+    fn on_abandoned(&mut self, sweep: &Sweep) {
+        // The next pings follow after a backoff, and have their own retries.
+        self.timeouts = 1;
+        self.unanswered = 0;
+        let strikes = match sweep.health {
+            Health::Downloading => return,
+            Health::Idle => 1,
+            Health::Silent => PEER_STRIKES / 2,
+        };
+        self.failures = self.failures.saturating_add(1);
+        if !self.confirmed.is_empty() && !self.was_full && self.strikes.len() < MAX_STRIKES {
+            self.strikes.extend(core::iter::repeat_n(sweep.with, strikes));
+        }
     }
 
     /// Pings random peers for the missing confirmations, or the `required` peer once the quorum is reached.
@@ -303,7 +329,7 @@ impl Round {
             0 => required.into_iter().collect(),
             missing => cx
                 .table
-                .sample_of(Group::Keys, rng, missing + spare, &|slot| self.is_candidate(slot)),
+                .sample_of(Group::Keys, rng, missing + spare, &|slot| self.is_awaited_peer(slot)),
         };
         self.pinged_at = cx.now;
         self.unanswered = peers.len();
@@ -321,13 +347,19 @@ impl Round {
 
     /// Returns the number of peers that have yet to confirm.
     fn missing_confirmations<A: Address>(&self, table: &Table<A>) -> usize {
-        let candidates = table.peers(Group::Keys).filter(|slot| self.is_candidate(slot));
+        let candidates = table.peers(Group::Keys).filter(|slot| self.is_awaited_peer(slot));
         let missing = self.quorum.saturating_sub(self.confirmed.len());
         (self.differing.len() + candidates.take(missing).count()).min(missing)
     }
 
     fn can_confirm<A: Address>(&self, table: &Table<A>, id: &NodeId) -> bool {
         table.get(id).is_some_and(|slot| self.is_candidate(slot))
+    }
+
+    /// Returns whether a peer is a candidate that the round does not skip.
+    fn is_awaited_peer<A: Address>(&self, slot: &Slot<A>) -> bool {
+        let strikes = self.strikes.iter().filter(|id| **id == slot.member.id);
+        self.is_candidate(slot) && strikes.count() < PEER_STRIKES
     }
 
     /// Returns whether a peer could confirm, and has not answered yet.

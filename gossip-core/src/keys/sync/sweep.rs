@@ -29,9 +29,10 @@ use crate::keys::transfer::BULK_THRESHOLD;
 use crate::membership::repair::encode::LIST_THRESHOLD;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
-use crate::transport::draft::{Content, RepairDraft, RumorDraft};
+use crate::transport::draft::{Content, KeysDraft, RepairDraft, RumorDraft};
 use crate::transport::source::Via;
 use crate::wire::NOT_A_RUMOR;
+use crate::wire::keys::Import;
 use crate::{Address, Instant, NodeId};
 
 /// Maximum number of describe requests in flight. Each has up to 16 replies.
@@ -90,6 +91,17 @@ pub(super) enum Progress {
     Unchanged,
 }
 
+/// Why a sweep may be stalled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Health {
+    /// The peer has answered no poll. It is unreachable, refuses keys, or runs a release before 0.1.3.
+    Silent,
+    /// The peer fetches nothing, so datagrams were lost or it rejects a record.
+    Idle,
+    /// The peer or this node is still fetching keys.
+    Downloading,
+}
+
 /// A sweep in progress.
 #[derive(Clone, Debug)]
 pub(super) struct Sweep {
@@ -100,6 +112,7 @@ pub(super) struct Sweep {
     is_handover: bool,
     /// Whether the peer gets the keys that it lacks entirely. Otherwise it must fetch them itself.
     pub(super) pushes: bool,
+    pub(super) health: Health,
     /// The stack of the depth-first descent.
     branches: Vec<Branch>,
     /// The keys that are being exchanged, sorted by short id.
@@ -114,6 +127,7 @@ impl Sweep {
             deadline,
             is_handover,
             pushes: true,
+            health: Health::Silent,
             branches: Vec::new(),
             keys: Vec::new(),
         };
@@ -171,6 +185,13 @@ impl Sweep {
                 cx.send(self.with, digest_request(parent, 1 << digit, false));
             }
         }
+    }
+
+    /// Asks the peer whether it is fetching a key that it lacks, as if it were a [gateway](super::import).
+    pub(super) fn poll_health<A: Address>(&self, cx: &mut StoreContext<'_, A>) {
+        let key = self.keys.iter().find(|key| key.to_push.is_some()).map(|key| key.short);
+        let source = cx.table.local().member.id;
+        cx.send(self.with, KeysDraft::Import(Import { source, key }));
     }
 
     /// Descends into the children whose digests differ. Returns `false` if the sweep did not expect these digests.
