@@ -151,7 +151,8 @@ pub struct KeysConfig {
     pub max_bytes_per_member: usize,
     /// The maximum size of a value that this node writes. It accepts larger ones from peers. Range: 1 byte to 16 MiB.
     ///
-    /// A value must also fit in a frame ([`RequestsConfig::max_frame`]), or in a datagram if requests are disabled.
+    /// A value must also fit in a frame ([`RequestsConfig::max_frame`]). If requests are disabled, the node still
+    /// receives such values, but its own must fit in a datagram.
     ///
     /// Presets: 2^20.
     pub max_value: usize,

@@ -14,7 +14,10 @@ use crate::signed::Signature;
 use crate::time::WallTime;
 use crate::util::rng::Rng;
 use crate::wire::max_body;
-use crate::{Address, CommandError, MAX_KEY, NodeId, Scope};
+use crate::{Address, CommandError, Config, MAX_KEY, NodeId, Scope};
+
+/// Bytes that a piece needs beside its record: its header, and a few bytes of the value.
+const MIN_PIECE_ROOM: usize = 24;
 
 impl ReplicatedKeys {
     pub(crate) fn set_key<A: Address>(
@@ -27,7 +30,7 @@ impl ReplicatedKeys {
     ) -> Result<(), CommandError> {
         base.ensure_running()?;
         ensure_key(key)?;
-        let limit = max_value_len(base, key.len()).ok_or(CommandError::KeyLength)?;
+        let limit = max_own_len(base, key.len()).ok_or(CommandError::KeyLength)?;
         let limit = limit.min(base.state.config.keys.max_value);
         if value.len() > limit {
             return Err(CommandError::TooLarge { limit });
@@ -104,8 +107,8 @@ impl ReplicatedKeys {
         let mut refused = Vec::new();
         for entry in entries.clone().flatten() {
             let Saved::Key(record) = entry else { continue };
-            if !fits_on_wire(base, record.key, record.value.len()) {
-                self.on_saved_key_refused(base, Refusal::Exceeds(Limit::Record));
+            if let Some(limit) = exceeded_size(base, record.key, record.value.len()) {
+                self.on_saved_key_refused(base, Refusal::Exceeds(limit));
                 refused.push(record);
                 continue;
             }
@@ -186,16 +189,39 @@ pub(crate) fn ensure_key(key: &[u8]) -> Result<(), CommandError> {
     }
 }
 
-/// Returns the length of the largest value that can be sent with a key, or `None` if the key itself is too long.
-fn max_value_len<A: Address>(base: &Membership<A>, key_len: usize) -> Option<usize> {
-    let config = &base.state.config;
-    let max_packet =
-        if config.requests.enabled { config.requests.max_frame } else { config.datagram_budget };
+/// Returns the length of the largest value that this node may write, or `None` if the key is too long.
+pub(super) fn max_own_len<A: Address>(base: &Membership<A>, key_len: usize) -> Option<usize> {
+    let Config { datagram_budget, ref requests, .. } = base.state.config;
+    // Peers up to 0.1.3 that also lack streams would refuse a value above one datagram.
+    let max_packet = if requests.enabled { requests.max_frame } else { datagram_budget };
+    max_value_len(base, max_packet, key_len)
+}
+
+/// Returns the length of the largest value that fits into a packet with its key, or `None` if the key is too long.
+fn max_value_len<A: Address>(
+    base: &Membership<A>,
+    max_packet: usize,
+    key_len: usize,
+) -> Option<usize> {
     let signature = if base.is_signed() { size_of::<Signature>() } else { 0 };
     max_body(max_packet).checked_sub(1 + KeyRecord::OVERHEAD + signature + key_len)
 }
 
-/// Returns whether this node can send a record with this key and value length.
-pub(super) fn fits_on_wire<A: Address>(base: &Membership<A>, key: &[u8], value_len: usize) -> bool {
-    max_value_len(base, key.len()).is_some_and(|limit| value_len <= limit)
+/// Returns the limit that keeps this node from passing on a record with this key and value length.
+///
+/// Without streams, a large value travels in pieces, and each of them must have room beside the key.
+pub(super) fn exceeded_size<A: Address>(
+    base: &Membership<A>,
+    key: &[u8],
+    len: usize,
+) -> Option<Limit> {
+    let Config { datagram_budget, ref requests, .. } = base.state.config;
+    let fits = |packet, len| max_value_len(base, packet, key.len()).is_some_and(|max| len <= max);
+    if !requests.enabled && fits(datagram_budget, len) {
+        None
+    } else if !requests.enabled && !fits(datagram_budget, MIN_PIECE_ROOM) {
+        Some(Limit::Datagram)
+    } else {
+        (!fits(requests.max_frame, len)).then_some(Limit::Frame)
+    }
 }

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::ReplicatedKeys;
-use super::command::fits_on_wire;
+use super::command::exceeded_size;
 use super::context::StoreContext;
 use super::message::{HistoryPage, KeyRecord, KeysMessage};
 use super::store::history::Extract;
@@ -138,12 +138,12 @@ impl ReplicatedKeys {
             return self.on_key_refused(base, Refusal::Implausible, None, source.member);
         }
         if !record.has_value()
-            && !fits_on_wire(base, record.key, record.value.len())
+            && let Some(limit) = exceeded_size(base, record.key, record.value.len())
             && !self.store.knows(writer_id, record)
         {
             // Anybody can claim a length, so only a member's claim starts an overflow.
             let is_member = source.proven_member().is_some();
-            let refusal = if is_member { Refusal::Exceeds(Limit::Record) } else { Refusal::Quota };
+            let refusal = if is_member { Refusal::Exceeds(limit) } else { Refusal::Quota };
             return self.on_key_refused(base, refusal, writer_id.owner(), source.member);
         }
         // The signature of a known record is not verified, so the record must change neither age nor history.

@@ -108,10 +108,12 @@ impl ReplicatedKeys {
     ) {
         let cause = match limit {
             Limit::OwnerKeys | Limit::OwnerBytes => Cause { limit, owner },
-            Limit::Keys | Limit::Bytes | Limit::Record => Cause { limit, owner: None },
+            Limit::Keys | Limit::Bytes | Limit::Frame | Limit::Datagram => {
+                Cause { limit, owner: None }
+            }
         };
         if self.reported_causes.len() < MAX_CAUSES && !self.reported_causes.contains(&cause) {
-            let setting = limit.setting(&base.state.config);
+            let setting = limit.setting();
             // A burst of keys may have filled the event queue. The next refusal then reports the cause.
             if base.cx().emit(Event::Key(KeyEvent::Refused { owner, setting })) {
                 self.reported_causes.push(cause);

@@ -122,7 +122,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// or `None` if all keys fitted.
     #[must_use]
     pub fn restore_limit(self) -> Option<&'static str> {
-        Some(self.store()?.restore_limit?.setting(self.0.config()))
+        Some(self.store()?.restore_limit?.setting())
     }
 
     /// Returns whether this node [refuses keys](crate::KeyEvent::Refused) from its peers.

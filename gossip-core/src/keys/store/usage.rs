@@ -2,7 +2,7 @@
 
 use core::ops::{Add, AddAssign, Sub, SubAssign};
 
-use crate::{Config, KeysConfig};
+use crate::KeysConfig;
 
 /// A limit that a replicated key can exceed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -11,19 +11,21 @@ pub(crate) enum Limit {
     Bytes,
     OwnerKeys,
     OwnerBytes,
-    /// The size of one record on the wire.
-    Record,
+    /// The size of one record.
+    Frame,
+    /// The size of one key, for a node without streams.
+    Datagram,
 }
 
 impl Limit {
-    pub(crate) fn setting(self, config: &Config) -> &'static str {
+    pub(crate) fn setting(self) -> &'static str {
         match self {
             Self::Keys => "keys.max",
             Self::Bytes => "keys.max_bytes",
             Self::OwnerKeys => "keys.max_per_member",
             Self::OwnerBytes => "keys.max_bytes_per_member",
-            Self::Record if config.requests.enabled => "requests.max_frame",
-            Self::Record => "datagram_budget",
+            Self::Frame => "requests.max_frame",
+            Self::Datagram => "datagram_budget",
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Runs the survey, publishes its result, and checks zone tags against measured RTTs.
 
 use crate::keys::ReplicatedKeys;
-use crate::keys::command::fits_on_wire;
+use crate::keys::command::max_own_len;
 use crate::keys::store::WriterId;
 use crate::keys::store::reserved::ZONE_RTTS;
 use crate::member::zone::label::Zone;
@@ -34,7 +34,7 @@ impl ReplicatedKeys {
             else {
                 return;
             };
-            if !fits_on_wire(base, ZONE_RTTS, value.len()) {
+            if max_own_len(base, ZONE_RTTS.len()) < Some(value.len()) {
                 return;
             }
             self.store.set(now, Scope::Own, ZONE_RTTS, &value, None)

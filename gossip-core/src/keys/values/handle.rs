@@ -5,7 +5,7 @@ use super::{FIRST_PART, MAX_PIECES};
 use crate::Address;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
-use crate::keys::command::fits_on_wire;
+use crate::keys::command::exceeded_size;
 use crate::keys::message::{KeyRecord, Piece, Value};
 use crate::membership::Membership;
 use crate::replica::Entry;
@@ -73,7 +73,7 @@ impl ReplicatedKeys {
         if piece.bytes.is_empty() {
             self.on_signed_key(base, &record, || None, source, reply);
         }
-        if !fits_on_wire(base, record.key, record.value.len()) {
+        if exceeded_size(base, record.key, record.value.len()).is_some() {
             return;
         }
         let stored =
