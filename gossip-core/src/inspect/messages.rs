@@ -289,10 +289,13 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
             fields.flag("asks for the receiver's", asks);
             reading(fields, stamp);
         }
-        KeysMessage::PieceWant(PieceWant { at, len }) => {
+        KeysMessage::PieceWant(PieceWant { at, len, version }) => {
             place_in_value(fields, at);
             if let Some(len) = len {
                 fields.varint("bytes", len);
+            }
+            if let Some(version) = version {
+                fields.hash("sync version", u32::from_le_bytes(version));
             }
         }
         KeysMessage::Piece(store::Piece { at, bytes, record, signature: _, version }) => {

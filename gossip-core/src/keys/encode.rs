@@ -5,6 +5,7 @@ use core::time::Duration;
 use super::context::StoreContext;
 use super::message::{HistoryPage, WallClock};
 use super::store::history::Extent;
+use super::values::retained::Retained;
 use super::values::upload::{write_offers, write_piece};
 use crate::member::Table;
 use crate::transport::draft::KeysDraft;
@@ -25,6 +26,7 @@ impl KeysDraft {
     pub(crate) fn write<A: Address>(
         &mut self,
         cx: &mut StoreContext<'_, A>,
+        retained: &Retained,
         writer: &mut Writer<'_>,
     ) -> bool {
         match self {
@@ -37,9 +39,10 @@ impl KeysDraft {
             Self::Clock { asks } => _ = write_clock(cx, *asks, writer),
             Self::Expired(record) => _ = writer.put(KEY, &Rest(record)),
             Self::WantPieces(want) => _ = writer.put(PIECE_WANT, want),
-            Self::Pieces { next, end, left } => {
+            Self::Pieces { next, end, version, left } => {
                 *left -= 1;
-                return write_piece(cx, next, *end, writer) && *left > 0;
+                let begun = version.and_then(|version| retained.get(cx.now, next.of, version));
+                return write_piece(cx, begun, next, *end, writer) && *left > 0;
             }
             Self::Offers(keys) => write_offers(cx, keys, writer),
             Self::Import(import) => _ = writer.put(IMPORT, import),

@@ -81,6 +81,7 @@ use survey::Survey;
 use sync::Synchronizer;
 use transfer::Transfer;
 use values::download::Downloads;
+use values::retained::Retained;
 use values::upload::Uploads;
 
 use crate::id::ShortId;
@@ -111,6 +112,7 @@ pub(crate) struct ReplicatedKeys {
     sync: CachedTimer<Synchronizer>,
     downloads: CachedTimer<Downloads>,
     uploads: Uploads,
+    retained: Retained,
     transfer: Box<Transfer>,
     clocks: PeerClocks,
     survey: Survey,
@@ -141,6 +143,7 @@ impl ReplicatedKeys {
             sync: CachedTimer::new(Synchronizer::new(now, entropy)),
             downloads: CachedTimer::new(Downloads::new(entropy)),
             uploads: Uploads::default(),
+            retained: Retained::default(),
             transfer: Box::new(Transfer::new(now, entropy)),
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
@@ -282,6 +285,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
 
     fn on_timeout(&mut self, base: &mut Membership<A>) {
         self.expire_keys(base);
+        self.retained.expire(base.state.now, &base.state.config);
         self.step_overflow(base);
         self.replication.on_timeout(&mut base.cx(), &self.store);
         if self.sync.is_due(base.state.now) {
@@ -318,7 +322,9 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         writer: &mut Writer<'_>,
     ) -> bool {
         match draft {
-            Draft::Keys(draft) => draft.write(&mut StoreContext::new(base, &self.store), writer),
+            Draft::Keys(draft) => {
+                draft.write(&mut StoreContext::new(base, &self.store), &self.retained, writer)
+            }
             _ => self.replication.encode(&mut base.cx(), &self.store, to, draft, writer),
         }
     }

@@ -68,12 +68,19 @@ pub(crate) struct PieceWant {
     /// Number of bytes, from the minor version 3 on.
     #[serde(serialize_with = "serialize_appended")]
     pub(crate) len: Option<u32>,
+    /// The sync version that the download has begun, from the minor version 4 on.
+    #[serde(serialize_with = "serialize_appended")]
+    pub(crate) version: Option<[u8; 4]>,
 }
 
 impl PieceWant {
     pub(crate) fn read(body: &[u8]) -> Option<Self> {
         let mut reader = Reader(body);
-        Some(Self { at: ValuePosition::take(&mut reader)?, len: reader.varint32() })
+        Some(Self {
+            at: ValuePosition::take(&mut reader)?,
+            len: reader.varint32(),
+            version: reader.array(),
+        })
     }
 }
 

@@ -384,6 +384,8 @@ impl Downloads {
         };
         let gap = next.partial.gap().unwrap_or(usize::MAX);
         let at = ValuePosition { of: next.key, first: request.offset as u32 };
+        let want =
+            |len: usize| PieceWant { at, len: Some(len as u32), version: next.begun_version() };
         let is_sent = if is_whole(next) {
             for wanted in self.offered_by(peer.id) {
                 let total = request.len + wanted.offers[0].len;
@@ -396,16 +398,13 @@ impl Downloads {
         } else if has_streams && has_parts {
             let scale = next.part_scale.factor() as usize;
             request.len = peer.part.saturating_mul(scale).min(cx.config.requests.max_frame);
-            cx.request(peer.id, RequestKind::Part(PieceWant { at, len: Some(request.len as u32) }))
+            cx.request(peer.id, RequestKind::Part(want(request.len)))
         } else {
             if has_parts {
                 request.len = peer.window.min(gap);
             }
             request.deadline = Some(cx.now + peer.timeout);
-            cx.send(
-                peer.id,
-                KeysDraft::WantPieces(PieceWant { at, len: Some(request.len as u32) }),
-            );
+            cx.send(peer.id, KeysDraft::WantPieces(want(request.len)));
             true
         };
         let peer = &mut self.peers[index];

@@ -6,6 +6,7 @@ use crate::Address;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
 use crate::keys::command::exceeded_size;
+use crate::keys::context::StoreContext;
 use crate::keys::message::{KeyRecord, Piece, Value};
 use crate::membership::Membership;
 use crate::replica::Entry;
@@ -45,12 +46,17 @@ impl ReplicatedKeys {
         if source.via != Via::Request && !source.is_verified {
             return;
         }
-        let cx = &mut base.cx();
+        let cx = &mut StoreContext::new(base, &self.store);
         let len = self.store.records.slot(slot).value().len();
         let datagrams = cx.config.datagram_budget as u32 * u32::from(MAX_PIECES);
         let end = want.at.first.saturating_add(want.len.unwrap_or(datagrams));
-        let draft = if len <= FIRST_PART || self.uploads.admit(cx.now, cx.config, member) {
-            KeysDraft::Pieces { next: want.at, end, left: MAX_PIECES }
+        let is_admitted = len <= FIRST_PART || self.uploads.admit(cx.now, cx.config, member);
+        // A refused member keeps its version too, because it returns for the rest.
+        let has_more_parts = want.at.first > 0 || (is_admitted && (end as usize) < len);
+        let begun = want.version.map(u32::from_le_bytes);
+        let version = has_more_parts.then(|| self.retained.retain(cx, slot, begun));
+        let draft = if is_admitted {
+            KeysDraft::Pieces { next: want.at, end, version, left: MAX_PIECES }
         } else {
             KeysDraft::Offers(ShortIds::from_slice(&[want.at.of]))
         };

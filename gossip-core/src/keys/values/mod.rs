@@ -8,6 +8,7 @@
 //! - [`peer`] sizes each request so that it finishes well before its timeout, and backs off after failures.
 //! - [`wanted`] tracks who offers a value, and [`partial`] keeps its bytes across failures and changes of the source.
 //! - [`upload`] serves a few members at a time. The others retry, usually at a member that has just finished.
+//! - [`retained`] lets a download finish the version that it began, even if the value is rewritten.
 //!
 //! Where streams fail, such as behind a UDP-only firewall, the same parts travel as datagrams.
 
@@ -15,6 +16,7 @@ pub(super) mod download;
 mod handle;
 mod partial;
 mod peer;
+pub(super) mod retained;
 #[cfg(test)]
 mod tests;
 pub(super) mod upload;

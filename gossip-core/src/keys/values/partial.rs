@@ -14,11 +14,11 @@ const MAX_REORDERED: usize = 2 * MAX_PIECES as usize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     writer: KeyWriter,
-    stamp: u64,
+    pub(super) stamp: u64,
     len: usize,
     /// The sync version, because two values can have the same stamp. Older releases omit it, so `Err` holds the sender
     /// instead, and all pieces must come from that member.
-    hash: Result<[u8; 4], NodeId>,
+    pub(super) hash: Result<[u8; 4], NodeId>,
 }
 
 impl Identity {

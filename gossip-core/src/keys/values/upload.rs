@@ -6,7 +6,7 @@ use super::FIRST_PART;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::context::StoreContext;
 use crate::keys::message::{KeyRecord, Piece, Value};
-use crate::keys::store::Store;
+use crate::keys::store::{Store, StoredKey};
 use crate::replica::Entry;
 use crate::wire::keys::ValuePosition;
 use crate::wire::kind::PIECE;
@@ -72,14 +72,16 @@ pub(crate) fn write_offers<A>(cx: &StoreContext<'_, A>, keys: &[ShortId], writer
     let reserved = writer.room() / 2;
     for &of in keys {
         if writer.room() > reserved {
-            write_piece(cx, &mut ValuePosition { of, first: 0 }, 0, writer);
+            write_piece(cx, None, &mut ValuePosition { of, first: 0 }, 0, writer);
         }
     }
 }
 
-/// Writes the piece at `next`, and advances that position. Returns whether bytes before `end` remain.
+/// Writes the piece at `next` of the `begun` or else the current version, and advances that position. Returns whether
+/// bytes before `end` remain.
 pub(crate) fn write_piece<A>(
     cx: &StoreContext<'_, A>,
+    begun: Option<(&StoredKey, KeyRecord<'_>)>,
     next: &mut ValuePosition,
     end: u32,
     writer: &mut Writer<'_>,
@@ -90,7 +92,7 @@ pub(crate) fn write_piece<A>(
         cx.store.view().write(writer, slot, NOT_A_RUMOR, cx.now);
         return false;
     }
-    let stored = cx.store.records.slot(slot);
+    let (stored, record) = begun.unwrap_or((cx.store.records.slot(slot), record));
     let value = stored.value();
     let wanted = end.saturating_sub(next.first) as usize;
     if next.first as usize >= value.len() {

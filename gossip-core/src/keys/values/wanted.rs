@@ -35,7 +35,8 @@ pub(super) struct Wanted {
     pub(super) offers: Vec<Offer>,
     identity: Option<Identity>,
     pub(super) partial: Partial,
-    /// Doubles the part size each time the value changes during the download, until one part holds all of it.
+    /// Doubles the part size each time the download restarts, until one part holds all of it. Releases up to 0.1.3
+    /// do not retain a rewritten value.
     pub(super) part_scale: Backoff,
     /// Number of time slices with almost no progress.
     stalls: u32,
@@ -75,9 +76,17 @@ impl Wanted {
         self.round != NOT_A_RUMOR
     }
 
-    /// Returns whether switching sources could discard the received bytes, because older releases send no sync version.
+    /// Returns the sync version of the received bytes.
+    pub(super) fn begun_version(&self) -> Option<[u8; 4]> {
+        self.identity?.hash.ok()
+    }
+
+    /// Returns whether switching sources could discard the received bytes: only this source is known to retain them
+    /// after a rewrite, and older releases send no sync version.
     pub(super) fn is_pinned(&self) -> bool {
-        self.is_started() && self.offers.iter().any(|offer| !offer.supports_parts)
+        self.identity.is_some_and(|begun| {
+            self.offers.iter().any(|offer| offer.stamp > begun.stamp || !offer.supports_parts)
+        })
     }
 
     /// Counts a time slice with almost no progress. Returns whether to try any other source. That may discard the bytes

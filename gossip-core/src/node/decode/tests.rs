@@ -794,7 +794,11 @@ fn every_message<'a>(
             asks: flag,
             stamp,
         })),
-        Message::Store(KeysMessage::PieceWant(PieceWant { at, len: flag.then_some(nonce) })),
+        Message::Store(KeysMessage::PieceWant(PieceWant {
+            at,
+            len: flag.then_some(nonce),
+            version: flag.then_some(nonce.to_le_bytes()),
+        })),
         Message::Store(KeysMessage::Import(Import { source: id, key: flag.then_some(short) })),
         Message::Store(KeysMessage::ImportStatus(ImportStatus {
             is_importing: flag,

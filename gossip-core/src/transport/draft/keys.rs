@@ -29,6 +29,8 @@ pub(crate) enum KeysDraft {
     Pieces {
         next: ValuePosition,
         end: u32,
+        /// The sync version to send if it is retained.
+        version: Option<u32>,
         left: u8,
     },
     /// An empty piece of each of these values.

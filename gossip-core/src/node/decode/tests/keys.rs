@@ -100,7 +100,7 @@ fn vector_wall_clock() {
 }
 
 fn piece_want() -> PieceWant {
-    PieceWant { at: ValuePosition { of: KEY_SHORTS[0], first: 1_000 }, len: None }
+    PieceWant { at: ValuePosition { of: KEY_SHORTS[0], first: 1_000 }, len: None, version: None }
 }
 
 #[test]
