@@ -24,6 +24,10 @@ impl<A: Address> Membership<A> {
         self.seeds.set(&mut self.state.cx(), seeds);
     }
 
+    pub(crate) fn set_hints(&mut self, hints: Vec<A>) {
+        self.seeds.hints = hints;
+    }
+
     pub(crate) fn expect_seeds(&mut self, are_expected: bool) {
         self.seeds.are_expected = are_expected;
     }
@@ -32,7 +36,7 @@ impl<A: Address> Membership<A> {
         if self.state.is_stopped {
             return;
         }
-        for seed in self.seeds.unanswered() {
+        for seed in Vec::from_iter(self.seeds.unanswered().cloned()) {
             // The seed may have admitted this node. The record is encoded later, so it will show the leave.
             let own = Draft::record(self.state.table.local().short);
             self.cx().enqueue(seed, None, own);

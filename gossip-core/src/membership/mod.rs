@@ -112,7 +112,7 @@ pub(crate) struct Membership<A> {
     detector: FailureDetector,
     pub(crate) replication: Replication,
     claim: OwnClaim<A>,
-    seeds: Seeds<A>,
+    pub(crate) seeds: Seeds<A>,
     payload_limits: RateLimiter,
     recent_payloads: DedupCache,
     delivered_payloads: DeliveredPayloads,
@@ -179,11 +179,6 @@ impl<A: Address> Membership<A> {
     /// Returns whether this node has peers, but still waits for its first seed.
     pub(crate) fn awaits_seed(&mut self) -> bool {
         self.seeds.is_waiting(&self.state.cx())
-    }
-
-    /// Returns whether this node has other seeds, and none has admitted it.
-    pub(crate) fn lacks_welcome(&self) -> bool {
-        self.seeds.lacks_welcome(&self.state.table)
     }
 
     /// Returns whether the last few peers had the same members as this node.

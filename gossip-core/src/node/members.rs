@@ -2,6 +2,8 @@
 
 use core::time::Duration;
 
+use alloc::vec::Vec;
+
 use crate::membership::Membership;
 use crate::transport::slots::{MAX_PER_CLASS, Traffic, Usage};
 use crate::{
@@ -29,6 +31,26 @@ impl<A: Address> Node<A> {
     /// are not affected.
     pub fn set_seeds(&mut self, now: Instant, seeds: impl IntoIterator<Item = A>) {
         self.command(now, |base, _| base.set_seeds(seeds.into_iter().map(A::canonical).collect()));
+    }
+
+    /// Replaces the list of seeds that are only hints, such as the peers of an earlier run.
+    ///
+    /// The node contacts a hint like any other seed. But it does not tell joining members that it waits for one, and
+    /// once it [is admitted](Self::is_admitted), an unresponsive hint does not delay [`is_settled`](Self::is_settled).
+    pub fn set_hints(&mut self, hints: impl IntoIterator<Item = A>) {
+        self.membership.set_hints(hints.into_iter().map(A::canonical).collect());
+    }
+
+    /// Returns whether a member that has finished its own join has admitted this node.
+    #[must_use]
+    pub fn is_admitted(&self) -> bool {
+        self.membership.seeds.is_admitted
+    }
+
+    /// Returns the seeds that a join waits for, and all absent seeds if none has responded or no peer is live.
+    #[must_use]
+    pub fn awaited_seeds(&self) -> Vec<A> {
+        self.membership.seeds.awaited(&self.membership.state.table)
     }
 
     /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.

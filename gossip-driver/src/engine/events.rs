@@ -95,6 +95,9 @@ impl State {
             Event::Lagged { .. } => self.key_watchers.lost(&self.node),
             Event::Member(MemberEvent::Up { .. }) => {
                 self.warning_filter.on_peer_up();
+                if let Some(writer) = &mut self.snapshot_writer {
+                    writer.has_had_peer = true;
+                }
                 // The route to the first peer may differ from the route that the node assumed.
                 let is_local = self.node.local().address().ip().is_loopback();
                 if is_local || self.node.live_peer_count() == 1 {

@@ -106,7 +106,7 @@ impl Engine {
             config,
         };
         engine.shared.command(|state, now| {
-            let known: Vec<_> = state.seeds.addresses().collect();
+            let known = state.awaited_addresses().flatten().copied().collect();
             state.apply_seeds(now, known);
         });
         engine

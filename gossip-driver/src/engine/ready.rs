@@ -1,5 +1,7 @@
 //! Derives the inputs of [`Readiness`](super::readiness::Readiness) from the seeds, joins and leases.
 
+use std::net::SocketAddr;
+
 use gossip_core::Instant;
 
 use super::State;
@@ -35,11 +37,17 @@ impl State {
         }
     }
 
+    /// Iterates over the addresses of each configured seed, and of each saved member that readiness waits for.
+    pub(super) fn awaited_addresses(&self) -> impl Iterator<Item = &[SocketAddr]> {
+        let restored = self.seeds.restored().chunks(1).filter(|_| self.awaits_restored);
+        self.seeds.address_lists().chain(restored)
+    }
+
     /// Returns whether any seed, configured or of a join, may be another node.
     fn has_other_seeds(&self) -> bool {
         let own_seeds = &self.joins.own_seeds;
         let advertised = *self.node.local().address();
         own_seeds.has_joined_others()
-            || self.seeds.address_lists().any(|seed| !own_seeds.is_own(seed, advertised))
+            || self.awaited_addresses().any(|seed| !own_seeds.is_own(seed, advertised))
     }
 }

@@ -155,6 +155,7 @@ impl State {
             // The warning is all that a configured seed needs.
             let _ = self.check_resolution(&seed, Ok(vec![address]));
         }
+        self.node.set_hints(self.seeds.hints());
         // The join comes first, so that the node does not contact its seeds twice.
         if !fresh.is_empty() {
             self.begin_join(now, fresh);

@@ -31,7 +31,7 @@ use crate::trace::Entry;
 use crate::wait::notifier::Notifier;
 use crate::warnings::filter::WarningFilter;
 use crate::warnings::startup::StartupWarnings;
-use crate::{Member, Node, Warning};
+use crate::{Member, Node, Snapshot, Warning};
 
 #[derive(Debug)]
 pub(crate) struct State {
@@ -42,6 +42,8 @@ pub(crate) struct State {
     pub(crate) randomness: Randomness,
     pub(crate) joins: Joins,
     pub(crate) seeds: Seeds,
+    /// Whether the members in the snapshot may have the cluster's keys, so that this node is not ready without a peer.
+    pub(crate) awaits_restored: bool,
     pub(crate) readiness: Readiness,
     pub(crate) revisions: Revisions,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
@@ -80,7 +82,7 @@ impl State {
         randomness: Randomness,
         local_address: LocalAddress,
         seeds: Vec<String>,
-        restored: Vec<SocketAddr>,
+        restored: Snapshot,
     ) -> Self {
         let id = node.local().id();
         let config = node.config().clone();
@@ -113,7 +115,8 @@ impl State {
             delivered: Notifier::default(),
             addresses: MemberAddresses::new(),
             local_address,
-            seeds: Seeds::new(clock.now(), seeds, restored, &config),
+            seeds: Seeds::new(clock.now(), seeds, restored.members, &config),
+            awaits_restored: !restored.was_last,
             snapshot_writer: None,
             keys_writer: None,
         }

@@ -16,6 +16,9 @@ use crate::{Node, SnapshotError};
 /// First byte of a file: the version of its format.
 const VERSION: u8 = 1;
 
+/// The version of a file with [`Snapshot::was_last`]. Other files keep version 1, so that older releases can read them.
+const VERSION_OF_LAST: u8 = 2;
+
 /// Last four bytes of a file: the checksum of all bytes before.
 const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 
@@ -25,8 +28,8 @@ const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 ///
 /// # Format
 ///
-/// The file holds a version byte (1), the fields in [postcard](https://postcard.jamesmunns.com) encoding, and a CRC-32C
-/// of those bytes.
+/// The file holds a version byte, the first three fields in [postcard](https://postcard.jamesmunns.com) encoding, and a
+/// CRC-32C of those bytes. The version is 2 if [`was_last`](Self::was_last) is set, and otherwise 1.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Snapshot {
@@ -36,6 +39,9 @@ pub struct Snapshot {
     pub epoch: Epoch,
     /// The addresses to rejoin through: live members first, then dead members.
     pub members: Vec<SocketAddr>,
+    /// Whether all peers had left or were forgotten. A restarted node still contacts them, but is ready without them.
+    #[serde(skip)]
+    pub was_last: bool,
 }
 
 impl Snapshot {
@@ -51,7 +57,7 @@ impl Snapshot {
     /// Creates a snapshot.
     #[must_use]
     pub fn new(id: NodeId, epoch: Epoch, members: Vec<SocketAddr>) -> Self {
-        Self { id, epoch, members }
+        Self { id, epoch, members, was_last: false }
     }
 
     /// Reads the file at `path`, or returns `None` if it does not exist.
@@ -67,7 +73,10 @@ impl Snapshot {
             bytes => bytes.map_err(|source| failed(path, "read", source))?,
         };
         match postcard::from_bytes_crc32::<(u8, Self)>(&bytes, CHECKSUM.digest()) {
-            Ok((VERSION, mut snapshot)) if bytes.len() as u64 <= Self::MAX_SIZE => {
+            Ok((version @ VERSION..=VERSION_OF_LAST, mut snapshot))
+                if bytes.len() as u64 <= Self::MAX_SIZE =>
+            {
+                snapshot.was_last = version == VERSION_OF_LAST;
                 snapshot.members.truncate(Self::MAX_MEMBERS);
                 Ok(Some(snapshot))
             }
@@ -84,7 +93,8 @@ impl Snapshot {
     /// Returns an error if the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), SnapshotError> {
         let members = &self.members[..self.members.len().min(Self::MAX_MEMBERS)];
-        let content = (VERSION, (self.id, self.epoch, members));
+        let version = if self.was_last { VERSION_OF_LAST } else { VERSION };
+        let content = (version, (self.id, self.epoch, members));
         let bytes = postcard::to_allocvec_crc32(&content, CHECKSUM.digest());
         let bytes = bytes.expect("memory is all it takes");
         replace(path, &[&bytes]).map_err(|source| failed(path, "write", source))

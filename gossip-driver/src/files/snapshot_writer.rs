@@ -16,6 +16,8 @@ pub(crate) struct SnapshotWriter {
     /// The content of the file, unless the last write has failed.
     written: Snapshot,
     has_failed: bool,
+    /// Whether the node has had a live peer since its start.
+    pub(crate) has_had_peer: bool,
     /// The member list's fingerprint and the number of restored members when the file was last found up to date. This
     /// avoids scanning a large member list.
     checked: Option<(u64, usize)>,
@@ -64,6 +66,7 @@ impl SnapshotWriter {
             path,
             written,
             has_failed: false,
+            has_had_peer: false,
             checked: None,
             deadline,
             was_damaged: error.is_some(),
@@ -94,13 +97,17 @@ impl SnapshotWriter {
         stale
     }
 
-    /// Returns the snapshot that the file should hold. A node that knows no member any more keeps the
-    /// members of the file. So does an isolated node, which may have forgotten members that are alive.
+    /// Returns the snapshot that the file should hold. A node that lists no live or dead peer keeps the members of the
+    /// file. So does an isolated node, which may have forgotten members that are alive.
     pub(crate) fn next(&self, node: &Node, restored: &[SocketAddr]) -> Snapshot {
-        let earlier = if node.is_isolated() { &self.written.members } else { restored };
-        let mut snapshot = Snapshot::of(node, earlier);
-        if snapshot.members.is_empty() {
+        if node.is_isolated() {
+            return Snapshot::of(node, &self.written.members);
+        }
+        let mut snapshot = Snapshot::of(node, restored);
+        if Snapshot::of(node, &[]).members.is_empty() {
             snapshot.members.clone_from(&self.written.members);
+            snapshot.was_last =
+                !snapshot.members.is_empty() && (self.has_had_peer || self.written.was_last);
         }
         snapshot
     }

@@ -236,7 +236,6 @@ impl Options {
         if self.cluster.is_empty() && !seeds.is_empty() {
             trace::unnamed_cluster(id);
         }
-        let members = before.map(|before| before.members).unwrap_or_default();
         let local = Local::new(id, epoch, address).cluster(&*self.cluster).meta(meta);
         let local = local.key_ring(self.key_ring);
         #[cfg(feature = "signed")]
@@ -264,7 +263,8 @@ impl Options {
             leases.take_seat(&mut node, now, Seat::new(ordinal, count)?)?;
         }
         trace::started(&node, local_addr, &self.cluster, &seeds);
-        let restored = Snapshot::new(id, epoch, members);
+        let restored =
+            Snapshot { id, epoch, ..before.unwrap_or(Snapshot::new(id, epoch, Vec::new())) };
         // The next start will pick a greater epoch even if the file is stale, unless the epoch came from the file.
         let may_reuse_epoch = self.epoch != Some(epoch)
             && stored.is_some_and(|stored| stored.get() + 1 == epoch.get());
@@ -278,7 +278,7 @@ impl Options {
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
         let mut state =
-            State::new(&clock, node, leases, randomness, local_address, seeds, restored.members);
+            State::new(&clock, node, leases, randomness, local_address, seeds, restored);
         state.attach_files(clock.now(), snapshot_writer, keys_writer);
         // A node without sockets whose wall clock a test has set is on an in-memory network.
         let is_in_memory = !self.is_bound && self.wall_clock.is_some();

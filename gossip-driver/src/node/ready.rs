@@ -15,8 +15,9 @@ impl Gossip {
     /// On success the node has the keys that three peers (or all peers in a smaller cluster) had at the time of the
     /// call, and those peers have this node's earlier writes. Ongoing writes do not delay it.
     ///
-    /// A node needs a live peer to become ready if it has seeds, has members in its snapshot, or has called
-    /// [`join`](Self::join). A node with no peers and no seeds other than itself is ready immediately.
+    /// A node needs a live peer to become ready if it has seeds, has called [`join`](Self::join), or has members in its
+    /// snapshot that it [did not see leave](crate::Snapshot::was_last). Otherwise a node with no peers is ready
+    /// immediately.
     ///
     /// A node that has been ready in a cluster is also ready immediately once all its peers have departed or are
     /// presumed dead, unless a `join` is in progress. No peer has confirmed its writes in that case. An
@@ -27,7 +28,8 @@ impl Gossip {
     /// your application can run alone.
     ///
     /// If only some seeds are down, the node waits for them until
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). Choose a longer `timeout` than that.
+    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). Choose a longer `timeout` than that. It does not
+    /// wait for the members in its snapshot once an established member has admitted it.
     ///
     /// A seed that is itself still joining does not count as the cluster. The node waits until that seed or another
     /// member has joined, also for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good.

@@ -1,7 +1,7 @@
 //! Seeds: the addresses through which a node joins its cluster.
 //!
 //! See [`Builder::seeds`](crate::Builder::seeds) and [`Gossip::join`](crate::Gossip::join). The members in a snapshot
-//! also act as seeds after a restart.
+//! also act as seeds after a restart, but only as hints: an unresponsive one does not delay a node that has joined.
 
 pub(crate) mod family;
 pub(crate) mod joins;
@@ -128,12 +128,19 @@ impl Seeds {
 
     /// Iterates over the addresses of each seed. A name has none until it resolves.
     pub(crate) fn address_lists(&self) -> impl Iterator<Item = &[SocketAddr]> {
-        self.seeds.iter().map(|seed| seed.addresses.as_slice()).chain(self.restored.chunks(1))
+        self.seeds.iter().map(|seed| seed.addresses.as_slice())
     }
 
     /// Returns the members from the snapshot, as long as they serve as seeds.
     pub(crate) fn restored(&self) -> &[SocketAddr] {
         &self.restored
+    }
+
+    /// Iterates over the members from the snapshot that are no configured seeds.
+    pub(crate) fn hints(&self) -> impl Iterator<Item = SocketAddr> {
+        let is_hint =
+            |address: &SocketAddr| !self.address_lists().any(|seed| seed.contains(address));
+        self.restored.iter().copied().filter(is_hint)
     }
 
     /// Returns whether a name still waits for its first addresses. A name that does not resolve

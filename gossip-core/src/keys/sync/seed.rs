@@ -194,7 +194,8 @@ impl ReplicatedKeys {
     ) {
         let state = &mut self.sync.state;
         let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
-        let is_unwelcomed = matches!(state.phase, Phase::New) && base.lacks_welcome();
+        let is_unwelcomed =
+            matches!(state.phase, Phase::New) && base.seeds.lacks_welcome(&base.state.table);
         if state.may_lack_keys() && (is_unwelcomed || (!supports_keys && may_be_seed)) {
             state.begin_search(SeedSearch::new(&base.cx()));
         }

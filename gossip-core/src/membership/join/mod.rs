@@ -49,6 +49,8 @@ pub(crate) struct Seeds<A> {
     configured: Vec<A>,
     /// Unresponsive seeds from earlier joins, oldest first. They are retried like configured seeds.
     silent: Vec<A>,
+    /// The seeds that are only hints, so that this node does not wait for them.
+    pub(super) hints: Vec<A>,
     /// The nonce of joins to `configured` and `silent` seeds. Joins to other members use its complement.
     nonce: u32,
     /// The latest seeds that turned out to be this node.
@@ -63,6 +65,8 @@ pub(crate) struct Seeds<A> {
     pub(super) are_expected: bool,
     /// Whether a seed has admitted this node, or the node has turned out to be its only seed.
     is_welcomed: bool,
+    /// Whether a member that has finished its own join has admitted this node.
+    pub(crate) is_admitted: bool,
     /// When this node stops waiting for its seeds. It is set once the node has a peer.
     wait_deadline: Option<Instant>,
     next_reconnect: Instant,
@@ -106,6 +110,7 @@ impl<A: Address> Seeds<A> {
             join_count: 0,
             configured: Vec::new(),
             silent: Vec::new(),
+            hints: Vec::new(),
             nonce,
             dead: RoundRobin::default(),
             aliases: Vec::new(),
@@ -113,6 +118,7 @@ impl<A: Address> Seeds<A> {
             prefers_seed: false,
             are_expected: false,
             is_welcomed: false,
+            is_admitted: false,
             wait_deadline: None,
             next_reconnect,
         }
@@ -126,7 +132,7 @@ impl<A: Address> Seeds<A> {
             return;
         }
         let own = cx.table.local().member.claim.address.clone();
-        let joining = self.unanswered();
+        let joining = Vec::from_iter(self.unanswered().cloned());
         let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
         for seed in self.configured.iter().filter(is_new) {
             cx.push(join_effect(seed, self.nonce));
@@ -138,9 +144,25 @@ impl<A: Address> Seeds<A> {
         self.dead.add(table, table.departed_slots(), id);
     }
 
-    /// Returns whether no join is in progress.
+    /// Returns whether no join is in progress, except to hints that this node does not need.
     pub(crate) fn is_idle(&self) -> bool {
-        self.joins.is_empty()
+        self.unanswered().all(|seed| self.is_admitted && self.hints.contains(seed))
+    }
+
+    /// Returns the seeds that keep this node from having joined.
+    pub(crate) fn awaited(&self, table: &Table<A>) -> Vec<A> {
+        let is_needed = |seed: &&A| !self.is_admitted || !self.hints.contains(seed);
+        let is_searching = !self.is_welcomed || table.live().len() == 0;
+        let absent = self.others(table).filter(|seed| {
+            is_searching && !table.at_address(seed).any(|slot| slot.status().is_live())
+        });
+        let mut seeds = Vec::new();
+        for seed in self.unanswered().chain(absent).filter(is_needed) {
+            if !seeds.contains(seed) {
+                seeds.push(seed.clone());
+            }
+        }
+        seeds
     }
 
     /// Returns whether this node has seeds and peers, but no seed is among its peers yet. The seeds may be gone
@@ -150,7 +172,7 @@ impl<A: Address> Seeds<A> {
             return false;
         }
         let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
-        let is_waiting = self.lacks_welcome(cx.table) && self.find(cx.table, &is_listed).is_none();
+        let is_waiting = self.lacks_welcome(cx.table) && !self.others(cx.table).any(is_listed);
         if is_waiting {
             self.wait_deadline.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
@@ -161,25 +183,22 @@ impl<A: Address> Seeds<A> {
 
     /// Returns whether this node has other seeds, and none has admitted it.
     pub(crate) fn lacks_welcome(&self, table: &Table<A>) -> bool {
-        !self.is_welcomed && (self.are_expected || self.find(table, &|_| true).is_some())
+        let has_seeds = self.others(table).any(|seed| !self.hints.contains(seed));
+        !self.is_welcomed && (self.are_expected || has_seeds)
     }
 
-    /// Returns the first matching seed other than this node.
-    fn find(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> Option<&A> {
+    /// Iterates over all seeds other than this node. They may repeat.
+    fn others(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
         let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
-        let mut all = asked.chain(&self.configured).chain(&self.silent);
-        all.find(|seed| {
-            **seed != table.local().member.claim.address
-                && !self.aliases.contains(seed)
-                && is_match(seed)
-        })
+        let all = asked.chain(&self.configured).chain(&self.silent);
+        let own = &table.local().member.claim.address;
+        all.filter(move |seed| *seed != own && !self.aliases.contains(seed))
     }
 
-    /// Returns the seeds of all joins in progress that have not admitted this node.
-    pub(crate) fn unanswered(&self) -> Vec<A> {
+    /// Iterates over the seeds of all joins in progress that have not admitted this node.
+    pub(crate) fn unanswered(&self) -> impl Iterator<Item = &A> {
         let seeds = self.joins.iter().flat_map(|join| &join.seeds);
-        let silent = seeds.filter(|seed| seed.admitted_by.is_none());
-        silent.map(|seed| seed.address.clone()).collect()
+        seeds.filter(|seed| seed.admitted_by.is_none()).map(|seed| &seed.address)
     }
 
     pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {
@@ -219,13 +238,13 @@ impl<A: Address> Seeds<A> {
             let ends_wait = if is_own {
                 // The node founds the cluster if it has no other seed. Only a join's nonce reveals which seed is this
                 // node, so without a known alias, assume the first.
-                let alias =
-                    if self.aliases.is_empty() { self.find(cx.table, &|_| true) } else { None };
-                self.find(cx.table, &|seed| Some(seed) != alias).is_none()
+                let alias = self.others(cx.table).next().filter(|_| self.aliases.is_empty());
+                self.others(cx.table).all(|seed| Some(seed) == alias)
             } else {
                 !is_rejoin || welcome.keys.status.is_joined()
             };
             self.is_welcomed |= ends_wait;
+            self.is_admitted |= !is_own && welcome.keys.status.is_joined();
             if ends_wait {
                 self.wait_deadline = Some(cx.now);
             }
