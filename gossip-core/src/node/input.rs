@@ -167,6 +167,30 @@ impl<A: Address> Node<A> {
         Ok(())
     }
 
+    /// Handles the `reply` of the seed `from` to a `request` from [`join_frame`](Self::join_frame).
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`handle_datagram`](Self::handle_datagram).
+    pub fn handle_join_reply(
+        &mut self,
+        now: Instant,
+        from: &A,
+        request: &[u8],
+        reply: &mut [u8],
+    ) -> Result<(), Reject> {
+        self.advance(now);
+        let tag =
+            request.last_chunk().filter(|_| request[0] == SEALED).copied().unwrap_or_default();
+        let opened = self.open(reply, self.config().requests.max_frame, Channel::Reply(tag))?;
+        let table = &self.membership.state.table;
+        let mut source = Source::new(table, from, &opened.content, Via::Reply);
+        let mut reply = Reply::new(&source, 0, Vec::new());
+        self.receive(&opened, &mut source, &mut reply);
+        self.run_effects();
+        Ok(())
+    }
+
     /// Reports that the connection for the request `id` was [accepted](ConnectionOutcome::Accepted) or
     /// [refused](ConnectionOutcome::Refused).
     ///

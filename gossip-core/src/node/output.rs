@@ -99,14 +99,23 @@ impl<A: Address> Node<A> {
     /// [`handle_foreign`](Self::handle_foreign).
     #[must_use]
     pub fn empty_frame(&mut self) -> Vec<u8> {
+        self.frame_for_seed(&mut [])
+    }
+
+    /// Returns a request frame that joins the cluster of whichever node receives it.
+    ///
+    /// A load balancer sends all datagrams of one node to the same backend, which may be that node itself or another
+    /// newcomer. A new connection can reach another backend. Pass the reply to
+    /// [`handle_join_reply`](Self::handle_join_reply).
+    #[must_use]
+    pub fn join_frame(&mut self) -> Vec<u8> {
+        self.frame_for_seed(&mut [self.membership.seeds.draft().into()])
+    }
+
+    fn frame_for_seed(&mut self, drafts: &mut [Draft]) -> Vec<u8> {
         let mut frame = Vec::new();
-        let state = &mut self.membership.state;
-        let own = state.table.local();
-        let envelopes = self.attached.envelopes();
-        let envelope =
-            envelopes.begin(state, &own.member.claim.address, None, None, Channel::Request);
-        Writer::frame(&mut frame, state.config.requests.max_frame, envelope, own.short).finish();
-        envelopes.finish(state, &mut frame, Channel::Request);
+        let own = self.local().address().clone();
+        self.write_frame(&mut frame, &own, None, None, Channel::Request, drafts);
         frame
     }
 

@@ -95,6 +95,7 @@ impl State {
             Event::Lagged { .. } => self.key_watchers.lost(&self.node),
             Event::Member(MemberEvent::Up { .. }) => {
                 self.warning_filter.on_peer_up();
+                self.seed_probes.reachable.clear();
                 if let Some(writer) = &mut self.snapshot_writer {
                     writer.has_had_peer = true;
                 }
@@ -107,6 +108,7 @@ impl State {
             Event::Join(JoinEvent::Finished { id, outcomes }) => {
                 self.seed_probes.finished(*id);
                 self.joins.finished(*id, outcomes);
+                self.find_balancers(now, outcomes);
                 self.warn_of_failed_join(outcomes);
             }
             Event::Local(LocalEvent::Accused { dead }) => {

@@ -16,7 +16,7 @@ pub(crate) enum JoinProgress {
     Searching,
     /// It has no live peer, and a join of the application is in progress.
     Joining,
-    /// It has a live peer, and still resolves the name of a seed.
+    /// It has a live peer, and still resolves the name of a seed or tries the backends of a load balancer.
     Resolving,
     Joined,
     /// It is leaving or has stopped.

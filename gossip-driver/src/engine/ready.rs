@@ -32,7 +32,9 @@ impl State {
                 JoinProgress::Joining
             }
             0 => JoinProgress::Searching,
-            _ if self.is_joining_or_stopped() => JoinProgress::Resolving,
+            _ if self.is_joining_or_stopped() || self.seed_probes.is_bursting() => {
+                JoinProgress::Resolving
+            }
             _ => JoinProgress::Joined,
         }
     }
@@ -48,6 +50,7 @@ impl State {
         let own_seeds = &self.joins.own_seeds;
         let advertised = *self.node.local().address();
         own_seeds.has_joined_others()
+            || self.seed_probes.is_bursting()
             || self.awaited_addresses().any(|seed| !own_seeds.is_own(seed, advertised))
     }
 }

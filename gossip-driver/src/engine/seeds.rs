@@ -6,13 +6,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{Address, Instant, JoinError, JoinId};
+use gossip_core::{Address, Instant, JoinError, JoinId, NodeId};
 
 use super::{Engine, State};
 use crate::resolver::{parse_literal, parse_seed, parse_seeds, resolve_seed};
 use crate::seeds::family::check_family;
 use crate::seeds::joins::SeedSlot;
-use crate::seeds::probes::is_other_cluster;
+use crate::seeds::probes::exchange;
 use crate::seeds::{live_peers, without_members};
 use crate::shared::DriverState;
 use crate::trace::Entry;
@@ -221,12 +221,57 @@ impl State {
         }
         let own = *node.local().address();
         let live = live_peers(node);
-        // Only a node without peers probes its configured seeds.
-        let configured = live.is_empty().then(|| seeds.addresses()).into_iter().flatten();
-        let due =
-            seed_probes.take_due(now, configured, |seed| *seed != own && !live.contains(seed));
-        let frame = node.empty_frame();
-        seed_probes.keep_delegated(due.into_iter().map(|seed| (seed, frame.clone())).collect())
+        let configured = Vec::from_iter(seeds.addresses());
+        let is_absent = |seed: &SocketAddr| *seed != own && !live.contains(seed);
+        let due = seed_probes.take_due(now, &configured, live.is_empty(), is_absent);
+        let with_frame = |seed| {
+            let is_join = seed_probes.is_balancer(&seed);
+            (seed, if is_join { node.join_frame() } else { node.empty_frame() })
+        };
+        let probes = due.into_iter().map(with_frame).collect();
+        seed_probes.keep_delegated(probes)
+    }
+
+    /// Takes the seeds that have responded from another member's address for load balancers.
+    pub(super) fn find_balancers(
+        &mut self,
+        now: Instant,
+        outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
+    ) {
+        for &(seed, outcome) in outcomes {
+            let member = outcome.ok().and_then(|id| self.node.member(&id));
+            if member.is_some_and(|member| *member.address() != seed) && !seed.ip().is_loopback() {
+                self.seed_probes.add_balancer(now, seed, self.node.is_admitted());
+            }
+        }
+    }
+
+    fn on_seed_probe(
+        &mut self,
+        now: Instant,
+        seed: SocketAddr,
+        request: &[u8],
+        reply: Option<Vec<u8>>,
+    ) {
+        self.seed_probes.probe_finished();
+        if self.seed_probes.is_balancer(&seed) {
+            let handle = |mut reply: Vec<u8>| {
+                self.node.handle_join_reply(now, &seed, request, &mut reply).is_ok()
+            };
+            let is_newcomer = reply.is_some_and(handle) && !self.node.is_admitted();
+            return self.seed_probes.on_backend(now, is_newcomer);
+        }
+        let Some(reply) = reply else { return };
+        if reply.is_empty() {
+            self.node.handle_foreign(&seed);
+            self.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
+        } else if self.node.live_peer_count() == 0 && !self.seed_probes.reachable.contains(&seed) {
+            self.seed_probes.reachable.push(seed);
+            // Unlike the core's own retries, a join reveals a load balancer whose backends have started late.
+            if self.node.is_settled() {
+                self.begin_join(now, vec![seed]);
+            }
+        }
     }
 }
 
@@ -238,12 +283,13 @@ impl Engine {
             let limit = self.seed_probe_timeout();
             let asking = self.shared.resolver.run(move || {
                 let socket = engine.request_socket(seed);
-                let refused =
-                    socket.and_then(|socket| is_other_cluster(socket, seed, frame, limit));
-                engine.finish_seed_probe(refused.is_ok_and(|refused| refused).then_some(seed));
+                let max_len = engine.config.requests.max_frame;
+                let reply =
+                    socket.and_then(|socket| exchange(socket, seed, frame.clone(), limit, max_len));
+                engine.finish_seed_probe(seed, &frame, reply.ok());
             });
             if asking.is_err() {
-                self.finish_seed_probe(None);
+                self.finish_seed_probe(seed, &[], None);
             }
         }
     }
@@ -252,14 +298,13 @@ impl Engine {
         self.config.join.timeout / 4
     }
 
-    /// Records the end of a probe. `foreign` is the seed's address if it belongs to another cluster.
-    pub(crate) fn finish_seed_probe(&self, foreign: Option<SocketAddr>) {
-        self.shared.update(|state, _| {
-            state.seed_probes.probe_finished();
-            if let Some(seed) = foreign {
-                state.node.handle_foreign(&seed);
-                state.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
-            }
-        });
+    /// Handles the reply to a probe, or `None` if it has failed.
+    pub(crate) fn finish_seed_probe(
+        &self,
+        seed: SocketAddr,
+        request: &[u8],
+        reply: Option<Vec<u8>>,
+    ) {
+        self.shared.command(|state, now| state.on_seed_probe(now, seed, request, reply));
     }
 }

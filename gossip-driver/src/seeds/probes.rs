@@ -1,7 +1,9 @@
-//! TCP probes of silent seeds, which detect a node of another cluster.
+//! TCP probes of seeds, which do what datagrams cannot.
 //!
-//! A node never answers foreign datagrams, since a forged source would make it an amplifier. It does
-//! refuse a foreign frame with an empty one, which costs the peer a handshake and four bytes.
+//! - A *silent* seed may belong to another cluster, or UDP may be blocked. A node never answers foreign datagrams,
+//!   since a forged source would make it an amplifier. It does refuse a foreign frame with an empty one.
+//! - A seed that responds but is no member's address may be a *load balancer*, which pins this node's datagrams to one
+//!   backend. Its probes are joins, each on a new connection.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -15,8 +17,13 @@ use crate::frame;
 /// Number of probes in progress at a time. Further seeds are not probed.
 const MAX_IN_FLIGHT: usize = 4;
 
-/// Time between two rounds of probes of the configured seeds of a node without members.
+/// Time between two rounds of probes. After a load balancer is found, it backs off from the first to the second.
+const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Number of rounds in quick succession before a node assumes that a load balancer has no established backend. With
+/// one such backend among two, it is wrong once in 256 starts.
+const BURST: u8 = 8;
 
 /// The joins whose seeds are to be probed, and the probes in progress.
 #[derive(Debug)]
@@ -25,6 +32,12 @@ pub(crate) struct SeedProbes {
     in_flight: usize,
     /// When the next round begins; `None` without requests.
     round: Option<Instant>,
+    interval: Duration,
+    /// Number of rounds that are left in the burst.
+    burst: u8,
+    balancers: Vec<SocketAddr>,
+    /// The silent seeds that have responded to a probe since this node last gained a peer.
+    pub(crate) reachable: Vec<SocketAddr>,
     /// Time for which a seed may be silent before it is probed; `None` without requests.
     delay: Option<Duration>,
     /// The seeds and frames of the probes that wait for the adapter, if that makes them over a transport.
@@ -34,7 +47,17 @@ pub(crate) struct SeedProbes {
 impl SeedProbes {
     pub(crate) fn new(now: Instant, delay: Option<Duration>) -> Self {
         let round = delay.map(|_| now + ROUND_INTERVAL);
-        Self { waiting: Vec::new(), in_flight: 0, round, delay, delegated: None }
+        Self {
+            waiting: Vec::new(),
+            in_flight: 0,
+            round,
+            interval: ROUND_INTERVAL,
+            burst: 0,
+            balancers: Vec::new(),
+            reachable: Vec::new(),
+            delay,
+            delegated: None,
+        }
     }
 
     /// Leaves all further probes to the adapter.
@@ -65,6 +88,37 @@ impl SeedProbes {
         }
     }
 
+    /// Adds a load balancer. Unless an established member has admitted this node, it tries other backends at once.
+    pub(crate) fn add_balancer(&mut self, now: Instant, seed: SocketAddr, is_admitted: bool) {
+        if self.delay.is_none() || self.is_balancer(&seed) {
+            return;
+        }
+        self.balancers.push(seed);
+        if !is_admitted {
+            self.round = Some(now);
+            self.interval = FIRST_INTERVAL;
+            self.burst = BURST;
+        }
+    }
+
+    pub(crate) fn is_balancer(&self, seed: &SocketAddr) -> bool {
+        self.balancers.contains(seed)
+    }
+
+    /// Returns whether the node is still trying the backends of a load balancer, which readiness waits for.
+    pub(crate) fn is_bursting(&self) -> bool {
+        self.burst > 0
+    }
+
+    /// Continues the burst after a load balancer's probe if it has only reached a newcomer, and otherwise ends it.
+    pub(crate) fn on_backend(&mut self, now: Instant, is_newcomer: bool) {
+        if !is_newcomer {
+            self.burst = 0;
+        } else if self.is_bursting() {
+            self.round = Some(now);
+        }
+    }
+
     /// Cancels a join's scheduled probes.
     pub(crate) fn finished(&mut self, join: JoinId) {
         self.waiting.retain(|(_, id, _)| *id != join);
@@ -75,22 +129,30 @@ impl SeedProbes {
         self.waiting.iter().map(|(at, ..)| *at).chain(self.round).min()
     }
 
-    /// Takes the seeds to probe now, of those that are `silent`: seeds of joins, and at each round the
-    /// `configured` ones.
+    /// Takes the seeds to probe now, of those that are `absent`: seeds of joins, and at each round the load balancers.
+    /// A node that `is_alone` also probes all `configured` seeds.
     pub(crate) fn take_due(
         &mut self,
         now: Instant,
-        configured: impl Iterator<Item = SocketAddr>,
-        silent: impl Fn(&SocketAddr) -> bool,
+        configured: &[SocketAddr],
+        is_alone: bool,
+        absent: impl Fn(&SocketAddr) -> bool,
     ) -> Vec<SocketAddr> {
         let joins = self.waiting.extract_if(.., |(at, ..)| *at <= now);
         let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
-            self.round = Some(now + ROUND_INTERVAL);
-            seeds.extend(configured);
+            self.round = Some(now + self.interval);
+            self.burst = self.burst.saturating_sub(1);
+            if self.interval == ROUND_INTERVAL {
+                self.balancers.retain(|seed| configured.contains(seed));
+                seeds.extend(configured.iter().filter(|_| is_alone));
+            } else if !self.is_bursting() {
+                self.interval = ROUND_INTERVAL.min(2 * self.interval);
+            }
+            seeds.splice(..0, self.balancers.iter().copied());
         }
         let mut due = Vec::new();
-        for seed in seeds.into_iter().filter(silent) {
+        for seed in seeds.into_iter().filter(absent) {
             if self.in_flight < MAX_IN_FLIGHT && !due.contains(&seed) {
                 self.in_flight += 1;
                 due.push(seed);
@@ -104,27 +166,33 @@ impl SeedProbes {
     }
 }
 
-/// Connects `stream` to a seed and sends a frame. Returns whether the seed refuses it. Each step blocks for at most
-/// `timeout`.
+/// Connects `stream` to a seed and sends a frame. Returns the reply, which is empty if the seed refuses it. Each step
+/// blocks for at most `timeout`.
 ///
 /// # Errors
 ///
 /// Fails if the seed is unreachable or does not respond.
-pub(crate) fn is_other_cluster(
+pub(crate) fn exchange(
     mut stream: TcpStream,
     seed: SocketAddr,
     mut request: Vec<u8>,
     timeout: Duration,
-) -> io::Result<bool> {
+    max_len: usize,
+) -> io::Result<Vec<u8>> {
     // This leaves the socket in blocking mode.
     SockRef::from(&stream).connect_timeout(&seed.into(), timeout)?;
     stream.set_write_timeout(Some(timeout))?;
     stream.set_read_timeout(Some(timeout))?;
     frame::wrap(&mut request);
     stream.write_all(&request)?;
-    let mut prefix = [0; frame::PREFIX];
-    stream.read_exact(&mut prefix)?;
-    Ok(prefix == frame::REFUSAL)
+    let mut reply = frame::Incoming::new(max_len);
+    loop {
+        let read = stream.read(reply.space())?;
+        reply.advance(read)?;
+        if let Some(reply) = reply.take() {
+            return Ok(reply);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -162,14 +230,13 @@ mod tests {
         seed_probes.finished(second);
         let due = Instant::ORIGIN + DELAY;
         assert_eq!(seed_probes.deadline(), Some(due));
-        let none = || seeds(0..0).into_iter();
-        assert_eq!(seed_probes.take_due(Instant::ORIGIN, none(), |_| true), []);
-        let request = seed_probes.take_due(due, none(), |seed| seed.port() != 2);
+        assert_eq!(seed_probes.take_due(Instant::ORIGIN, &[], true, |_| true), []);
+        let request = seed_probes.take_due(due, &[], true, |seed| seed.port() != 2);
         assert_eq!(request, [seeds(1..2), seeds(3..6)].concat());
         assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + ROUND_INTERVAL));
         seed_probes.probe_finished();
         seed_probes.begin(Instant::ORIGIN, first, seeds(7..9));
-        assert_eq!(seed_probes.take_due(due, none(), |_| true), seeds(7..8));
+        assert_eq!(seed_probes.take_due(due, &[], true, |_| true), seeds(7..8));
     }
 
     #[test]
@@ -177,8 +244,7 @@ mod tests {
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         let mut request = |seconds| {
             let now = Instant::ORIGIN + Duration::from_secs(seconds);
-            let request =
-                seed_probes.take_due(now, seeds(1..3).into_iter(), |seed| seed.port() != 2);
+            let request = seed_probes.take_due(now, &seeds(1..3), true, |seed| seed.port() != 2);
             request.iter().for_each(|_| seed_probes.probe_finished());
             request.len()
         };
@@ -204,9 +270,9 @@ mod tests {
             stream.write_all(answer).unwrap();
         });
         let stream = dial::open(&[], seed).unwrap().into();
-        let refused = is_other_cluster(stream, seed, b"frame".to_vec(), LIMIT);
+        let reply = exchange(stream, seed, b"frame".to_vec(), LIMIT, 100);
         serving.join().unwrap();
-        refused
+        reply.map(|reply| reply.is_empty())
     }
 
     #[test]

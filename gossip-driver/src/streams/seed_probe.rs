@@ -10,7 +10,7 @@ use crate::adapter::connection::{Buffered, Connection};
 use crate::connections::frame::Outgoing;
 use crate::warnings::filter::Side;
 
-/// A request to an unresponsive seed, whose reply shows whether it belongs to another cluster.
+/// A request that shows why a seed is unresponsive, or that joins through a load balancer.
 #[derive(Debug)]
 #[must_use = "only a few probes run at a time, so each must be finished"]
 pub struct SeedProbe {
@@ -20,6 +20,8 @@ pub struct SeedProbe {
     pub frame: Vec<u8>,
     /// The timeout for the request and its reply.
     pub timeout: Duration,
+    /// A copy of the frame, which the adapter may consume.
+    pub(super) request: Vec<u8>,
     pub(super) engine: Arc<Engine>,
 }
 
@@ -38,11 +40,12 @@ impl SeedProbe {
 
     /// Handles the reply or failure. If the node still has no peer, it emits a warning with the diagnosis.
     pub fn finish(self, reply: io::Result<Vec<u8>>) {
-        let Self { to: seed, engine, .. } = self;
+        let Self { to: seed, request, engine, .. } = self;
         // The warnings are about datagram streams, which a node with simulated UDP does not have.
-        let should_warn = engine
-            .shared
-            .view(|state| !state.local_address.sends_udp && state.node.live_peer_count() == 0);
+        let should_warn = engine.shared.view(|state| {
+            let is_silent = !state.seed_probes.is_balancer(&seed);
+            is_silent && !state.local_address.sends_udp && state.node.live_peer_count() == 0
+        });
         match &reply {
             Ok(reply)
                 if should_warn && !reply.is_empty() && engine.streams.stats().incoming == 0 =>
@@ -59,7 +62,7 @@ impl SeedProbe {
             }
             _ => {}
         }
-        engine.finish_seed_probe(reply.is_ok_and(|reply| reply.is_empty()).then_some(seed));
+        engine.finish_seed_probe(seed, &request, reply.ok());
     }
 }
 

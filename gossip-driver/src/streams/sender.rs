@@ -55,12 +55,18 @@ impl Streams {
         true
     }
 
-    /// Returns the next probe of an unresponsive seed, which the adapter sends like a request.
+    /// Returns the next probe of a seed, which the adapter sends like a request.
     #[must_use]
     pub fn poll_seed_probe(&self) -> Option<SeedProbe> {
         let (to, frame) = self.engine.shared.lock().seed_probes.take_delegated()?;
         let timeout = self.engine.seed_probe_timeout();
-        Some(SeedProbe { to, frame, timeout, engine: Arc::clone(&self.engine) })
+        Some(SeedProbe {
+            to,
+            request: frame.clone(),
+            frame,
+            timeout,
+            engine: Arc::clone(&self.engine),
+        })
     }
 
     /// Tells each writer to finish once its queue is empty. Call this after the node has stopped.

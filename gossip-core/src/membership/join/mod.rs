@@ -318,6 +318,11 @@ impl<A: Address> Seeds<A> {
         }
     }
 
+    /// Returns the join that this node sends to its configured seeds.
+    pub(crate) fn draft(&self) -> JoinDraft {
+        JoinDraft::Join { nonce: self.nonce }
+    }
+
     /// Asks a member for a welcome, as if it were a seed.
     pub(super) fn send_join(&self, cx: &mut Context<'_, A>, to: NodeId) {
         cx.send(to, JoinDraft::Join { nonce: !self.nonce });
