@@ -11,8 +11,8 @@ use tracing::{debug, error, info, trace, warn};
 
 use crate::queues::lease_status::LeaseLoss;
 use crate::{
-    Closed, DetectorEvent, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node, Report,
-    SnapshotError, Update, Warning,
+    Closed, DetectorEvent, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node,
+    NotReadyCause, Report, SnapshotError, Update, Warning,
 };
 
 /// A log entry recorded while the node was locked. It is written after unlocking, because a log subscriber may block or
@@ -22,11 +22,23 @@ pub(crate) enum Entry {
     /// An update, with the member's name if the event carries only an id.
     Update(Arc<Update>, Option<String>),
     /// This node advertises another address than before.
-    Address { before: SocketAddr, advertised: SocketAddr },
+    Address {
+        before: SocketAddr,
+        advertised: SocketAddr,
+    },
     /// Peers have marked this node as suspect or dead.
-    Accused { advertised: SocketAddr, dead: bool, is_new: bool },
+    Accused {
+        advertised: SocketAddr,
+        dead: bool,
+        is_new: bool,
+    },
     /// Messages of a topic are missing.
-    Missing { topic: Topic, origin: NodeId, first: u64, last: u64 },
+    Missing {
+        topic: Topic,
+        origin: NodeId,
+        first: u64,
+        last: u64,
+    },
     /// This number of subscribers of a topic begin to miss messages.
     SubscribersLag(usize),
     /// An incoming query was declined because the queue was full.
@@ -40,9 +52,14 @@ pub(crate) enum Entry {
     /// The wall clock has stepped, or the machine has slept.
     ClockStep,
     /// A caller has lost its lease.
-    LeaseLost { name: String, loss: LeaseLoss },
+    LeaseLost {
+        name: String,
+        loss: LeaseLoss,
+    },
     /// A wait for readiness has timed out before this voter votes.
     ReadyWithoutVote,
+    NotReady(NotReadyCause),
+    IsolationCause(NotReadyCause),
 }
 
 impl Entry {
@@ -76,6 +93,8 @@ impl Entry {
             Self::ReadyWithoutVote => {
                 warn!(%node, "ready, but not voting yet: restarting another voter now can cost the quorum");
             }
+            Self::NotReady(cause) => warn!(%node, "not ready: {cause}"),
+            Self::IsolationCause(cause) => warn!(%node, "{cause}"),
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");
             }

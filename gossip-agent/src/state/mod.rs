@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use gossip_tokio::error::NotReadyCause;
 use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError, Tags};
 use tokio::sync::{Notify, Semaphore};
 
@@ -106,30 +107,24 @@ impl Agent {
     }
 
     /// Returns why the agent is not ready, or `None` if it is.
-    pub(crate) fn why_not_ready(&self) -> Option<&'static str> {
-        let gossip = &self.gossip;
+    pub(crate) fn why_not_ready(&self) -> Option<String> {
         if self.is_stopping() {
-            Some("the agent is leaving the cluster")
-        } else if gossip.is_ready() {
-            None
-        } else if gossip.lease_status().delays_readiness {
-            let seats = gossip.read(gossip_core::lease::Leases::seats);
-            let mut others = seats.iter().filter(|(member, _)| *member != gossip.id());
-            if self.leases.seat.is_some_and(|own| others.any(|(_, seat)| own.conflicts_with(*seat)))
-            {
-                Some("the agent does not vote: its seat conflicts with that of another member")
-            } else {
-                Some("the agent does not vote yet: that takes one lease-duration")
-            }
-        } else if gossip.read(|node| node.live_peer_count()) == 0 {
-            Some("no other member is live: the log explains why each seed failed")
-        } else if gossip.read(|node| node.keys().is_refusing()) {
-            Some("the agent refuses keys: raise the limit that its log names, or remove keys")
-        } else if !gossip.is_settled() {
-            Some("the member list has not converged, or the join is still waiting for a seed")
-        } else {
-            Some("the agent has not received all keys yet")
+            return Some("the agent is leaving the cluster".to_owned());
         }
+        let cause = self.gossip.why_not_ready()?;
+        if cause != NotReadyCause::Vote {
+            return Some(cause.to_string());
+        }
+        let seats = self.gossip.read(gossip_core::lease::Leases::seats);
+        let mut others = seats.iter().filter(|(member, _)| *member != self.gossip.id());
+        let has_conflict =
+            self.leases.seat.is_some_and(|own| others.any(|(_, seat)| own.conflicts_with(*seat)));
+        let reason = if has_conflict {
+            "the agent does not vote: its seat conflicts with that of another member"
+        } else {
+            "the agent does not vote yet: that takes one lease-duration"
+        };
+        Some(reason.to_owned())
     }
 
     /// Changes the node's tags atomically.

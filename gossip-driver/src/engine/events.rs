@@ -121,7 +121,10 @@ impl State {
                 self.update_address(now, true, &[]);
             }
             // The process may have been cloned or restored, in which case peers reject its old nonces.
-            Event::Detector(DetectorEvent::Isolated) => self.reseed(),
+            Event::Detector(DetectorEvent::Isolated) => {
+                self.reseed();
+                self.log.extend(self.shared_address().map(Entry::IsolationCause));
+            }
             Event::Local(LocalEvent::Conflict { .. }) => {
                 self.reseed();
                 self.reseed_leases(now, LeaseLoss::IdConflict);

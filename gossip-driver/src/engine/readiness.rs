@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gossip_core::{Barrier, Instant};
 
 use crate::trace::Entry;
-use crate::{Node, NotReady};
+use crate::{Node, NotReady, NotReadyCause};
 
 /// The progress of a node in finding its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +54,9 @@ pub(crate) struct Readiness {
     waiters: BTreeMap<u64, Waiter>,
     outcomes: BTreeMap<u64, Result<(), NotReady>>,
     next: u64,
+    /// When to log what the node waits for, and the cause that was logged last.
+    pub(super) report_at: Option<Instant>,
+    pub(super) reported: Option<NotReadyCause>,
 }
 
 impl Readiness {
@@ -85,10 +88,10 @@ impl Readiness {
         self.next
     }
 
-    /// Returns when the next waiter times out, or the node begins to vote.
+    /// Returns when the next waiter times out, the node begins to vote, or a report is due.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let vote = if let Vote::Awaited(due) = self.vote { due } else { None };
-        self.waiters.values().map(|waiter| waiter.deadline).chain(vote).min()
+        self.waiters.values().map(|waiter| waiter.deadline).chain(vote).chain(self.report_at).min()
     }
 
     /// Updates the readiness after an input. Returns whether it set a barrier, which gives the node something to send.
@@ -130,6 +133,9 @@ impl Readiness {
                 self.vote = Vote::Waived;
                 log.push(Entry::ReadyWithoutVote);
             }
+            if outcome.is_err() {
+                self.report_at = Some(now);
+            }
             self.outcomes.insert(ticket, outcome);
             false
         });
@@ -167,6 +173,7 @@ impl Waiter {
             (JoinProgress::Searching | JoinProgress::Joining, _) => Err(NotReady::NoMember),
             (_, None) => Err(NotReady::MembersNotConverged),
             (_, Some(barrier)) if node.keys().has_passed(barrier) => Ok(()),
+            _ if node.keys().joining_seed().is_some() => Err(NotReady::MembersNotConverged),
             (_, Some(_)) => Err(NotReady::KeysNotConverged),
         }
     }

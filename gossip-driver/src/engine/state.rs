@@ -184,8 +184,10 @@ impl State {
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
     ) {
         let runs = self.driver == DriverState::Running && !self.node.is_stopped();
-        if runs && self.node.live_peer_count() == 0 {
-            self.warnings.extend(self.warning_filter.on_join_failed(outcomes));
+        if runs && self.node.live_peer_count() == 0 && self.has_other_seeds() {
+            let mut others = outcomes.to_vec();
+            others.retain(|(_, outcome)| *outcome != Ok(self.node.local().id()));
+            self.warnings.extend(self.warning_filter.on_join_failed(&others));
         }
     }
 }

@@ -5,6 +5,7 @@
 //! returning one from `main` prints a readable message.
 
 mod ambiguous_host;
+mod cause;
 
 use std::fmt::{self, Display};
 use std::io;
@@ -17,6 +18,7 @@ use gossip_core::lease::LeaseError;
 pub use gossip_core::{CommandError, ConfigError, JoinError};
 
 pub use self::ambiguous_host::AmbiguousHost;
+pub use self::cause::NotReadyCause;
 
 /// An error that prevents a node or swarm member from starting.
 #[derive(thiserror::Error)]
@@ -263,7 +265,8 @@ pub enum SeedError {
 
 /// An error returned by [`Gossip::ready`](crate::Gossip::ready), naming the step that had not finished.
 ///
-/// Unless it has stopped, the node keeps trying.
+/// Unless it has stopped, the node keeps trying. The log and [`why_not_ready`](crate::Gossip::why_not_ready) name the
+/// cause.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotReady {
@@ -271,17 +274,17 @@ pub enum NotReady {
     ///
     /// [`Warning::NoSeed`](crate::Warning::NoSeed) gives the reason for each seed.
     #[error(
-        "not ready in time: no other member was found through the seeds; check their addresses, the cluster name and \
-         the encryption key"
+        "not ready in time: no other member was found through the seeds; the log names the cause"
     )]
     NoMember,
-    /// The node has a live peer, but the member list is still changing or a join is waiting for an unresponsive seed.
+    /// The node has a live peer, but the member list is still changing, or a seed is unresponsive or still joining.
     #[error(
-        "not ready in time: the member list has not converged, or a join is still waiting for a seed"
+        "not ready in time: a seed is unresponsive or still joining, or the member list has not converged; the log \
+         names the cause"
     )]
     MembersNotConverged,
     /// The member list has converged, but the keys have not, or some are [refused](gossip_core::Keys::is_refusing).
-    #[error("not ready in time: the keys have not converged, or exceed this node's limits")]
+    #[error("not ready in time: the keys have not converged; the log names the cause")]
     KeysNotConverged,
     /// The node is leaving or has stopped.
     #[error("not ready: this node is leaving or has stopped")]

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::engine::State;
 use crate::shared::Shared;
-use crate::{Gossip, NotReady, Pending};
+use crate::{Gossip, NotReady, NotReadyCause, Pending};
 
 /// **Readiness**: waiting for the join, the member list and the keys in one call.
 impl Gossip {
@@ -31,9 +31,10 @@ impl Gossip {
     /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). Choose a longer `timeout` than that. It does not
     /// wait for the members in its snapshot once an established member has admitted it.
     ///
-    /// A seed that is itself still joining does not count as the cluster. The node waits until that seed or another
-    /// member has joined, also for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good.
-    /// Nodes that list each other as seeds form a cluster without this delay.
+    /// Only an established member, which has the cluster's keys, can confirm them. If the seed has not reached one yet,
+    /// the node waits for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good. Nodes that
+    /// list each other as seeds form a cluster without this delay. Once an established member is known, the node waits
+    /// for its keys or those of another, even if it dies, until it is [forgotten](Self::forget).
     ///
     /// A [voter](crate::Builder::seat) with other seeds also waits until it votes, a lease duration after its start, so
     /// that a rolling restart keeps the quorum. If only that is missing at the timeout, it logs a warning and is ready
@@ -71,6 +72,14 @@ impl Gossip {
     #[must_use]
     pub fn is_ready(&self) -> bool {
         self.engine().shared.view(|state| state.readiness.is_ready())
+    }
+
+    /// Returns what the node waits for, or `None` if it [is ready](Self::is_ready).
+    ///
+    /// The node also logs the cause when a wait times out, or after 15 s (with the default settings).
+    #[must_use]
+    pub fn why_not_ready(&self) -> Option<NotReadyCause> {
+        self.engine().shared.view(State::why_not_ready)
     }
 }
 

@@ -143,6 +143,14 @@ impl Seeds {
         self.restored.iter().copied().filter(is_hint)
     }
 
+    /// Iterates over the names that still wait for their first addresses, and `with_failed` over all that have none.
+    pub(crate) fn unresolved(&self, with_failed: bool) -> impl Iterator<Item = &str> {
+        let is_awaited = move |seed: &&Seed| {
+            seed.joining_until.is_some() || (with_failed && seed.addresses.is_empty())
+        };
+        self.seeds.iter().filter(is_awaited).map(|seed| &*seed.name)
+    }
+
     /// Returns whether a name still waits for its first addresses. A name that does not resolve
     /// waits for as long as a silent seed does.
     pub(crate) fn is_joining(&self) -> bool {

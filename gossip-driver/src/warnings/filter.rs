@@ -75,6 +75,11 @@ impl WarningFilter {
         (!seeds.is_empty()).then_some(Warning::NoSeed { seeds })
     }
 
+    /// Returns whether the last join through a seed got no response.
+    pub(crate) fn has_timed_out(&self, seed: &SocketAddr) -> bool {
+        self.seeds.0.contains(&(*seed, JoinError::NoAnswer))
+    }
+
     /// Resets the warnings about finding a peer.
     pub(crate) fn on_peer_up(&mut self) {
         self.seeds.0.clear();
