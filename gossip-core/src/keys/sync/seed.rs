@@ -7,7 +7,7 @@
 //!
 //! - If no established member is known, once the node knows all members, and they, or 16 of them, are searching too.
 //!   Nodes that have only each other as seeds thus form a new cluster. A member that waits for its own seed prolongs
-//!   this search, by at most `join.timeout`.
+//!   this search, even if it departs, by at most `join.timeout`.
 //! - If one is known (the *source*), once it has left, restarted or been forgotten, and all live members have turned
 //!   out to be newcomers. No timeout applies, because the cluster's keys exist.
 //!
@@ -67,12 +67,16 @@ impl SeedSearch {
         }
     }
 
+    /// Returns the peer with a short id, unless it has turned out to be a newcomer.
+    fn unasked<A: Address>(&self, table: &Table<A>, short: ShortId) -> Option<NodeId> {
+        let id = table.by_short(short)?.member.id;
+        (id != table.local().member.id && !self.asked.contains(&id)).then_some(id)
+    }
+
     /// Returns the source if it may still deliver its keys, even though it may be dead.
     fn pending<A: Address>(&self, table: &Table<A>, source: Option<ShortId>) -> Option<NodeId> {
-        let slot = table.by_short(source?)?;
-        let id = slot.member.id;
-        let is_gone = slot.is_hidden() || slot.status() == Status::Left;
-        (!is_gone && id != table.local().member.id && !self.asked.contains(&id)).then_some(id)
+        let slot = table.get(&self.unasked(table, source?)?)?;
+        (!slot.is_hidden() && slot.status() != Status::Left).then_some(slot.member.id)
     }
 
     /// Returns the members to ask next: one at random, and those that this node waits for. With `asks_all`, the search
@@ -84,7 +88,8 @@ impl SeedSearch {
         source: Option<NodeId>,
         asks_all: bool,
     ) -> SmallVec<[NodeId; 8]> {
-        let awaited = [self.waiting, source.filter(|id| table.is_live_in(id, Group::Keys))];
+        let awaited =
+            [self.waiting, source].map(|id| id.filter(|id| table.is_live_in(id, Group::All)));
         let is_candidate = |slot: &Slot<A>| {
             let id = slot.member.id;
             (asks_all || self.asked.len() < MAX_ASKED)
@@ -154,7 +159,7 @@ impl ReplicatedKeys {
                 }
             }
             Some(short) if search.waiting.is_none() => {
-                search.waiting = search.pending(table, Some(short));
+                search.waiting = search.unasked(table, short);
             }
             _ => {}
         }
@@ -228,17 +233,14 @@ impl ReplicatedKeys {
         let knows_all = !base.awaits_seed() && base.has_all_members();
         let table = &base.state.table;
         let is_overdue = search.deadline <= now;
-        search.waiting.take_if(|id| is_overdue || !table.is_live_in(id, Group::All));
+        search.waiting.take_if(|_| is_overdue);
         let source = search.pending(table, state.source);
         let mut peers = search.next_peers(table, rng, source, state.source.is_some());
-        let is_over = if state.source.is_some() {
-            peers.is_empty() && knows_all && source.is_none()
-        } else {
-            // A live member that stays silent may be unreachable from this node only.
-            let has_tried = peers.is_empty() || search.unanswered == MAX_BACKOFF;
-            (peers.is_empty() && knows_all) || (is_overdue && has_tried && all_support_keys(table))
-        };
-        if is_over {
+        let awaited = if state.source.is_some() { source } else { search.waiting };
+        // A live member that stays silent may be unreachable from this node only.
+        let has_tried = peers.is_empty() || search.unanswered == MAX_BACKOFF;
+        let gives_up = is_overdue && has_tried && state.source.is_none() && all_support_keys(table);
+        if gives_up || (peers.is_empty() && awaited.is_none() && knows_all) {
             let fallback = search.fallback;
             state.source = None;
             state.finish_join();
@@ -248,14 +250,16 @@ impl ReplicatedKeys {
             return;
         }
         let mut backoff = search.unanswered;
-        if peers.is_empty() && source.is_some() {
-            // The source is dead. A newcomer may have got its keys in time, or may still reach it.
+        if peers.is_empty() && awaited.is_some() {
+            // That member has departed, but another newcomer may finish its join.
             peers = table.sample_of(Group::Keys, rng, 1, &|_| true);
             backoff = MAX_BACKOFF;
         }
         search.retry_at = None;
         if !peers.is_empty() {
-            search.retry_at = Some(now + backoff.delay(base.state.timing.probe_timeout()));
+            let retry_at = now + backoff.delay(base.state.timing.probe_timeout());
+            search.retry_at =
+                Some(if is_overdue { retry_at } else { retry_at.min(search.deadline) });
             search.unanswered.increase(MAX_BACKOFF);
         }
         for peer in peers {
