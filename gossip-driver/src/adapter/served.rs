@@ -52,7 +52,7 @@ const HEADER_CHECK_BYTES: usize = 64;
 pub struct Served {
     pub(crate) engine: Arc<Engine>,
     pub(crate) from: SocketAddr,
-    id: ConnectionId,
+    pub(crate) id: ConnectionId,
     signal: Arc<Signal>,
 }
 

@@ -34,7 +34,7 @@ impl Served {
             }
             if !datagram.is_empty() && engine.accept_datagram(sender, datagram) {
                 engine.with_outbound(|pool, now| pool.allow_dial(now, sender));
-                return Ok(Some(Reader::new(engine)));
+                return Ok(Some(Reader::new(self, sender)));
             }
         }
         Ok(None)
@@ -70,10 +70,12 @@ pub struct Reader {
 }
 
 impl Reader {
-    fn new(engine: &Arc<Engine>) -> Self {
+    fn new(served: &Served, sender: SocketAddr) -> Self {
+        let engine = &served.engine;
         let now = engine.instant();
         let evicted = Notifier::default();
-        let (number, victim) = engine.streams.inbound.lock().insert(now, evicted.clone());
+        let (number, victim) =
+            engine.streams.inbound.lock().insert(now, sender, served.id, evicted.clone());
         if let Some(victim) = victim {
             victim.notify();
         }
@@ -88,6 +90,10 @@ impl Reader {
     ///
     /// Returns an error if the adapter must close the connection.
     pub fn handle_datagrams(&self, decoder: &mut Decoder) -> io::Result<bool> {
+        let now = self.engine.instant();
+        if self.engine.streams.inbound.lock().deadline(now, self.number).is_none() {
+            return Err(io::ErrorKind::ConnectionAborted.into());
+        }
         let mut is_used = false;
         let mut owes_ack = false;
         while let Some((sender, datagram)) = decoder.next_datagram()? {
@@ -98,7 +104,6 @@ impl Reader {
             }
         }
         if is_used {
-            let now = self.engine.instant();
             self.engine.streams.inbound.lock().used(now, self.number);
         }
         self.engine.link.wake_driver();

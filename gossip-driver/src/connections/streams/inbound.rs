@@ -1,14 +1,19 @@
 //! The pool of incoming streams.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use super::stats::StreamStats;
 use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS};
+use crate::connections::admission::ConnectionId;
 use crate::wait::notifier::Notifier;
 
 /// How much longer the receiver waits than the dialer, because only the dialer can close without losing a datagram.
 const GRACE: Duration = Duration::from_secs(60);
+
+/// Time for which a stream still delivers after its sender has replaced it.
+const LINGER: Duration = Duration::from_millis(100);
 
 /// The streams by their numbers. No number is used twice.
 #[derive(Debug, Default)]
@@ -20,18 +25,37 @@ pub(crate) struct Inbound {
 
 #[derive(Debug)]
 struct Stream {
+    sender: SocketAddr,
+    /// The ids are in the order in which the connections were accepted.
+    connection: ConnectionId,
     opened: Instant,
+    ends: Instant,
     last_used: Instant,
     evicted: Notifier,
 }
 
 impl Inbound {
     /// Adds a stream. Returns its number, and the notifier of the stream that it evicts.
-    pub(crate) fn insert(&mut self, now: Instant, evicted: Notifier) -> (u64, Option<Notifier>) {
+    pub(crate) fn insert(
+        &mut self,
+        now: Instant,
+        sender: SocketAddr,
+        connection: ConnectionId,
+        evicted: Notifier,
+    ) -> (u64, Option<Notifier>) {
+        let mut ends = now + MAX_AGE + GRACE;
+        for other in self.streams.values_mut().filter(|other| other.sender == sender) {
+            if other.connection < connection {
+                other.ends = other.ends.min(now + LINGER);
+            } else {
+                ends = ends.min(other.opened + LINGER);
+            }
+        }
         let victim = self.victim().and_then(|number| self.streams.remove(&number));
         self.evicted += u64::from(victim.is_some());
         self.accepted += 1;
-        self.streams.insert(self.accepted, Stream { opened: now, last_used: now, evicted });
+        let stream = Stream { sender, connection, opened: now, ends, last_used: now, evicted };
+        self.streams.insert(self.accepted, stream);
         (self.accepted, victim.map(|stream| stream.evicted))
     }
 
@@ -53,7 +77,7 @@ impl Inbound {
     /// Returns until when a stream may stay open without further datagrams, or `None` if it must close.
     pub(crate) fn deadline(&self, now: Instant, number: u64) -> Option<Instant> {
         let stream = self.streams.get(&number)?;
-        let deadline = (stream.last_used + IDLE_TIMEOUT).min(stream.opened + MAX_AGE) + GRACE;
+        let deadline = (stream.last_used + IDLE_TIMEOUT + GRACE).min(stream.ends);
         (now < deadline).then_some(deadline)
     }
 
@@ -72,10 +96,29 @@ impl Inbound {
 mod tests {
     use super::*;
 
+    /// Adds the stream from a port that was accepted as connection `id`. Returns its number and whether it evicts one.
+    fn insert(pool: &mut Inbound, now: Instant, port: usize, id: ConnectionId) -> (u64, bool) {
+        let sender = SocketAddr::from(([10, 0, 0, 1], port as u16));
+        let (number, victim) = pool.insert(now, sender, id, Notifier::default());
+        (number, victim.is_some())
+    }
+
+    #[test]
+    fn replaced_stream_ends_even_if_its_first_datagram_is_late() {
+        let (mut pool, start) = (Inbound::default(), Instant::now());
+        let (stalled, _) = insert(&mut pool, start, 1, 1);
+        let (other_sender, _) = insert(&mut pool, start, 2, 2);
+        let (current, _) = insert(&mut pool, start, 1, 4);
+        let now = start + LINGER;
+        let (late, _) = insert(&mut pool, now, 1, 3);
+        let is_open = |number| pool.deadline(now, number).is_some();
+        assert_eq!([stalled, other_sender, current, late].map(is_open), [false, true, true, false]);
+    }
+
     #[test]
     fn stream_closes_when_idle_or_old() {
         let (mut pool, start) = (Inbound::default(), Instant::now());
-        let (number, _) = pool.insert(start, Notifier::default());
+        let (number, _) = insert(&mut pool, start, 1, 1);
         assert_eq!(pool.deadline(start, number), Some(start + IDLE_TIMEOUT + GRACE));
         pool.used(start + MAX_AGE, number);
         assert_eq!(pool.deadline(start + MAX_AGE, number), Some(start + MAX_AGE + GRACE));
@@ -85,11 +128,11 @@ mod tests {
     #[test]
     fn least_recently_used_stream_is_evicted() {
         let (mut pool, start) = (Inbound::default(), Instant::now());
-        let insert = |_| pool.insert(start, Notifier::default()).0;
-        let numbers: Vec<_> = (0..MAX_STREAMS).map(insert).collect();
+        let numbers =
+            Vec::from_iter((0..MAX_STREAMS).map(|port| insert(&mut pool, start, port, 1).0));
         let now = start + GRACE;
         pool.used(now, numbers[0]);
-        assert!(pool.insert(now, Notifier::default()).1.is_some());
+        assert!(insert(&mut pool, now, MAX_STREAMS, 1).1);
         let is_open = |index: usize| pool.deadline(now, numbers[index]).is_some();
         assert_eq!([0, 1, 2].map(is_open), [true, false, true]);
     }
