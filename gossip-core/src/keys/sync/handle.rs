@@ -1,6 +1,6 @@
 //! The inputs of the [`Synchronizer`](super::Synchronizer): application calls, digests, replies and timeouts.
 
-use super::round::RoundEvent;
+use super::round::{Round, RoundEvent};
 use super::sweep::{Health, Progress};
 use super::{Barrier, Handover, trust_deadline};
 use crate::keys::ReplicatedKeys;
@@ -11,7 +11,7 @@ use crate::member::Group;
 use crate::membership::Membership;
 use crate::membership::repair::message::RepairMessage;
 use crate::replica::Set;
-use crate::transport::source::Source;
+use crate::transport::source::{Source, Via};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
 
 impl ReplicatedKeys {
@@ -122,12 +122,14 @@ impl ReplicatedKeys {
         nonce: u32,
         digest: u32,
     ) -> bool {
-        let round = self.sync.round.as_ref();
-        if round.is_none_or(|round| round.nonce(&base.state.table, &from) != nonce) {
+        let Some(round) = &self.sync.round else { return false };
+        let expected = round.nonce(&base.state.table, &from);
+        if nonce != expected && nonce != !expected {
             return false;
         }
         let is_equal = digest == self.store.records.digest();
         if let Some(round) = &mut self.sync.round {
+            round.may_be_stale |= nonce != expected;
             round.on_ack(&StoreContext::new(base, &self.store), from, is_equal);
         }
         if is_equal {
@@ -168,9 +170,13 @@ impl ReplicatedKeys {
         writer_id: WriterId,
         record: &KeyRecord<'_>,
     ) {
+        // A value from pieces may be older than the peer's, like one in a frame.
+        let is_assembled =
+            record.has_value() && record.value.len() > base.state.config.datagram_budget;
+        let via = if is_assembled { Via::Reply } else { source.via };
         if let Some(round) = &mut self.sync.round
             && let Some(sweep) = &mut round.sweep
-            && sweep.on_record(&self.store, writer_id, record, source.member, source.via)
+            && sweep.on_record(&self.store, writer_id, record, source.member, via)
         {
             self.on_sweep_progress(base);
         }
@@ -251,9 +257,10 @@ impl ReplicatedKeys {
         peer: NodeId,
         is_equal: bool,
     ) {
-        let Some(began) = self.sync.round.as_ref().map(|round| round.began) else { return };
+        let Some(Round { began, may_be_stale, .. }) = self.sync.round else { return };
         self.sync.state.extend_trust(trust_deadline(base.state.now, &base.state.config));
         if self.sync.handover.is_none()
+            && (is_equal || !may_be_stale)
             && let Some(pages) = self.sync.history.take_pages(&base.cx(), peer, began)
         {
             for page in &pages {

@@ -221,8 +221,10 @@ impl Synchronizer {
         if self.handover.is_some() {
             return None;
         }
-        let began = self.round.as_ref()?.began;
-        let source = self.history.source_to_sweep(began);
+        let round = self.round.as_ref()?;
+        // A source that has confirmed without releasing its pages needs another round.
+        let source =
+            self.history.source_to_sweep(round.began).filter(|id| !round.confirmed.contains(id));
         if source.is_some_and(|source| !cx.table.is_live_in(&source, Group::Keys)) {
             self.history.give_up(cx.now);
             return self.state.seed();

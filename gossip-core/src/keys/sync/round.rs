@@ -72,6 +72,8 @@ pub(super) struct Round {
     pub(super) awaits_gateway: bool,
     /// Whether the gateway has reported an import, whose keys the confirmed peers lacked. The round restarts after it.
     pub(super) predates_import: bool,
+    /// Whether an ack has come on a stream. It may have overtaken datagrams, so a sweep may see replies to an earlier one.
+    pub(super) may_be_stale: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,
     /// Whether a confirmed peer also has this node's keys.
@@ -115,6 +117,7 @@ impl Round {
             defers_to_gateway: false,
             awaits_gateway: false,
             predates_import: false,
+            may_be_stale: false,
             confirmed: Peers::new(),
             is_delivered: false,
             differing: Peers::new(),
@@ -129,7 +132,7 @@ impl Round {
         }
     }
 
-    /// Returns the nonce of this round's pings to a peer.
+    /// Returns the nonce of this round's pings to a peer. Pings on a stream have its complement.
     pub(super) fn nonce<A: Address>(&self, table: &Table<A>, to: &NodeId) -> u32 {
         table.cookie(to, 0) ^ self.salt
     }
@@ -340,7 +343,7 @@ impl Round {
             cx.push(Effect::Ping { to, nonce, attach, ring: None });
             // A firewall may pass only streams.
             if self.timeouts > 1 && self.timeouts.is_power_of_two() {
-                cx.push(Effect::Request { to, kind: RequestKind::Ping { nonce } });
+                cx.push(Effect::Request { to, kind: RequestKind::Ping { nonce: !nonce } });
             }
         }
     }
