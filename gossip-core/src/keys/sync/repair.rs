@@ -30,7 +30,7 @@ use crate::{Address, NodeId};
 const BULK_DIGITS: u32 = 7;
 
 impl ReplicatedKeys {
-    /// Handles an anti-entropy message. The sweep takes its own replies first, and an overflow pause suppresses other
+    /// Handles an anti-entropy message. The sweep takes its own replies first, and an overflow pause or an import suppresses other
     /// datagrams.
     pub(crate) fn on_repair_message<A: Address>(
         &mut self,
@@ -156,9 +156,15 @@ impl ReplicatedKeys {
         }
     }
 
-    /// Returns whether anti-entropy with a member must wait for an overflow pause to end. A leaving member never waits.
+    /// Returns whether anti-entropy with a member must wait for an overflow pause to end, or for an import that shares
+    /// the link to another zone. A leaving member never waits.
     fn defers_keys_of<A: Address>(&self, base: &Membership<A>, member: Option<NodeId>) -> bool {
-        self.store.is_paused && !member.is_some_and(|member| base.state.table.is_leaving(&member))
+        let table = &base.state.table;
+        let is_remote = member.is_some_and(|member| table.is_remote(&member));
+        let is_importing =
+            self.transfer.page().is_some() && self.transfer.is_importing(base.state.now);
+        (self.store.is_paused || (is_remote && is_importing))
+            && !member.is_some_and(|member| table.is_leaving(&member))
     }
 
     /// Returns whether to decline the `keys` that a member offers to push over a stream. May start to pull them

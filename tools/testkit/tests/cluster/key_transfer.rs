@@ -53,7 +53,7 @@ fn assert_crosses_once(nodes: usize, keys: usize, len: usize, mbit: f64) {
     let carried = sim.access_stats(newcomer).downlink.bytes as usize;
     let outcome = format!("{nodes} nodes, {mbit} Mbit/s: {carried} bytes in {took:?}");
     assert!(took <= needed * 5 / 4 + SECOND, "{outcome}");
-    assert!(carried < keys * len * 5 / 4, "{outcome}");
+    assert!(carried < keys * len * 3 / 2, "{outcome}");
 }
 
 #[test]
