@@ -371,8 +371,7 @@ impl ReplicatedKeys {
         let Some(from) = source.member else { return };
         if page.is_answer && source.proven_member().is_some() {
             self.on_history_page(base, from, page);
-        } else if !page.is_answer && self.sync.state.source.is_none() {
-            // A node that still waits for the cluster's history stays silent, because its own would mislead others.
+        } else if !page.is_answer {
             let store = &self.store;
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(HistoryPosition::FIRST),

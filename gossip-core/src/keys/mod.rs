@@ -181,7 +181,7 @@ impl ReplicatedKeys {
             self.resume_anti_entropy(base);
         }
         if change.before.is_none() && change.after.is_live() {
-            self.on_new_peer(base, supports_keys);
+            self.on_new_peer(base, id, supports_keys);
             self.forget_owner_history(base, &id);
         }
         self.request_welcome(base);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use gossip_core::{Config, Event, KeyEvent, NodeId, Scope};
-use gossip_sim::{Fault, Network, Sim, SimConfig, local};
+use gossip_sim::{Access, Fault, Link, Network, Sim, SimConfig, local};
 
 fn ms(millis: u64) -> Duration {
     Duration::from_millis(millis)
@@ -135,6 +135,34 @@ fn barrier_skips_a_live_peer_that_is_out_of_reach() {
     writers.pass_barrier(&mut sim, 0, ms(6_000));
     let is_behind = |sim: &Sim| !sim.node(0).keys().is_caught_up();
     assert_eq!(writers.until(&mut sim, ms(30_000), is_behind), None);
+}
+
+/// Writes a value on node 0, and returns the number of peers that have it when a barrier passes.
+fn copies_at_barrier(sim: &mut Sim, len: usize) -> usize {
+    set(sim, 0, "mine", &vec![0; len]);
+    let barrier = sim.command(0, |node, now| node.keys_barrier(now));
+    sim.run_until(ms(300_000), |sim| sim.node(0).keys().has_passed(barrier)).unwrap();
+    (1..sim.len()).filter(|&node| has(sim, node, "mine")).count()
+}
+
+#[test]
+fn barrier_does_not_count_an_outage_against_the_peers() {
+    let mut sim = cluster(1, 4, &Config::lan());
+    sim.apply(&Fault::Partition(vec![0]));
+    sim.schedule(ms(6_000), Fault::Heal);
+    // Peer 1 confirms long before the others can.
+    sim.set_distances(|from, to| ms(if from.max(to) > 1 { 100 } else { 1 }));
+    assert_eq!(copies_at_barrier(&mut sim, 100), 3);
+}
+
+#[test]
+fn barrier_waits_for_a_slow_download_beside_a_full_peer() {
+    let mut sim = cluster(1, 3, &Config::lan());
+    let full = sim.add(local(3), Config::lan().with(|config| config.requests.max_frame = 4_096));
+    sim.join(full, [0]);
+    sim.run_for(ms(5_000));
+    sim.set_access(2, Access::default().downlink(Link::mbit(0.1)));
+    assert_eq!(copies_at_barrier(&mut sim, 1_000_000), 2);
 }
 
 #[test]

@@ -77,3 +77,15 @@ fn seed_that_is_gone_delays_only_the_first_members() {
     sim.set_seeds(3, [1]);
     sim.run_until(2 * SECOND, |sim| is_ready(sim, 3)).unwrap();
 }
+
+#[test]
+fn seed_that_leaves_while_joining_still_delays_its_joiners() {
+    let mut sim = nodes(SimConfig::new(1));
+    sim.crash(0);
+    sim.set_seeds(1, [0]);
+    (2..4).for_each(|node| sim.set_seeds(node, [1]));
+    sim.run_for(SECOND);
+    sim.leave(1);
+    let took = sim.run_until(11 * SECOND, |sim| is_ready(sim, 2) || is_ready(sim, 3));
+    assert!(took >= Some(8 * SECOND), "{took:?}");
+}

@@ -46,6 +46,7 @@ mod query;
 mod questions;
 mod random;
 mod random_deliveries;
+mod readiness;
 mod request_timing;
 mod restart;
 mod retention;

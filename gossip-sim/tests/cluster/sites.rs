@@ -265,6 +265,56 @@ fn value_that_changes_faster_than_it_downloads_arrives_and_blocks_nothing() {
 }
 
 #[test]
+fn rewritten_value_keeps_reaching_every_remote_member() {
+    for setup in variants(TAGGED) {
+        let mut sites = Sites::formed(setup);
+        let version = |sim: &Sim, node: usize| {
+            sim.node(node).keys().get_shared(b"key/0").map(|it| it.version)
+        };
+        // One copy takes a fifth of the link, and a copy for each member twice what it carries.
+        for minute in 0..3 {
+            let before = Vec::from_iter((0..setup.nodes).map(|node| version(&sites.sim, node)));
+            for rewrite in 0..6 {
+                sites.write(1, 500_000 + 6 * minute + rewrite);
+                sites.sim.run_for(10 * SECOND);
+            }
+            let stale = (0..setup.nodes).find(|&node| version(&sites.sim, node) == before[node]);
+            assert_eq!(stale, None, "{setup:?}, minute {minute}");
+        }
+    }
+}
+
+#[test]
+fn value_that_was_rewritten_during_its_download_keeps_its_ttl() {
+    let Sites { mut sim, .. } = Sites::formed(Setup { nodes: 2, ..TAGGED });
+    let began = sim.now();
+    let mut write = |byte, ttl| {
+        sim.command(0, |node, now| {
+            node.set_key(now, Scope::Shared, b"key", &vec![byte; 900_000], ttl)
+        })
+        .unwrap();
+        sim.run_for(SECOND);
+    };
+    write(1, Some(6 * SECOND));
+    write(2, None);
+    let first_byte = |sim: &Sim| sim.node(1).keys().get_shared(b"key").map(|it| it.value[0]);
+    sim.run_until(5 * SECOND, |sim| first_byte(sim) == Some(1)).unwrap();
+    sim.apply(&Fault::Partition(vec![1]));
+    sim.run_until(10 * SECOND, |sim| first_byte(sim).is_none()).unwrap();
+    assert!(sim.now() < began + 7 * SECOND, "{:?}", sim.now());
+}
+
+#[test]
+fn node_without_streams_receives_values_up_to_its_frame_limit() {
+    let setup = Setup { nodes: 4, ..TAGGED };
+    let mut sites =
+        Sites::new(setup, 4, |node| Config::lan().with(|it| it.requests.enabled = node < 3));
+    sites.write(1, 100_000);
+    sites.converge(None);
+    sites.sim.run_until(10 * SECOND, |sim| sim.node(3).keys().is_caught_up()).unwrap();
+}
+
+#[test]
 fn newcomers_catch_up_while_another_zone_writes_continuously() {
     let config = |_| Config::lan().with(|it| it.keys.max_per_member = 10_000);
     let mut sites = Sites::new(Setup { nodes: 12, mbit: 20.0, ..TAGGED }, 9, config);

@@ -3,17 +3,17 @@
 //! A node requests a peer's history page by page: four times after startup, first from the member that admitted it,
 //! then once per `keys.grace`, and earlier after 64 new gaps.
 //!
-//! The first page travels by datagram, because most histories fit into one. Further pages, and retries after two lost
-//! datagrams, use a stream unless that fails.
+//! The first page travels by datagram, because most histories fit into one. After two lost datagrams it is also
+//! requested on a stream. Further pages use a stream unless that fails.
 //!
 //! The node may apply a page only if it has all keys that the peer had at the time, or it would treat the missing keys
 //! as removed. It applies a page immediately if the fingerprints are equal. Otherwise it keeps the page until it has
-//! completed a [sweep](super::sweep) of that peer that began at least `detector.probe_timeout` later.
+//! completed a [sweep](super::sweep) of that peer that began at least `detector.probe_timeout` later. Sweep
+//! replies have no nonce, so the ack that starts the sweep must be a datagram, which follows all older replies.
 //!
 //! A response omits the shared keys if the history digests are equal. It includes a live owner only if that owner wrote
 //! in the last 10 s, and only up to the first gap. If the fingerprints differ, any recent writer with more than 64 gaps
-//! is cut in the same way, and minor version 1 does not respond at all. Nor does a newcomer that waits for an
-//! established member.
+//! is cut in the same way, and minor version 1 does not respond at all.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -150,9 +150,11 @@ impl HistoryFetch {
         if self.pages.is_empty() {
             self.resume_at = from;
         }
-        let prefers_stream = (self.size > 0 || tries >= DATAGRAM_TRIES) && !self.has_stream_failed;
+        let prefers_stream = (self.size > 0 || tries == DATAGRAM_TRIES) && !self.has_stream_failed;
+        let is_streamed = prefers_stream && cx.request(source.id, RequestKind::History(from));
         let mut timeout = None;
-        if !(prefers_stream && cx.request(source.id, RequestKind::History(from))) {
+        // On a lossy path, another datagram for the first page is faster than a handshake.
+        if !is_streamed || self.size == 0 {
             cx.send(source.id, KeysDraft::HistoryRequest { from });
             timeout = Some(cx.now + cx.timing.probe_timeout());
         }

@@ -41,14 +41,14 @@ const MAX_BACKOFF: Backoff = Backoff::new(3);
 pub(super) struct SeedSearch {
     /// When to send the next join, or `None` to send it as soon as there is a member to ask.
     pub(super) retry_at: Option<Instant>,
-    /// The backoff for polling the `waiting` member.
+    /// The backoff for polling a `waiting` member.
     backoff: Backoff,
     /// The backoff for joins that get no welcome.
     unanswered: Backoff,
     /// The members that have turned out to be newcomers.
     asked: Vec<NodeId>,
-    /// A member that is waiting for its own seed. This node polls it until `deadline`.
-    waiting: Option<NodeId>,
+    /// The members that may be waiting for their own seeds. This node polls the first live one until `deadline`.
+    waiting: Vec<NodeId>,
     deadline: Instant,
     /// The first newcomer that had keys, or the restarted source. It becomes the seed if no other is found.
     fallback: Option<(NodeId, ClockReading)>,
@@ -61,9 +61,15 @@ impl SeedSearch {
             backoff: Backoff::NONE,
             unanswered: Backoff::NONE,
             asked: Vec::new(),
-            waiting: None,
+            waiting: Vec::new(),
             deadline: cx.now + cx.config.join.timeout,
             fallback: None,
+        }
+    }
+
+    fn wait_for(&mut self, member: NodeId) {
+        if self.waiting.len() < MAX_ASKED && !self.waiting.contains(&member) {
+            self.waiting.push(member);
         }
     }
 
@@ -79,8 +85,8 @@ impl SeedSearch {
         (!slot.is_hidden() && slot.status() != Status::Left).then_some(slot.member.id)
     }
 
-    /// Returns the members to ask next: one at random, and those that this node waits for. With `asks_all`, the search
-    /// does not stop at [`MAX_ASKED`].
+    /// Returns the members to ask next: one at random (two after a loss), and those that this node waits for. With
+    /// `asks_all`, the search does not stop at [`MAX_ASKED`].
     fn next_peers<A: Address>(
         &self,
         table: &Table<A>,
@@ -88,15 +94,16 @@ impl SeedSearch {
         source: Option<NodeId>,
         asks_all: bool,
     ) -> SmallVec<[NodeId; 8]> {
-        let awaited =
-            [self.waiting, source].map(|id| id.filter(|id| table.is_live_in(id, Group::All)));
+        let is_live = |id: &NodeId| table.is_live_in(id, Group::All);
+        let awaited = [self.waiting.iter().copied().find(is_live), source.filter(is_live)];
         let is_candidate = |slot: &Slot<A>| {
             let id = slot.member.id;
             (asks_all || self.asked.len() < MAX_ASKED)
                 && !self.asked.contains(&id)
                 && !awaited.contains(&Some(id))
         };
-        let mut peers = table.sample_of(Group::Keys, rng, 1, &is_candidate);
+        let count = if self.unanswered == Backoff::NONE { 1 } else { 2 };
+        let mut peers = table.sample_of(Group::Keys, rng, count, &is_candidate);
         if peers.is_empty() && asks_all {
             // Sampling misses the last few members of a large cluster.
             let rest = table.peers(Group::Keys).find(|slot| is_candidate(slot));
@@ -138,17 +145,16 @@ impl ReplicatedKeys {
             search.fallback = Some((seed, stamp));
         }
         if status == JoinStatus::Waiting && cx.now < search.deadline {
-            search.waiting = Some(seed);
+            search.wait_for(seed);
             search.retry_at =
                 Some(cx.now + search.backoff.jittered_delay(cx.config.repair.interval, rng));
             search.backoff.increase(MAX_BACKOFF);
         } else {
-            search.waiting.take_if(|waiting| *waiting == seed);
+            let is_next_due = search.waiting.first().is_none_or(|first| *first == seed);
+            search.waiting.retain(|waiting| *waiting != seed);
             if !search.asked.contains(&seed) && !table.is_outside(&seed, Group::Keys) {
                 search.asked.push(seed);
-                if search.waiting.is_none() {
-                    search.retry_at = None;
-                }
+                search.retry_at.take_if(|_| is_next_due);
             }
         }
         match referral {
@@ -158,10 +164,10 @@ impl ReplicatedKeys {
                     search.retry_at = None;
                 }
             }
-            Some(short) if search.waiting.is_none() => {
-                search.waiting = search.unasked(table, short);
+            Some(short) => {
+                search.unasked(table, short).into_iter().for_each(|id| search.wait_for(id))
             }
-            _ => {}
+            None => {}
         }
         self.request_welcome(base);
     }
@@ -195,14 +201,25 @@ impl ReplicatedKeys {
     pub(crate) fn on_new_peer<A: Address>(
         &mut self,
         base: &mut Membership<A>,
+        id: NodeId,
         supports_keys: bool,
     ) {
         let state = &mut self.sync.state;
         let may_be_seed = base.is_joining() || base.state.table.live().len() == 1;
-        let is_unwelcomed =
-            matches!(state.phase, Phase::New) && base.seeds.lacks_welcome(&base.state.table);
+        let lacks_welcome = base.seeds.lacks_welcome(&base.state.table);
+        let is_unwelcomed = lacks_welcome && matches!(state.phase, Phase::New);
         if state.may_lack_keys() && (is_unwelcomed || (!supports_keys && may_be_seed)) {
-            state.begin_search(SeedSearch::new(&base.cx()));
+            // The welcome of a join in progress is usually right behind the record.
+            let retry_at = (supports_keys && base.is_joining())
+                .then(|| base.state.now + base.state.timing.probe_timeout());
+            state.begin_search(SeedSearch { retry_at, ..SeedSearch::new(&base.cx()) });
+        }
+        if let Phase::FindingSeed(search) = &mut state.phase
+            && lacks_welcome
+            && base.seeds.is_seed(&base.state.table, &id)
+        {
+            // Its welcome may be lost, and sampling may miss it in a large site.
+            search.wait_for(id);
         }
     }
 
@@ -233,10 +250,12 @@ impl ReplicatedKeys {
         let knows_all = !base.awaits_seed() && base.has_all_members();
         let table = &base.state.table;
         let is_overdue = search.deadline <= now;
-        search.waiting.take_if(|_| is_overdue);
+        if is_overdue {
+            search.waiting.clear();
+        }
         let source = search.pending(table, state.source);
         let mut peers = search.next_peers(table, rng, source, state.source.is_some());
-        let awaited = if state.source.is_some() { source } else { search.waiting };
+        let awaited = if state.source.is_some() { source } else { search.waiting.first().copied() };
         // A live member that stays silent may be unreachable from this node only.
         let has_tried = peers.is_empty() || search.unanswered == MAX_BACKOFF;
         let gives_up = is_overdue && has_tried && state.source.is_none() && all_support_keys(table);
@@ -275,7 +294,7 @@ impl ReplicatedKeys {
 
     /// Returns the member that this node waits for because it is still joining.
     pub(crate) fn joining_seed(&self) -> Option<NodeId> {
-        self.sync.state.search()?.waiting
+        self.sync.state.search()?.waiting.first().copied()
     }
 
     /// Returns this protocol's part of a welcome that this node sends. A node that only rejoins counts as joined.

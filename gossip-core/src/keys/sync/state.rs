@@ -70,7 +70,7 @@ pub(crate) struct SyncState {
     /// Whether the node had never had the cluster's keys when it began to join. Otherwise it only rejoins.
     pub(super) is_newcomer: bool,
     /// The established member whose keys this newcomer is known to lack. It may have departed since.
-    pub(crate) source: Option<ShortId>,
+    pub(super) source: Option<ShortId>,
     /// Whether this node's writes may have stamps below the cluster's hybrid clock, because it has received neither
     /// that clock nor the cluster's keys.
     needs_restamp: bool,

@@ -5,12 +5,15 @@ use alloc::collections::VecDeque;
 use super::sweep::Progress;
 use super::*;
 use crate::Scope;
+use crate::id::ShortId;
 use crate::keys::message::HistoryPage;
+use crate::keys::store::sequence::KeyWriter;
 use crate::keys::testing::World;
 use crate::membership::effect::Effect;
 use crate::membership::repair::message::{Digests, Sync};
 use crate::membership::testing::id;
 use crate::replica::{Entry, Prefix};
+use crate::transport::draft::KeysDraft;
 use crate::transport::source::Via;
 use crate::wire::Items;
 use crate::wire::keys::HistoryPosition;
@@ -49,6 +52,43 @@ fn endless_history_fetch_is_abandoned() {
         !history.is_running()
     });
     assert!(pages.is_some_and(|pages| pages >= 250), "{pages:?}");
+}
+
+/// Waits until a confirmation starts the next fetch, and completes that. Returns the seconds that it has waited.
+fn seconds_until_next_fetch(world: &mut World, history: &mut HistoryFetch) -> usize {
+    let seconds = (0..5_000).position(|_| {
+        history.begin_if_due(&mut world.cx(), id(1), true);
+        world.base.wait(if history.is_running() { 0 } else { 1_000 });
+        history.is_running()
+    });
+    history.on_page(&mut world.cx(), id(1), &page(None, &[]), true);
+    seconds.unwrap()
+}
+
+#[test]
+fn history_is_fetched_again_soon_after_the_first_time_and_after_many_gaps() {
+    let mut world = World::new(Config::lan(), 1);
+    let history = &mut HistoryFetch::new(world.base.now);
+    let pauses = [(); 5].map(|()| seconds_until_next_fetch(&mut world, history));
+    assert_eq!(pauses, [0, 1, 2, 4, 3_600]);
+    let writer = KeyWriter::Owner { short: ShortId(7), generation_tag: 1 };
+    for version in 1..=70 {
+        world.store.history.add(world.base.now, writer, 2 * version);
+    }
+    assert_eq!(seconds_until_next_fetch(&mut world, history), 11);
+}
+
+#[test]
+fn failed_history_fetch_resumes_at_its_first_unapplied_page() {
+    let (mut world, Synchronizer { mut history, .. }) = fetching_history(Config::lan());
+    let position = |version| HistoryPosition { version, ..HistoryPosition::FIRST };
+    history.on_page(&mut world.cx(), id(1), &page(Some(position(5)), &[0]), true);
+    history.on_page(&mut world.cx(), id(1), &page(Some(position(9)), &[0]), false);
+    history.give_up(world.base.now);
+    history.expect(world.base.now);
+    history.begin_if_due(&mut world.cx(), id(1), false);
+    let Some(Effect::Send { draft, .. }) = world.base.effects().pop() else { panic!() };
+    assert_eq!(draft, KeysDraft::HistoryRequest { from: position(5) }.into());
 }
 
 #[test]

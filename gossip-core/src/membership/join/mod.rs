@@ -187,6 +187,10 @@ impl<A: Address> Seeds<A> {
         !self.is_welcomed && (self.are_expected || has_seeds)
     }
 
+    pub(crate) fn is_seed(&self, table: &Table<A>, id: &NodeId) -> bool {
+        table.get(id).is_some_and(|slot| self.others(table).any(|seed| slot.is_live_at(seed)))
+    }
+
     /// Iterates over all seeds other than this node. They may repeat.
     fn others(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
         let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);

@@ -314,6 +314,15 @@ fn vector_welcome_with_stamp() {
 }
 
 #[test]
+fn vector_welcome_with_referral() {
+    let vector = include_str!("../../../tests/vectors/welcome_with_referral.hex");
+    let referral = Some(ShortId(0x1413_1211));
+    let keys = KeysStatus { status: JoinStatus::Searching, referral, ..KeysStatus::default() };
+    let welcome = Welcome { nonce: NONCE, id: ALICE, admitted: true, keys };
+    check_put(vector, WELCOME, &welcome, Message::Join(JoinMessage::Welcome(welcome)));
+}
+
+#[test]
 fn vector_sync() {
     let vector = include_str!("../../../tests/vectors/sync.hex");
     let items: Vec<u8> = [(key().short(&ALICE), 0xd4d3_d2d1_u32), (key().short(&BOB), 1)]

@@ -224,6 +224,13 @@ fn vector_key_piece_want_with_length() {
 }
 
 #[test]
+fn vector_key_piece_want_with_version() {
+    let vector = include_str!("../../../../tests/vectors/key_piece_want_with_version.hex");
+    let want = PieceWant { len: Some(32_768), version: Some([1, 2, 3, 4]), ..piece_want() };
+    check_put(vector, PIECE_WANT, &want, Message::Store(KeysMessage::PieceWant(want)));
+}
+
+#[test]
 fn vector_key_piece_with_version() {
     let vector = include_str!("../../../../tests/vectors/key_piece_with_version.hex");
     let version = Some([1, 2, 3, 4]);
