@@ -88,10 +88,10 @@ impl Readiness {
         self.next
     }
 
-    /// Returns when the next waiter times out, the node begins to vote, or a report is due.
+    /// Returns when the next waiter times out, or the node begins to vote.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let vote = if let Vote::Awaited(due) = self.vote { due } else { None };
-        self.waiters.values().map(|waiter| waiter.deadline).chain(vote).chain(self.report_at).min()
+        self.waiters.values().map(|waiter| waiter.deadline).chain(vote).min()
     }
 
     /// Updates the readiness after an input. Returns whether it set a barrier, which gives the node something to send.

@@ -78,13 +78,15 @@ impl State {
             NotReadyCause::DeadSource(source.id())
         } else if let Some(seed) = seed_probes.reachable.iter().find(is_blocked) {
             NotReadyCause::UdpBlocked(*seed)
+        } else if node.live_peer_count() == 0 {
+            NotReadyCause::NoMember(seeds)
         } else if !seeds.is_empty() {
             NotReadyCause::Seeds(seeds)
         } else if keys.awaited_source().is_some() {
             NotReadyCause::Keys
         } else if let Some(seed) = member(keys.joining_seed()) {
             NotReadyCause::JoiningSeed(*seed.address())
-        } else if node.live_peer_count() == 0 || !node.is_settled() {
+        } else if !node.is_settled() {
             NotReadyCause::Members
         } else {
             NotReadyCause::Keys

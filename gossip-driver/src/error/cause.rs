@@ -8,8 +8,14 @@ use gossip_core::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NotReadyCause {
-    /// These seeds or saved peers have not resolved, or have not admitted this node.
-    #[error("waiting for the seeds {}: check them, the cluster name and the encryption key", .0.join(", "))]
+    /// No peer is live, and these seeds or saved peers have not resolved or have not admitted this node.
+    #[error(
+        "no other member is live: waiting for [{}]; check these seeds, the cluster name and the encryption key",
+        .0.join(", ")
+    )]
+    NoMember(Vec<String>),
+    /// A peer is live, but these seeds may still respond before their timeout.
+    #[error("waiting for the unresponsive seeds [{}]", .0.join(", "))]
     Seeds(Vec<String>),
     /// This seed responds over TCP, but not to datagrams.
     #[error(
@@ -24,7 +30,7 @@ pub enum NotReadyCause {
     /// The member at this address is itself waiting for its seeds.
     #[error("waiting for the seed {0}, which is itself still joining")]
     JoiningSeed(SocketAddr),
-    /// No peer is live, or the member list is still changing.
+    /// The member list is still changing.
     #[error("the member list has not converged")]
     Members,
     /// Keys are still in transit, or no peer has confirmed them.
@@ -36,9 +42,7 @@ pub enum NotReadyCause {
     )]
     DeadSource(NodeId),
     /// This node [refuses keys](gossip_core::Keys::is_refusing).
-    #[error(
-        "the cluster's keys exceed this node's limits: raise the limit that the log names, or remove keys"
-    )]
+    #[error("this node refuses keys: raise the limit that its log names, or remove keys")]
     KeyLimit,
     /// This voter does not vote yet.
     #[error("this voter does not vote yet")]

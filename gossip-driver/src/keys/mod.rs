@@ -294,6 +294,7 @@ impl<'a> Keys<'a> {
     /// of ongoing writes. It resolves to `false` if the node stops first.
     ///
     /// Once one peer has confirmed, peers that are unreachable or have a full store are skipped after a few seconds.
+    /// Peers that are marked as dead do not count, so in a partitioned pair it passes without a copy.
     /// The barrier does not resolve while this node has to reject a peer's key because of its own limits.
     ///
     /// It waits for a join in progress, but a node without peers passes it trivially. An application that writes a key

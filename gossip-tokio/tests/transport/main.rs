@@ -7,6 +7,7 @@ mod evidence;
 mod faults;
 mod hosts;
 mod links;
+mod load_balancer;
 mod network;
 mod nodes;
 mod options;

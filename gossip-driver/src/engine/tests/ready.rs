@@ -1,7 +1,8 @@
 //! Readiness.
 
 use super::*;
-use crate::{NotReady, Snapshot};
+use crate::testing::logged::capture_warnings;
+use crate::{NotReady, NotReadyCause, Snapshot};
 
 const LONG: Duration = Duration::from_secs(60);
 
@@ -206,4 +207,47 @@ fn wait_succeeds_with_a_warning_if_only_the_vote_is_missing() {
     assert_eq!(outcome(&mut wait), Some(Ok(())));
     assert!(gossip(&nodes, 1).is_ready());
     assert!(format!("{log:?}").contains("not voting yet"), "{log:?}");
+}
+
+#[test]
+fn cause_names_the_seed_and_is_logged_once() {
+    let own = "127.0.0.2:7946";
+    let nodes = vec![start(own, |builder| builder.seeds([own, SEED]))];
+    let ((), warnings) = capture_warnings(|| run(&nodes, LONG));
+    let cause = NotReadyCause::NoMember(vec![SEED.to_owned()]);
+    assert_eq!(gossip(&nodes, 0).why_not_ready(), Some(cause));
+    let count = |text| warnings.iter().filter(|it| it.contains(text) && it.contains(SEED)).count();
+    assert_eq!([count("cannot join"), count("not ready")], [1, 1], "{warnings:?}");
+}
+
+#[test]
+fn seed_that_is_still_joining_is_the_cause_instead_of_the_keys() {
+    let seed = "127.0.0.2:7946";
+    let nodes = vec![
+        start(seed, |builder| builder.seeds([SEED])),
+        start("127.0.0.3:7946", |builder| builder.seeds([seed])),
+    ];
+    let mut wait = gossip(&nodes, 1).ready(Duration::from_secs(5));
+    let ((), warnings) = capture_warnings(|| run(&nodes, Duration::from_secs(5)));
+    assert_eq!(outcome(&mut wait), Some(Err(NotReady::MembersNotConverged)));
+    assert_eq!(
+        gossip(&nodes, 0).why_not_ready(),
+        Some(NotReadyCause::Seeds(vec![SEED.to_owned()]))
+    );
+    let cause = NotReadyCause::JoiningSeed(nodes[0].0);
+    assert!(warnings.iter().any(|line| line.contains(&cause.to_string())), "{warnings:?}");
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
+    run(&nodes, LONG);
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), None);
+}
+
+#[test]
+fn peer_at_the_own_address_is_the_cause() {
+    let advertised = "172.17.0.2:7946";
+    let mut nodes = vec![start(advertised, |it| it), start(advertised, |it| it.seeds([SEED]))];
+    nodes[0].0 = SEED.parse().unwrap();
+    nodes[1].0 = "127.0.0.2:7946".parse().unwrap();
+    run(&nodes, STEP);
+    let cause = NotReadyCause::SharedAddress(advertised.parse().unwrap());
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
 }

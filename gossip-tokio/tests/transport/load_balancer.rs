@@ -1,0 +1,108 @@
+//! Joining through a load balancer, which picks a backend for each connection.
+
+use std::collections::VecDeque;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use gossip_tokio::seal::{Suite, generate_key};
+use gossip_tokio::testing::{Endpoint, Network};
+use gossip_tokio::{Builder, Scope, Transport};
+use tokio::io::DuplexStream;
+use tokio::time::{Instant, sleep};
+
+use crate::nodes::{address, node, start_all};
+use crate::{TIMEOUT, converge};
+
+const BALANCER: u8 = 100;
+
+/// The backends of a node's next connections to the load balancer. The last one repeats.
+#[derive(Clone)]
+struct Backends(Arc<Mutex<VecDeque<u8>>>);
+
+impl Backends {
+    fn new(numbers: &[u8]) -> Self {
+        Self(Arc::new(Mutex::new(numbers.iter().copied().collect())))
+    }
+
+    fn switch_to(&self, number: u8) {
+        *self.0.lock().unwrap() = [number].into();
+    }
+
+    fn next(&self) -> SocketAddr {
+        let mut numbers = self.0.lock().unwrap();
+        let next = numbers[0];
+        if numbers.len() > 1 {
+            numbers.pop_front();
+        }
+        address(next)
+    }
+
+    fn node(&self, network: &Network, number: u8) -> Builder {
+        let endpoint = network.listen(address(number)).unwrap();
+        let builder = network.bind(address(number)).cluster("memory").seeds([address(BALANCER)]);
+        builder.over(Balanced { endpoint, backends: self.clone() })
+    }
+}
+
+struct Balanced {
+    endpoint: Endpoint,
+    backends: Backends,
+}
+
+impl Transport for Balanced {
+    type Stream = DuplexStream;
+
+    async fn connect(&self, to: SocketAddr) -> io::Result<DuplexStream> {
+        let to = if to == address(BALANCER) { self.backends.next() } else { to };
+        self.endpoint.connect(to).await
+    }
+
+    async fn accept(&self) -> io::Result<(DuplexStream, SocketAddr)> {
+        self.endpoint.accept().await
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_that_first_reaches_itself_is_ready_with_the_keys() {
+    for key in [None, Some(generate_key(Suite::default()).unwrap())] {
+        let network = Network::new(1);
+        let encrypted = |builder: Builder| match key.clone() {
+            Some(key) => builder.key_ring(key),
+            None => builder,
+        };
+        let first = encrypted(node(&network, 1)).start().await.unwrap();
+        first.keys().set(Scope::Shared, "limit", "100").unwrap();
+        let builder = Backends::new(&[2, 2, 2, 2, 1]).node(&network, 2);
+        let second = encrypted(builder).start().await.unwrap();
+        assert_eq!(second.ready(Duration::from_secs(2)).await, Ok(()));
+        assert!(second.keys().get_shared("limit").is_some());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_backend_founds_the_cluster_at_once_and_finds_later_ones() {
+    let network = Network::new(1);
+    let backends = Backends::new(&[2]);
+    let began = Instant::now();
+    let founder = backends.node(&network, 2).start().await.unwrap();
+    assert_eq!(founder.ready(TIMEOUT).await, Ok(()));
+    assert!(began.elapsed() < Duration::from_millis(200), "{:?}", began.elapsed());
+
+    let other = node(&network, 1).start().await.unwrap();
+    sleep(Duration::from_secs(600)).await;
+    backends.switch_to(1);
+    converge(&[founder, other]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_pairs_that_are_pinned_to_each_other_merge() {
+    let network = Network::new(1);
+    let backends = [2, 1, 4, 3].map(|partner| Backends::new(&[partner]));
+    let pod = |number: u8| backends[usize::from(number) - 1].node(&network, number);
+    let mut nodes = start_all([pod(1), pod(2)]).await;
+    nodes.extend(start_all([pod(3), pod(4)]).await);
+    backends[2].switch_to(1);
+    converge(&nodes).await;
+}
