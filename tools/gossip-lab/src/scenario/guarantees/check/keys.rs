@@ -8,7 +8,7 @@ use gossip_tokio::Snapshot;
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
 use super::{Cases, Check, Run, Verdict, each};
-use crate::scenario::guarantees::history::{Process, Write};
+use crate::scenario::guarantees::history::{Listed, Process, Write};
 use crate::scenario::guarantees::plan::Stop;
 
 const READY: &str =
@@ -138,8 +138,20 @@ fn may_start_afresh(run: &Run<'_>, process: usize, ready: Duration, established:
         has_no_seed || joining_seeds(link).any(|seed| joining_seeds(seed).any(|it| it == link))
     });
     let has_waited = chain.iter().any(|&link| run.process(link).started + JOIN_TIMEOUT <= ready);
-    let has_met_cluster = established.iter().any(|&it| run.lists_as_live(process, it, ready));
-    has_founder || (has_waited && (chain.len() > 1 || !has_met_cluster))
+    let lists_cluster = established.iter().any(|&it| run.lists_as_live(process, it, ready));
+    let may_time_out =
+        (chain.len() > 1 || !lists_cluster) && !has_met_cluster(run, process, ready, established);
+    has_founder || (has_waited && may_time_out)
+}
+
+/// Returns whether a process had time to hear from an established member that still runs when it is ready.
+fn has_met_cluster(run: &Run<'_>, process: usize, ready: Duration, established: &[usize]) -> bool {
+    let changes = run.process(process).seen.members.iter();
+    changes.filter(|it| it.listed == Listed::Live && established.contains(&it.process)).any(|met| {
+        let heard = met.at + JOIN_TIMEOUT / 2;
+        let still_runs = run.process(met.process).runs(met.at, ready);
+        heard <= ready && still_runs && run.is_clear(process, met.process, met.at, heard)
+    })
 }
 
 /// Returns whether a process starts from a snapshot that must name a peer.
