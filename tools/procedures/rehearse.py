@@ -18,6 +18,7 @@ from evidence import timestamp
 from invariants import Invariants
 from procedures import reload, replace_ca, replace_machines, restart, rotate_certificates, rotate_key, upgrade
 from report import Report
+from scaling import scaling
 from testbed.cluster import Setup
 from testbed.run import new_parser, run_rows
 
@@ -48,7 +49,7 @@ def rehearse(deployment: Deployment, procedures: Sequence[Callable[[Deployment],
         report.check(evidence.holds(), f"{invariant.__doc__} {evidence}")
 
 
-ROWS = controls, udp, tls
+ROWS = controls, udp, tls, scaling
 
 
 def main() -> None:
