@@ -103,10 +103,10 @@ pub(crate) enum Command {
     /// An agent stays ready while members and keys change, and when it is isolated or loses its last peer. It stops
     /// being ready when it leaves. Health checks do not affect readiness.
     ///
-    /// An agent with no seeds other than itself is ready immediately. Peers saved in the data directory count as seeds,
-    /// and an unreachable seed delays readiness by the join timeout (10s in the lan profile). If the seeds name several
-    /// machines, the first agent is not ready until a second one runs, because it cannot tell a new cluster from a
-    /// partition.
+    /// An agent with no seeds other than itself is ready immediately. Peers saved in the data directory count as seeds
+    /// until an established member admits the agent, unless it saw them all leave. An unreachable seed delays readiness
+    /// by the join timeout (10s in the lan profile). If the seeds name several machines, the first agent is not ready
+    /// until a second one runs, because it cannot tell a new cluster from a partition.
     ///
     /// An agent whose only seed is down is not ready. A seed that is itself still joining delays readiness by at most
     /// the join timeout, after which the agent can be ready without the cluster's keys.
