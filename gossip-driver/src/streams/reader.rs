@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use gossip_core::SealMode;
 
+use crate::connections::streams::inbound::Origin;
 use crate::connections::streams::wire::Decoder;
 use crate::wait::notifier::Notifier;
 use crate::wait::until_with_timer;
@@ -34,7 +35,9 @@ impl Served {
             }
             if !datagram.is_empty() && engine.accept_datagram(sender, datagram) {
                 engine.with_outbound(|pool, now| pool.allow_dial(now, sender));
-                return Ok(Some(Reader::new(self, sender)));
+                let is_replacement = decoder.is_replacement();
+                let origin = Origin { sender, connection: self.id, is_replacement };
+                return Ok(Some(Reader::new(engine, origin)));
             }
         }
         Ok(None)
@@ -70,12 +73,10 @@ pub struct Reader {
 }
 
 impl Reader {
-    fn new(served: &Served, sender: SocketAddr) -> Self {
-        let engine = &served.engine;
+    fn new(engine: &Arc<Engine>, origin: Origin) -> Self {
         let now = engine.instant();
         let evicted = Notifier::default();
-        let (number, victim) =
-            engine.streams.inbound.lock().insert(now, sender, served.id, evicted.clone());
+        let (number, victim) = engine.streams.inbound.lock().insert(now, origin, evicted.clone());
         if let Some(victim) = victim {
             victim.notify();
         }

@@ -23,11 +23,25 @@ pub(crate) struct Inbound {
     evicted: u64,
 }
 
+/// Where a stream comes from.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Origin {
+    pub(crate) sender: SocketAddr,
+    /// The ids are in the order in which the connections were accepted.
+    pub(crate) connection: ConnectionId,
+    /// Whether it replaces a stalled stream. Otherwise a sender may have several, such as one through a load balancer.
+    pub(crate) is_replacement: bool,
+}
+
+impl Origin {
+    fn replaces(self, other: Self) -> bool {
+        self.is_replacement && self.sender == other.sender && self.connection > other.connection
+    }
+}
+
 #[derive(Debug)]
 struct Stream {
-    sender: SocketAddr,
-    /// The ids are in the order in which the connections were accepted.
-    connection: ConnectionId,
+    origin: Origin,
     opened: Instant,
     ends: Instant,
     last_used: Instant,
@@ -39,22 +53,21 @@ impl Inbound {
     pub(crate) fn insert(
         &mut self,
         now: Instant,
-        sender: SocketAddr,
-        connection: ConnectionId,
+        origin: Origin,
         evicted: Notifier,
     ) -> (u64, Option<Notifier>) {
         let mut ends = now + MAX_AGE + GRACE;
-        for other in self.streams.values_mut().filter(|other| other.sender == sender) {
-            if other.connection < connection {
+        for other in self.streams.values_mut() {
+            if origin.replaces(other.origin) {
                 other.ends = other.ends.min(now + LINGER);
-            } else {
+            } else if other.origin.replaces(origin) {
                 ends = ends.min(other.opened + LINGER);
             }
         }
         let victim = self.victim().and_then(|number| self.streams.remove(&number));
         self.evicted += u64::from(victim.is_some());
         self.accepted += 1;
-        let stream = Stream { sender, connection, opened: now, ends, last_used: now, evicted };
+        let stream = Stream { origin, opened: now, ends, last_used: now, evicted };
         self.streams.insert(self.accepted, stream);
         (self.accepted, victim.map(|stream| stream.evicted))
     }
@@ -96,10 +109,13 @@ impl Inbound {
 mod tests {
     use super::*;
 
+    const REPLACEMENT: ConnectionId = 4;
+
     /// Adds the stream from a port that was accepted as connection `id`. Returns its number and whether it evicts one.
     fn insert(pool: &mut Inbound, now: Instant, port: usize, id: ConnectionId) -> (u64, bool) {
         let sender = SocketAddr::from(([10, 0, 0, 1], port as u16));
-        let (number, victim) = pool.insert(now, sender, id, Notifier::default());
+        let origin = Origin { sender, connection: id, is_replacement: id == REPLACEMENT };
+        let (number, victim) = pool.insert(now, origin, Notifier::default());
         (number, victim.is_some())
     }
 
@@ -108,11 +124,15 @@ mod tests {
         let (mut pool, start) = (Inbound::default(), Instant::now());
         let (stalled, _) = insert(&mut pool, start, 1, 1);
         let (other_sender, _) = insert(&mut pool, start, 2, 2);
-        let (current, _) = insert(&mut pool, start, 1, 4);
+        let (current, _) = insert(&mut pool, start, 1, REPLACEMENT);
+        let (parallel, _) = insert(&mut pool, start, 1, 5);
         let now = start + LINGER;
         let (late, _) = insert(&mut pool, now, 1, 3);
         let is_open = |number| pool.deadline(now, number).is_some();
-        assert_eq!([stalled, other_sender, current, late].map(is_open), [false, true, true, false]);
+        assert_eq!(
+            [stalled, other_sender, current, parallel, late].map(is_open),
+            [false, true, true, true, false]
+        );
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The pools of datagram streams, and their framing. [`crate::streams`] explains the design.
 
-mod inbound;
+pub(crate) mod inbound;
 pub(crate) mod outbound;
 mod queue;
 pub(crate) mod socket;

@@ -1,6 +1,6 @@
 //! The pool of outgoing streams: when to dial, what to write and when to close.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -34,6 +34,8 @@ pub(crate) struct Outbound {
     /// Ordered, so that evictions and wake-ups are repeatable.
     streams: BTreeMap<SocketAddr, Stream>,
     next_number: u64,
+    /// The addresses whose last connection has stalled, and may still deliver old datagrams.
+    stalled: BTreeSet<SocketAddr>,
     /// The address of this node in each hello.
     sender: Option<SocketAddr>,
     /// Whether the streams that other hosts have acknowledged all had the default source. An ack for the advertised
@@ -206,6 +208,7 @@ impl Outbound {
     ) -> ControlFlow<Action, Instant> {
         let Some(sender) = self.sender else { return Break(Action::Close) };
         let is_closing = self.is_closing;
+        let is_replacement = self.stalled.contains(&id.to);
         let Some(Stream { queue, last_used, connection: Some(connection), .. }) =
             self.stream(now, id)
         else {
@@ -225,6 +228,9 @@ impl Outbound {
         chunk.clear();
         if connection.sender.replace(sender).is_none() {
             write_hello(chunk, sender);
+            if is_replacement {
+                write_keepalive(chunk);
+            }
         }
         queue.take(chunk);
         if connection.ack_due.is_none() && now >= connection.next_keepalive {
@@ -240,6 +246,7 @@ impl Outbound {
         if let Some(Stream { connection: Some(connection), .. }) = self.stream(now, id) {
             connection.ack_due = None;
             let answered = connection.uses_default_source;
+            self.stalled.remove(&id.to);
             if self.uses_default_source != Some(false) {
                 self.uses_default_source = answered.or(self.uses_default_source);
             }
@@ -251,9 +258,15 @@ impl Outbound {
         self.counters.failed += u64::from(error.is_some());
         // A refusal is an answer. A source that the host lacks, which `ip_nonlocal_bind` lets it bind, has no route.
         let is_silent = matches!(error, Some(ErrorKind::TimedOut | ErrorKind::NetworkUnreachable));
-        if let Some(stream) = self.stream(now, id) {
-            let source = stream.connection.take().and_then(|it| it.uses_default_source);
-            stream.unanswered_source = source.filter(|_| is_silent);
+        let Some(stream) = self.stream(now, id) else { return };
+        let connection = stream.connection.take();
+        let source = connection.as_ref().and_then(|it| it.uses_default_source);
+        stream.unanswered_source = source.filter(|_| is_silent);
+        if is_silent && connection.is_some_and(|it| it.sender.is_some()) {
+            if self.stalled.len() == MAX_STREAMS {
+                self.stalled.pop_first();
+            }
+            self.stalled.insert(id.to);
         }
     }
 

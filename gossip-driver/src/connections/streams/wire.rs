@@ -83,6 +83,8 @@ impl From<WireError> for io::Error {
 pub struct Decoder {
     /// The address in the hello, once that has arrived.
     sender: Option<SocketAddr>,
+    /// The length of the first datagram with its prefix, once that has arrived.
+    first_len: Option<usize>,
     buffer: Vec<u8>,
     /// The bytes that have arrived and are not decoded yet.
     unread: Range<usize>,
@@ -128,11 +130,17 @@ impl Decoder {
             self.unread.start += len;
         }
         let len = self.next_len().filter(|len| *len <= self.unread.len());
+        self.first_len = self.first_len.or(len);
         Ok(self.sender.zip(len).map(|(sender, len)| {
             let start = self.unread.start;
             self.unread.start += len;
             (sender, &mut self.buffer[start + PREFIX..start + len])
         }))
+    }
+
+    /// Returns whether the stream begins with a keepalive, which says that it replaces a stalled one.
+    pub(crate) fn is_replacement(&self) -> bool {
+        self.first_len == Some(PREFIX)
     }
 
     /// Returns the length of the next datagram with its prefix, if the prefix has arrived.

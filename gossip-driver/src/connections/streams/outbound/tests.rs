@@ -45,6 +45,17 @@ fn each_connection_has_one_hello_and_dials_are_a_second_apart() {
 }
 
 #[test]
+fn connection_after_a_stall_begins_with_a_keepalive() {
+    let start = Instant::now();
+    let (mut pool, id) = connected(start);
+    pool.disconnected(start, id, Some(ErrorKind::TimedOut));
+    let later = start + DIAL_INTERVAL;
+    push(&mut pool, later, b"b");
+    assert_eq!(pool.poll_dial(later, id), Break(true));
+    assert_eq!(written(&mut pool, later, id), b"\xff\x01\x06\x0a\0\0\x01\0\x01\0\0\0\x01b\0\0");
+}
+
+#[test]
 fn peer_that_has_dialed_is_answered_at_once() {
     let now = Instant::now();
     let (mut pool, id) = connected(now);
