@@ -184,7 +184,8 @@ impl<'a, A: Address> Keys<'a, A> {
     /// [`JoinConfig::timeout`](crate::JoinConfig::timeout).
     #[must_use]
     pub fn joining_seed(self) -> Option<NodeId> {
-        self.0.attached.keys.get()?.joining_seed()
+        let short = self.0.attached.keys.get()?.joining_seed()?;
+        Some(self.0.membership.state.table.by_short(short)?.member.id)
     }
 
     /// Returns whether a barrier from [`Node::keys_barrier`] has completed. A barrier also completes if no live peer

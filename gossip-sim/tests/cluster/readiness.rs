@@ -228,3 +228,20 @@ fn history_arrives_by_lossy_datagrams_if_streams_fail() {
     sites.sim.set_node_loss(3, 0.0, 0.0);
     assert_removed_keys_stay_removed(&mut sites.sim);
 }
+
+#[test]
+fn history_above_the_limits_of_a_newcomer_does_not_block_it() {
+    let Sites { mut sim, .. } = after_removals(5_000);
+    let small = sim.add(local(4), Config::lan().with(|config| config.keys.max = 100));
+    sim.join(small, [0]);
+    sim.run_until(10 * SECOND, |sim| is_ready(sim, small)).unwrap();
+}
+
+#[test]
+fn newcomer_that_cannot_reach_the_source_follows_one_that_can() {
+    let mut sites = Sites::new(1, 1, 3, 0.5).with_keys(100, 15_000);
+    sites.sim.cut(|from, to| from + to == 3 && from.min(to) == 0);
+    (1..3).for_each(|node| _ = sites.sim.join(node, [0]));
+    sites.sim.join(3, [1]);
+    assert!(sites.run_until_ready(200 * SECOND).unwrap() > 20 * SECOND);
+}

@@ -193,6 +193,8 @@ impl HistoryFetch {
         self.size += 1 + (page.extracts.len() / cx.config.datagram_budget) as u32;
         // A full history takes about 64 bytes for each key that fits into the store.
         if self.size > MAX_PAGES as u32 + cx.config.keys.max / 4 {
+            // This node could not hold the rest, so readiness must not wait for it.
+            self.finished = self.finished.max(1);
             self.resume_at = HistoryPosition::FIRST;
             return self.give_up(cx.now);
         }

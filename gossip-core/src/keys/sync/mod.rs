@@ -185,7 +185,7 @@ impl Synchronizer {
         if is_seed && self.state.is_newcomer {
             self.history.expect(cx.now);
         }
-        if (is_seed || !self.state.is_joining()) && self.handover.is_none() {
+        if (is_seed || self.state.awaited_seed().is_none()) && self.handover.is_none() {
             self.history.begin_if_due(cx, peer, is_equal);
         }
         if is_seed && self.state.is_newcomer && self.history.is_running() {

@@ -46,9 +46,10 @@ pub(super) struct SeedSearch {
     /// The backoff for joins that get no welcome.
     unanswered: Backoff,
     /// The members that have turned out to be newcomers.
-    asked: Vec<NodeId>,
-    /// The members that may be waiting for their own seeds. This node polls the first live one until `deadline`.
-    waiting: Vec<NodeId>,
+    asked: Vec<ShortId>,
+    /// The members that may be waiting for their own seeds. This node polls the first live one until `deadline`. Their
+    /// records may not have arrived yet.
+    waiting: Vec<ShortId>,
     deadline: Instant,
     /// The first newcomer that had keys, or the restarted source. It becomes the seed if no other is found.
     fallback: Option<(NodeId, ClockReading)>,
@@ -67,21 +68,20 @@ impl SeedSearch {
         }
     }
 
-    fn wait_for(&mut self, member: NodeId) {
+    fn wait_for(&mut self, member: ShortId) {
         if self.waiting.len() < MAX_ASKED && !self.waiting.contains(&member) {
             self.waiting.push(member);
         }
     }
 
-    /// Returns the peer with a short id, unless it has turned out to be a newcomer.
-    fn unasked<A: Address>(&self, table: &Table<A>, short: ShortId) -> Option<NodeId> {
-        let id = table.by_short(short)?.member.id;
-        (id != table.local().member.id && !self.asked.contains(&id)).then_some(id)
+    /// Returns whether a member is this node, or has turned out to be a newcomer.
+    fn has_asked<A: Address>(&self, table: &Table<A>, short: ShortId) -> bool {
+        short == table.local().short || self.asked.contains(&short)
     }
 
     /// Returns the source if it may still deliver its keys, even though it may be dead.
     fn pending<A: Address>(&self, table: &Table<A>, source: Option<ShortId>) -> Option<NodeId> {
-        let slot = table.get(&self.unasked(table, source?)?)?;
+        let slot = table.by_short(source.filter(|short| !self.has_asked(table, *short))?)?;
         (!slot.is_hidden() && slot.status() != Status::Left).then_some(slot.member.id)
     }
 
@@ -95,12 +95,13 @@ impl SeedSearch {
         asks_all: bool,
     ) -> SmallVec<[NodeId; 8]> {
         let is_live = |id: &NodeId| table.is_live_in(id, Group::All);
-        let awaited = [self.waiting.iter().copied().find(is_live), source.filter(is_live)];
+        let mut waiting =
+            self.waiting.iter().filter_map(|short| Some(table.by_short(*short)?.member.id));
+        let mut awaited = [waiting.find(is_live), source.filter(is_live)];
         let is_candidate = |slot: &Slot<A>| {
-            let id = slot.member.id;
             (asks_all || self.asked.len() < MAX_ASKED)
-                && !self.asked.contains(&id)
-                && !awaited.contains(&Some(id))
+                && !self.asked.contains(&slot.short)
+                && !awaited.contains(&Some(slot.member.id))
         };
         let count = if self.unanswered == Backoff::NONE { 1 } else { 2 };
         let mut peers = table.sample_of(Group::Keys, rng, count, &is_candidate);
@@ -108,6 +109,10 @@ impl SeedSearch {
             // Sampling misses the last few members of a large cluster.
             let rest = table.peers(Group::Keys).find(|slot| is_candidate(slot));
             peers.extend(rest.map(|slot| slot.member.id));
+        }
+        if !peers.is_empty() && self.asked.is_empty() && self.waiting.is_empty() && count == 1 {
+            // The search has begun because the source has failed, and the nearest member would win again.
+            awaited[1] = None;
         }
         peers.extend(awaited.into_iter().flatten());
         peers
@@ -144,30 +149,30 @@ impl ReplicatedKeys {
         if stamp.0.is_some() && (search.fallback.is_none() || source == Some(seed)) {
             search.fallback = Some((seed, stamp));
         }
+        let short = table.short(&seed);
         if status == JoinStatus::Waiting && cx.now < search.deadline {
-            search.wait_for(seed);
+            search.wait_for(short);
             search.retry_at =
                 Some(cx.now + search.backoff.jittered_delay(cx.config.repair.interval, rng));
             search.backoff.increase(MAX_BACKOFF);
         } else {
-            let is_next_due = search.waiting.first().is_none_or(|first| *first == seed);
-            search.waiting.retain(|waiting| *waiting != seed);
-            if !search.asked.contains(&seed) && !table.is_outside(&seed, Group::Keys) {
-                search.asked.push(seed);
+            let is_next_due = search.waiting.first().is_none_or(|first| *first == short);
+            search.waiting.retain(|waiting| *waiting != short);
+            if !search.asked.contains(&short) && !table.is_outside(&seed, Group::Keys) {
+                search.asked.push(short);
                 search.retry_at.take_if(|_| is_next_due);
             }
         }
         match referral {
             Some(_) if status == JoinStatus::Waiting => {
-                if state.is_newcomer && source.is_none() && state.source != referral {
+                if state.is_newcomer && source.is_none() {
                     state.source = referral;
-                    search.retry_at = None;
+                    let is_known = search.pending(table, referral).is_some();
+                    search.retry_at.take_if(|_| is_known);
                 }
             }
-            Some(short) => {
-                search.unasked(table, short).into_iter().for_each(|id| search.wait_for(id))
-            }
-            None => {}
+            Some(member) if !search.has_asked(table, member) => search.wait_for(member),
+            _ => {}
         }
         self.request_welcome(base);
     }
@@ -219,7 +224,7 @@ impl ReplicatedKeys {
             && base.seeds.is_seed(&base.state.table, &id)
         {
             // Its welcome may be lost, and sampling may miss it in a large site.
-            search.wait_for(id);
+            search.wait_for(base.state.table.short(&id));
         }
     }
 
@@ -255,11 +260,12 @@ impl ReplicatedKeys {
         }
         let source = search.pending(table, state.source);
         let mut peers = search.next_peers(table, rng, source, state.source.is_some());
-        let awaited = if state.source.is_some() { source } else { search.waiting.first().copied() };
+        let is_blocked =
+            if state.source.is_some() { source.is_some() } else { !search.waiting.is_empty() };
         // A live member that stays silent may be unreachable from this node only.
         let has_tried = peers.is_empty() || search.unanswered == MAX_BACKOFF;
         let gives_up = is_overdue && has_tried && state.source.is_none() && all_support_keys(table);
-        if gives_up || (peers.is_empty() && awaited.is_none() && knows_all) {
+        if gives_up || (peers.is_empty() && !is_blocked && knows_all) {
             let fallback = search.fallback;
             state.source = None;
             state.finish_join();
@@ -268,15 +274,16 @@ impl ReplicatedKeys {
             }
             return;
         }
-        let mut backoff = search.unanswered;
-        if peers.is_empty() && awaited.is_some() {
-            // That member has departed, but another newcomer may finish its join.
-            peers = table.sample_of(Group::Keys, rng, 1, &|_| true);
-            backoff = MAX_BACKOFF;
+        if peers.is_empty() && is_blocked {
+            search.unanswered = MAX_BACKOFF;
+        }
+        if search.unanswered == MAX_BACKOFF {
+            // The awaited members are silent or have departed, but another newcomer may have finished its join.
+            peers.extend(table.sample_of(Group::Keys, rng, 1, &|_| true));
         }
         search.retry_at = None;
         if !peers.is_empty() {
-            let retry_at = now + backoff.delay(base.state.timing.probe_timeout());
+            let retry_at = now + search.unanswered.delay(base.state.timing.probe_timeout());
             search.retry_at =
                 Some(if is_overdue { retry_at } else { retry_at.min(search.deadline) });
             search.unanswered.increase(MAX_BACKOFF);
@@ -293,7 +300,7 @@ impl ReplicatedKeys {
     }
 
     /// Returns the member that this node waits for because it is still joining.
-    pub(crate) fn joining_seed(&self) -> Option<NodeId> {
+    pub(crate) fn joining_seed(&self) -> Option<ShortId> {
         self.sync.state.search()?.waiting.first().copied()
     }
 
@@ -307,7 +314,7 @@ impl ReplicatedKeys {
         let (status, referral) = match self.awaited_source(cx.table) {
             _ if !state.is_newcomer || !state.is_joining() => (JoinStatus::Joined, None),
             Some(_) => (JoinStatus::Waiting, state.source),
-            None => (JoinStatus::Searching, self.joining_seed().map(|id| cx.table.short(&id))),
+            None => (JoinStatus::Searching, self.joining_seed()),
         };
         // An older release would end its search at a reading, and take this node's early writes for the cluster's keys.
         let is_misleading = !status.is_joined()
