@@ -255,11 +255,11 @@ impl State {
     ) {
         self.seed_probes.probe_finished();
         if self.seed_probes.is_balancer(&seed) {
-            let handle = |mut reply: Vec<u8>| {
-                self.node.handle_join_reply(now, &seed, request, &mut reply).is_ok()
-            };
-            let is_newcomer = reply.is_some_and(handle) && !self.node.is_admitted();
-            return self.seed_probes.on_backend(now, is_newcomer);
+            if let Some(mut reply) = reply {
+                // A backend that fails, for example because it is still starting, only costs one try.
+                let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
+            }
+            return self.seed_probes.on_backend(now, self.node.is_admitted());
         }
         let Some(reply) = reply else { return };
         if reply.is_empty() {

@@ -110,9 +110,9 @@ impl SeedProbes {
         self.burst > 0
     }
 
-    /// Continues the burst after a load balancer's probe if it has only reached a newcomer, and otherwise ends it.
-    pub(crate) fn on_backend(&mut self, now: Instant, is_newcomer: bool) {
-        if !is_newcomer {
+    /// Continues the burst after a load balancer's probe, unless an established member has admitted this node.
+    pub(crate) fn on_backend(&mut self, now: Instant, is_admitted: bool) {
+        if is_admitted {
             self.burst = 0;
         } else if self.is_bursting() {
             self.round = Some(now);

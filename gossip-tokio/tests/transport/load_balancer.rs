@@ -17,6 +17,9 @@ use crate::{TIMEOUT, converge};
 
 const BALANCER: u8 = 100;
 
+/// A backend that does not listen yet.
+const STARTING: u8 = 99;
+
 /// The backends of a node's next connections to the load balancer. The last one repeats.
 #[derive(Clone)]
 struct Backends(Arc<Mutex<VecDeque<u8>>>);
@@ -74,7 +77,7 @@ async fn node_that_first_reaches_itself_is_ready_with_the_keys() {
         };
         let first = encrypted(node(&network, 1)).start().await.unwrap();
         first.keys().set(Scope::Shared, "limit", "100").unwrap();
-        let builder = Backends::new(&[2, 2, 2, 2, 1]).node(&network, 2);
+        let builder = Backends::new(&[2, 2, STARTING, 2, 1]).node(&network, 2);
         let second = encrypted(builder).start().await.unwrap();
         assert_eq!(second.ready(Duration::from_secs(2)).await, Ok(()));
         assert!(second.keys().get_shared("limit").is_some());

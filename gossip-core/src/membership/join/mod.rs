@@ -247,7 +247,8 @@ impl<A: Address> Seeds<A> {
             } else {
                 !is_rejoin || welcome.keys.status.is_joined()
             };
-            self.is_welcomed |= ends_wait;
+            // A seed that has led back to this node may be a load balancer, which the driver still explores.
+            self.is_welcomed |= ends_wait && !(is_own && self.are_expected);
             self.is_admitted |= !is_own && welcome.keys.status.is_joined();
             if ends_wait {
                 self.wait_deadline = Some(cx.now);
