@@ -93,7 +93,7 @@ impl Entry {
             Self::ReadyWithoutVote => {
                 warn!(%node, "ready, but not voting yet: restarting another voter now can cost the quorum");
             }
-            Self::NotReady(cause) => warn!(%node, "not ready: {cause}"),
+            Self::NotReady(cause) => warn!(%node, "not ready in time: {cause}"),
             Self::IsolationCause(cause) => warn!(%node, "{cause}"),
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");

@@ -96,9 +96,6 @@ impl State {
             Event::Member(MemberEvent::Up { .. }) => {
                 self.warning_filter.on_peer_up();
                 self.seed_probes.reachable.clear();
-                if let Some(writer) = &mut self.snapshot_writer {
-                    writer.has_had_peer = true;
-                }
                 // The route to the first peer may differ from the route that the node assumed.
                 let is_local = self.node.local().address().ip().is_loopback();
                 if is_local || self.node.live_peer_count() == 1 {

@@ -57,11 +57,19 @@ pub(crate) struct Readiness {
     /// When to log what the node waits for, and the cause that was logged last.
     pub(super) report_at: Option<Instant>,
     pub(super) reported: Option<NotReadyCause>,
+    /// Whether a wait has failed since the last report.
+    pub(super) has_failed: bool,
+    /// Whether the node has been unready for longer than a join takes.
+    pub(super) is_overdue: bool,
 }
 
 impl Readiness {
     pub(crate) fn is_ready(&self) -> bool {
         self.has_converged && !self.awaits_vote()
+    }
+
+    pub(super) fn has_converged(&self) -> bool {
+        self.has_converged
     }
 
     pub(crate) fn only_awaits_vote(&self) -> bool {
@@ -133,9 +141,7 @@ impl Readiness {
                 self.vote = Vote::Waived;
                 log.push(Entry::ReadyWithoutVote);
             }
-            if outcome.is_err() {
-                self.report_at = Some(now);
-            }
+            self.has_failed |= outcome.is_err();
             self.outcomes.insert(ticket, outcome);
             false
         });

@@ -1,6 +1,7 @@
 //! Derives the inputs of [`Readiness`](super::readiness::Readiness) from the seeds, joins and leases, and explains
 //! what the node waits for.
 
+use std::mem::take;
 use std::net::SocketAddr;
 
 use gossip_core::{Instant, NodeId};
@@ -25,6 +26,10 @@ impl State {
         }
         let has_barrier = self.readiness.advance(now, &mut self.node, progress, &mut self.log);
         self.report_cause(now, progress);
+        if let Some(writer) = &mut self.snapshot_writer {
+            writer.has_converged_with_peer |=
+                progress == JoinProgress::Joined && self.readiness.has_converged();
+        }
         has_barrier
     }
 
@@ -33,10 +38,11 @@ impl State {
     fn report_cause(&mut self, now: Instant, progress: JoinProgress) {
         let period = self.node.config().join.timeout * 3 / 2;
         let is_due = self.readiness.report_at.take_if(|at| *at <= now).is_some();
+        self.readiness.is_overdue |= is_due;
         if progress == JoinProgress::Stopped {
             return;
         }
-        if is_due && !self.readiness.only_awaits_vote() {
+        if (take(&mut self.readiness.has_failed) || is_due) && !self.readiness.only_awaits_vote() {
             let cause = self.cause();
             if self.readiness.reported.replace(cause.clone()).as_ref() != Some(&cause) {
                 self.log.push(Entry::NotReady(cause));
@@ -44,6 +50,7 @@ impl State {
         }
         if self.readiness.is_ready() {
             self.readiness.report_at = None;
+            self.readiness.reported = None;
         } else {
             self.readiness.report_at.get_or_insert(now + period);
         }
@@ -96,7 +103,10 @@ impl State {
     /// Detects a live peer at this node's address, as when containers on several hosts advertise their private one.
     pub(super) fn shared_address(&self) -> Option<NotReadyCause> {
         let own = *self.node.local().address();
-        live_peers(&self.node).contains(&own).then_some(NotReadyCause::SharedAddress(own))
+        // After a restart with a new id, the predecessor is listed there for a few seconds.
+        let is_lasting = self.readiness.is_overdue || self.node.is_isolated();
+        (is_lasting && live_peers(&self.node).contains(&own))
+            .then_some(NotReadyCause::SharedAddress(own))
     }
 
     fn join_progress(&self) -> JoinProgress {

@@ -16,8 +16,8 @@ pub(crate) struct SnapshotWriter {
     /// The content of the file, unless the last write has failed.
     written: Snapshot,
     has_failed: bool,
-    /// Whether the node has had a live peer since its start.
-    pub(crate) has_had_peer: bool,
+    /// Whether the node has been ready beside a live peer, so that the members in the file are superseded.
+    pub(crate) has_converged_with_peer: bool,
     /// The member list's fingerprint and the number of restored members when the file was last found up to date. This
     /// avoids scanning a large member list.
     checked: Option<(u64, usize)>,
@@ -66,7 +66,7 @@ impl SnapshotWriter {
             path,
             written,
             has_failed: false,
-            has_had_peer: false,
+            has_converged_with_peer: false,
             checked: None,
             deadline,
             was_damaged: error.is_some(),
@@ -106,8 +106,8 @@ impl SnapshotWriter {
         let mut snapshot = Snapshot::of(node, restored);
         if Snapshot::of(node, &[]).members.is_empty() {
             snapshot.members.clone_from(&self.written.members);
-            snapshot.was_last =
-                !snapshot.members.is_empty() && (self.has_had_peer || self.written.was_last);
+            snapshot.was_last = !snapshot.members.is_empty()
+                && (self.has_converged_with_peer || self.written.was_last);
         }
         snapshot
     }

@@ -244,10 +244,12 @@ fn seed_that_is_still_joining_is_the_cause_instead_of_the_keys() {
 #[test]
 fn peer_at_the_own_address_is_the_cause() {
     let advertised = "172.17.0.2:7946";
-    let mut nodes = vec![start(advertised, |it| it), start(advertised, |it| it.seeds([SEED]))];
-    nodes[0].0 = SEED.parse().unwrap();
-    nodes[1].0 = "127.0.0.2:7946".parse().unwrap();
+    let host =
+        |address: &str| (address.parse().unwrap(), start(advertised, |it| it.seeds([SEED])).1);
+    let nodes = Vec::from([SEED, "127.0.0.2:7946", "127.0.0.3:7946"].map(host));
     run(&nodes, STEP);
     let cause = NotReadyCause::SharedAddress(advertised.parse().unwrap());
-    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
+    assert_ne!(gossip(&nodes, 1).why_not_ready().as_ref(), Some(&cause), "it may be a predecessor");
+    let ((), warnings) = capture_warnings(|| run(&nodes, LONG));
+    assert!(warnings.iter().any(|line| line.contains(&cause.to_string())), "{warnings:?}");
 }
