@@ -239,9 +239,9 @@ fn history_above_the_limits_of_a_newcomer_does_not_block_it() {
 
 #[test]
 fn newcomer_that_cannot_reach_the_source_follows_one_that_can() {
-    let mut sites = Sites::new(1, 1, 3, 0.5).with_keys(100, 15_000);
-    sites.sim.cut(|from, to| from + to == 3 && from.min(to) == 0);
-    (1..3).for_each(|node| _ = sites.sim.join(node, [0]));
-    sites.sim.join(3, [1]);
+    let mut sites = Sites::new(1, 1, 4, 0.5).with_keys(100, 15_000);
+    sites.sim.cut(|from, to| from + to == 4 && from.min(to) == 0);
+    (1..4).for_each(|node| _ = sites.sim.join(node, [0]));
+    sites.sim.join(4, [1]);
     assert!(sites.run_until_ready(200 * SECOND).unwrap() > 20 * SECOND);
 }
