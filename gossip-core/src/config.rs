@@ -536,7 +536,7 @@ impl Config {
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 20 to 150 ms:
     ///
     /// - in a cluster of 5: median 18.8 s, worst 32.6 s;
-    /// - in a cluster of 20: median 17.4 s, worst 28.8 s.
+    /// - in a cluster of 20: median 17.4 s, worst 29.2 s.
     #[must_use]
     pub const fn wan() -> Self {
         let mut config = Self::lan();

@@ -17,7 +17,7 @@ fn after_outage(config: &Config) -> Sim {
 }
 
 fn after_outage_of(link: Link, config: &Config) -> Sim {
-    let mut sim = Sim::formed_cluster(40, SimConfig::new(1), config);
+    let mut sim = Sim::formed_cluster(40, SimConfig::new(5), config);
     sim.run_for(20 * SECOND);
     sim.set_shared_link(&SharedLink::between(0..20, 20..40), Some(link.queue(SECOND / 2)));
     sim.apply(&Fault::Partition((0..20).collect()));
