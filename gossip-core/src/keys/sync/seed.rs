@@ -163,16 +163,14 @@ impl ReplicatedKeys {
                 search.retry_at.take_if(|_| is_next_due);
             }
         }
-        match referral {
-            Some(_) if status == JoinStatus::Waiting => {
-                if state.is_newcomer && source.is_none() {
-                    state.source = referral;
-                    let is_known = search.pending(table, referral).is_some();
-                    search.retry_at.take_if(|_| is_known);
-                }
+        if status == JoinStatus::Searching {
+            if let Some(member) = referral.filter(|member| !search.has_asked(table, *member)) {
+                search.wait_for(member);
             }
-            Some(member) if !search.has_asked(table, member) => search.wait_for(member),
-            _ => {}
+        } else if referral.is_some() && state.is_newcomer && source.is_none() {
+            state.source = referral;
+            let is_known = search.pending(table, referral).is_some();
+            search.retry_at.take_if(|_| is_known);
         }
         self.request_welcome(base);
     }
