@@ -19,8 +19,8 @@
 //! - **A stalled stream is closed**, because TCP would back off for minutes after a partition. A proxy may accept bytes
 //!   that never arrive, so an active stream carries one keepalive per second, which the peer must acknowledge. The next
 //!   datagram triggers a new dial.
-//! - **A replaced stream stops delivering.** TCP would still deliver its backlog, seconds after newer datagrams, and the
-//!   core would take the replies in it for current.
+//! - **A replaced stream stops delivering.** TCP would still deliver its backlog, seconds after newer datagrams, and
+//!   the core would take the replies in it for current.
 //! - **A closed stream does not make a member suspect**, because proxies close connections at will.
 //! - **A new connection occupies a [`Served`](crate::adapter::Served) slot**, including during its handshake. It moves
 //!   to the pool once the core accepts one of its datagrams, so outsiders cannot evict a member's stream.

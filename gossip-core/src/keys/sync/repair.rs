@@ -30,8 +30,8 @@ use crate::{Address, NodeId};
 const BULK_DIGITS: u32 = 7;
 
 impl ReplicatedKeys {
-    /// Handles an anti-entropy message. The sweep takes its own replies first, and an overflow pause or an import suppresses other
-    /// datagrams.
+    /// Handles an anti-entropy message. The sweep takes its own replies first, and an overflow pause or an import
+    /// suppresses other datagrams.
     pub(crate) fn on_repair_message<A: Address>(
         &mut self,
         base: &mut Membership<A>,

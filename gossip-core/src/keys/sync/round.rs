@@ -72,7 +72,8 @@ pub(super) struct Round {
     pub(super) awaits_gateway: bool,
     /// Whether the gateway has reported an import, whose keys the confirmed peers lacked. The round restarts after it.
     pub(super) predates_import: bool,
-    /// Whether an ack has come on a stream. It may have overtaken datagrams, so a sweep may see replies to an earlier one.
+    /// Whether an ack has come on a stream. It may have overtaken datagrams, so a sweep may see replies to an earlier
+    /// one.
     pub(super) may_be_stale: bool,
     /// The peers that had equal keys, or were swept.
     pub(super) confirmed: Peers,

@@ -30,8 +30,8 @@ struct Version {
 pub(crate) struct Retained(Vec<Version>);
 
 impl Retained {
-    /// Keeps the `begun` version of the value in a slot if it is retained, and otherwise copies the current one. Returns
-    /// the sync version to serve.
+    /// Keeps the `begun` version of the value in a slot if it is retained, and otherwise copies the current one.
+    /// Returns the sync version to serve.
     pub(super) fn retain<A>(
         &mut self,
         cx: &StoreContext<'_, A>,
