@@ -38,6 +38,7 @@ pub(crate) mod history;
 mod import;
 mod repair;
 mod round;
+mod search;
 mod seed;
 mod state;
 mod sweep;
@@ -46,7 +47,7 @@ mod tests;
 
 use history::HistoryFetch;
 use round::{Round, RoundEvent};
-use seed::SeedSearch;
+use search::SeedSearch;
 use state::{Phase, SyncState};
 use sweep::Sweep;
 

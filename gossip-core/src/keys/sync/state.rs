@@ -27,7 +27,7 @@
 
 use core::mem;
 
-use super::seed::SeedSearch;
+use super::search::SeedSearch;
 use crate::id::ShortId;
 use crate::{Instant, NodeId};
 
