@@ -88,7 +88,7 @@ fn standing_queue_of_small_messages_is_uploaded_once_and_a_later_message_directl
 
 #[test]
 fn all_members_relay_about_one_copy() {
-    let mut sim = cluster(30, 100.0);
+    let mut sim = seeded_cluster(30, 100.0, 3);
     for _ in 0..100 {
         sim.publish(0, Topic::new("bulk"), &[7; 20_000], Order::Fifo).unwrap();
         sim.run_for(10 * STEP);
