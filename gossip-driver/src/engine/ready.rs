@@ -119,7 +119,7 @@ impl State {
                 JoinProgress::Joining
             }
             0 => JoinProgress::Searching,
-            _ if self.is_joining_or_stopped() || self.seed_probes.is_bursting() => {
+            _ if self.is_joining_or_stopped() || self.seed_probes.is_trying_backends() => {
                 JoinProgress::Resolving
             }
             _ => JoinProgress::Joined,
@@ -137,7 +137,7 @@ impl State {
         let own_seeds = &self.joins.own_seeds;
         let advertised = *self.node.local().address();
         own_seeds.has_joined_others()
-            || self.seed_probes.is_bursting()
+            || self.seed_probes.is_trying_backends()
             || self.awaited_addresses().any(|seed| !own_seeds.is_own(seed, advertised))
     }
 }

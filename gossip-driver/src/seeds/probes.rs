@@ -23,7 +23,7 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Number of rounds in quick succession before a node assumes that a load balancer has no established backend. With
 /// one such backend among two, it is wrong once in 256 starts.
-const BURST: u8 = 8;
+const QUICK_ROUNDS: u8 = 8;
 
 /// The joins whose seeds are to be probed, and the probes in progress.
 #[derive(Debug)]
@@ -33,8 +33,8 @@ pub(crate) struct SeedProbes {
     /// When the next round begins; `None` without requests.
     round: Option<Instant>,
     interval: Duration,
-    /// Number of rounds that are left in the burst.
-    burst: u8,
+    /// Number of quick rounds that are left.
+    quick_rounds: u8,
     balancers: Vec<SocketAddr>,
     /// The silent seeds that have responded to a probe since this node last gained a peer.
     pub(crate) reachable: Vec<SocketAddr>,
@@ -52,7 +52,7 @@ impl SeedProbes {
             in_flight: 0,
             round,
             interval: ROUND_INTERVAL,
-            burst: 0,
+            quick_rounds: 0,
             balancers: Vec::new(),
             reachable: Vec::new(),
             delay,
@@ -97,7 +97,7 @@ impl SeedProbes {
         if !is_admitted {
             self.round = Some(now);
             self.interval = FIRST_INTERVAL;
-            self.burst = BURST;
+            self.quick_rounds = QUICK_ROUNDS;
         }
     }
 
@@ -106,15 +106,15 @@ impl SeedProbes {
     }
 
     /// Returns whether the node is still trying the backends of a load balancer, which readiness waits for.
-    pub(crate) fn is_bursting(&self) -> bool {
-        self.burst > 0
+    pub(crate) fn is_trying_backends(&self) -> bool {
+        self.quick_rounds > 0
     }
 
     /// Continues the burst after a load balancer's probe, unless an established member has admitted this node.
     pub(crate) fn on_backend(&mut self, now: Instant, is_admitted: bool) {
         if is_admitted {
-            self.burst = 0;
-        } else if self.is_bursting() {
+            self.quick_rounds = 0;
+        } else if self.is_trying_backends() {
             self.round = Some(now);
         }
     }
@@ -142,11 +142,11 @@ impl SeedProbes {
         let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
             self.round = Some(now + self.interval);
-            self.burst = self.burst.saturating_sub(1);
+            self.quick_rounds = self.quick_rounds.saturating_sub(1);
             if self.interval == ROUND_INTERVAL {
                 self.balancers.retain(|seed| configured.contains(seed));
                 seeds.extend(configured.iter().filter(|_| is_alone));
-            } else if !self.is_bursting() {
+            } else if !self.is_trying_backends() {
                 self.interval = ROUND_INTERVAL.min(2 * self.interval);
             }
             seeds.splice(..0, self.balancers.iter().copied());

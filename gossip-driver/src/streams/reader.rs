@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use gossip_core::SealMode;
 
-use crate::connections::streams::inbound::Origin;
+use crate::connections::streams::inbound::StreamInfo;
 use crate::connections::streams::wire::Decoder;
 use crate::wait::notifier::Notifier;
 use crate::wait::until_with_timer;
@@ -36,8 +36,8 @@ impl Served {
             if !datagram.is_empty() && engine.accept_datagram(sender, datagram) {
                 engine.with_outbound(|pool, now| pool.allow_dial(now, sender));
                 let is_replacement = decoder.is_replacement();
-                let origin = Origin { sender, connection: self.id, is_replacement };
-                return Ok(Some(Reader::new(engine, origin)));
+                let info = StreamInfo { sender, connection: self.id, is_replacement };
+                return Ok(Some(Reader::new(engine, info)));
             }
         }
         Ok(None)
@@ -73,10 +73,10 @@ pub struct Reader {
 }
 
 impl Reader {
-    fn new(engine: &Arc<Engine>, origin: Origin) -> Self {
+    fn new(engine: &Arc<Engine>, info: StreamInfo) -> Self {
         let now = engine.instant();
         let evicted = Notifier::default();
-        let (number, victim) = engine.streams.inbound.lock().insert(now, origin, evicted.clone());
+        let (number, victim) = engine.streams.inbound.lock().insert(now, info, evicted.clone());
         if let Some(victim) = victim {
             victim.notify();
         }

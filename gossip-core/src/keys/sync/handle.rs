@@ -1,7 +1,7 @@
 //! The inputs of the [`Synchronizer`](super::Synchronizer): application calls, digests, replies and timeouts.
 
 use super::round::{Round, RoundEvent};
-use super::sweep::{Health, Progress};
+use super::sweep::{Progress, StallCause};
 use super::{Barrier, Handover, trust_deadline};
 use crate::keys::ReplicatedKeys;
 use crate::keys::context::StoreContext;
@@ -225,7 +225,7 @@ impl ReplicatedKeys {
             && self.downloads.keys().any(|key| sweep.awaits_value(key))
         {
             // The peer is not at fault, and the download has its own retries.
-            sweep.health = Health::Downloading;
+            sweep.stall_cause = StallCause::Downloading;
             return self.advance_round(base);
         }
         let is_quiet = self.are_keys_quiet(base);

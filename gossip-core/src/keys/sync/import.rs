@@ -4,7 +4,7 @@
 //! gateway contacts that peer, and reports whether it is still importing. The member then gets the keys within its
 //! zone. It bypasses gateways that do not deliver.
 
-use super::sweep::Health;
+use super::sweep::StallCause;
 use crate::id::ShortIds;
 use crate::keys::ReplicatedKeys;
 use crate::member::Group;
@@ -94,8 +94,9 @@ impl ReplicatedKeys {
             return;
         };
         if let Some(sweep) = self.sync.sweep_with(Some(from)) {
-            let health = if status.is_importing { Health::Downloading } else { Health::Idle };
-            sweep.health = sweep.health.max(health);
+            let cause =
+                if status.is_importing { StallCause::Downloading } else { StallCause::Idle };
+            sweep.stall_cause = sweep.stall_cause.max(cause);
         }
         if status.key.is_some() {
             self.downloads.gateway.on_status(from, status.is_importing);

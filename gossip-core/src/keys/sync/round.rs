@@ -9,8 +9,8 @@
 //! again.
 //!
 //! Once a peer has confirmed, the round skips the peers that cannot: those that ignore five pings, and those whose
-//! sweeps keep failing. A slow peer polls as [`Health::Downloading`], and is never skipped. A node whose store
-//! overflows skips nobody, except in a hand-over.
+//! sweeps keep failing. A failure does not count while the peer reports that it is
+//! [downloading](StallCause::Downloading). A node whose store overflows skips nobody, except in a hand-over.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -18,7 +18,7 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::import::route_or_poll;
-use super::sweep::{Health, Sweep};
+use super::sweep::{StallCause, Sweep};
 use crate::keys::context::StoreContext;
 use crate::keys::transfer::BULK_THRESHOLD;
 use crate::member::{Group, Phase, Slot, Table};
@@ -36,9 +36,9 @@ const MAX_TIMEOUTS: u8 = 4;
 /// Number of failed sweeps after which a round is exhausted.
 const MAX_FAILURES: u8 = 4;
 
-/// Number of strikes at which a round skips a peer, and at which it skips all that have not confirmed.
-const PEER_STRIKES: usize = 8;
-const MAX_STRIKES: usize = 4 * PEER_STRIKES;
+/// Number of penalties at which a round skips a peer, and at which it skips all that have not confirmed.
+const PEER_PENALTIES: usize = 8;
+const MAX_PENALTIES: usize = 4 * PEER_PENALTIES;
 
 /// Maximum backoff exponent due to consecutive timeouts.
 const MAX_TIMEOUT_DOUBLINGS: u8 = 3;
@@ -91,8 +91,8 @@ pub(super) struct Round {
     pub(super) timeouts: u8,
     /// Number of sweeps that were abandoned, or skipped because the store is full.
     failures: u8,
-    /// The peers whose sweeps have failed since the first confirmation, once per strike.
-    strikes: Vec<NodeId>,
+    /// The peers whose sweeps have failed since the first confirmation, once per penalty.
+    penalties: Vec<NodeId>,
     /// Whether the local store was full when the round last advanced.
     was_full: bool,
 }
@@ -128,7 +128,7 @@ impl Round {
             sweep: None,
             timeouts: 0,
             failures: 0,
-            strikes: Vec::new(),
+            penalties: Vec::new(),
             was_full: false,
         }
     }
@@ -205,11 +205,11 @@ impl Round {
             // The full store caused the failures so far, not the peers.
             self.timeouts = 0;
             self.failures = 0;
-            self.strikes.clear();
+            self.penalties.clear();
         }
         self.was_full = is_full;
         // Unreachable or full peers must not block the round. A full local store does.
-        let has_tried = self.timeouts > MAX_TIMEOUTS || self.strikes.len() >= MAX_STRIKES;
+        let has_tried = self.timeouts > MAX_TIMEOUTS || self.penalties.len() >= MAX_PENALTIES;
         if !is_full && has_tried && !self.confirmed.is_empty() {
             self.quorum = self.quorum.min(self.confirmed.len());
         }
@@ -296,7 +296,7 @@ impl Round {
             return Some(with);
         }
         if self.timeouts > 1 && cx.table.supports_parts(&with) {
-            sweep.poll_health(cx);
+            sweep.poll_peer(cx);
         }
         if !is_transferring && (is_bulk || (self.timeouts > 1 && sweep.pushes)) {
             cx.push(Effect::Exchange { set: Set::Keys, with, prefer_request: true });
@@ -310,14 +310,14 @@ impl Round {
         // The next pings follow after a backoff, and have their own retries.
         self.timeouts = 1;
         self.unanswered = 0;
-        let strikes = match sweep.health {
-            Health::Downloading => return,
-            Health::Idle => 1,
-            Health::Silent => PEER_STRIKES / 2,
+        let penalties = match sweep.stall_cause {
+            StallCause::Downloading => return,
+            StallCause::Idle => 1,
+            StallCause::Silent => PEER_PENALTIES / 2,
         };
         self.failures = self.failures.saturating_add(1);
-        if !self.confirmed.is_empty() && !self.was_full && self.strikes.len() < MAX_STRIKES {
-            self.strikes.extend(core::iter::repeat_n(sweep.with, strikes));
+        if !self.confirmed.is_empty() && !self.was_full && self.penalties.len() < MAX_PENALTIES {
+            self.penalties.extend(core::iter::repeat_n(sweep.with, penalties));
         }
     }
 
@@ -362,8 +362,8 @@ impl Round {
 
     /// Returns whether a peer is a candidate that the round does not skip.
     fn is_awaited_peer<A: Address>(&self, slot: &Slot<A>) -> bool {
-        let strikes = self.strikes.iter().filter(|id| **id == slot.member.id);
-        self.is_candidate(slot) && strikes.count() < PEER_STRIKES
+        let penalties = self.penalties.iter().filter(|id| **id == slot.member.id);
+        self.is_candidate(slot) && penalties.count() < PEER_PENALTIES
     }
 
     /// Returns whether a peer could confirm, and has not answered yet.

@@ -93,7 +93,7 @@ pub(super) enum Progress {
 
 /// Why a sweep may be stalled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Health {
+pub(super) enum StallCause {
     /// The peer has answered no poll. It is unreachable, refuses keys, or runs a release before 0.1.3.
     Silent,
     /// The peer fetches nothing, so datagrams were lost or it rejects a record.
@@ -112,7 +112,7 @@ pub(super) struct Sweep {
     is_handover: bool,
     /// Whether the peer gets the keys that it lacks entirely. Otherwise it must fetch them itself.
     pub(super) pushes: bool,
-    pub(super) health: Health,
+    pub(super) stall_cause: StallCause,
     /// The stack of the depth-first descent.
     branches: Vec<Branch>,
     /// The keys that are being exchanged, sorted by short id.
@@ -127,7 +127,7 @@ impl Sweep {
             deadline,
             is_handover,
             pushes: true,
-            health: Health::Silent,
+            stall_cause: StallCause::Silent,
             branches: Vec::new(),
             keys: Vec::new(),
         };
@@ -188,7 +188,7 @@ impl Sweep {
     }
 
     /// Asks the peer whether it is fetching a key that it lacks, as if it were a [gateway](super::import).
-    pub(super) fn poll_health<A: Address>(&self, cx: &mut StoreContext<'_, A>) {
+    pub(super) fn poll_peer<A: Address>(&self, cx: &mut StoreContext<'_, A>) {
         let key = self.keys.iter().find(|key| key.to_push.is_some()).map(|key| key.short);
         let source = cx.table.local().member.id;
         cx.send(self.with, KeysDraft::Import(Import { source, key }));

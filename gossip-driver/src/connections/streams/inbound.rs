@@ -23,9 +23,9 @@ pub(crate) struct Inbound {
     evicted: u64,
 }
 
-/// Where a stream comes from.
+/// What is known about a stream once its first datagram is accepted.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Origin {
+pub(crate) struct StreamInfo {
     pub(crate) sender: SocketAddr,
     /// The ids are in the order in which the connections were accepted.
     pub(crate) connection: ConnectionId,
@@ -33,7 +33,7 @@ pub(crate) struct Origin {
     pub(crate) is_replacement: bool,
 }
 
-impl Origin {
+impl StreamInfo {
     fn replaces(self, other: Self) -> bool {
         self.is_replacement && self.sender == other.sender && self.connection > other.connection
     }
@@ -41,7 +41,7 @@ impl Origin {
 
 #[derive(Debug)]
 struct Stream {
-    origin: Origin,
+    info: StreamInfo,
     opened: Instant,
     ends: Instant,
     last_used: Instant,
@@ -53,21 +53,21 @@ impl Inbound {
     pub(crate) fn insert(
         &mut self,
         now: Instant,
-        origin: Origin,
+        info: StreamInfo,
         evicted: Notifier,
     ) -> (u64, Option<Notifier>) {
         let mut ends = now + MAX_AGE + GRACE;
         for other in self.streams.values_mut() {
-            if origin.replaces(other.origin) {
+            if info.replaces(other.info) {
                 other.ends = other.ends.min(now + LINGER);
-            } else if other.origin.replaces(origin) {
+            } else if other.info.replaces(info) {
                 ends = ends.min(other.opened + LINGER);
             }
         }
         let victim = self.victim().and_then(|number| self.streams.remove(&number));
         self.evicted += u64::from(victim.is_some());
         self.accepted += 1;
-        let stream = Stream { origin, opened: now, ends, last_used: now, evicted };
+        let stream = Stream { info, opened: now, ends, last_used: now, evicted };
         self.streams.insert(self.accepted, stream);
         (self.accepted, victim.map(|stream| stream.evicted))
     }
@@ -114,8 +114,8 @@ mod tests {
     /// Adds the stream from a port that was accepted as connection `id`. Returns its number and whether it evicts one.
     fn insert(pool: &mut Inbound, now: Instant, port: usize, id: ConnectionId) -> (u64, bool) {
         let sender = SocketAddr::from(([10, 0, 0, 1], port as u16));
-        let origin = Origin { sender, connection: id, is_replacement: id == REPLACEMENT };
-        let (number, victim) = pool.insert(now, origin, Notifier::default());
+        let info = StreamInfo { sender, connection: id, is_replacement: id == REPLACEMENT };
+        let (number, victim) = pool.insert(now, info, Notifier::default());
         (number, victim.is_some())
     }
 
