@@ -1,5 +1,5 @@
-//! The state of a newcomer's search for an established member: whom it has asked, and whom it asks next.
-//! [`seed`](super::seed) has the rules that start and end the search.
+//! A newcomer's search for an established member: whom it asks next, and when it gives up. [`seed`](super::seed)
+//! explains the rules, and handles the welcomes.
 
 use alloc::vec::Vec;
 
@@ -17,6 +17,8 @@ use crate::{Address, Instant, NodeId, Status};
 const MAX_ASKED: usize = 16;
 
 pub(super) const MAX_BACKOFF: Backoff = Backoff::new(3);
+
+type Peers = SmallVec<[NodeId; 8]>;
 
 /// The search for an established member.
 #[derive(Clone, Debug)]
@@ -71,36 +73,79 @@ impl SeedSearch {
         (!slot.is_hidden() && slot.status() != Status::Left).then_some(slot.member.id)
     }
 
-    /// Returns the members to ask next: one at random (two after a loss), and those that this node waits for. With
-    /// `asks_all`, the search does not stop at [`MAX_ASKED`].
-    pub(super) fn next_peers<A: Address>(
+    /// Returns the members to send a join to now, and schedules the retry. Returns `None` if the search is over.
+    pub(super) fn advance<A: Address>(
+        &mut self,
+        cx: &Context<'_, A>,
+        rng: &mut Rng,
+        source: Option<ShortId>,
+        knows_all: bool,
+    ) -> Option<Peers> {
+        let is_overdue = self.deadline <= cx.now;
+        if is_overdue {
+            self.waiting.clear();
+        }
+        let mut peers = self.next_peers(cx.table, rng, source);
+        let is_blocked = match source {
+            Some(_) => self.pending(cx.table, source).is_some(),
+            None => !self.waiting.is_empty(),
+        };
+        // A live member that stays silent may be unreachable from this node only.
+        let has_tried = peers.is_empty() || self.unanswered == MAX_BACKOFF;
+        let gives_up = is_overdue && has_tried && source.is_none() && all_support_keys(cx.table);
+        if gives_up || (peers.is_empty() && !is_blocked && knows_all) {
+            return None;
+        }
+        if peers.is_empty() && is_blocked {
+            self.unanswered = MAX_BACKOFF;
+        }
+        if self.unanswered == MAX_BACKOFF {
+            // The awaited members are silent or have departed, but another newcomer may have finished its join.
+            peers.extend(cx.table.sample_of(Group::Keys, rng, 1, &|_| true));
+        }
+        self.retry_at = None;
+        if !peers.is_empty() {
+            let retry_at = cx.now + self.unanswered.delay(cx.timing.probe_timeout());
+            self.retry_at = Some(if is_overdue { retry_at } else { retry_at.min(self.deadline) });
+            self.unanswered.increase(MAX_BACKOFF);
+        }
+        Some(peers)
+    }
+
+    /// Returns one random member (two after a loss), and those that this node waits for. With a `source`, the search
+    /// does not stop at [`MAX_ASKED`].
+    fn next_peers<A: Address>(
         &self,
         table: &Table<A>,
         rng: &mut Rng,
-        source: Option<NodeId>,
-        asks_all: bool,
-    ) -> SmallVec<[NodeId; 8]> {
+        source: Option<ShortId>,
+    ) -> Peers {
         let is_live = |id: &NodeId| table.is_live_in(id, Group::All);
         let mut waiting =
             self.waiting.iter().filter_map(|short| Some(table.by_short(*short)?.member.id));
-        let mut awaited = [waiting.find(is_live), source.filter(is_live)];
+        let waiting = waiting.find(is_live);
+        let pending = self.pending(table, source).filter(is_live);
         let is_candidate = |slot: &Slot<A>| {
-            (asks_all || self.asked.len() < MAX_ASKED)
+            (source.is_some() || self.asked.len() < MAX_ASKED)
                 && !self.asked.contains(&slot.short)
-                && !awaited.contains(&Some(slot.member.id))
+                && ![waiting, pending].contains(&Some(slot.member.id))
         };
-        let count = if self.unanswered == Backoff::NONE { 1 } else { 2 };
-        let mut peers = table.sample_of(Group::Keys, rng, count, &is_candidate);
-        if peers.is_empty() && asks_all {
+        let is_retry = self.unanswered != Backoff::NONE;
+        let mut peers = table.sample_of(Group::Keys, rng, 1 + usize::from(is_retry), &is_candidate);
+        if peers.is_empty() && source.is_some() {
             // Sampling misses the last few members of a large cluster.
             let rest = table.peers(Group::Keys).find(|slot| is_candidate(slot));
             peers.extend(rest.map(|slot| slot.member.id));
         }
-        if !peers.is_empty() && self.asked.is_empty() && self.waiting.is_empty() && count == 1 {
-            // The search has begun because the source has failed, and the nearest member would win again.
-            awaited[1] = None;
+        // If the search has begun because the source has failed, another member gets the first chance.
+        let is_first = self.asked.is_empty() && self.waiting.is_empty() && !is_retry;
+        if peers.is_empty() || !is_first {
+            peers.extend(waiting.into_iter().chain(pending));
         }
-        peers.extend(awaited.into_iter().flatten());
         peers
     }
+}
+
+pub(super) fn all_support_keys<A: Address>(table: &Table<A>) -> bool {
+    table.peer_count(Group::Keys) == table.peer_count(Group::All)
 }

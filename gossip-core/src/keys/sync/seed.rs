@@ -15,7 +15,7 @@
 //! reading ends the search early, and the search does not time out.
 
 use super::Synchronizer;
-use super::search::{MAX_BACKOFF, SeedSearch};
+use super::search::{MAX_BACKOFF, SeedSearch, all_support_keys};
 use super::state::Phase;
 use crate::id::ShortId;
 use crate::keys::ReplicatedKeys;
@@ -159,43 +159,14 @@ impl ReplicatedKeys {
         let Synchronizer { state, rng, .. } = &mut *self.sync;
         let Phase::FindingSeed(search) = &mut state.phase else { return };
         let knows_all = !base.awaits_seed() && base.has_all_members();
-        let table = &base.state.table;
-        let is_overdue = search.deadline <= now;
-        if is_overdue {
-            search.waiting.clear();
+        if let Some(peers) = search.advance(&base.cx(), rng, state.source, knows_all) {
+            return peers.into_iter().for_each(|peer| base.rejoin(peer));
         }
-        let source = search.pending(table, state.source);
-        let mut peers = search.next_peers(table, rng, source, state.source.is_some());
-        let is_blocked =
-            if state.source.is_some() { source.is_some() } else { !search.waiting.is_empty() };
-        // A live member that stays silent may be unreachable from this node only.
-        let has_tried = peers.is_empty() || search.unanswered == MAX_BACKOFF;
-        let gives_up = is_overdue && has_tried && state.source.is_none() && all_support_keys(table);
-        if gives_up || (peers.is_empty() && !is_blocked && knows_all) {
-            let fallback = search.fallback;
-            state.source = None;
-            state.finish_join();
-            if let Some((seed, stamp)) = fallback {
-                self.accept_seed(base, seed, stamp, false);
-            }
-            return;
-        }
-        if peers.is_empty() && is_blocked {
-            search.unanswered = MAX_BACKOFF;
-        }
-        if search.unanswered == MAX_BACKOFF {
-            // The awaited members are silent or have departed, but another newcomer may have finished its join.
-            peers.extend(table.sample_of(Group::Keys, rng, 1, &|_| true));
-        }
-        search.retry_at = None;
-        if !peers.is_empty() {
-            let retry_at = now + search.unanswered.delay(base.state.timing.probe_timeout());
-            search.retry_at =
-                Some(if is_overdue { retry_at } else { retry_at.min(search.deadline) });
-            search.unanswered.increase(MAX_BACKOFF);
-        }
-        for peer in peers {
-            base.rejoin(peer);
+        let fallback = search.fallback;
+        state.source = None;
+        state.finish_join();
+        if let Some((seed, stamp)) = fallback {
+            self.accept_seed(base, seed, stamp, false);
         }
     }
 
@@ -229,8 +200,4 @@ impl ReplicatedKeys {
         let stamp = if is_misleading { None } else { self.store.clock_reading(cx.now) };
         KeysStatus { stamp: ClockReading(stamp), status, referral }
     }
-}
-
-fn all_support_keys<A: Address>(table: &Table<A>) -> bool {
-    table.peer_count(Group::Keys) == table.peer_count(Group::All)
 }
