@@ -196,7 +196,7 @@ impl Engine {
             state.direct.deadline(),
             state.joins.deadline(),
             state.readiness.deadline(),
-            state.readiness.report_at,
+            state.cause_log.due,
             state.revisions.deadline(),
             state.seeds.deadline(),
             state.seed_probes.deadline(),

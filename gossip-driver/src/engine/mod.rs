@@ -3,6 +3,7 @@
 //! [`State`] is the data behind the lock, and [`io`] has the methods that an adapter's loop calls. Each feature has a
 //! file that connects its queues to the core.
 
+mod cause;
 mod connections;
 mod direct;
 pub(crate) mod driven;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gossip_core::{Barrier, Instant};
 
 use crate::trace::Entry;
-use crate::{Node, NotReady, NotReadyCause};
+use crate::{Node, NotReady};
 
 /// The progress of a node in finding its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,13 +54,7 @@ pub(crate) struct Readiness {
     waiters: BTreeMap<u64, Waiter>,
     outcomes: BTreeMap<u64, Result<(), NotReady>>,
     next: u64,
-    /// When to log what the node waits for, and the cause that was logged last.
-    pub(super) report_at: Option<Instant>,
-    pub(super) reported: Option<NotReadyCause>,
-    /// Whether a wait has failed since the last report.
-    pub(super) has_failed: bool,
-    /// Whether the node has been unready for longer than a join takes.
-    pub(super) is_overdue: bool,
+    has_failed: bool,
 }
 
 impl Readiness {
@@ -149,6 +143,11 @@ impl Readiness {
             self.vote = Vote::Waived;
         }
         new_barrier.is_some()
+    }
+
+    /// Returns whether a wait has failed since the last call.
+    pub(super) fn take_failure(&mut self) -> bool {
+        std::mem::take(&mut self.has_failed)
     }
 
     /// Takes the outcome of a waiter, once it has one.

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use gossip_core::lease::Leases;
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
+use super::cause::CauseLog;
 use super::readiness::Readiness;
 use super::revisions::Revisions;
 use crate::clock::{Clock, WallClockMonitor};
@@ -45,6 +46,7 @@ pub(crate) struct State {
     /// Whether the members in the snapshot may have the cluster's keys, so that this node is not ready without a peer.
     pub(crate) awaits_restored: bool,
     pub(crate) readiness: Readiness,
+    pub(super) cause_log: CauseLog,
     pub(crate) revisions: Revisions,
     pub(crate) snapshot_writer: Option<SnapshotWriter>,
     pub(crate) keys_writer: Option<KeysWriter>,
@@ -94,6 +96,7 @@ impl State {
             randomness,
             joins: Joins::new(id, config.join.timeout),
             readiness: Readiness::default(),
+            cause_log: CauseLog::default(),
             subscribers: Subscribers::default(),
             key_watchers: KeyWatchers::default(),
             topic_subscribers: TopicSubscribers::default(),
