@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gossip_core::Instant;
+use gossip_core::{Instant, Status};
 
 use crate::files::is_disk_full;
 use crate::{Node, Snapshot, SnapshotError, trace};
@@ -104,7 +104,7 @@ impl SnapshotWriter {
             return Snapshot::of(node, &self.written.members);
         }
         let mut snapshot = Snapshot::of(node, restored);
-        if Snapshot::of(node, &[]).members.is_empty() {
+        if node.live_peer_count() == 0 && node.members().all(|it| it.status() != Status::Dead) {
             snapshot.members.clone_from(&self.written.members);
             snapshot.was_last = !snapshot.members.is_empty()
                 && (self.has_converged_with_peer || self.written.was_last);

@@ -183,8 +183,8 @@ impl<A: Address> Seeds<A> {
 
     /// Returns whether this node has other seeds, and none has admitted it.
     pub(crate) fn lacks_welcome(&self, table: &Table<A>) -> bool {
-        let has_seeds = self.others(table).any(|seed| !self.hints.contains(seed));
-        !self.is_welcomed && (self.are_expected || has_seeds)
+        !self.is_welcomed
+            && (self.are_expected || self.others(table).any(|seed| !self.hints.contains(seed)))
     }
 
     pub(crate) fn is_seed(&self, table: &Table<A>, id: &NodeId) -> bool {
