@@ -72,6 +72,8 @@ pub(crate) struct HistoryFetch {
     next_page: Option<HistoryPosition>,
     /// The first page that is not applied yet. The next fetch resumes there if this one fails.
     resume_at: HistoryPosition,
+    /// Whether the last fetch came from the established member that this newcomer waited for.
+    is_from_established: bool,
     /// The pages that wait for a sweep.
     pages: Vec<Box<[u8]>>,
     /// The size of this fetch so far, in datagrams.
@@ -88,6 +90,7 @@ impl HistoryFetch {
             stage: Stage::Idle { due: now, earliest: now, gaps: 0 },
             next_page: None,
             resume_at: HistoryPosition::FIRST,
+            is_from_established: false,
             pages: Vec::new(),
             size: 0,
             has_stream_failed: false,
@@ -97,7 +100,8 @@ impl HistoryFetch {
 
     /// Makes the first fetch due, because any earlier one came from a newcomer or has failed.
     pub(super) fn expect(&mut self, now: Instant) {
-        *self = Self { resume_at: self.resume_at, ..Self::new(now) };
+        let Self { resume_at, is_from_established, .. } = *self;
+        *self = Self { resume_at, is_from_established, ..Self::new(now) };
     }
 
     pub(super) fn is_running(&self) -> bool {
@@ -126,6 +130,7 @@ impl HistoryFetch {
         cx: &mut StoreContext<'_, A>,
         with: NodeId,
         is_equal: bool,
+        is_established: bool,
     ) {
         let Stage::Idle { due, earliest, gaps } = self.stage else { return };
         let has_gaps = earliest <= cx.now && cx.store.history.gaps() > gaps;
@@ -137,6 +142,11 @@ impl HistoryFetch {
         let will_reply = claim.always_shares_history() || (is_equal && claim.supports_histories());
         if will_reply && let Some(source) = source_of(cx, with) {
             debug_assert!(self.pages.is_empty(), "no page outlives its fetch");
+            if is_established && !self.is_from_established {
+                // The pages so far may have come from a newcomer, whose history is incomplete.
+                self.resume_at = HistoryPosition::FIRST;
+            }
+            self.is_from_established = is_established;
             self.next_page = Some(self.resume_at);
             self.size = 0;
             self.has_stream_failed = false;

@@ -186,8 +186,10 @@ impl Synchronizer {
         if is_seed && self.state.is_newcomer {
             self.history.expect(cx.now);
         }
-        if (is_seed || self.state.awaited_seed().is_none()) && self.handover.is_none() {
-            self.history.begin_if_due(cx, peer, is_equal);
+        let has_source = self.state.source.is_some();
+        let takes_any = self.state.awaited_seed().is_none() && !has_source;
+        if (is_seed || takes_any) && self.handover.is_none() {
+            self.history.begin_if_due(cx, peer, is_equal, has_source);
         }
         if is_seed && self.state.is_newcomer && self.history.is_running() {
             self.state.phase = Phase::FetchingHistory { seed: peer };

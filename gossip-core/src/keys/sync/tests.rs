@@ -22,7 +22,7 @@ use crate::wire::keys::HistoryPosition;
 fn fetching_history(config: Config) -> (World, Synchronizer) {
     let mut world = World::new(config, 1);
     let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
-    sync.history.begin_if_due(&mut world.cx(), id(1), false);
+    sync.history.begin_if_due(&mut world.cx(), id(1), false, false);
     assert!(sync.history.is_running());
     (world, sync)
 }
@@ -57,7 +57,7 @@ fn endless_history_fetch_is_abandoned() {
 /// Waits until a confirmation starts the next fetch, and completes that. Returns the seconds that it has waited.
 fn seconds_until_next_fetch(world: &mut World, history: &mut HistoryFetch) -> usize {
     let seconds = (0..5_000).position(|_| {
-        history.begin_if_due(&mut world.cx(), id(1), true);
+        history.begin_if_due(&mut world.cx(), id(1), true, false);
         world.base.wait(if history.is_running() { 0 } else { 1_000 });
         history.is_running()
     });
@@ -79,16 +79,22 @@ fn history_is_fetched_again_soon_after_the_first_time_and_after_many_gaps() {
 }
 
 #[test]
-fn failed_history_fetch_resumes_at_its_first_unapplied_page() {
-    let (mut world, Synchronizer { mut history, .. }) = fetching_history(Config::lan());
+fn failed_history_fetch_resumes_unless_it_came_from_a_newcomer() {
     let position = |version| HistoryPosition { version, ..HistoryPosition::FIRST };
-    history.on_page(&mut world.cx(), id(1), &page(Some(position(5)), &[0]), true);
-    history.on_page(&mut world.cx(), id(1), &page(Some(position(9)), &[0]), false);
-    history.give_up(world.base.now);
-    history.expect(world.base.now);
-    history.begin_if_due(&mut world.cx(), id(1), false);
-    let Some(Effect::Send { draft, .. }) = world.base.effects().pop() else { panic!() };
-    assert_eq!(draft, KeysDraft::HistoryRequest { from: position(5) }.into());
+    for (is_established, from) in [(true, position(5)), (false, HistoryPosition::FIRST)] {
+        let mut world = World::new(Config::lan(), 2);
+        let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
+        sync.state.fetch_from(id(1), is_established.then_some(ShortId(1)));
+        sync.on_confirmed(&mut world.cx(), id(1), false);
+        sync.history.on_page(&mut world.cx(), id(1), &page(Some(position(5)), &[0]), true);
+        sync.history.on_page(&mut world.cx(), id(1), &page(Some(position(9)), &[0]), false);
+        sync.history.give_up(world.base.now);
+        sync.lose_seed(&world.cx(), id(1));
+        sync.state.fetch_from(id(2), Some(ShortId(2)));
+        sync.on_confirmed(&mut world.cx(), id(2), false);
+        let Some(Effect::Send { draft, .. }) = world.base.effects().pop() else { panic!() };
+        assert_eq!(draft, KeysDraft::HistoryRequest { from }.into());
+    }
 }
 
 #[test]
