@@ -166,7 +166,8 @@ impl HistoryFetch {
         // On a lossy path, another datagram for the first page is faster than a handshake.
         if !is_streamed || self.size == 0 {
             cx.send(source.id, KeysDraft::HistoryRequest { from });
-            timeout = Some(cx.now + cx.timing.probe_timeout());
+            // Most losses are random, so the timeout doubles only after every second one.
+            timeout = Some(cx.now + Backoff::new(tries / 2).delay(cx.timing.probe_timeout()));
         }
         self.stage = Stage::Requesting { source, timeout, tries: tries + 1 };
     }

@@ -1,6 +1,7 @@
 //! Rounds with peers that reply, but keep a sweep or a history fetch from finishing.
 
 use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 
 use super::sweep::Progress;
 use super::*;
@@ -95,6 +96,20 @@ fn failed_history_fetch_resumes_unless_it_came_from_a_newcomer() {
         let Some(Effect::Send { draft, .. }) = world.base.effects().pop() else { panic!() };
         assert_eq!(draft, KeysDraft::HistoryRequest { from }.into());
     }
+}
+
+#[test]
+fn history_requests_back_off() {
+    let (mut world, Synchronizer { mut history, .. }) = fetching_history(Config::lan());
+    let timeouts = core::iter::from_fn(|| {
+        let due = history.next_timeout()?;
+        let timeout = due.saturating_duration_since(world.base.now);
+        world.base.now = due;
+        history.on_timeout(&mut world.cx());
+        Some(timeout)
+    });
+    let timeouts = Vec::from_iter(timeouts);
+    assert_eq!(timeouts, [1, 1, 2, 2, 4, 4].map(|factor| factor * timeouts[0]));
 }
 
 #[test]
