@@ -1,5 +1,6 @@
 //! Rounds with peers that reply, but keep a sweep or a history fetch from finishing.
 
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -7,17 +8,20 @@ use super::sweep::Progress;
 use super::*;
 use crate::Scope;
 use crate::id::ShortId;
+use crate::keys::ReplicatedKeys;
 use crate::keys::message::HistoryPage;
+use crate::keys::store::Store;
 use crate::keys::store::sequence::KeyWriter;
 use crate::keys::testing::World;
+use crate::membership::Membership;
 use crate::membership::effect::Effect;
-use crate::membership::repair::message::{Digests, Sync};
+use crate::membership::repair::message::{Digests, RepairMessage, Sync};
 use crate::membership::testing::id;
 use crate::replica::{Entry, Prefix};
 use crate::transport::draft::KeysDraft;
-use crate::transport::source::Via;
-use crate::wire::Items;
+use crate::transport::source::{Source, Via};
 use crate::wire::keys::HistoryPosition;
+use crate::wire::{Items, Unsealed};
 
 /// Returns a node that has asked its only peer for its history.
 fn fetching_history(config: Config) -> (World, Synchronizer) {
@@ -175,30 +179,65 @@ fn sweep_of_empty_peer_completes_without_a_bulk_push() {
     assert!(!world.base.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
 }
 
+/// Returns a node whose round has pinged its only peer, because a page of that peer's history waits for a sweep.
+fn with_waiting_page() -> (Box<Membership<u32>>, ReplicatedKeys) {
+    let World { base: world, .. } = World::new(Config::lan(), 1);
+    let mut base = Membership::new(world.now, Config::lan(), world.table.clone(), &[0; 32]);
+    let mut keys = ReplicatedKeys::new(&base.state, &[0; 32], ShortId(1));
+    let cx = &mut StoreContext::new(&mut base, &keys.store);
+    keys.sync.history.begin_if_due(cx, id(1), false, false);
+    keys.on_history_page(&mut base, id(1), &HistoryPage { keys: 1, ..page(None, &[0]) });
+    base.state.now = keys.sync.history.sweep_from().unwrap();
+    keys.on_sync_timeout(&mut base);
+    (base, keys)
+}
+
+/// Starts the sweep with an ack whose digest differs.
+fn ack(base: &mut Membership<u32>, keys: &mut ReplicatedKeys, via: Via) {
+    let nonce = keys.sync.round.as_ref().unwrap().nonce(&base.state.table, &id(1));
+    let nonce = if via == Via::Datagram { nonce } else { !nonce };
+    assert!(keys.on_round_ack(base, id(1), nonce, !keys.store.records.digest()));
+}
+
 #[test]
-fn frame_older_than_the_listed_version_does_not_complete_a_key() {
-    let mut world = World::new(Config::lan(), 1);
-    let now = world.base.now;
-    let slot = world.store.set(now, Scope::Shared, b"key", b"old", None).unwrap().unwrap().slot;
-    let old = world.store.clone();
-    let mut new = world.store.clone();
-    new.set(now, Scope::Shared, b"key", b"new", None).unwrap();
-    let listed = new.records.slot(slot);
-    let item = [listed.short().0.to_le_bytes(), listed.version().to_le_bytes()];
-    let (first, last) = Prefix::new(listed.short().0 & 0xf000_0000, 1).range();
-    let mut sweep = Sweep::new(&world.cx(), id(1), false);
-    sweep.on_list(&mut world.cx(), Sync { first, last, items: Items(item.as_flattened()) });
-    for (store, is_complete) in [(old, false), (new, true)] {
-        let record = store.record(slot, 0, now).unwrap();
-        assert_eq!(
-            sweep.on_record(
-                &store,
-                store.writer_id(Scope::Shared),
-                &record,
-                Some(id(1)),
-                Via::Reply
-            ),
-            is_complete
-        );
+fn sweep_after_an_ack_on_a_stream_does_not_release_history_pages() {
+    for (via, is_released) in [(Via::Datagram, true), (Via::Reply, false)] {
+        let (mut base, mut keys) = with_waiting_page();
+        ack(&mut base, &mut keys, via);
+        for prefix in Prefix::ROOT.children(u16::MAX) {
+            let (first, last) = prefix.range();
+            let list = RepairMessage::Sync(Sync { first, last, items: Items(&[]) });
+            assert!(keys.on_sweep_reply(&mut base, Some(id(1)), &list));
+        }
+        assert_eq!(keys.sync.history.has_arrived(), is_released);
+    }
+}
+
+#[test]
+fn frame_or_download_older_than_the_listed_version_does_not_complete_a_key() {
+    for (via, len) in [(Via::Reply, 1), (Via::Datagram, 5_000)] {
+        let (mut base, mut keys) = with_waiting_page();
+        let now = base.state.now;
+        let set = |store: &mut Store, byte| {
+            store.set(now, Scope::Shared, b"key", &[byte].repeat(len), None).unwrap().unwrap().slot
+        };
+        let slot = set(&mut keys.store, 0);
+        let old = keys.store.clone();
+        let mut new = keys.store.clone();
+        set(&mut new, 1);
+        ack(&mut base, &mut keys, Via::Datagram);
+        let listed = new.records.slot(slot);
+        let item = [listed.short().0.to_le_bytes(), listed.version().to_le_bytes()];
+        let (first, last) = Prefix::new(listed.short().0 & 0xf000_0000, 1).range();
+        let list = RepairMessage::Sync(Sync { first, last, items: Items(item.as_flattened()) });
+        keys.on_sweep_reply(&mut base, Some(id(1)), &list);
+        let table = &base.state.table;
+        let source = Source::new(table, &1, &Unsealed::plain(table.short(&id(1)), &[]), via);
+        for (store, backlog) in [(old, 1), (new, 0)] {
+            keys.store = store.clone();
+            let record = store.record(slot, 0, now).unwrap();
+            keys.pass_record_to_sweep(&mut base, &source, store.writer_id(Scope::Shared), &record);
+            assert_eq!(keys.sync.sweep_with(Some(id(1))).unwrap().backlog(), backlog);
+        }
     }
 }
