@@ -223,7 +223,7 @@ impl State {
         let live = live_peers(node);
         let configured = Vec::from_iter(seeds.addresses());
         let is_absent = |seed: &SocketAddr| *seed != own && !live.contains(seed);
-        let due = seed_probes.take_due(now, &configured, live.is_empty(), is_absent);
+        let due = seed_probes.take_due(now, &configured, live.len(), is_absent);
         let with_frame = |seed| {
             let is_join = seed_probes.is_balancer(&seed);
             (seed, if is_join { node.join_frame() } else { node.empty_frame() })
@@ -254,14 +254,13 @@ impl State {
         reply: Option<Vec<u8>>,
     ) {
         self.seed_probes.probe_finished();
+        // After a failure, as of a backend that is still starting, the next try waits for its round.
+        let Some(mut reply) = reply else { return };
         if self.seed_probes.is_balancer(&seed) {
-            if let Some(mut reply) = reply {
-                // A backend that fails, for example because it is still starting, only costs one try.
-                let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
-            }
+            // An invalid reply only costs one try.
+            let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
             return self.seed_probes.on_backend(now, self.node.is_admitted());
         }
-        let Some(reply) = reply else { return };
         if reply.is_empty() {
             self.node.handle_foreign(&seed);
             self.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);

@@ -21,9 +21,12 @@ const MAX_IN_FLIGHT: usize = 4;
 const FIRST_INTERVAL: Duration = Duration::from_secs(1);
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Number of rounds in quick succession before a node assumes that a load balancer has no established backend. With
-/// one such backend among two, it is wrong once in 256 starts.
-const QUICK_ROUNDS: u8 = 8;
+/// Number of backends that a node tries before it assumes that a load balancer has no established one.
+const BACKEND_TRIES: u8 = 8;
+
+/// Number of peers at which a node stops its periodic joins through a load balancer, so that their cost does not grow
+/// with the cluster. The smaller part of a split cluster finds the larger one.
+const ENOUGH_PEERS: usize = 16;
 
 /// The joins whose seeds are to be probed, and the probes in progress.
 #[derive(Debug)]
@@ -97,7 +100,8 @@ impl SeedProbes {
         if !is_admitted {
             self.round = Some(now);
             self.interval = FIRST_INTERVAL;
-            self.quick_rounds = QUICK_ROUNDS;
+            // Each try lasts until the next round begins.
+            self.quick_rounds = BACKEND_TRIES + 1;
         }
     }
 
@@ -110,7 +114,7 @@ impl SeedProbes {
         self.quick_rounds > 0
     }
 
-    /// Continues the burst after a load balancer's probe, unless an established member has admitted this node.
+    /// Tries the next backend after one has replied, unless an established member has admitted this node.
     pub(crate) fn on_backend(&mut self, now: Instant, is_admitted: bool) {
         if is_admitted {
             self.quick_rounds = 0;
@@ -130,12 +134,12 @@ impl SeedProbes {
     }
 
     /// Takes the seeds to probe now, of those that are `absent`: seeds of joins, and at each round the load balancers.
-    /// A node that `is_alone` also probes all `configured` seeds.
+    /// A node without `peers` also probes all `configured` seeds.
     pub(crate) fn take_due(
         &mut self,
         now: Instant,
         configured: &[SocketAddr],
-        is_alone: bool,
+        peers: usize,
         absent: impl Fn(&SocketAddr) -> bool,
     ) -> Vec<SocketAddr> {
         let joins = self.waiting.extract_if(.., |(at, ..)| *at <= now);
@@ -145,11 +149,13 @@ impl SeedProbes {
             self.quick_rounds = self.quick_rounds.saturating_sub(1);
             if self.interval == ROUND_INTERVAL {
                 self.balancers.retain(|seed| configured.contains(seed));
-                seeds.extend(configured.iter().filter(|_| is_alone));
+                seeds.extend(configured.iter().filter(|_| peers == 0));
             } else if !self.is_trying_backends() {
                 self.interval = ROUND_INTERVAL.min(2 * self.interval);
             }
-            seeds.splice(..0, self.balancers.iter().copied());
+            if self.interval < ROUND_INTERVAL || peers < ENOUGH_PEERS {
+                seeds.splice(..0, self.balancers.iter().copied());
+            }
         }
         let mut due = Vec::new();
         for seed in seeds.into_iter().filter(absent) {
@@ -230,13 +236,13 @@ mod tests {
         seed_probes.finished(second);
         let due = Instant::ORIGIN + DELAY;
         assert_eq!(seed_probes.deadline(), Some(due));
-        assert_eq!(seed_probes.take_due(Instant::ORIGIN, &[], true, |_| true), []);
-        let request = seed_probes.take_due(due, &[], true, |seed| seed.port() != 2);
+        assert_eq!(seed_probes.take_due(Instant::ORIGIN, &[], 0, |_| true), []);
+        let request = seed_probes.take_due(due, &[], 0, |seed| seed.port() != 2);
         assert_eq!(request, [seeds(1..2), seeds(3..6)].concat());
         assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + ROUND_INTERVAL));
         seed_probes.probe_finished();
         seed_probes.begin(Instant::ORIGIN, first, seeds(7..9));
-        assert_eq!(seed_probes.take_due(due, &[], true, |_| true), seeds(7..8));
+        assert_eq!(seed_probes.take_due(due, &[], 0, |_| true), seeds(7..8));
     }
 
     #[test]
@@ -244,11 +250,36 @@ mod tests {
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         let mut request = |seconds| {
             let now = Instant::ORIGIN + Duration::from_secs(seconds);
-            let request = seed_probes.take_due(now, &seeds(1..3), true, |seed| seed.port() != 2);
+            let request = seed_probes.take_due(now, &seeds(1..3), 0, |seed| seed.port() != 2);
             request.iter().for_each(|_| seed_probes.probe_finished());
             request.len()
         };
         assert_eq!([59, 60, 61, 119, 120].map(&mut request), [0, 1, 0, 0, 1]);
+    }
+
+    #[test]
+    fn readiness_awaits_eight_backends() {
+        let (now, balancer) = (Instant::ORIGIN, seeds(1..2));
+        let mut seed_probes = SeedProbes::new(now, Some(DELAY));
+        seed_probes.add_balancer(now, balancer[0], false);
+        for is_awaited in [true; 8].into_iter().chain([false]) {
+            assert_eq!(seed_probes.take_due(now, &balancer, 0, |_| true), balancer);
+            assert_eq!(seed_probes.is_trying_backends(), is_awaited);
+            seed_probes.probe_finished();
+            seed_probes.on_backend(now, false);
+        }
+        assert_eq!(seed_probes.deadline(), Some(now + FIRST_INTERVAL));
+    }
+
+    #[test]
+    fn only_small_clusters_keep_probing_a_load_balancer() {
+        let balancer = seeds(1..2);
+        for (peers, probes) in [(15, 1), (16, 0)] {
+            let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
+            seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
+            let now = Instant::ORIGIN + ROUND_INTERVAL;
+            assert_eq!(seed_probes.take_due(now, &balancer, peers, |_| true).len(), probes);
+        }
     }
 
     #[test]

@@ -27,14 +27,25 @@ impl Custom {
     }
 
     pub(crate) fn node(self, network: &Network, number: u8) -> Builder {
+        node(network, number).over(self.port(network, number, |to| to))
+    }
+
+    /// Returns the transport of a node, on which `route` rewrites the destination of each connection.
+    pub(crate) fn port(
+        self,
+        network: &Network,
+        number: u8,
+        route: impl Fn(SocketAddr) -> SocketAddr + Send + Sync + 'static,
+    ) -> Port {
         let endpoint = network.listen(address(number)).unwrap();
-        node(network, number).over(Port { custom: self, endpoint })
+        Port { custom: self, endpoint, route: Box::new(route) }
     }
 }
 
-struct Port {
+pub(crate) struct Port {
     custom: Custom,
     endpoint: Endpoint,
+    route: Box<dyn Fn(SocketAddr) -> SocketAddr + Send + Sync>,
 }
 
 impl Transport for Port {
@@ -42,7 +53,7 @@ impl Transport for Port {
 
     async fn connect(&self, to: SocketAddr) -> io::Result<DuplexStream> {
         tokio::time::sleep(self.custom.dial_time).await;
-        self.endpoint.connect(to).await
+        self.endpoint.connect((self.route)(to)).await
     }
 
     async fn accept(&self) -> io::Result<(DuplexStream, SocketAddr)> {

@@ -1,17 +1,16 @@
 //! Joining through a load balancer, which picks a backend for each connection.
 
 use std::collections::VecDeque;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gossip_tokio::seal::{Suite, generate_key};
-use gossip_tokio::testing::{Endpoint, Network};
-use gossip_tokio::{Builder, Scope, Transport};
-use tokio::io::DuplexStream;
+use gossip_tokio::testing::Network;
+use gossip_tokio::{Builder, Scope};
 use tokio::time::{Instant, sleep};
 
+use crate::custom::Custom;
 use crate::nodes::{address, node, start_all};
 use crate::{TIMEOUT, converge};
 
@@ -43,27 +42,10 @@ impl Backends {
     }
 
     fn node(&self, network: &Network, number: u8) -> Builder {
-        let endpoint = network.listen(address(number)).unwrap();
+        let backends = self.clone();
+        let route = move |to| if to == address(BALANCER) { backends.next() } else { to };
         let builder = network.bind(address(number)).cluster("memory").seeds([address(BALANCER)]);
-        builder.over(Balanced { endpoint, backends: self.clone() })
-    }
-}
-
-struct Balanced {
-    endpoint: Endpoint,
-    backends: Backends,
-}
-
-impl Transport for Balanced {
-    type Stream = DuplexStream;
-
-    async fn connect(&self, to: SocketAddr) -> io::Result<DuplexStream> {
-        let to = if to == address(BALANCER) { self.backends.next() } else { to };
-        self.endpoint.connect(to).await
-    }
-
-    async fn accept(&self) -> io::Result<(DuplexStream, SocketAddr)> {
-        self.endpoint.accept().await
+        builder.over(Custom::default().port(network, number, route))
     }
 }
 
@@ -82,6 +64,19 @@ async fn node_that_first_reaches_itself_is_ready_with_the_keys() {
         assert_eq!(second.ready(Duration::from_secs(2)).await, Ok(()));
         assert!(second.keys().get_shared("limit").is_some());
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusing_backends_do_not_use_up_the_tries_at_once() {
+    let network = Network::new(1);
+    let first = node(&network, 1).start().await.unwrap();
+    first.keys().set(Scope::Shared, "limit", "100").unwrap();
+    let backends = Backends::new(&[2, STARTING]);
+    let second = backends.node(&network, 2).start().await.unwrap();
+    assert!(second.ready(Duration::from_secs(3)).await.is_err());
+    backends.switch_to(1);
+    assert_eq!(second.ready(TIMEOUT).await, Ok(()));
+    assert!(second.keys().get_shared("limit").is_some());
 }
 
 #[tokio::test(start_paused = true)]
