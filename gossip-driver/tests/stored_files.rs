@@ -22,6 +22,13 @@ fn snapshot_names_node_and_members() {
 }
 
 #[test]
+fn snapshot_of_version_2_marks_the_last_member() {
+    let mut expected = Snapshot::load(&stored("snapshot")).unwrap().unwrap();
+    expected.was_last = true;
+    assert_eq!(Snapshot::load(&stored("snapshot-2")).unwrap(), Some(expected));
+}
+
+#[test]
 fn keys_file_brings_all_keys_back_and_none_that_was_removed() {
     let config = Config::lan();
     let saved = KeysFile::new(stored("keys"), "shop", &config).load().unwrap().unwrap();
