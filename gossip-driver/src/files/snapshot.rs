@@ -16,10 +16,10 @@ use crate::{Node, SnapshotError};
 /// First byte of a file: the version of its format.
 const VERSION: u8 = 1;
 
-/// The version of a file with [`Snapshot::was_last`]. Other files keep version 1, so that older releases can read them.
+/// The byte after the checksum that marks version 2 of the format, which means [`Snapshot::was_last`].
 const VERSION_OF_LAST: u8 = 2;
 
-/// Last four bytes of a file: the checksum of all bytes before.
+/// The checksum of the version byte and the fields.
 const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 
 /// The state that lets a restarted node keep its identity and rejoin its cluster.
@@ -28,8 +28,9 @@ const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 ///
 /// # Format
 ///
-/// The file holds a version byte, the first three fields in [postcard](https://postcard.jamesmunns.com) encoding, and a
-/// CRC-32C of those bytes. The version is 2 if [`was_last`](Self::was_last) is set, and otherwise 1.
+/// The file holds a version byte (1), the first three fields in [postcard](https://postcard.jamesmunns.com) encoding,
+/// and a CRC-32C of those bytes. If [`was_last`](Self::was_last) is set, the byte 2 follows. Releases up to 0.1.3 ignore
+/// that byte.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Snapshot {
@@ -72,11 +73,9 @@ impl Snapshot {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             bytes => bytes.map_err(|source| failed(path, "read", source))?,
         };
-        match postcard::from_bytes_crc32::<(u8, Self)>(&bytes, CHECKSUM.digest()) {
-            Ok((version @ VERSION..=VERSION_OF_LAST, mut snapshot))
-                if bytes.len() as u64 <= Self::MAX_SIZE =>
-            {
-                snapshot.was_last = version == VERSION_OF_LAST;
+        match postcard::take_from_bytes_crc32::<(u8, Self)>(&bytes, CHECKSUM.digest()) {
+            Ok(((VERSION, mut snapshot), rest)) if bytes.len() as u64 <= Self::MAX_SIZE => {
+                snapshot.was_last = rest == [VERSION_OF_LAST];
                 snapshot.members.truncate(Self::MAX_MEMBERS);
                 Ok(Some(snapshot))
             }
@@ -93,10 +92,10 @@ impl Snapshot {
     /// Returns an error if the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), SnapshotError> {
         let members = &self.members[..self.members.len().min(Self::MAX_MEMBERS)];
-        let version = if self.was_last { VERSION_OF_LAST } else { VERSION };
-        let content = (version, (self.id, self.epoch, members));
+        let content = (VERSION, (self.id, self.epoch, members));
         let bytes = postcard::to_allocvec_crc32(&content, CHECKSUM.digest());
-        let bytes = bytes.expect("memory is all it takes");
+        let mut bytes = bytes.expect("memory is all it takes");
+        bytes.extend(self.was_last.then_some(VERSION_OF_LAST));
         replace(path, &[&bytes]).map_err(|source| failed(path, "write", source))
     }
 
