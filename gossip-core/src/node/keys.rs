@@ -160,10 +160,10 @@ impl<'a, A: Address> Keys<'a, A> {
     /// writes.
     ///
     /// This becomes `true` once the node has the keys of three peers and of an established member, which is usually
-    /// the one that admitted it, and has learned from that member which keys were removed (unless it runs 0.1.0 or
-    /// 0.1.1). During a rolling restart, it is then safe to stop the next member. It becomes `false` if keys change or
-    /// differ for 15 s (with the default settings) without a completed comparison, and while the node
-    /// [refuses keys](crate::KeyEvent::Refused).
+    /// the one that admitted it, and has learned from that member which keys were removed. It goes without that history
+    /// if the member runs 0.1.0 or 0.1.1, or if `keys.max` is far too small for it. During a rolling restart, it is
+    /// then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
+    /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
     ///
     /// Unreachable peers are skipped once one has confirmed, but other newcomers never replace the established member.
     /// See [`awaited_source`](Self::awaited_source) and [`joining_seed`](Self::joining_seed).
@@ -311,8 +311,8 @@ impl<A: Address> Node<A> {
     /// even under a heavy write load.
     ///
     /// After one peer has confirmed, any peer that stays unreachable or has a full store is skipped after a few
-    /// seconds, but not one that is still downloading. The barrier does not complete while this node has to reject a peer's keys because its own store is full
-    /// or its limits are lower.
+    /// seconds, but not one that is still downloading. The barrier does not complete while this node has to reject a
+    /// peer's keys because its own store is full or its limits are lower.
     pub fn keys_barrier(&mut self, now: Instant) -> Barrier {
         self.command_keys(now, |keys, base| keys.keys_barrier(base)).unwrap_or_default()
     }

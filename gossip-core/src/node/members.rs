@@ -38,7 +38,7 @@ impl<A: Address> Node<A> {
     /// The node contacts a hint like any other seed. But it does not tell joining members that it waits for one, and
     /// once it [is admitted](Self::is_admitted), an unresponsive hint does not delay [`is_settled`](Self::is_settled).
     pub fn set_hints(&mut self, hints: impl IntoIterator<Item = A>) {
-        self.membership.set_hints(hints.into_iter().map(A::canonical).collect());
+        self.membership.seeds.hints = hints.into_iter().map(A::canonical).collect();
     }
 
     /// Returns whether a member that has finished its own join has admitted this node.

@@ -14,8 +14,8 @@
 //! | `New`, `FindingSeed`, `Joined` | An established member reports that the cluster has keys. | `Fetching` |
 //! | `New`, `FindingSeed` | An established member reports that it has none. | `Joined` |
 //! | `FindingSeed` | The [search](super::seed) finds only newcomers. | `Fetching` if one had keys, else `Joined` |
-//! | `Fetching` | The seed confirms. | `FetchingHistory` |
-//! | `FetchingHistory` | The history has arrived, the seed is too old to send it, or this node is no newcomer. | `Joined` |
+//! | `Fetching` | The seed confirms. | `FetchingHistory` for a newcomer whose seed can send one, else `Joined` |
+//! | `FetchingHistory` | The history has arrived, or exceeds this node's limits. | `Joined` |
 //! | `Fetching`, `FetchingHistory` | The seed departs, restarts or keeps failing. | `FindingSeed` if it is the `source`, else `Joined` |
 //! | any freshness | A seed is accepted, or a dead member returns. | `Stale` |
 //! | `Stale` | Three peers in a row have equal keys. | `Quiet` |

@@ -50,7 +50,7 @@ pub(crate) struct Seeds<A> {
     /// Unresponsive seeds from earlier joins, oldest first. They are retried like configured seeds.
     silent: Vec<A>,
     /// The seeds that are only hints, so that this node does not wait for them.
-    pub(super) hints: Vec<A>,
+    pub(crate) hints: Vec<A>,
     /// The nonce of joins to `configured` and `silent` seeds. Joins to other members use its complement.
     nonce: u32,
     /// The latest seeds that turned out to be this node.
