@@ -60,6 +60,7 @@ pub(crate) enum Entry {
     ReadyWithoutVote,
     NotReady(NotReadyCause),
     IsolationCause(NotReadyCause),
+    NoBackend(SocketAddr),
 }
 
 impl Entry {
@@ -95,6 +96,11 @@ impl Entry {
             }
             Self::NotReady(cause) => warn!(%node, "not ready in time: {cause}"),
             Self::IsolationCause(cause) => warn!(%node, "{cause}"),
+            Self::NoBackend(seed) => warn!(
+                %node,
+                "the seed {seed} does not respond over TCP: if it is a load balancer, forward TCP \
+                 too, or this node may found a second cluster"
+            ),
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");
             }

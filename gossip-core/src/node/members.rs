@@ -61,6 +61,13 @@ impl<A: Address> Node<A> {
         self.membership.expect_seeds(are_expected);
     }
 
+    /// Sets whether the driver still tries the backends of a load balancer with [`join_frame`](Self::join_frame).
+    ///
+    /// Meanwhile, the node does not form a new cluster with the newcomers that it has met.
+    pub fn expect_backends(&mut self, are_expected: bool) {
+        self.membership.seeds.expects_backends = are_expected;
+    }
+
     /// Starts a graceful leave, so that other members see this node as having left rather than failed.
     ///
     /// The node first waits until its reliable sends and calls have finished, all live members have its published

@@ -72,6 +72,8 @@ impl State {
             NotReadyCause::DeadSource(source.id())
         } else if let Some(seed) = seed_probes.reachable.iter().find(is_blocked) {
             NotReadyCause::UdpBlocked(*seed)
+        } else if let Some(seed) = seed_probes.awaited_balancer() {
+            NotReadyCause::LoadBalancer(seed)
         } else if node.live_peer_count() == 0 {
             NotReadyCause::NoMember(seeds)
         } else if !seeds.is_empty() {

@@ -11,6 +11,10 @@ use crate::shared::DriverState;
 impl State {
     /// Updates the readiness after an input. Returns whether the node has something new to send.
     pub(crate) fn advance_readiness(&mut self, now: Instant) -> bool {
+        if self.node.is_admitted() {
+            self.seed_probes.on_admitted(now);
+        }
+        self.node.expect_backends(self.seed_probes.awaited_balancer().is_some());
         let progress = self.join_progress();
         if !self.readiness.is_ready() || self.node.live_peer_count() == 0 {
             self.node.expect_seeds(self.has_other_seeds());
@@ -38,7 +42,7 @@ impl State {
                 JoinProgress::Joining
             }
             0 => JoinProgress::Searching,
-            _ if self.is_joining_or_stopped() || self.seed_probes.is_trying_backends() => {
+            _ if self.is_joining_or_stopped() || self.seed_probes.awaited_balancer().is_some() => {
                 JoinProgress::Resolving
             }
             _ => JoinProgress::Joined,
@@ -56,7 +60,7 @@ impl State {
         let own_seeds = &self.joins.own_seeds;
         let advertised = *self.node.local().address();
         own_seeds.has_joined_others()
-            || self.seed_probes.is_trying_backends()
+            || self.seed_probes.awaited_balancer().is_some()
             || self.awaited_addresses().any(|seed| !own_seeds.is_own(seed, advertised))
     }
 }

@@ -241,7 +241,7 @@ impl State {
         for &(seed, outcome) in outcomes {
             let member = outcome.ok().and_then(|id| self.node.member(&id));
             if member.is_some_and(|member| *member.address() != seed) && !seed.ip().is_loopback() {
-                self.seed_probes.add_balancer(now, seed, self.node.is_admitted());
+                self.seed_probes.add_balancer(now, seed, !self.node.is_admitted());
             }
         }
     }
@@ -254,18 +254,25 @@ impl State {
         reply: Option<Vec<u8>>,
     ) {
         self.seed_probes.probe_finished();
-        // After a failure, as of a backend that is still starting, the next try waits for its round.
-        let Some(mut reply) = reply else { return };
-        if self.seed_probes.is_balancer(&seed) {
+        let is_balancer = self.seed_probes.is_balancer(&seed);
+        let Some(mut reply) = reply else {
+            if is_balancer && self.seed_probes.on_backend_failed() && !self.node.is_admitted() {
+                self.log.push(Entry::NoBackend(seed));
+            }
+            return;
+        };
+        if is_balancer {
             // An invalid reply only costs one try.
             let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
-            return self.seed_probes.on_backend(now, self.node.is_admitted());
-        }
-        if reply.is_empty() {
+            self.seed_probes.on_backend(now);
+        } else if reply.is_empty() {
             self.node.handle_foreign(&seed);
             self.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
-        } else if self.node.live_peer_count() == 0 && !self.seed_probes.reachable.contains(&seed) {
-            self.seed_probes.reachable.push(seed);
+        } else if self.node.live_peer_count() > 0 {
+            // The seed is in this cluster, but is no member's address.
+            self.seed_probes.add_balancer(now, seed, false);
+        } else {
+            self.seed_probes.reachable.insert(seed);
             // Unlike the core's own retries, a join reveals a load balancer whose backends have started late.
             if self.node.is_settled() {
                 self.begin_join(now, vec![seed]);

@@ -22,6 +22,9 @@ pub enum NotReadyCause {
         "the seed {0} responds over TCP, but not to datagrams: check that UDP is allowed both ways"
     )]
     UdpBlocked(SocketAddr),
+    /// This seed has led to a newcomer or to this node, so the node tries its other backends.
+    #[error("looking for an established member behind the load balancer {0}")]
+    LoadBalancer(SocketAddr),
     /// Another live member advertises this node's address.
     #[error(
         "another member also advertises {0}: set `advertise` to an address that peers can reach"

@@ -5,6 +5,7 @@
 //! - A seed that responds but is no member's address may be a *load balancer*, which pins this node's datagrams to one
 //!   backend. Its probes are joins, each on a new connection.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
@@ -24,8 +25,8 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of backends that a node tries before it assumes that a load balancer has no established one.
 const BACKEND_TRIES: u8 = 8;
 
-/// Number of peers at which a node stops its periodic joins through a load balancer, so that their cost does not grow
-/// with the cluster. The smaller part of a split cluster finds the larger one.
+/// Number of peers at which a node stops its periodic probes, so that their cost does not grow with the cluster.
+/// The smaller part of a split cluster finds the larger one.
 const ENOUGH_PEERS: usize = 16;
 
 /// The joins whose seeds are to be probed, and the probes in progress.
@@ -38,9 +39,11 @@ pub(crate) struct SeedProbes {
     interval: Duration,
     /// Number of quick rounds that are left.
     quick_rounds: u8,
+    /// Number of probes of load balancers that have failed in a row.
+    failures: u8,
     balancers: Vec<SocketAddr>,
     /// The silent seeds that have responded to a probe since this node last gained a peer.
-    pub(crate) reachable: Vec<SocketAddr>,
+    pub(crate) reachable: BTreeSet<SocketAddr>,
     /// Time for which a seed may be silent before it is probed; `None` without requests.
     delay: Option<Duration>,
     /// The seeds and frames of the probes that wait for the adapter, if that makes them over a transport.
@@ -56,8 +59,9 @@ impl SeedProbes {
             round,
             interval: ROUND_INTERVAL,
             quick_rounds: 0,
+            failures: 0,
             balancers: Vec::new(),
-            reachable: Vec::new(),
+            reachable: BTreeSet::new(),
             delay,
             delegated: None,
         }
@@ -91,13 +95,13 @@ impl SeedProbes {
         }
     }
 
-    /// Adds a load balancer. Unless an established member has admitted this node, it tries other backends at once.
-    pub(crate) fn add_balancer(&mut self, now: Instant, seed: SocketAddr, is_admitted: bool) {
+    /// Adds a load balancer. With `is_urgent`, the node tries its other backends at once.
+    pub(crate) fn add_balancer(&mut self, now: Instant, seed: SocketAddr, is_urgent: bool) {
         if self.delay.is_none() || self.is_balancer(&seed) {
             return;
         }
         self.balancers.push(seed);
-        if !is_admitted {
+        if is_urgent {
             self.round = Some(now);
             self.interval = FIRST_INTERVAL;
             // Each try lasts until the next round begins.
@@ -109,17 +113,32 @@ impl SeedProbes {
         self.balancers.contains(seed)
     }
 
-    /// Returns whether the node is still trying the backends of a load balancer, which readiness waits for.
-    pub(crate) fn is_trying_backends(&self) -> bool {
-        self.quick_rounds > 0
+    /// Returns the load balancer whose backends the node is still trying, which readiness waits for.
+    pub(crate) fn awaited_balancer(&self) -> Option<SocketAddr> {
+        self.balancers.last().copied().filter(|_| self.quick_rounds > 0)
     }
 
-    /// Tries the next backend after one has replied, unless an established member has admitted this node.
-    pub(crate) fn on_backend(&mut self, now: Instant, is_admitted: bool) {
-        if is_admitted {
-            self.quick_rounds = 0;
-        } else if self.is_trying_backends() {
+    /// Tries the next backend now that one has replied.
+    pub(crate) fn on_backend(&mut self, now: Instant) {
+        self.failures = 0;
+        if self.quick_rounds > 0 {
             self.round = Some(now);
+        }
+    }
+
+    /// Counts a failed try. The next one waits for its round, because the backends may be starting. Returns whether
+    /// all tries have failed.
+    pub(crate) fn on_backend_failed(&mut self) -> bool {
+        self.failures = self.failures.saturating_add(1);
+        self.failures == BACKEND_TRIES
+    }
+
+    /// Ends the tries, because an established member has admitted this node.
+    pub(crate) fn on_admitted(&mut self, now: Instant) {
+        if self.quick_rounds > 0 {
+            self.quick_rounds = 0;
+            self.interval = ROUND_INTERVAL;
+            self.round = Some(now + ROUND_INTERVAL);
         }
     }
 
@@ -133,8 +152,8 @@ impl SeedProbes {
         self.waiting.iter().map(|(at, ..)| *at).chain(self.round).min()
     }
 
-    /// Takes the seeds to probe now, of those that are `absent`: seeds of joins, and at each round the load balancers.
-    /// A node without `peers` also probes all `configured` seeds.
+    /// Takes the seeds to probe now, of those that are `absent`: seeds of joins, at each round the load balancers, and
+    /// once a minute all `configured` seeds.
     pub(crate) fn take_due(
         &mut self,
         now: Instant,
@@ -149,11 +168,11 @@ impl SeedProbes {
             self.quick_rounds = self.quick_rounds.saturating_sub(1);
             if self.interval == ROUND_INTERVAL {
                 self.balancers.retain(|seed| configured.contains(seed));
-                seeds.extend(configured.iter().filter(|_| peers == 0));
-            } else if !self.is_trying_backends() {
+                seeds.extend(configured.iter().filter(|_| peers < ENOUGH_PEERS));
+            } else if self.quick_rounds == 0 {
                 self.interval = ROUND_INTERVAL.min(2 * self.interval);
             }
-            if self.interval < ROUND_INTERVAL || peers < ENOUGH_PEERS {
+            if self.quick_rounds > 0 || peers < ENOUGH_PEERS {
                 seeds.splice(..0, self.balancers.iter().copied());
             }
         }
@@ -261,14 +280,23 @@ mod tests {
     fn readiness_awaits_eight_backends() {
         let (now, balancer) = (Instant::ORIGIN, seeds(1..2));
         let mut seed_probes = SeedProbes::new(now, Some(DELAY));
-        seed_probes.add_balancer(now, balancer[0], false);
+        seed_probes.add_balancer(now, balancer[0], true);
         for is_awaited in [true; 8].into_iter().chain([false]) {
             assert_eq!(seed_probes.take_due(now, &balancer, 0, |_| true), balancer);
-            assert_eq!(seed_probes.is_trying_backends(), is_awaited);
+            assert_eq!(seed_probes.awaited_balancer().is_some(), is_awaited);
             seed_probes.probe_finished();
-            seed_probes.on_backend(now, false);
+            seed_probes.on_backend(now);
         }
         assert_eq!(seed_probes.deadline(), Some(now + FIRST_INTERVAL));
+    }
+
+    #[test]
+    fn admission_ends_the_tries() {
+        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
+        seed_probes.add_balancer(Instant::ORIGIN, seeds(1..2)[0], true);
+        seed_probes.on_admitted(Instant::ORIGIN);
+        assert_eq!(seed_probes.awaited_balancer(), None);
+        assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + ROUND_INTERVAL));
     }
 
     #[test]
@@ -276,7 +304,7 @@ mod tests {
         let balancer = seeds(1..2);
         for (peers, probes) in [(15, 1), (16, 0)] {
             let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
-            seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
+            seed_probes.add_balancer(Instant::ORIGIN, balancer[0], false);
             let now = Instant::ORIGIN + ROUND_INTERVAL;
             assert_eq!(seed_probes.take_due(now, &balancer, peers, |_| true).len(), probes);
         }

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gossip_tokio::error::NotReadyCause;
 use gossip_tokio::seal::{Suite, generate_key};
 use gossip_tokio::testing::Network;
 use gossip_tokio::{Builder, Scope};
@@ -74,9 +75,34 @@ async fn refusing_backends_do_not_use_up_the_tries_at_once() {
     let backends = Backends::new(&[2, STARTING]);
     let second = backends.node(&network, 2).start().await.unwrap();
     assert!(second.ready(Duration::from_secs(3)).await.is_err());
+    assert_eq!(second.why_not_ready(), Some(NotReadyCause::LoadBalancer(address(BALANCER))));
     backends.switch_to(1);
     assert_eq!(second.ready(TIMEOUT).await, Ok(()));
     assert!(second.keys().get_shared("limit").is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn newcomers_that_still_try_backends_do_not_vouch_for_each_other() {
+    let network = Network::new(1);
+    let first = node(&network, 1).start().await.unwrap();
+    first.keys().set(Scope::Shared, "limit", "100").unwrap();
+    let pod = |own, other| {
+        Backends::new(&[own, other, STARTING, STARTING, STARTING, other, 1]).node(&network, own)
+    };
+    for pod in &[pod(2, 3).start().await.unwrap(), pod(3, 2).start().await.unwrap()] {
+        assert_eq!(pod.ready(TIMEOUT).await, Ok(()));
+        assert!(pod.keys().get_shared("limit").is_some());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn first_pod_is_ready_if_the_load_balancer_is_late() {
+    let network = Network::new(1);
+    let backends = Backends::new(&[STARTING]);
+    let pod = backends.node(&network, 2).start().await.unwrap();
+    sleep(Duration::from_secs(20)).await;
+    backends.switch_to(2);
+    assert_eq!(pod.ready(TIMEOUT).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
@@ -101,6 +127,22 @@ async fn two_pairs_that_are_pinned_to_each_other_merge() {
     let pod = |number: u8| backends[usize::from(number) - 1].node(&network, number);
     let mut nodes = start_all([pod(1), pod(2)]).await;
     nodes.extend(start_all([pod(3), pod(4)]).await);
+    backends[2].switch_to(1);
+    converge(&nodes).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn pairs_merge_even_if_their_first_joins_have_timed_out() {
+    let network = Network::new(1);
+    let backends = [(); 4].map(|()| Backends::new(&[STARTING]));
+    let mut nodes = Vec::new();
+    for (number, backends) in (1..).zip(&backends) {
+        nodes.push(backends.node(&network, number).start().await.unwrap());
+    }
+    sleep(Duration::from_secs(20)).await;
+    backends.iter().zip([2, 1, 4, 3]).for_each(|(backends, partner)| backends.switch_to(partner));
+    sleep(Duration::from_secs(20)).await;
+    assert!(nodes.iter().all(|node| node.live_peer_count() == 1));
     backends[2].switch_to(1);
     converge(&nodes).await;
 }

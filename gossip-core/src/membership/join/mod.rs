@@ -63,6 +63,8 @@ pub(crate) struct Seeds<A> {
     prefers_seed: bool,
     /// Whether the driver has seeds that it may not have resolved yet.
     pub(super) are_expected: bool,
+    /// Whether the driver still tries the backends of a load balancer.
+    pub(crate) expects_backends: bool,
     /// Whether a seed has admitted this node, or the node has turned out to be its only seed.
     is_welcomed: bool,
     /// Whether a member that has finished its own join has admitted this node.
@@ -117,6 +119,7 @@ impl<A: Address> Seeds<A> {
             cursor: 0,
             prefers_seed: false,
             are_expected: false,
+            expects_backends: false,
             is_welcomed: false,
             is_admitted: false,
             wait_deadline: None,
@@ -168,6 +171,9 @@ impl<A: Address> Seeds<A> {
     /// Returns whether this node has seeds and peers, but no seed is among its peers yet. The seeds may be gone
     /// permanently, so the wait ends `join.timeout` after the first peer.
     pub(crate) fn is_waiting(&mut self, cx: &Context<'_, A>) -> bool {
+        if self.expects_backends {
+            return true;
+        }
         if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
             return false;
         }
