@@ -133,3 +133,32 @@ impl Drop for Reader {
         self.engine.streams.inbound.lock().remove(self.number);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::testing::paused;
+
+    #[test]
+    fn replaced_stream_delivers_nothing_after_a_moment() {
+        let node = paused::builder().start().prepare().wait().unwrap();
+        let engine = node.guard.engine();
+        let sender = "10.0.0.1:1".parse().unwrap();
+        let hello = b"\xff\x01\x06\x0a\0\0\x01\0\x01";
+        let streams = [(1, &b"\0\x01a\0\0"[..]), (2, b"\0\0\0\x01b")].map(|(connection, rest)| {
+            let bytes = [hello, rest].concat();
+            let mut decoder = Decoder::default();
+            decoder.space()[..bytes.len()].copy_from_slice(&bytes);
+            decoder.advance(bytes.len());
+            decoder.next_datagram().unwrap();
+            let info = StreamInfo { sender, connection, is_replacement: decoder.is_replacement() };
+            (Reader::new(engine, info), decoder)
+        });
+        engine.link.clock.advance(Duration::from_secs(1));
+        let is_open =
+            streams.map(|(reader, mut decoder)| reader.handle_datagrams(&mut decoder).is_ok());
+        assert_eq!(is_open, [false, true]);
+    }
+}
