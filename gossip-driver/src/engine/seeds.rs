@@ -155,10 +155,13 @@ impl State {
             // The warning is all that a configured seed needs.
             let _ = self.check_resolution(&seed, Ok(vec![address]));
         }
-        self.node.set_hints(self.seeds.hints());
-        // The join comes first, so that the node does not contact its seeds twice.
-        if !fresh.is_empty() {
-            self.begin_join(now, fresh);
+        let hints = Vec::from_iter(self.seeds.hints());
+        // A load balancer is recognised when its join ends, which a stale hint must not delay.
+        let groups: [Vec<_>; 2] = fresh.into_iter().partition(|seed| !hints.contains(seed)).into();
+        self.node.set_hints(hints);
+        // The joins come first, so that the node does not contact its seeds twice.
+        for seeds in groups.into_iter().filter(|seeds| !seeds.is_empty()) {
+            self.begin_join(now, seeds);
         }
         self.node.set_seeds(now, self.seeds.addresses());
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use gossip_tokio::error::NotReadyCause;
 use gossip_tokio::seal::{Suite, generate_key};
 use gossip_tokio::testing::Network;
-use gossip_tokio::{Builder, Scope};
+use gossip_tokio::{Builder, Epoch, NodeId, Scope, Snapshot};
 use tokio::time::{Instant, sleep};
 
 use crate::custom::Custom;
@@ -103,6 +103,18 @@ async fn first_pod_is_ready_if_the_load_balancer_is_late() {
     sleep(Duration::from_secs(20)).await;
     backends.switch_to(2);
     assert_eq!(pod.ready(TIMEOUT).await, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn stale_saved_peer_does_not_delay_the_other_backends() {
+    let network = Network::new(1);
+    let _first = node(&network, 1).start().await.unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("snapshot");
+    Snapshot::new(NodeId::from_u128(2), Epoch::default(), vec![address(9)]).save(&file).unwrap();
+    let builder = Backends::new(&[2, 1]).node(&network, 2).snapshot(&file);
+    let second = builder.start().await.unwrap();
+    assert_eq!(second.ready(Duration::from_secs(2)).await, Ok(()));
 }
 
 #[tokio::test(start_paused = true)]
