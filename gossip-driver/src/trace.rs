@@ -59,6 +59,7 @@ pub(crate) enum Entry {
     /// A wait for readiness has timed out before this voter votes.
     ReadyWithoutVote,
     NotReady(NotReadyCause),
+    ReadyLate,
     IsolationCause(NotReadyCause),
     NoBackend(SocketAddr),
 }
@@ -95,6 +96,7 @@ impl Entry {
                 warn!(%node, "ready, but not voting yet: restarting another voter now can cost the quorum");
             }
             Self::NotReady(cause) => warn!(%node, "not ready in time: {cause}"),
+            Self::ReadyLate => info!(%node, "the node is ready now"),
             Self::IsolationCause(cause) => warn!(%node, "{cause}"),
             Self::NoBackend(seed) => warn!(
                 %node,

@@ -37,7 +37,7 @@ impl State {
         }
         if self.readiness.is_ready() {
             self.cause_log.due = None;
-            self.cause_log.last = None;
+            self.log.extend(self.cause_log.last.take().map(|_| Entry::ReadyLate));
         } else {
             self.cause_log.due.get_or_insert(now + period);
         }
@@ -62,13 +62,16 @@ impl State {
         let addresses = node.awaited_seeds().into_iter().map(|seed| seed.to_string());
         let names = self.seeds.unresolved(!node.is_admitted());
         let seeds = Vec::from_iter(names.map(str::to_owned).chain(addresses));
+        let own = node.local().address();
+        let source = member(keys.awaited_source());
         if let Some(cause) = self.shared_address() {
             cause
+        } else if source.is_some_and(|source| source.address() == own) {
+            // It only seems dead, because this node's packets for it come back.
+            NotReadyCause::SharedAddress(*own)
         } else if keys.is_refusing() {
             NotReadyCause::KeyLimit
-        } else if let Some(source) =
-            member(keys.awaited_source()).filter(|it| !it.status().is_live())
-        {
+        } else if let Some(source) = source.filter(|it| !it.status().is_live()) {
             NotReadyCause::DeadSource(source.id())
         } else if let Some(seed) = seed_probes.reachable.iter().find(is_blocked) {
             NotReadyCause::UdpBlocked(*seed)
@@ -78,7 +81,7 @@ impl State {
             NotReadyCause::NoMember(seeds)
         } else if !seeds.is_empty() {
             NotReadyCause::Seeds(seeds)
-        } else if keys.awaited_source().is_some() {
+        } else if source.is_some() {
             NotReadyCause::Keys
         } else if let Some(seed) = member(keys.joining_seed()) {
             NotReadyCause::JoiningSeed(*seed.address())

@@ -10,12 +10,12 @@ use gossip_core::NodeId;
 pub enum NotReadyCause {
     /// No peer is live, and these seeds or saved peers have not resolved or have not admitted this node.
     #[error(
-        "no other member is live: waiting for [{}]; check these seeds, the cluster name and the encryption key",
+        "no other member is live: waiting for the seeds or saved peers [{}]; check the log, the cluster name and the encryption key",
         .0.join(", ")
     )]
     NoMember(Vec<String>),
     /// A peer is live, but these seeds may still respond before their timeout.
-    #[error("waiting for the unresponsive seeds [{}]", .0.join(", "))]
+    #[error("waiting for the unresponsive seeds or saved peers [{}]", .0.join(", "))]
     Seeds(Vec<String>),
     /// This seed responds over TCP, but not to datagrams.
     #[error(

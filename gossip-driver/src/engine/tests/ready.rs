@@ -237,7 +237,8 @@ fn seed_that_is_still_joining_is_the_cause_instead_of_the_keys() {
     let cause = NotReadyCause::JoiningSeed(nodes[0].0);
     assert!(warnings.iter().any(|line| line.contains(&cause.to_string())), "{warnings:?}");
     assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
-    run(&nodes, LONG);
+    let log = capture_logs(|| run(&nodes, LONG));
+    assert!(format!("{log:?}").contains("ready now"), "{log:?}");
     assert_eq!(gossip(&nodes, 1).why_not_ready(), None);
 }
 
@@ -252,4 +253,16 @@ fn peer_at_the_own_address_is_the_cause() {
     assert_ne!(gossip(&nodes, 1).why_not_ready().as_ref(), Some(&cause), "it may be a predecessor");
     let ((), warnings) = capture_warnings(|| run(&nodes, LONG));
     assert!(warnings.iter().any(|line| line.contains(&cause.to_string())), "{warnings:?}");
+}
+
+#[test]
+fn dead_source_at_the_own_address_is_not_blamed() {
+    let advertised = "172.17.0.2:7946";
+    let seed = start(advertised, |builder| builder).1;
+    let newcomer = start(advertised, |builder| builder.seeds([SEED])).1;
+    let nodes = vec![(SEED.parse().unwrap(), seed), ("127.0.0.2:7946".parse().unwrap(), newcomer)];
+    gossip(&nodes, 0).keys().set(Scope::Shared, "limit", "100").unwrap();
+    run(&nodes, LONG);
+    let cause = NotReadyCause::SharedAddress(advertised.parse().unwrap());
+    assert_eq!(gossip(&nodes, 1).why_not_ready(), Some(cause));
 }
