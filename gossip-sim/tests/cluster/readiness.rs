@@ -245,3 +245,15 @@ fn newcomer_that_cannot_reach_the_source_follows_one_that_can() {
     sites.sim.join(4, [1]);
     assert!(sites.run_until_ready(200 * SECOND).unwrap() > 20 * SECOND);
 }
+
+#[test]
+fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_a_seed() {
+    let mut sites = Sites::new(1, 1, 2, 10.0).with_keys(10, 100);
+    sites.cut_link();
+    sites.sim.command(1, |node, _| node.set_hints([2]));
+    sites.sim.join(1, [0, 2]);
+    sites.sim.join(2, [1]);
+    sites.assert_none_is_ready_for(6 * SECOND);
+    sites.sim.heal();
+    sites.run_until_ready(20 * SECOND).unwrap();
+}

@@ -178,7 +178,7 @@ impl<A: Address> Seeds<A> {
             return false;
         }
         let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
-        let is_waiting = self.lacks_welcome(cx.table) && !self.others(cx.table).any(is_listed);
+        let is_waiting = self.lacks_welcome(cx.table) && !self.needed(cx.table).any(is_listed);
         if is_waiting {
             self.wait_deadline.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
@@ -195,6 +195,13 @@ impl<A: Address> Seeds<A> {
 
     pub(crate) fn is_seed(&self, table: &Table<A>, id: &NodeId) -> bool {
         table.get(id).is_some_and(|slot| self.others(table).any(|seed| slot.is_live_at(seed)))
+    }
+
+    /// Iterates over the seeds that can end this node's wait. Hints can only if there are no others, because they may
+    /// be newcomers that joined through this node before it restarted.
+    fn needed(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
+        let has_only_hints = self.others(table).all(|seed| self.hints.contains(seed));
+        self.others(table).filter(move |seed| has_only_hints || !self.hints.contains(seed))
     }
 
     /// Iterates over all seeds other than this node. They may repeat.
@@ -231,8 +238,10 @@ impl<A: Address> Seeds<A> {
         let is_own = welcome.id == cx.table.local().member.id;
         let is_rejoin = welcome.nonce == !self.nonce;
         let mut seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
+        let mut hint = None;
         match seeds.find(|seed| seed.nonce == welcome.nonce) {
             Some(seed) if welcome.admitted => {
+                hint = self.hints.iter().find(|hint| **hint == seed.address);
                 seed.admitted_by = Some(welcome.id);
                 if is_own && !self.aliases.contains(&seed.address) {
                     self.aliases.insert(0, seed.address.clone());
@@ -251,7 +260,9 @@ impl<A: Address> Seeds<A> {
                 let alias = self.others(cx.table).next().filter(|_| self.aliases.is_empty());
                 self.others(cx.table).all(|seed| Some(seed) == alias)
             } else {
-                !is_rejoin || welcome.keys.status.is_joined()
+                let is_needed =
+                    hint.is_none_or(|hint| self.needed(cx.table).any(|seed| seed == hint));
+                (is_needed && !is_rejoin) || welcome.keys.status.is_joined()
             };
             // A seed that has led back to this node may be a load balancer, which the driver still explores.
             self.is_welcomed |= ends_wait && !(is_own && self.are_expected);
