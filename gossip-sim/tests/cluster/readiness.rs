@@ -257,3 +257,16 @@ fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_a_seed() {
     sites.sim.heal();
     sites.run_until_ready(20 * SECOND).unwrap();
 }
+
+#[test]
+fn established_member_without_keys_replaces_a_dead_source_after_a_while() {
+    let mut sites = Sites::new(1, 2, 2, 1.0);
+    sites.sim.cut(|from, to| from == 1 || to == 1);
+    set(&mut sites.sim, "large", &vec![0; 800_000]);
+    sites.join(0..1);
+    sites.sim.run_for(500 * MS);
+    sites.sim.crash(0);
+    sites.sim.heal();
+    sites.assert_none_is_ready_for(10 * SECOND);
+    sites.run_until_ready(30 * SECOND).unwrap();
+}

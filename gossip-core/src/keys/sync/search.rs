@@ -73,6 +73,16 @@ impl SeedSearch {
         (!slot.is_hidden() && slot.status() != Status::Left).then_some(slot.member.id)
     }
 
+    /// Returns whether the search is overdue, and the source is not live.
+    pub(super) fn has_lost<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        source: Option<ShortId>,
+    ) -> bool {
+        let is_live = |id| cx.table.is_live_in(&id, Group::All);
+        self.deadline <= cx.now && !self.pending(cx.table, source).is_some_and(is_live)
+    }
+
     /// Returns the members to send a join to now, and schedules the retry. Returns `None` if the search is over.
     pub(super) fn advance<A: Address>(
         &mut self,

@@ -45,8 +45,9 @@ impl ReplicatedKeys {
         if table.is_outside(&seed, Group::Keys) || (!status.is_joined() && is_new) {
             state.begin_search(SeedSearch::new(cx));
         }
-        // A member without any key may have restarted, and cannot replace a known source.
-        let may_be_empty = all_support_keys(table) && state.source.is_none();
+        // A member without any key may have just restarted, so it only replaces a source that is lost.
+        let is_lost = state.search().is_some_and(|search| search.has_lost(cx, state.source));
+        let may_be_empty = all_support_keys(table) && (state.source.is_none() || is_lost);
         let is_conclusive = status.is_joined() && (stamp.0.is_some() || may_be_empty);
         let search = match &mut state.phase {
             Phase::FindingSeed(search) if !is_conclusive => search,
