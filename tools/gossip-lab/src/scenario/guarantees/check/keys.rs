@@ -137,7 +137,14 @@ fn may_start_afresh(run: &Run<'_>, process: usize, ready: Duration, established:
             run.plan.seeds_of(member) == (member..member + 1) && !has_saved_peers(run, link);
         has_no_seed || joining_seeds(link).any(|seed| joining_seeds(seed).any(|it| it == link))
     });
-    let has_waited = chain.iter().any(|&link| run.process(link).started + JOIN_TIMEOUT <= ready);
+    // A peer that has never seen the cluster founds a new one after its own timeout, and then admits others.
+    let is_cut_off = |peer: &usize| {
+        let mut seen = run.process(*peer).seen.members.iter().filter(|it| it.at <= ready);
+        !established.contains(peer) && seen.all(|it| !established.contains(&it.process))
+    };
+    let peers = run.processes().filter(|&it| run.lists_as_live(process, it, ready));
+    let mut waiters = chain.iter().copied().chain(peers.filter(is_cut_off));
+    let has_waited = waiters.any(|it| run.process(it).started + JOIN_TIMEOUT <= ready);
     let lists_cluster = established.iter().any(|&it| run.lists_as_live(process, it, ready));
     let may_time_out =
         (chain.len() > 1 || !lists_cluster) && !has_met_cluster(run, process, ready, established);
