@@ -45,6 +45,8 @@ mod sweep;
 #[cfg(test)]
 mod tests;
 
+use alloc::boxed::Box;
+
 use history::HistoryFetch;
 use round::{Round, RoundEvent};
 use search::SeedSearch;
@@ -204,7 +206,7 @@ impl Synchronizer {
             return;
         }
         if self.state.source.is_some() {
-            self.state.phase = Phase::FindingSeed(SeedSearch::new(cx));
+            self.state.phase = Phase::FindingSeed(Box::new(SeedSearch::new(cx)));
         } else {
             self.state.finish_join();
         }

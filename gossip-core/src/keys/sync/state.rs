@@ -25,6 +25,7 @@
 //!
 //! Only in `New` and `Joined` is a node caught up or settled, and only there does it pass a barrier.
 
+use alloc::boxed::Box;
 use core::mem;
 
 use super::search::SeedSearch;
@@ -37,7 +38,7 @@ pub(super) enum Phase {
     /// No seed has admitted the node. The first node of a cluster stays here.
     New,
     /// The node looks for an established member.
-    FindingSeed(SeedSearch),
+    FindingSeed(Box<SeedSearch>),
     /// The node waits for the keys of the member that admitted it, because all other peers may be new as well.
     Fetching { seed: NodeId },
     /// The node has the seed's keys, and waits for its history.
@@ -144,7 +145,7 @@ impl SyncState {
     pub(super) fn begin_search(&mut self, search: SeedSearch) {
         if !self.is_joining() {
             self.is_newcomer = self.may_lack_keys();
-            self.phase = Phase::FindingSeed(search);
+            self.phase = Phase::FindingSeed(Box::new(search));
         }
     }
 
