@@ -10,15 +10,6 @@ use crate::NotReadyCause;
 use crate::seeds::live_peers;
 use crate::trace::Entry;
 
-#[derive(Debug, Default)]
-pub(super) struct CauseLog {
-    /// When to log the cause, unless the node is ready by then.
-    pub(super) due: Option<Instant>,
-    last: Option<NotReadyCause>,
-    /// Whether the node has been unready for longer than a join takes.
-    is_overdue: bool,
-}
-
 impl State {
     /// Logs the cause after a failed wait, and while the node stays unready for longer than a join takes. Repeats are
     /// left out.

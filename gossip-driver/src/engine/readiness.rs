@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gossip_core::{Barrier, Instant};
 
 use crate::trace::Entry;
-use crate::{Node, NotReady};
+use crate::{Node, NotReady, NotReadyCause};
 
 /// The progress of a node in finding its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +41,16 @@ struct Waiter {
     barrier: Option<Barrier>,
     /// Whether the wait has succeeded apart from the vote.
     has_succeeded: bool,
+}
+
+/// What the log has said about a node that is not ready.
+#[derive(Debug, Default)]
+pub(super) struct CauseLog {
+    /// When to log the cause, unless the node is ready by then.
+    pub(super) due: Option<Instant>,
+    pub(super) last: Option<NotReadyCause>,
+    /// Whether the node has been unready for longer than a join takes.
+    pub(super) is_overdue: bool,
 }
 
 /// The readiness of a node, and its waiters by ticket.

@@ -6,8 +6,7 @@ use std::net::SocketAddr;
 use gossip_core::lease::Leases;
 use gossip_core::{Instant, JoinError, NodeId, Status};
 
-use super::cause::CauseLog;
-use super::readiness::Readiness;
+use super::readiness::{CauseLog, Readiness};
 use super::revisions::Revisions;
 use crate::clock::{Clock, WallClockMonitor};
 use crate::connections::member_addresses::{MemberAddresses, possibly_live_members};
