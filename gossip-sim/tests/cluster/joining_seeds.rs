@@ -89,3 +89,30 @@ fn seed_that_leaves_while_joining_still_delays_its_joiners() {
     let took = sim.run_until(11 * SECOND, |sim| is_ready(sim, 2) || is_ready(sim, 3));
     assert!(took >= Some(8 * SECOND), "{took:?}");
 }
+
+/// Returns the mean time until 30 nodes are ready that start together. The first `with_keys` of them have a key.
+fn bootstrap_time(with_keys: usize, seeds: fn(usize) -> Vec<usize>) -> Duration {
+    let time = |seed| {
+        let mut sim = Sim::cluster(30, SimConfig::new(seed), &Config::lan());
+        for node in 0..with_keys {
+            sim.command(node, |node, now| node.set_key(now, Scope::Shared, b"limit", b"1", None))
+                .unwrap();
+        }
+        (0..30).for_each(|node| _ = sim.join(node, seeds(node)));
+        let is_done = |sim: &Sim, node| is_ready(sim, node) && sim.node(node).is_settled();
+        sim.run_until(20 * SECOND, |sim| (0..30).all(|node| is_done(sim, node))).unwrap()
+    };
+    (0..10).map(time).sum::<Duration>() / 10
+}
+
+#[test]
+fn search_does_not_delay_the_round_of_mutual_seeds() {
+    let time = bootstrap_time(1, |_| (0..30).collect());
+    assert!(time < SECOND * 6 / 10, "{time:?}");
+}
+
+#[test]
+fn referral_that_outruns_its_record_does_not_delay_a_ring_of_seeds() {
+    let time = bootstrap_time(0, |node| vec![(node + 1) % 30]);
+    assert!(time < SECOND * 8 / 10, "{time:?}");
+}

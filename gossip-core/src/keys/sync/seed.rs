@@ -103,9 +103,15 @@ impl ReplicatedKeys {
             // This node may hold a newer record of the seed's death, which the seed has yet to refute.
             self.sync.lose_seed(&base.cx(), seed);
         }
+        let has_compared = self.replication.reconciler.has_agreement();
         self.replication.reconciler.catch_up_if_different();
         self.on_clock_reading(base, stamp);
         self.sync.fall_behind(&base.cx());
+        if has_compared {
+            // Anti-entropy has had its turn during the search, so the round is cheap.
+            self.sync.schedule(base.state.now);
+        }
+        self.on_sync_timeout(base);
     }
 
     /// Starts the search if a peer appears before any welcome, or if it lacks the key-value protocol and may be a seed
@@ -126,12 +132,14 @@ impl ReplicatedKeys {
                 .then(|| base.state.now + base.state.timing.probe_timeout());
             state.begin_search(SeedSearch { retry_at, ..SeedSearch::new(&base.cx()) });
         }
-        if let Phase::FindingSeed(search) = &mut state.phase
-            && lacks_welcome
-            && base.seeds.is_seed(&base.state.table, &id)
-        {
+        let Phase::FindingSeed(search) = &mut state.phase else { return };
+        let short = base.state.table.short(&id);
+        if search.waiting.contains(&short) || state.source == Some(short) {
+            // A referral has arrived before the record, so this member can only be asked now.
+            search.retry_at = None;
+        } else if lacks_welcome && base.seeds.is_seed(&base.state.table, &id) {
             // Its welcome may be lost, and sampling may miss it in a large site.
-            search.wait_for(base.state.table.short(&id));
+            search.wait_for(short);
         }
     }
 

@@ -127,6 +127,11 @@ impl Reconciler {
         self.next_catch_up.is_none() && self.agreed.len() >= peers.min(AGREEMENTS_NEEDED)
     }
 
+    /// Returns whether the last member that this node compared with agreed with it.
+    pub(crate) fn has_agreement(&self) -> bool {
+        !self.agreed.is_empty()
+    }
+
     /// Starts catching up. The first comparison is jittered, so that nodes that start together do not stay
     /// synchronised.
     pub(crate) fn catch_up<A: Address>(&mut self, cx: &Context<'_, A>) {
