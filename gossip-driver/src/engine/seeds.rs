@@ -259,7 +259,7 @@ impl State {
         self.seed_probes.probe_finished();
         let is_balancer = self.seed_probes.is_balancer(&seed);
         let Some(mut reply) = reply else {
-            if is_balancer && self.seed_probes.on_backend_failed() && !self.node.is_admitted() {
+            if is_balancer && self.seed_probes.on_backend_failed(now) {
                 self.log.push(Entry::NoBackend(seed));
             }
             return;

@@ -1,5 +1,6 @@
 //! Nodes of the driver in virtual time, without an adapter.
 
+mod alias;
 mod connections;
 mod files;
 mod guarantees;

@@ -18,12 +18,15 @@ use crate::frame;
 /// Number of probes in progress at a time. Further seeds are not probed.
 const MAX_IN_FLIGHT: usize = 4;
 
-/// Time between two rounds of probes. After a load balancer is found, it backs off from the first to the second.
-const FIRST_INTERVAL: Duration = Duration::from_secs(1);
-const ROUND_INTERVAL: Duration = Duration::from_secs(60);
+/// Time between two rounds of probes. While the node tries backends, it doubles from the minimum until one replies.
+const MIN_INTERVAL: Duration = Duration::from_millis(8);
+const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Number of backends that a node tries before it assumes that a load balancer has no established one.
-const BACKEND_TRIES: u8 = 8;
+/// The interval after eight tries without a reply, which take a second. The next failure ends the tries.
+const SLOW_INTERVAL: Duration = MIN_INTERVAL.saturating_mul(1 << 8);
+
+/// Number of replies after which a node assumes that a load balancer has no established backend.
+const BACKEND_REPLIES: u8 = 8;
 
 /// Number of peers at which a node stops its periodic probes, so that their cost does not grow with the cluster.
 /// The smaller part of a split cluster finds the larger one.
@@ -37,10 +40,8 @@ pub(crate) struct SeedProbes {
     /// When the next round begins; `None` without requests.
     round: Option<Instant>,
     interval: Duration,
-    /// Number of quick rounds that are left.
-    quick_rounds: u8,
-    /// Number of probes of load balancers that have failed in a row.
-    failures: u8,
+    /// Number of replies from backends that readiness still waits for.
+    awaited_replies: u8,
     balancers: Vec<SocketAddr>,
     /// The silent seeds that have responded to a probe since this node last gained a peer.
     pub(crate) reachable: BTreeSet<SocketAddr>,
@@ -52,14 +53,13 @@ pub(crate) struct SeedProbes {
 
 impl SeedProbes {
     pub(crate) fn new(now: Instant, delay: Option<Duration>) -> Self {
-        let round = delay.map(|_| now + ROUND_INTERVAL);
+        let round = delay.map(|_| now + MAX_INTERVAL);
         Self {
             waiting: Vec::new(),
             in_flight: 0,
             round,
-            interval: ROUND_INTERVAL,
-            quick_rounds: 0,
-            failures: 0,
+            interval: MAX_INTERVAL,
+            awaited_replies: 0,
             balancers: Vec::new(),
             reachable: BTreeSet::new(),
             delay,
@@ -102,10 +102,8 @@ impl SeedProbes {
         }
         self.balancers.push(seed);
         if is_urgent {
-            self.round = Some(now);
-            self.interval = FIRST_INTERVAL;
-            // Each try lasts until the next round begins.
-            self.quick_rounds = BACKEND_TRIES + 1;
+            self.awaited_replies = BACKEND_REPLIES;
+            self.schedule(now, MIN_INTERVAL);
         }
     }
 
@@ -115,31 +113,43 @@ impl SeedProbes {
 
     /// Returns the load balancer whose backends the node is still trying, which readiness waits for.
     pub(crate) fn awaited_balancer(&self) -> Option<SocketAddr> {
-        self.balancers.last().copied().filter(|_| self.quick_rounds > 0)
+        self.balancers.last().copied().filter(|_| self.awaited_replies > 0)
     }
 
     /// Tries the next backend now that one has replied.
     pub(crate) fn on_backend(&mut self, now: Instant) {
-        self.failures = 0;
-        if self.quick_rounds > 0 {
-            self.round = Some(now);
+        if self.awaited_replies > 1 {
+            self.awaited_replies -= 1;
+            self.schedule(now, MIN_INTERVAL);
+        } else {
+            self.end_tries(now, SLOW_INTERVAL);
         }
     }
 
-    /// Counts a failed try. The next one waits for its round, because the backends may be starting. Returns whether
-    /// all tries have failed.
-    pub(crate) fn on_backend_failed(&mut self) -> bool {
-        self.failures = self.failures.saturating_add(1);
-        self.failures == BACKEND_TRIES
+    /// Handles a failed try, which does not count because that backend may be starting. Returns whether it ends the
+    /// tries.
+    pub(crate) fn on_backend_failed(&mut self, now: Instant) -> bool {
+        let gives_up = self.awaited_replies > 0 && self.interval >= SLOW_INTERVAL;
+        if gives_up {
+            self.end_tries(now, SLOW_INTERVAL);
+        }
+        gives_up
     }
 
     /// Ends the tries, because an established member has admitted this node.
     pub(crate) fn on_admitted(&mut self, now: Instant) {
-        if self.quick_rounds > 0 {
-            self.quick_rounds = 0;
-            self.interval = ROUND_INTERVAL;
-            self.round = Some(now + ROUND_INTERVAL);
+        self.end_tries(now, MAX_INTERVAL);
+    }
+
+    fn end_tries(&mut self, now: Instant, pause: Duration) {
+        if std::mem::take(&mut self.awaited_replies) > 0 {
+            self.schedule(now + pause, pause);
         }
+    }
+
+    fn schedule(&mut self, round: Instant, interval: Duration) {
+        self.round = Some(round);
+        self.interval = interval;
     }
 
     /// Cancels a join's scheduled probes.
@@ -164,15 +174,16 @@ impl SeedProbes {
         let joins = self.waiting.extract_if(.., |(at, ..)| *at <= now);
         let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
-            self.round = Some(now + self.interval);
-            self.quick_rounds = self.quick_rounds.saturating_sub(1);
-            if self.interval == ROUND_INTERVAL {
+            if self.interval >= 4 * SLOW_INTERVAL {
+                // No try has ended for eight seconds, so none may have begun: the seed may be a member's address now.
+                self.awaited_replies = 0;
+            }
+            if self.interval == MAX_INTERVAL {
                 self.balancers.retain(|seed| configured.contains(seed));
                 seeds.extend(configured.iter().filter(|_| peers < ENOUGH_PEERS));
-            } else if self.quick_rounds == 0 {
-                self.interval = ROUND_INTERVAL.min(2 * self.interval);
             }
-            if self.quick_rounds > 0 || peers < ENOUGH_PEERS {
+            self.schedule(now + self.interval, MAX_INTERVAL.min(2 * self.interval));
+            if self.awaited_replies > 0 || peers < ENOUGH_PEERS {
                 seeds.splice(..0, self.balancers.iter().copied());
             }
         }
@@ -258,7 +269,7 @@ mod tests {
         assert_eq!(seed_probes.take_due(Instant::ORIGIN, &[], 0, |_| true), []);
         let request = seed_probes.take_due(due, &[], 0, |seed| seed.port() != 2);
         assert_eq!(request, [seeds(1..2), seeds(3..6)].concat());
-        assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + ROUND_INTERVAL));
+        assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + MAX_INTERVAL));
         seed_probes.probe_finished();
         seed_probes.begin(Instant::ORIGIN, first, seeds(7..9));
         assert_eq!(seed_probes.take_due(due, &[], 0, |_| true), seeds(7..8));
@@ -281,13 +292,44 @@ mod tests {
         let (now, balancer) = (Instant::ORIGIN, seeds(1..2));
         let mut seed_probes = SeedProbes::new(now, Some(DELAY));
         seed_probes.add_balancer(now, balancer[0], true);
-        for is_awaited in [true; 8].into_iter().chain([false]) {
+        for _ in 0..8 {
+            assert_eq!(seed_probes.awaited_balancer(), Some(balancer[0]));
             assert_eq!(seed_probes.take_due(now, &balancer, 0, |_| true), balancer);
-            assert_eq!(seed_probes.awaited_balancer().is_some(), is_awaited);
             seed_probes.probe_finished();
             seed_probes.on_backend(now);
         }
-        assert_eq!(seed_probes.deadline(), Some(now + FIRST_INTERVAL));
+        assert_eq!(seed_probes.awaited_balancer(), None);
+        assert_eq!(seed_probes.deadline(), Some(now + SLOW_INTERVAL));
+    }
+
+    #[test]
+    fn failed_tries_back_off_and_end_after_a_second() {
+        let balancer = seeds(1..2);
+        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
+        seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
+        let mut fail = || {
+            let now = seed_probes.deadline().unwrap();
+            assert_eq!(seed_probes.take_due(now, &balancer, 0, |_| true), balancer);
+            seed_probes.probe_finished();
+            (now.as_micros() / 1_000, seed_probes.on_backend_failed(now))
+        };
+        for millis in [0, 8, 24, 56, 120, 248, 504] {
+            assert_eq!(fail(), (millis, false));
+        }
+        assert_eq!(fail(), (1_016, true));
+        assert_eq!([fail(), fail(), fail()], [(3_064, false), (5_112, false), (9_208, false)]);
+    }
+
+    #[test]
+    fn tries_end_if_the_load_balancer_becomes_a_member() {
+        let balancer = seeds(1..2);
+        let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
+        seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
+        while let Some(now) = seed_probes.deadline().filter(|at| *at < Instant::ORIGIN + 2 * DELAY)
+        {
+            assert_eq!(seed_probes.take_due(now, &balancer, 1, |_| false), []);
+        }
+        assert_eq!(seed_probes.awaited_balancer(), None);
     }
 
     #[test]
@@ -296,7 +338,7 @@ mod tests {
         seed_probes.add_balancer(Instant::ORIGIN, seeds(1..2)[0], true);
         seed_probes.on_admitted(Instant::ORIGIN);
         assert_eq!(seed_probes.awaited_balancer(), None);
-        assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + ROUND_INTERVAL));
+        assert_eq!(seed_probes.deadline(), Some(Instant::ORIGIN + MAX_INTERVAL));
     }
 
     #[test]
@@ -305,7 +347,7 @@ mod tests {
         for (peers, probes) in [(15, 1), (16, 0)] {
             let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
             seed_probes.add_balancer(Instant::ORIGIN, balancer[0], false);
-            let now = Instant::ORIGIN + ROUND_INTERVAL;
+            let now = Instant::ORIGIN + MAX_INTERVAL;
             assert_eq!(seed_probes.take_due(now, &balancer, peers, |_| true).len(), probes);
         }
     }

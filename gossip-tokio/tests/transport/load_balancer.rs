@@ -68,15 +68,16 @@ async fn node_that_first_reaches_itself_is_ready_with_the_keys() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn refusing_backends_do_not_use_up_the_tries_at_once() {
+async fn refusing_backends_do_not_use_up_the_tries() {
     let network = Network::new(1);
     let first = node(&network, 1).start().await.unwrap();
     first.keys().set(Scope::Shared, "limit", "100").unwrap();
-    let backends = Backends::new(&[2, STARTING]);
-    let second = backends.node(&network, 2).start().await.unwrap();
-    assert!(second.ready(Duration::from_secs(3)).await.is_err());
+    // Only every seventh connection succeeds, and the first five of those lead back to the node.
+    let mut numbers = [[2].as_slice(), &[STARTING; 6]].concat().repeat(6);
+    numbers.push(1);
+    let second = Backends::new(&numbers).node(&network, 2).start().await.unwrap();
+    assert!(second.ready(Duration::from_secs(2)).await.is_err());
     assert_eq!(second.why_not_ready(), Some(NotReadyCause::LoadBalancer(address(BALANCER))));
-    backends.switch_to(1);
     assert_eq!(second.ready(TIMEOUT).await, Ok(()));
     assert!(second.keys().get_shared("limit").is_some());
 }
