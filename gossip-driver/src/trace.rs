@@ -100,8 +100,9 @@ impl Entry {
             Self::IsolationCause(cause) => warn!(%node, "{cause}"),
             Self::NoBackend(seed) => warn!(
                 %node,
-                "the seed {seed} does not respond over TCP: if it is a load balancer, forward TCP \
-                 too, or this node may found a second cluster"
+                "joins through the seed {seed} have failed, so this node may found a second \
+                 cluster: if it is a load balancer, check that it forwards TCP, and that its \
+                 backends have the same cluster name and encryption key"
             ),
             Self::FileWritten(path) => {
                 info!(%node, file = %path.display(), "the file is writable again");

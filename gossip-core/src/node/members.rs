@@ -35,8 +35,9 @@ impl<A: Address> Node<A> {
 
     /// Replaces the list of seeds that are only hints, such as the peers of an earlier run.
     ///
-    /// The node contacts a hint like any other seed. But it does not tell joining members that it waits for one, and
-    /// once it [is admitted](Self::is_admitted), an unresponsive hint does not delay [`is_settled`](Self::is_settled).
+    /// The node contacts a hint like any other seed, but waits for it only after a [`join`](Self::join) through it. Once
+    /// the node [is admitted](Self::is_admitted), an unresponsive hint does not delay [`is_settled`](Self::is_settled).
+    /// Hints do not count for [`expect_seeds`](Self::expect_seeds).
     pub fn set_hints(&mut self, hints: impl IntoIterator<Item = A>) {
         self.membership.seeds.hints = hints.into_iter().map(A::canonical).collect();
     }
@@ -53,6 +54,13 @@ impl<A: Address> Node<A> {
         self.membership.seeds.awaited(&self.membership.state.table)
     }
 
+    /// Iterates over the seeds that have responded in the joins in progress, each with the id of the node that did.
+    ///
+    /// A seed that is not that node's address may be a load balancer.
+    pub fn responsive_seeds(&self) -> impl Iterator<Item = (&A, NodeId)> {
+        self.membership.seeds.answered()
+    }
+
     /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.
     ///
     /// Until a seed responds, the node then tells members that join through it that it is still joining, as it does
@@ -63,7 +71,7 @@ impl<A: Address> Node<A> {
 
     /// Sets whether the driver still tries the backends of a load balancer with [`join_frame`](Self::join_frame).
     ///
-    /// Meanwhile, the node does not form a new cluster with the newcomers that it has met.
+    /// Meanwhile, for up to `join.timeout`, the node does not form a new cluster with the newcomers that it has met.
     pub fn expect_backends(&mut self, are_expected: bool) {
         self.membership.seeds.expects_backends = are_expected;
     }

@@ -107,8 +107,8 @@ impl Engine {
             config,
         };
         engine.shared.command(|state, now| {
-            let known = state.awaited_addresses().flatten().copied().collect();
-            state.apply_seeds(now, known);
+            let known = state.seeds.address_lists().flatten().chain(state.awaited_hints());
+            state.apply_seeds(now, known.copied().collect());
         });
         engine
     }

@@ -6,18 +6,28 @@ use gossip_core::Instant;
 
 use super::State;
 use super::readiness::JoinProgress;
+use crate::seeds::probes::is_balancer;
 use crate::shared::DriverState;
+use crate::trace::Entry;
 
 impl State {
     /// Updates the readiness after an input. Returns whether the node has something new to send.
     pub(crate) fn advance_readiness(&mut self, now: Instant) -> bool {
         if self.node.is_admitted() {
             self.seed_probes.on_admitted(now);
+        } else {
+            // A seed that is down delays the end of a join, which the other backends must not wait for.
+            for (seed, id) in self.node.responsive_seeds() {
+                if is_balancer(&self.node, *seed, id) {
+                    self.seed_probes.add_balancer(now, *seed, true);
+                }
+            }
         }
+        self.log.extend(self.seed_probes.take_failed().map(Entry::NoBackend));
         self.node.expect_backends(self.seed_probes.awaited_balancer().is_some());
         let progress = self.join_progress();
         if !self.readiness.is_ready() || self.node.live_peer_count() == 0 {
-            self.node.expect_seeds(self.has_other_seeds());
+            self.node.expect_seeds(self.has_seeds_besides_hints());
         }
         if self.readiness.follows_vote() {
             let is_awaited = self.leases.is_abstaining(&self.node, now) && self.has_other_seeds();
@@ -49,18 +59,24 @@ impl State {
         }
     }
 
-    /// Iterates over the addresses of each configured seed, and of each saved member that readiness waits for.
-    pub(super) fn awaited_addresses(&self) -> impl Iterator<Item = &[SocketAddr]> {
-        let restored = self.seeds.restored().chunks(1).filter(|_| self.awaits_restored);
-        self.seeds.address_lists().chain(restored)
+    /// Returns the saved members that readiness waits for.
+    pub(super) fn awaited_hints(&self) -> &[SocketAddr] {
+        if self.awaits_restored { self.seeds.restored() } else { &[] }
+    }
+
+    /// Returns whether any seed or awaited hint may be another node.
+    pub(super) fn has_other_seeds(&self) -> bool {
+        self.has_seeds_besides_hints() || self.awaited_hints().chunks(1).any(|it| self.is_other(it))
     }
 
     /// Returns whether any seed, configured or of a join, may be another node.
-    pub(super) fn has_other_seeds(&self) -> bool {
-        let own_seeds = &self.joins.own_seeds;
-        let advertised = *self.node.local().address();
-        own_seeds.has_joined_others()
+    fn has_seeds_besides_hints(&self) -> bool {
+        self.joins.own_seeds.has_joined_others()
             || self.seed_probes.awaited_balancer().is_some()
-            || self.awaited_addresses().any(|seed| !own_seeds.is_own(seed, advertised))
+            || self.seeds.address_lists().any(|seed| self.is_other(seed))
+    }
+
+    fn is_other(&self, seed: &[SocketAddr]) -> bool {
+        !self.joins.own_seeds.is_own(seed, *self.node.local().address())
     }
 }

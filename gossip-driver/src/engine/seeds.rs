@@ -12,7 +12,7 @@ use super::{Engine, State};
 use crate::resolver::{parse_literal, parse_seed, parse_seeds, resolve_seed};
 use crate::seeds::family::check_family;
 use crate::seeds::joins::SeedSlot;
-use crate::seeds::probes::exchange;
+use crate::seeds::probes::{exchange, is_balancer};
 use crate::seeds::{live_peers, without_members};
 use crate::shared::DriverState;
 use crate::trace::Entry;
@@ -155,13 +155,10 @@ impl State {
             // The warning is all that a configured seed needs.
             let _ = self.check_resolution(&seed, Ok(vec![address]));
         }
-        let hints = Vec::from_iter(self.seeds.hints());
-        // A load balancer is recognised when its join ends, which a stale hint must not delay.
-        let groups: [Vec<_>; 2] = fresh.into_iter().partition(|seed| !hints.contains(seed)).into();
-        self.node.set_hints(hints);
-        // The joins come first, so that the node does not contact its seeds twice.
-        for seeds in groups.into_iter().filter(|seeds| !seeds.is_empty()) {
-            self.begin_join(now, seeds);
+        self.node.set_hints(self.seeds.hints());
+        // The join comes first, so that the node does not contact its seeds twice.
+        if !fresh.is_empty() {
+            self.begin_join(now, fresh);
         }
         self.node.set_seeds(now, self.seeds.addresses());
     }
@@ -235,15 +232,14 @@ impl State {
         seed_probes.keep_delegated(probes)
     }
 
-    /// Takes the seeds that have responded from another member's address for load balancers.
+    /// Adds the load balancers among the seeds of a finished join.
     pub(super) fn find_balancers(
         &mut self,
         now: Instant,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
     ) {
         for &(seed, outcome) in outcomes {
-            let member = outcome.ok().and_then(|id| self.node.member(&id));
-            if member.is_some_and(|member| *member.address() != seed) && !seed.ip().is_loopback() {
+            if outcome.is_ok_and(|id| is_balancer(&self.node, seed, id)) {
                 self.seed_probes.add_balancer(now, seed, !self.node.is_admitted());
             }
         }
@@ -257,23 +253,27 @@ impl State {
         reply: Option<Vec<u8>>,
     ) {
         self.seed_probes.probe_finished();
-        let is_balancer = self.seed_probes.is_balancer(&seed);
-        let Some(mut reply) = reply else {
-            if is_balancer && self.seed_probes.on_backend_failed(now) {
-                self.log.push(Entry::NoBackend(seed));
+        match (self.seed_probes.is_balancer(&seed), reply) {
+            (true, Some(mut reply)) => {
+                // An invalid reply only costs one try.
+                let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
+                self.seed_probes.on_backend(now);
             }
-            return;
-        };
-        if is_balancer {
-            // An invalid reply only costs one try.
-            let _ = self.node.handle_join_reply(now, &seed, request, &mut reply);
-            self.seed_probes.on_backend(now);
-        } else if reply.is_empty() {
-            self.node.handle_foreign(&seed);
-            self.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
-        } else if self.node.live_peer_count() > 0 {
-            // The seed is in this cluster, but is no member's address.
-            self.seed_probes.add_balancer(now, seed, false);
+            (true, None) => self.seed_probes.on_backend_failed(now),
+            (false, Some(reply)) if reply.is_empty() => {
+                self.node.handle_foreign(&seed);
+                self.warn_of_failed_join(&[(seed, Err(JoinError::OtherCluster))]);
+            }
+            (false, Some(_)) => self.on_seed_reachable(now, seed),
+            (false, None) => {}
+        }
+    }
+
+    /// Handles a probe's reply from a seed of this cluster whose address belongs to no live member.
+    fn on_seed_reachable(&mut self, now: Instant, seed: SocketAddr) {
+        if self.node.live_peer_count() > 0 {
+            let is_urgent = !self.node.is_admitted() && !self.readiness.is_ready();
+            self.seed_probes.add_balancer(now, seed, is_urgent);
         } else {
             self.seed_probes.reachable.insert(seed);
             // Unlike the core's own retries, a join reveals a load balancer whose backends have started late.

@@ -10,10 +10,10 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinId};
+use gossip_core::{Instant, JoinId, NodeId};
 use socket2::SockRef;
 
-use crate::frame;
+use crate::{Node, frame};
 
 /// Number of probes in progress at a time. Further seeds are not probed.
 const MAX_IN_FLIGHT: usize = 4;
@@ -22,7 +22,10 @@ const MAX_IN_FLIGHT: usize = 4;
 const MIN_INTERVAL: Duration = Duration::from_millis(8);
 const MAX_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The interval after eight tries without a reply, which take a second. The next failure ends the tries.
+/// The interval from which a try no longer waits for the previous one, whose backend may be down.
+const HEDGE_INTERVAL: Duration = MIN_INTERVAL.saturating_mul(1 << 5);
+
+/// The interval after a second without a reply. A failure then ends the tries, unless a backend has ever replied.
 const SLOW_INTERVAL: Duration = MIN_INTERVAL.saturating_mul(1 << 8);
 
 /// Number of replies after which a node assumes that a load balancer has no established backend.
@@ -43,6 +46,8 @@ pub(crate) struct SeedProbes {
     /// Number of replies from backends that readiness still waits for.
     awaited_replies: u8,
     balancers: Vec<SocketAddr>,
+    /// The load balancer at which an awaited try has failed.
+    failed: Option<SocketAddr>,
     /// The silent seeds that have responded to a probe since this node last gained a peer.
     pub(crate) reachable: BTreeSet<SocketAddr>,
     /// Time for which a seed may be silent before it is probed; `None` without requests.
@@ -61,6 +66,7 @@ impl SeedProbes {
             interval: MAX_INTERVAL,
             awaited_replies: 0,
             balancers: Vec::new(),
+            failed: None,
             reachable: BTreeSet::new(),
             delay,
             delegated: None,
@@ -126,18 +132,22 @@ impl SeedProbes {
         }
     }
 
-    /// Handles a failed try, which does not count because that backend may be starting. Returns whether it ends the
-    /// tries.
-    pub(crate) fn on_backend_failed(&mut self, now: Instant) -> bool {
-        let gives_up = self.awaited_replies > 0 && self.interval >= SLOW_INTERVAL;
-        if gives_up {
+    /// Handles a failed try, which does not count because that backend may be starting.
+    pub(crate) fn on_backend_failed(&mut self, now: Instant) {
+        self.failed = self.awaited_balancer().or(self.failed);
+        if self.awaited_replies == BACKEND_REPLIES && self.interval >= SLOW_INTERVAL {
             self.end_tries(now, SLOW_INTERVAL);
         }
-        gives_up
+    }
+
+    /// Takes the load balancer whose tries have ended, if a failed one may have hidden an established member.
+    pub(crate) fn take_failed(&mut self) -> Option<SocketAddr> {
+        self.failed.take_if(|_| self.awaited_replies == 0)
     }
 
     /// Ends the tries, because an established member has admitted this node.
     pub(crate) fn on_admitted(&mut self, now: Instant) {
+        self.failed = None;
         self.end_tries(now, MAX_INTERVAL);
     }
 
@@ -175,17 +185,18 @@ impl SeedProbes {
         let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
             if self.interval >= 4 * SLOW_INTERVAL {
-                // No try has ended for eight seconds, so none may have begun: the seed may be a member's address now.
+                // No backend has replied for eight seconds.
                 self.awaited_replies = 0;
             }
             if self.interval == MAX_INTERVAL {
                 self.balancers.retain(|seed| configured.contains(seed));
                 seeds.extend(configured.iter().filter(|_| peers < ENOUGH_PEERS));
             }
-            self.schedule(now + self.interval, MAX_INTERVAL.min(2 * self.interval));
-            if self.awaited_replies > 0 || peers < ENOUGH_PEERS {
+            let is_busy = self.in_flight > 0 && self.interval < HEDGE_INTERVAL;
+            if !is_busy && (self.awaited_replies > 0 || peers < ENOUGH_PEERS) {
                 seeds.splice(..0, self.balancers.iter().copied());
             }
+            self.schedule(now + self.interval, MAX_INTERVAL.min(2 * self.interval));
         }
         let mut due = Vec::new();
         for seed in seeds.into_iter().filter(absent) {
@@ -200,6 +211,11 @@ impl SeedProbes {
     pub(crate) fn probe_finished(&mut self) {
         self.in_flight -= 1;
     }
+}
+
+/// Returns whether a seed that has led to the member `id` may be a load balancer.
+pub(crate) fn is_balancer(node: &Node, seed: SocketAddr, id: NodeId) -> bool {
+    node.member(&id).is_some_and(|member| *member.address() != seed) && !seed.ip().is_loopback()
 }
 
 /// Connects `stream` to a seed and sends a frame. Returns the reply, which is empty if the seed refuses it. Each step
@@ -236,10 +252,9 @@ mod tests {
     use std::net::TcpListener;
     use std::thread;
 
-    use gossip_core::{Config, Epoch, Local, NodeId};
+    use gossip_core::{Config, Epoch, Local};
 
     use super::*;
-    use crate::Node;
     use crate::sockets::dial;
 
     const DELAY: Duration = Duration::from_secs(5);
@@ -311,7 +326,8 @@ mod tests {
             let now = seed_probes.deadline().unwrap();
             assert_eq!(seed_probes.take_due(now, &balancer, 0, |_| true), balancer);
             seed_probes.probe_finished();
-            (now.as_micros() / 1_000, seed_probes.on_backend_failed(now))
+            seed_probes.on_backend_failed(now);
+            (now.as_micros() / 1_000, seed_probes.take_failed().is_some())
         };
         for millis in [0, 8, 24, 56, 120, 248, 504] {
             assert_eq!(fail(), (millis, false));
@@ -321,15 +337,21 @@ mod tests {
     }
 
     #[test]
-    fn tries_end_if_the_load_balancer_becomes_a_member() {
+    fn hanging_tries_are_hedged_and_end_after_eight_seconds_if_a_backend_has_replied() {
         let balancer = seeds(1..2);
         let mut seed_probes = SeedProbes::new(Instant::ORIGIN, Some(DELAY));
         seed_probes.add_balancer(Instant::ORIGIN, balancer[0], true);
-        while let Some(now) = seed_probes.deadline().filter(|at| *at < Instant::ORIGIN + 2 * DELAY)
-        {
-            assert_eq!(seed_probes.take_due(now, &balancer, 1, |_| false), []);
+        seed_probes.on_backend(Instant::ORIGIN);
+        let mut tries = Vec::new();
+        while seed_probes.awaited_balancer().is_some() {
+            let now = seed_probes.deadline().unwrap();
+            seed_probes.on_backend_failed(now);
+            if seed_probes.take_due(now, &balancer, 0, |_| true) == balancer {
+                tries.push(now.as_micros() / 1_000);
+            }
         }
-        assert_eq!(seed_probes.awaited_balancer(), None);
+        assert_eq!(tries, [0, 248, 504, 1_016]);
+        assert_eq!(seed_probes.deadline().unwrap().as_micros() / 1_000, 8_184 + 8_192);
     }
 
     #[test]

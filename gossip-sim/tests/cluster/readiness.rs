@@ -259,6 +259,30 @@ fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_a_seed() {
 }
 
 #[test]
+fn saved_peer_that_is_a_newcomer_does_not_end_the_wait_for_an_unresolved_seed() {
+    let mut sites = Sites::new(1, 1, 2, 10.0).with_keys(10, 100);
+    sites.sim.command(1, |node, _| node.set_hints([2]));
+    sites.sim.command(1, |node, _| node.expect_seeds(true));
+    sites.sim.join(1, [2]);
+    sites.sim.join(2, [1]);
+    sites.assert_none_is_ready_for(6 * SECOND);
+    sites.sim.join(1, [0]);
+    sites.run_until_ready(20 * SECOND).unwrap();
+}
+
+#[test]
+fn node_that_joins_only_through_saved_peers_does_not_pose_as_established() {
+    let mut sites = Sites::new(1, 1, 2, 10.0).with_keys(10, 100);
+    sites.cut_link();
+    sites.sim.command(1, |node, _| node.set_hints([0]));
+    sites.sim.join(1, [0]);
+    sites.sim.join(2, [1]);
+    sites.assert_none_is_ready_for(6 * SECOND);
+    sites.sim.heal();
+    sites.run_until_ready(20 * SECOND).unwrap();
+}
+
+#[test]
 fn established_member_without_keys_replaces_a_dead_source_after_a_while() {
     let mut sites = Sites::new(1, 2, 2, 1.0);
     sites.sim.cut(|from, to| from == 1 || to == 1);

@@ -119,6 +119,16 @@ async fn stale_saved_peer_does_not_delay_the_other_backends() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn seed_that_is_down_does_not_delay_the_other_backends() {
+    let network = Network::new(1);
+    let first = node(&network, 1).start().await.unwrap();
+    let builder = Backends::new(&[2, 1]).node(&network, 2).seeds([address(BALANCER), address(9)]);
+    let began = Instant::now();
+    converge(&[first, builder.start().await.unwrap()]).await;
+    assert!(began.elapsed() < Duration::from_secs(1), "{:?}", began.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
 async fn only_backend_founds_the_cluster_at_once_and_finds_later_ones() {
     let network = Network::new(1);
     let backends = Backends::new(&[2]);

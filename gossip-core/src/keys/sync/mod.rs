@@ -9,7 +9,7 @@
 //! | Reason for a round | Starts | Peers that must confirm |
 //! | --- | --- | --- |
 //! | The application sets a [`Barrier`]. | At once, or after the round of an earlier barrier | Three |
-//! | The node is stale: it has joined, or a dead member has returned. | After 5 × `repair.interval`, or at once if a peer has agreed during the search | Three |
+//! | The node is stale: it has joined, or a dead member has returned. | After 5 × `repair.interval`, or at once after a welcome if the last peer agreed | Three |
 //! | Keys change, or digests differ. | Every 25 × `repair.interval` | One |
 //! | The node leaves, and hands over its shared keys. | At once | One that is staying |
 //!

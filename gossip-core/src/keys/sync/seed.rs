@@ -108,7 +108,7 @@ impl ReplicatedKeys {
         self.on_clock_reading(base, stamp);
         self.sync.fall_behind(&base.cx());
         if has_compared {
-            // Anti-entropy has had its turn during the search, so the round is cheap.
+            // Anti-entropy has nothing left to fetch from its last peer, so waiting for it would only delay the round.
             self.sync.schedule(base.state.now);
         }
         self.on_sync_timeout(base);

@@ -49,7 +49,7 @@ pub(crate) struct Seeds<A> {
     configured: Vec<A>,
     /// Unresponsive seeds from earlier joins, oldest first. They are retried like configured seeds.
     silent: Vec<A>,
-    /// The seeds that are only hints, so that this node does not wait for them.
+    /// The seeds that are only hints, which this node needs only if it has no others.
     pub(crate) hints: Vec<A>,
     /// The nonce of joins to `configured` and `silent` seeds. Joins to other members use its complement.
     nonce: u32,
@@ -187,10 +187,15 @@ impl<A: Address> Seeds<A> {
         is_waiting
     }
 
-    /// Returns whether this node has other seeds, and none has admitted it.
+    /// Returns whether this node has other seeds, and none has admitted it. A hint counts once a join has asked it.
     pub(crate) fn lacks_welcome(&self, table: &Table<A>) -> bool {
+        let is_hint = |seed| self.hints.contains(seed);
         !self.is_welcomed
-            && (self.are_expected || self.others(table).any(|seed| !self.hints.contains(seed)))
+            && (!self.has_only_hints(table) || self.unanswered().chain(&self.silent).any(is_hint))
+    }
+
+    fn has_only_hints(&self, table: &Table<A>) -> bool {
+        !self.are_expected && self.others(table).all(|seed| self.hints.contains(seed))
     }
 
     pub(crate) fn is_seed(&self, table: &Table<A>, id: &NodeId) -> bool {
@@ -200,7 +205,7 @@ impl<A: Address> Seeds<A> {
     /// Iterates over the seeds that can end this node's wait. Hints can only if there are no others, because they may
     /// be newcomers that joined through this node before it restarted.
     fn needed(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
-        let has_only_hints = self.others(table).all(|seed| self.hints.contains(seed));
+        let has_only_hints = self.has_only_hints(table);
         self.others(table).filter(move |seed| has_only_hints || !self.hints.contains(seed))
     }
 
@@ -216,6 +221,12 @@ impl<A: Address> Seeds<A> {
     pub(crate) fn unanswered(&self) -> impl Iterator<Item = &A> {
         let seeds = self.joins.iter().flat_map(|join| &join.seeds);
         seeds.filter(|seed| seed.admitted_by.is_none()).map(|seed| &seed.address)
+    }
+
+    /// Iterates over the seeds of all joins in progress that have admitted this node, each with its id.
+    pub(crate) fn answered(&self) -> impl Iterator<Item = (&A, NodeId)> {
+        let seeds = self.joins.iter().flat_map(|join| &join.seeds);
+        seeds.filter_map(|seed| Some((&seed.address, seed.admitted_by?)))
     }
 
     pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {

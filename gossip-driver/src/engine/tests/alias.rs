@@ -1,4 +1,4 @@
-//! A founder whose seed is another address of itself, such as a load balancer with one backend.
+//! A seed that is an alias of a member, such as a load balancer, and passes only UDP or only TCP.
 
 use super::*;
 use crate::NotReadyCause;
@@ -43,8 +43,21 @@ fn founder_without_tcp_is_ready_within_two_seconds_and_warns_once() {
         assert!(gossip(&nodes, 0).is_ready());
         run_with(&nodes, Duration::from_secs(200), only_udp);
     });
-    let about_tcp = warnings.iter().filter(|it| it.contains("forward TCP") && it.contains(ALIAS));
+    let about_tcp = warnings.iter().filter(|it| it.contains("forwards TCP") && it.contains(ALIAS));
     assert_eq!(about_tcp.count(), 1, "{warnings:?}");
+}
+
+#[test]
+fn founder_warns_if_a_backend_closes_the_connection_as_another_cluster_does() {
+    let nodes = founder();
+    let ((), warnings) = capture_warnings(|| {
+        run_with(&nodes, 2 * STEP, only_udp);
+        run_with(&nodes, Duration::from_secs(2), udp_and_tcp);
+    });
+    assert!(warnings.iter().any(|it| it.contains("same cluster name")), "{warnings:?}");
+    let ((), warnings) =
+        capture_warnings(|| run_with(&founder(), Duration::from_secs(2), udp_and_tcp));
+    assert!(warnings.iter().all(|it| !it.contains(ALIAS)), "{warnings:?}");
 }
 
 #[test]
@@ -55,4 +68,22 @@ fn founder_is_ready_if_tcp_works_before_udp() {
     assert_eq!(gossip(&nodes, 0).why_not_ready(), Some(cause));
     run_with(&nodes, Duration::from_secs(60), udp_and_tcp);
     assert!(gossip(&nodes, 0).is_ready());
+}
+
+#[test]
+fn newcomer_with_a_peer_tries_the_backends_before_it_is_ready() {
+    let established = start("192.0.2.2:7946", |builder| builder);
+    established.1.handle.keys().set(Scope::Shared, "limit", "100").unwrap();
+    let pod = "192.0.2.1:7946";
+    let mut nodes = founder();
+    nodes[0].0 = pod.parse().unwrap();
+    nodes.extend([established, start("192.0.2.3:7946", |builder| builder.seeds([pod]))]);
+    nodes.iter().for_each(|(_, node)| node.guard.engine().shared.lock().seed_probes.delegate());
+    // The pod's datagrams to the load balancer are lost, and its connections reach the established member.
+    run_with(&nodes, Duration::from_secs(9), |from, engine, nodes| {
+        let backend = nodes[1].1.guard.engine();
+        deliver_output(from, engine, nodes)
+            | finish_probe(engine, |frame| backend.handle_request(from, frame))
+    });
+    assert!(gossip(&nodes, 0).keys().get_shared("limit").is_some());
 }
