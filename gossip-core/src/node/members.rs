@@ -35,9 +35,9 @@ impl<A: Address> Node<A> {
 
     /// Replaces the list of seeds that are only hints, such as the peers of an earlier run.
     ///
-    /// The node contacts a hint like any other seed, but waits for it only after a [`join`](Self::join) through it. Once
-    /// the node [is admitted](Self::is_admitted), an unresponsive hint does not delay [`is_settled`](Self::is_settled).
-    /// Hints do not count for [`expect_seeds`](Self::expect_seeds).
+    /// The node contacts a hint like any other seed, but waits for it only after a [`join`](Self::join) through it.
+    /// Once the node [is admitted](Self::is_admitted), an unresponsive hint does not delay
+    /// [`is_settled`](Self::is_settled). Hints do not count for [`expect_seeds`](Self::expect_seeds).
     pub fn set_hints(&mut self, hints: impl IntoIterator<Item = A>) {
         self.membership.seeds.hints = hints.into_iter().map(A::canonical).collect();
     }

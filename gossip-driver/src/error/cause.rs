@@ -19,7 +19,7 @@ pub enum NotReadyCause {
     Seeds(Vec<String>),
     /// This seed responds over TCP, but not to datagrams.
     #[error(
-        "the seed {0} responds over TCP, but not to datagrams: check that UDP is allowed both ways"
+        "the seed {0} responds over TCP, but not to datagrams: check that UDP is allowed both ways, and, if it is a load balancer, that all its backends are up"
     )]
     UdpBlocked(SocketAddr),
     /// This seed has led to a newcomer or to this node, so the node tries its other backends.
