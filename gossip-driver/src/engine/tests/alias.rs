@@ -66,7 +66,19 @@ fn founder_is_ready_if_tcp_works_before_udp() {
     run_with(&nodes, Duration::from_secs(20), only_tcp);
     let cause = NotReadyCause::UdpBlocked(ALIAS.parse().unwrap());
     assert_eq!(gossip(&nodes, 0).why_not_ready(), Some(cause));
-    run_with(&nodes, Duration::from_secs(60), udp_and_tcp);
+    run_with(&nodes, Duration::from_secs(39), udp_and_tcp);
+    // A welcome from itself makes the node compare its members, just as the next probe succeeds.
+    let engine = nodes[0].1.guard.engine();
+    run_with(&nodes, Duration::from_secs(1), deliver_datagrams);
+    let mut join = engine.shared.lock().node.join_frame();
+    let request = join.clone();
+    let mut welcome = engine.handle_request(nodes[0].0, &mut join).unwrap();
+    engine.shared.command(|state, now| {
+        state.node.handle_join_reply(now, &nodes[0].0, &request, &mut welcome).unwrap();
+        assert!(!state.node.is_settled());
+    });
+    assert!(only_tcp(nodes[0].0, engine, &nodes), "the probe of the first minute is pending");
+    run_with(&nodes, Duration::from_secs(2), udp_and_tcp);
     assert!(gossip(&nodes, 0).is_ready());
 }
 
