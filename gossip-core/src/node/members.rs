@@ -54,6 +54,12 @@ impl<A: Address> Node<A> {
         self.membership.seeds.awaited(&self.membership.state.table)
     }
 
+    /// Returns whether a [`join`](Self::join) still waits for a response from any of its seeds.
+    #[must_use]
+    pub fn has_pending_join(&self) -> bool {
+        self.membership.seeds.unanswered().next().is_some()
+    }
+
     /// Iterates over the seeds that have responded in the joins in progress, each with the id of the node that did.
     ///
     /// A seed that is not that node's address may be a load balancer.

@@ -277,7 +277,7 @@ impl State {
         } else {
             self.seed_probes.reachable.insert(seed);
             // Unlike the core's own retries, a join reveals a load balancer whose backends have started late.
-            if !self.seed_probes.has_join() {
+            if !self.node.has_pending_join() {
                 self.begin_join(now, vec![seed]);
             }
         }

@@ -38,8 +38,7 @@ const ENOUGH_PEERS: usize = 16;
 /// The joins whose seeds are to be probed, and the probes in progress.
 #[derive(Debug)]
 pub(crate) struct SeedProbes {
-    /// The joins in progress, each with the time of its probes unless they have begun.
-    joins: Vec<(Option<Instant>, JoinId, Vec<SocketAddr>)>,
+    waiting: Vec<(Instant, JoinId, Vec<SocketAddr>)>,
     in_flight: usize,
     /// When the next round begins; `None` without requests.
     round: Option<Instant>,
@@ -61,7 +60,7 @@ impl SeedProbes {
     pub(crate) fn new(now: Instant, delay: Option<Duration>) -> Self {
         let round = delay.map(|_| now + MAX_INTERVAL);
         Self {
-            joins: Vec::new(),
+            waiting: Vec::new(),
             in_flight: 0,
             round,
             interval: MAX_INTERVAL,
@@ -98,7 +97,7 @@ impl SeedProbes {
     /// Schedules probes of a join's seeds.
     pub(crate) fn begin(&mut self, now: Instant, join: JoinId, seeds: Vec<SocketAddr>) {
         if let Some(delay) = self.delay {
-            self.joins.push((Some(now + delay), join, seeds));
+            self.waiting.push((now + delay, join, seeds));
         }
     }
 
@@ -165,16 +164,12 @@ impl SeedProbes {
 
     /// Cancels a join's scheduled probes.
     pub(crate) fn finished(&mut self, join: JoinId) {
-        self.joins.retain(|(_, id, _)| *id != join);
-    }
-
-    pub(crate) fn has_join(&self) -> bool {
-        !self.joins.is_empty()
+        self.waiting.retain(|(_, id, _)| *id != join);
     }
 
     /// Returns when to call [`take_due`](Self::take_due).
     pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.joins.iter().filter_map(|(at, ..)| *at).chain(self.round).min()
+        self.waiting.iter().map(|(at, ..)| *at).chain(self.round).min()
     }
 
     /// Takes the seeds to probe now, of those that are `absent`: seeds of joins, at each round the load balancers, and
@@ -186,12 +181,8 @@ impl SeedProbes {
         peers: usize,
         absent: impl Fn(&SocketAddr) -> bool,
     ) -> Vec<SocketAddr> {
-        let mut seeds = Vec::new();
-        for (at, _, addresses) in &mut self.joins {
-            if at.take_if(|at| *at <= now).is_some() {
-                seeds.append(addresses);
-            }
-        }
+        let joins = self.waiting.extract_if(.., |(at, ..)| *at <= now);
+        let mut seeds: Vec<_> = joins.flat_map(|(_, _, seeds)| seeds).collect();
         if self.round.take_if(|at| *at <= now).is_some() {
             if self.interval >= 4 * SLOW_INTERVAL {
                 // No backend has replied for eight seconds.

@@ -6,9 +6,13 @@ use crate::testing::logged::capture_warnings;
 
 const ALIAS: &str = "192.0.2.100:7946";
 
-/// Starts the founder. Its seed probes wait for the test, and open no socket.
 fn founder() -> Nodes {
-    let (_, node) = start("192.0.2.1:7946", |builder| builder.seeds([ALIAS]));
+    founder_with(Config::lan())
+}
+
+/// Starts the founder. Its seed probes wait for the test, and open no socket.
+fn founder_with(config: Config) -> Nodes {
+    let (_, node) = start("192.0.2.1:7946", |builder| builder.config(config).seeds([ALIAS]));
     node.guard.engine().shared.lock().seed_probes.delegate();
     vec![(ALIAS.parse().unwrap(), node)]
 }
@@ -79,6 +83,21 @@ fn founder_is_ready_if_tcp_works_before_udp() {
     });
     assert!(only_tcp(nodes[0].0, engine, &nodes), "the probe of the first minute is pending");
     run_with(&nodes, Duration::from_secs(2), udp_and_tcp);
+    assert!(gossip(&nodes, 0).is_ready());
+}
+
+#[test]
+fn founder_is_ready_if_tcp_works_before_udp_and_join_events_are_lost() {
+    let nodes = founder_with(with_short_queue());
+    // These joins time out together, which overflows the event queue.
+    nodes[0].1.guard.engine().shared.command(|state, now| {
+        for _ in 0..=state.node.config().queues.max_events {
+            state.begin_join(now, vec![ALIAS.parse().unwrap()]);
+        }
+    });
+    run_with(&nodes, Duration::from_secs(59), only_tcp);
+    assert!(!gossip(&nodes, 0).is_ready());
+    run_with(&nodes, Duration::from_secs(3), udp_and_tcp);
     assert!(gossip(&nodes, 0).is_ready());
 }
 
