@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use super::parallel::{CallOnDrop, in_parallel};
 use super::soak::Failure;
-use super::statistics::quantile;
+use super::statistics::{mean, quantile};
 use super::{Curve, Error, Outcome};
 pub use load::Load;
 use plan::Plan;
@@ -34,7 +34,7 @@ pub struct Recovery {
 /// One run. It displays as a line with its conditions and its result, and under load with details below.
 pub struct Run {
     seed: u64,
-    load: Option<Load>,
+    plan: Plan,
     /// An error if the run violated an invariant.
     result: Result<Measured, Error>,
 }
@@ -46,6 +46,9 @@ struct Figures {
     recovered_s_median: f64,
     recovered_s_max: f64,
     traffic_ratio_max: f64,
+    /// Means over the runs.
+    false_deaths_per_member: f64,
+    full_link_s: f64,
 }
 
 impl Recovery {
@@ -67,8 +70,10 @@ impl Recovery {
             let seed = first.wrapping_add(number);
             Ok(run::measure(&Plan::draw(seed, self.load), seed))
         });
-        let run =
-            |(number, result)| Run { seed: first.wrapping_add(number), load: self.load, result };
+        let run = |(number, result)| {
+            let seed = first.wrapping_add(number);
+            Run { seed, plan: Plan::draw(seed, self.load), result }
+        };
         (0..).zip(results).map(run).collect()
     }
 }
@@ -77,6 +82,10 @@ impl Run {
     fn check(&self) -> Result<&Measured, Error> {
         let measured = self.result.as_ref()?;
         measured.check().map(|()| measured)
+    }
+
+    fn false_deaths_per_member(&self) -> Option<f64> {
+        Some(self.result.as_ref().ok()?.false_deaths as f64 / self.plan.members as f64)
     }
 }
 
@@ -89,6 +98,8 @@ impl Run {
 pub fn summarize(runs: &[Run]) -> Result<(Outcome, Option<Failure>), Error> {
     let measured = || runs.iter().filter_map(|run| run.result.as_ref().ok());
     let seconds: Vec<_> = measured().map(|run| run.recovered.as_secs_f64()).collect();
+    let deaths: Vec<_> = runs.iter().filter_map(Run::false_deaths_per_member).collect();
+    let full_seconds: Vec<_> = measured().map(|run| run.full_seconds as f64).collect();
     let failed = |run: &Run| Some(Failure { seed: run.seed, what: run.check().err()? });
     let figures = Figures {
         runs: runs.len(),
@@ -96,6 +107,8 @@ pub fn summarize(runs: &[Run]) -> Result<(Outcome, Option<Failure>), Error> {
         recovered_s_median: quantile(&seconds, 0.5),
         recovered_s_max: quantile(&seconds, 1.0),
         traffic_ratio_max: measured().map(|run| run.traffic_ratio).fold(0.0, f64::max),
+        false_deaths_per_member: mean(&deaths),
+        full_link_s: mean(&full_seconds),
     };
     let plotted = measured().find(|run| run.check().is_err()).or_else(|| measured().next());
     let loads = plotted.iter().flat_map(|run| &run.loads).copied();
@@ -106,11 +119,14 @@ pub fn summarize(runs: &[Run]) -> Result<(Outcome, Option<Failure>), Error> {
 
 impl Display for Run {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "seed {}: {}: ", self.seed, Plan::draw(self.seed, self.load))?;
+        write!(f, "seed {}: {}: ", self.seed, self.plan)?;
         match self.check() {
             Ok(measured) => write!(f, "recovered after {}s", measured.recovered.as_secs()),
             Err(error) => write!(f, "FAILED: {error}"),
         }?;
+        if let Ok(Measured { false_deaths, full_seconds, .. }) = &self.result {
+            write!(f, ", {false_deaths} false deaths, link full for {full_seconds}s")?;
+        }
         let mut details = self.result.iter().flat_map(|measured| &measured.details);
         details.try_for_each(|line| write!(f, "\n    {line}"))
     }

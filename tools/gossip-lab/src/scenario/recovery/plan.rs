@@ -36,6 +36,10 @@ pub(super) enum Incident {
     MassCrash { members: Vec<usize>, loses_power: bool },
     /// The members from this one on join a cluster that has data: the last site, or half of a single site.
     SiteJoin(usize),
+    /// The host of this member loses power.
+    Crash(usize),
+    /// This member changes a tag.
+    TagChange(usize),
 }
 
 /// The sites at the ends of a link. Both ends of a bus are the same site.
@@ -90,6 +94,10 @@ impl Plan {
                 [_, .., last] => last.start,
                 _ => members / 2,
             });
+        } else if random.below(7) < 2 {
+            let member = random.below(members as u64) as usize;
+            let incident = [Incident::Crash, Incident::TagChange][random.below(2) as usize];
+            plan.incident = incident(member);
         }
         plan
     }
@@ -210,6 +218,8 @@ impl Display for Plan {
                 write!(f, "{} {verb}", members.len())
             }
             Incident::SiteJoin(first) => write!(f, "{} join", self.members - first),
+            Incident::Crash(_) => f.write_str("one crash"),
+            Incident::TagChange(_) => f.write_str("one tag change"),
         }
     }
 }

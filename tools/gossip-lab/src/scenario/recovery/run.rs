@@ -20,12 +20,22 @@ const DEADLINE: Duration = INTERVAL.saturating_mul(120);
 /// The time over which traffic is measured.
 const WINDOW: Duration = INTERVAL.saturating_mul(30);
 
+/// A link is full in a second in which its load exceeds this percentage.
+const FULL_LOAD: f64 = 90.0;
+
+/// Number of seconds for which a burst may fill a link in the window before the incident.
+const MAX_EARLY_FULL_SECONDS: usize = 3;
+
 /// The result of a run.
 pub(super) struct Measured {
     /// The time from the end of the incident until all lists and workloads were right, and stayed so.
     pub(super) recovered: Duration,
     /// The traffic after the deadline, relative to the steady traffic.
     pub(super) traffic_ratio: f64,
+    /// Reports of a running member's death since the incident began, except during an outage.
+    pub(super) false_deaths: u64,
+    /// Number of seconds since the incident began in which a link was full.
+    pub(super) full_seconds: usize,
     /// The load of the busiest link in each second, in percent.
     pub(super) loads: Vec<f64>,
     /// Lines about the deadline, the workloads and each link, under load.
@@ -50,6 +60,8 @@ impl Measured {
 pub(super) fn measure(plan: &Plan, seed: u64) -> Measured {
     let mut run = Run::form(plan, seed);
     run.reach_steady_state();
+    let start = run.loads.len();
+    let early_full_seconds = full_seconds(&run.loads[start - WINDOW.as_secs() as usize..]);
     run.play_incident();
     let end = run.elapsed;
     let deadline = run.begin_recovery();
@@ -58,14 +70,29 @@ pub(super) fn measure(plan: &Plan, seed: u64) -> Measured {
     let traffic_ratio = run.measure_window() as f64 / run.steady_bytes as f64;
     let lists = run.lists_right_since.saturating_sub(end);
     let recovered = run.monitors.iter().map(|it| it.recovered(end)).fold(lists, Duration::max);
-    let mut failure =
-        (lists > deadline).then(|| format!("member lists are wrong after {deadline:?}"));
+    let mut failure = if early_full_seconds > MAX_EARLY_FULL_SECONDS {
+        Some(format!("a link is full for {early_full_seconds}s before the incident"))
+    } else {
+        (lists > deadline).then(|| format!("member lists are wrong after {deadline:?}"))
+    };
     let mut details = Vec::new();
     if !plan.workloads.is_empty() {
         failure = failure.or(at_deadline.err()).or_else(|| run.check_load(end, deadline).err());
         details = run.details(end, deadline);
     }
-    Measured { recovered, traffic_ratio, loads: run.loads, details, failure }
+    Measured {
+        recovered,
+        traffic_ratio,
+        false_deaths: run.sim.false_deaths() - run.excused_deaths,
+        full_seconds: full_seconds(&run.loads[start..]),
+        loads: run.loads,
+        details,
+        failure,
+    }
+}
+
+fn full_seconds(loads: &[f64]) -> usize {
+    loads.iter().filter(|load| **load > FULL_LOAD).count()
 }
 
 struct Run<'a> {
@@ -77,6 +104,8 @@ struct Run<'a> {
     steady_bytes: u64,
     /// The symptoms on limited links before the incident.
     early_symptoms: Vec<Error>,
+    /// The false deaths before the incident, and during an outage.
+    excused_deaths: u64,
     elapsed: Duration,
     lists_right_since: Duration,
     loads: Vec<f64>,
@@ -102,6 +131,7 @@ impl<'a> Run<'a> {
             links,
             steady_bytes,
             early_symptoms: Vec::new(),
+            excused_deaths: 0,
             elapsed: Duration::ZERO,
             lists_right_since: Duration::ZERO,
             loads: Vec::new(),
@@ -137,6 +167,7 @@ impl<'a> Run<'a> {
     }
 
     fn play_incident(&mut self) {
+        self.excused_deaths = self.sim.false_deaths();
         match &self.plan.incident {
             Incident::Outage(duration) => {
                 match &self.plan.sites[..] {
@@ -146,6 +177,7 @@ impl<'a> Run<'a> {
                 self.write_batch();
                 self.run_for(*duration);
                 self.sim.heal();
+                self.excused_deaths = self.sim.false_deaths();
             }
             Incident::CompetingFlow(duration) => {
                 self.limit_links(Some(self.plan.distance * 2));
@@ -179,6 +211,16 @@ impl<'a> Run<'a> {
                 self.limit_links(None);
                 grow(&mut self.sim, self.plan, self.plan.members);
             }
+            Incident::Crash(member) => {
+                self.sim.crash(*member);
+                self.forget_lost();
+                self.write_batch();
+            }
+            Incident::TagChange(member) => {
+                let changed = self.sim.command(*member, |node, now| node.set_tag(now, "v", "2"));
+                changed.expect("the record has room for a short tag");
+                self.write_batch();
+            }
         }
     }
 
@@ -186,6 +228,7 @@ impl<'a> Run<'a> {
     fn replace_cluster(&mut self, members: usize) {
         let seed = self.sim.config().seed;
         self.sim = start(self.plan, seed, members);
+        self.excused_deaths = 0;
         for (monitor, workload) in self.monitors.iter_mut().zip(&self.plan.workloads) {
             monitor.generator = workload.start(seed);
         }
