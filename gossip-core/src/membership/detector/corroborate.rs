@@ -73,7 +73,7 @@ impl FailureDetector {
             }
         } else if suspicion.verification.is_none()
             && let Some(nonce) =
-                self.ping_suspect(cx, ProbeTarget::unmonitored(id), ProbeTiming::verification(cx))
+                self.ping_directly(cx, ProbeTarget::unmonitored(id), ProbeTiming::verification(cx))
             && let Some(suspicion) = self.suspicions.get_mut(&id)
         {
             if let Some(address) = cx.table.claimed_hash(&id) {

@@ -127,7 +127,7 @@ impl FailureDetector {
     }
 
     /// Starts a probe without an indirect phase. Returns its nonce.
-    pub(super) fn ping_suspect<A: Address>(
+    pub(super) fn ping_directly<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
@@ -343,6 +343,7 @@ impl FailureDetector {
             cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));
         }
         self.clear_evidence(cx, &id);
+        self.check_recovery(cx, rtt);
         Some(id)
     }
 
@@ -388,6 +389,10 @@ impl FailureDetector {
             return;
         }
         let id = probe.target.id;
+        if self.suspicions.get(&id).is_none() {
+            // A suspect's silence says nothing new about the network.
+            self.check_recovery(cx, None);
+        }
         if !probe.is_full_probe {
             self.end_verification(cx, id, nonce);
             self.keep_probing(cx, &id, probe.connectivity_epoch);

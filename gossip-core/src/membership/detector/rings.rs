@@ -198,6 +198,11 @@ impl Rings {
         }
     }
 
+    /// Returns the longest smoothed RTT to a monitored member.
+    pub(super) fn longest_rtt(&self) -> Option<Duration> {
+        self.monitored.iter().filter_map(|monitored| monitored.rtt.smoothed()).max()
+    }
+
     /// Returns a member as a target, with its ring if this node monitors it.
     pub(super) fn target(&self, id: NodeId) -> ProbeTarget {
         let monitored = (0..).zip(&self.monitored).find(|(_, monitored)| monitored.id == Some(id));

@@ -1,15 +1,19 @@
-//! Detection of spurious timeouts, after which a node backs off.
+//! Detection of spurious timeouts, after which a node backs off, and of the prompt acks that end a backoff.
 //!
 //! A deep queue delays a probe's ack, but a shallow queue drops it. So any datagram from a member whose probe has
 //! failed counts as a signal, not only the late ack.
 
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::{Probe, RETRY_BIT};
-use crate::member::Change;
+use super::schedule::Schedule;
+use super::target::ProbeTarget;
+use crate::member::{Change, Slot};
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
+use crate::membership::timing::probe::ProbeTiming;
 use crate::{Address, ConnectionOutcome, Instant, NodeId, Status};
 
 /// Number of failed probes that a node remembers.
@@ -138,6 +142,39 @@ impl FailureDetector {
             cx.timing.backoff.on_signal(cx.now, cx.table.short(about), signal);
             self.rescale_suspicions(cx, before);
         }
+    }
+
+    /// Checks whether a probe helps to end a backoff. It has an `rtt` if its first ping was acked.
+    ///
+    /// Each prompt ack releases one ping, so that a free link proves itself within a few RTTs. The ping goes to the
+    /// member of the last signal, because most other paths may avoid the congested link.
+    pub(super) fn check_recovery<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        rtt: Option<Duration>,
+    ) {
+        let backoff = &mut cx.timing.backoff;
+        if !backoff.is_alert(cx.now) {
+            // Suspects are not monitored, and may be the most distant members.
+            if self.suspicions.len() == 0
+                && let Schedule::Rings(rings) = &self.schedule
+                && let Some(longest) = rings.longest_rtt()
+            {
+                backoff.prompt_rtt = longest * 3 / 2 + cx.config.detector.probe_timeout / 10;
+            }
+            return;
+        }
+        let before = backoff.factor();
+        if backoff.on_probe(cx.now, rtt) {
+            let is_up = |slot: &Slot<A>| slot.status() == Status::Up;
+            let signaller = cx.table.by_short(backoff.signaller).filter(|slot| is_up(slot));
+            let random = || cx.table.sample(&mut self.rng, 1, is_up).pop();
+            if let Some(id) = signaller.map(|slot| slot.member.id).or_else(random) {
+                let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
+                self.ping_directly(cx, ProbeTarget::unmonitored(id), timing);
+            }
+        }
+        self.rescale_suspicions(cx, before);
     }
 
     /// Lowers the backoff level if that is due.

@@ -4,6 +4,9 @@
 //! refutation, which keep the queue full. A node that learns that timeouts were wrong therefore slows down. Real
 //! failures give no such signal, so they do not slow detection.
 //!
+//! A short partition causes the same signals without any queue. So a run of *prompt* acks, which are about as fast as
+//! before the timeouts, ends the backoff at once. Otherwise the level decays.
+//!
 //! All time constants in this file are in probe intervals.
 
 use core::time::Duration;
@@ -25,6 +28,12 @@ const ALERT_WINDOW: u32 = 60;
 /// The level falls by one after this long without a raise.
 const DECAY: u32 = 15;
 
+/// Number of consecutive prompt acks that end a backoff.
+const PROMPT_ACKS: u8 = 8;
+
+/// How long prompt acks do not count after a slow one. That ack proves a queue, which only the backoff may have drained.
+const QUEUE_WINDOW: u32 = 30;
+
 /// Evidence that a timeout was spurious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Signal {
@@ -35,7 +44,7 @@ pub(crate) enum Signal {
     Weak,
 }
 
-/// The node-wide backoff level, which spurious timeouts raise and time lowers.
+/// The node-wide backoff level, which spurious timeouts raise, and prompt acks or time lower.
 #[derive(Clone, Debug)]
 pub(crate) struct CongestionBackoff {
     level: u8,
@@ -43,6 +52,13 @@ pub(crate) struct CongestionBackoff {
     alert_until: Instant,
     /// The member and expiry of the last two signals, newest first. The two members differ.
     recent: [Option<(ShortId, Instant)>; 2],
+    /// The member of the last signal.
+    pub(crate) signaller: ShortId,
+    /// The longest RTT of a prompt ack.
+    pub(crate) prompt_rtt: Duration,
+    /// Number of consecutive prompt acks at this level.
+    prompt_acks: u8,
+    queued_until: Instant,
     interval: Duration,
 }
 
@@ -53,6 +69,10 @@ impl CongestionBackoff {
             changed_at: Instant::ORIGIN,
             alert_until: Instant::ORIGIN,
             recent: [None; 2],
+            signaller: ShortId(0),
+            prompt_rtt: Duration::ZERO,
+            prompt_acks: 0,
+            queued_until: Instant::ORIGIN,
             interval,
         }
     }
@@ -81,6 +101,7 @@ impl CongestionBackoff {
         } else if self.alert_until <= now {
             return;
         }
+        self.signaller = about;
         let [last, second_last] =
             self.recent.map(|signal| signal.filter(|&(_, until)| now < until));
         self.recent[0] = Some((about, now + self.interval * SIGNAL_WINDOW));
@@ -94,11 +115,27 @@ impl CongestionBackoff {
         }
     }
 
+    /// Handles the end of a probe while this node is alert. It has an `rtt` if its first ping was acked. Returns whether
+    /// the ack was prompt, and the backoff needs more to end.
+    pub(crate) fn on_probe(&mut self, now: Instant, rtt: Option<Duration>) -> bool {
+        if rtt > Some(self.prompt_rtt) {
+            self.queued_until = now + self.interval * QUEUE_WINDOW;
+        }
+        let counts = self.level > 0 && rtt.is_some() && self.queued_until <= now;
+        self.prompt_acks = if counts { self.prompt_acks + 1 } else { 0 };
+        if self.prompt_acks == PROMPT_ACKS {
+            self.level = 0;
+            self.recent = [None; 2];
+        }
+        counts && self.level > 0
+    }
+
     /// Raises the level, at most once per interval, so that one burst of signals counts once.
     fn raise(&mut self, now: Instant) {
         if self.level == 0 || self.changed_at + self.interval <= now {
             self.level = MAX_LEVEL.min(self.level + 1);
             self.changed_at = now;
+            self.prompt_acks = 0;
         }
     }
 
