@@ -7,7 +7,7 @@ use super::effect::ReportedVerdict;
 use super::protocol::{Notice, Protocols};
 use super::replication::on_want;
 use crate::member::message::{MemberMessage, Record};
-use crate::member::{Accusation, Change, Claim, Level, Merge};
+use crate::member::{Accusation, Change, Claim, Level, Merge, Phase};
 use crate::replica::Set;
 use crate::transport::source::{Reply, Source};
 use crate::wire::NOT_A_RUMOR;
@@ -94,7 +94,11 @@ impl<A: Address> Membership<A> {
         let doubt = accusation.and_then(|it| self.detector.doubt(&state.cx(), id, it));
         let downgraded =
             doubt.and(accusation).map(|it| Accusation { level: Level::Suspect, ..it.clone() });
-        let round = (record.round != NOT_A_RUMOR).then(|| record.round.saturating_add(1));
+        // A member that joins or leaves tells only a few others, so each of them starts the rumour.
+        let is_root = record.round == 0
+            && state.table.short(id) == source.sender
+            && (known < Some(epoch) || claim.phase != Phase::Up);
+        let round = (record.round != NOT_A_RUMOR).then(|| record.round + u8::from(!is_root));
         match state.table.merge(state.now, *id, claim, downgraded.as_ref().or(accusation), age) {
             Merge::Known => state.stats.members.records_known += 1,
             Merge::Refused { full } => {

@@ -5,7 +5,6 @@ use alloc::vec::Vec;
 use super::Rumors;
 use super::topology::Topology;
 use crate::id::ShortIds;
-use crate::member::Group;
 use crate::membership::context::Context;
 use crate::replica::{Set, View, Want};
 use crate::transport::draft::{RumorDraft, padded_want};
@@ -31,9 +30,9 @@ impl Rumors {
         writer: &mut Writer<'_>,
     ) -> bool {
         match draft {
-            RumorDraft::Push { hops, first, .. } => {
-                let next =
-                    receiver.and_then(|to| self.write_pushes(cx, view, to, *hops, *first, writer));
+            RumorDraft::Push { tree_age, first, .. } => {
+                let next = receiver
+                    .and_then(|to| self.write_pushes(cx, view, to, *tree_age, *first, writer));
                 *first = next.unwrap_or(*first);
                 next.is_some()
             }
@@ -61,12 +60,11 @@ impl Rumors {
         items: &mut ShortIds,
         writer: &mut Writer<'_>,
     ) -> bool {
-        let peers = cx.table.peer_count(Group::of(self.set));
         let rest = items.len().saturating_sub(max_records(cx, self.set));
         while let Some(&short) = items[rest..].last() {
             let is_first = writer.is_empty();
             for slot in view.slots_of(short) {
-                let age = self.age_for_reply(peers, slot).unwrap_or(NOT_A_RUMOR);
+                let age = self.age_for_reply(cx, slot).unwrap_or(NOT_A_RUMOR);
                 if view.write(writer, slot, age, cx.now) {
                     continue;
                 }

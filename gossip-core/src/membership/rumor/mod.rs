@@ -3,27 +3,27 @@
 //! A rumour holds only a record's id. The node reads the record when a datagram is sent. The rumour's age determines
 //! how it spreads:
 //!
-//! - *Push*: below age T = floor(log4 n) + 1, a node pushes the whole record to three random members for each of the
-//!   ages a, a + 1, ..., T - 1. The number of informed members grows fourfold with each age, so after T hops further
-//!   pushes would mostly be duplicates. A node sends all its pushes immediately, because one round per interval would
-//!   send as many and take a second longer.
-//! - *Advertise*: pushes miss about one node in five. From age T on, a node sends only an advert, the record's short id
-//!   and version: to twice `rumors.fanout` members in the first two rounds, then to `rumors.fanout`, and on pings and
-//!   acks. A member that is missing the record requests it. This is the push-pull scheme of Karp et al. (FOCS 2000).
+//! - *Push*: short ids, read in base 4, form a tree with T = floor(log4 n) + 1 levels. A node that holds a rumour at
+//!   age a covers the members that share its first a digits. It pushes the whole record to one member in each of the
+//!   three other branches at that level, and repeats this within its own branch for the ages up to T - 1. Every member
+//!   gets one copy. Branches do not depend on the member list or on the root, so nodes with different lists, and
+//!   rumours with several roots, still reach everybody. A node sends all its pushes immediately.
+//! - *Advertise*: a lost push, or a member that does not forward, cuts off a branch. So from age T on, a node sends an
+//!   advert, the record's short id and version, to random members and on pings and acks. A member that is missing the
+//!   record requests it. This is the push-pull scheme of Karp et al. (FOCS 2000).
 //!
-//! Each request extends the advertising, up to a limit, so a rumour lasts longer under packet loss without the loss
-//! rate being known. With a fixed number of rounds, 25 times as many of 10,000 nodes miss an update at 30% loss.
+//! The number of adverts halves in each round. It starts at half of `rumors.fanout`, and after a request at four times
+//! that setting on both nodes. A rumour thus costs more under packet loss, without the loss rate being known.
 //!
 //! A node spreads at most 48 member rumours and 190 key rumours at a time. It leaves the rest to anti-entropy, which is
-//! cheaper at that volume. Under congestion it pushes only its own changes, and advertises nothing.
+//! cheaper at that volume. Under congestion it advertises nothing.
 //!
-//! Keys are larger and change more often, so their rumours avoid duplicates in two ways:
+//! Keys are larger and change more often, so their rumours differ in two ways:
 //!
 //! - *Zones*: the writer pushes to the gateway of each other zone. Each is then the *root* of a rumour that stays in
-//!   its zone, also under congestion. Only writers and gateways advertise across zones, and only to gateways.
-//! - *Direct pushes*: among at most 64 members, the root pushes to all, and nobody forwards. Each advertises to one
-//!   member per round, until a request reveals a loss. A rate limit protects the root's uplink. Beyond it, and for
-//!   values that exceed a datagram, the random pushes above (the *tree*) share the work.
+//!   its zone. Only writers and gateways advertise across zones, and only to gateways.
+//! - *Direct pushes*: among at most 64 members, the root pushes to all, which takes one hop. A rate limit protects the
+//!   root's uplink. Beyond it, and for values that exceed a datagram, the tree shares the work.
 
 mod advertise;
 pub(crate) mod encode;
@@ -37,7 +37,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use advertise::MAX_ROUNDS;
+use advertise::first_fanout;
 use push::Route;
 use topology::{GATEWAYS, Topology};
 use want::Request;
@@ -56,6 +56,10 @@ const MAX_HOT: usize = 48;
 /// Maximum number of key rumours, as many as one datagram can advertise. Keys change more often than members.
 const MAX_HOT_KEYS: usize = 190;
 
+/// Number of batches of member rumours that a node pushes back to back, as for a suspicion and its confirmations.
+/// Further ones wait for a round each, so that the updates of a large incident share datagrams.
+const MAX_BURST: u32 = 4;
+
 /// A *hot* record: one that this node is spreading.
 #[derive(Clone, Debug)]
 struct Rumor {
@@ -70,16 +74,14 @@ struct Rumor {
     from_zone: Option<Zone>,
     /// Whether this node starts the rumour in its zone, as its writer or a gateway.
     is_root: bool,
-    /// Whether the zone got direct pushes.
-    is_direct: bool,
     stage: Stage,
     /// The routes in the two tiers, while the rumour is pushed.
     local: Route,
     remote: Route,
     /// When this node last pushed a version of the record.
     pushed_at: Option<Instant>,
-    /// Number of rounds of advertising since the last request.
-    unrequested_rounds: u8,
+    /// Number of members that get an advert in the next round.
+    fanout: u8,
 }
 
 impl Rumor {
@@ -121,8 +123,8 @@ pub(crate) struct Rumors {
     next_round: Option<Instant>,
     /// Number of rounds of adverts since this node was last idle.
     round: usize,
-    /// Number of rounds for which this node advertises widely even after direct pushes, because one was lost.
-    lossy_rounds: u8,
+    /// When the token bucket of batches is full again.
+    rested_at: Instant,
     /// When the token bucket of direct pushes is full again.
     refilled_at: Instant,
     /// The requests in progress, the earliest first.
@@ -145,7 +147,7 @@ impl Rumors {
             next_push: None,
             next_round: None,
             round: 0,
-            lossy_rounds: 0,
+            rested_at: Instant::ORIGIN,
             refilled_at: Instant::ORIGIN,
             requests: VecDeque::new(),
             verified: Vec::new(),
@@ -172,16 +174,8 @@ impl Rumors {
         // The writer's choice of a gateway holds even if its member list differs from this node's.
         let is_root =
             age == 0 || (from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS)));
-        if cx.timing.is_congested() && !is_root {
-            return;
-        }
         let Some(short) = view.short(slot) else { return };
-        let direct_age = self.age_limit(cx) + 1;
-        let is_direct = self.set == Set::Keys && from_zone.is_none() && age == direct_age;
-        if age > direct_age {
-            // This node had to request the record.
-            self.lossy_rounds = MAX_ROUNDS;
-        }
+        let was_requested = age >= self.requested_age(cx);
         let mut update = Rumor {
             short,
             slot,
@@ -189,12 +183,11 @@ impl Rumors {
             from,
             from_zone,
             is_root,
-            is_direct,
             stage: Stage::Old,
             local: Route::NONE,
             remote: Route::NONE,
             pushed_at: None,
-            unrequested_rounds: 0,
+            fanout: first_fanout(cx, was_requested || cx.paths.unverified_are_silent()),
         };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
         if let Some(index) = self.hot.iter().position(is_same) {
@@ -204,7 +197,6 @@ impl Rumors {
                 // The new version inherits the pending pushes.
                 update.age = age.min(known.age);
                 update.is_root |= known.is_root;
-                update.is_direct = false;
                 if known.from != from {
                     update.from = None;
                     update.from_zone = None;
@@ -216,25 +208,28 @@ impl Rumors {
             cx.stats.rumors.dropped += 1;
         }
         update.stage = self.first_stage(cx, &update);
+        let soon = cx.now + cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
         if update.stage == Stage::Fresh {
-            let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
-            self.next_push.get_or_insert(cx.now + delay);
+            let burst = cx.config.rumors.interval * MAX_BURST;
+            self.next_push.get_or_insert(soon.max(self.rested_at.saturating_sub(burst)));
         }
         grow(&mut self.hot);
         self.hot.push(update);
         debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
-        self.next_round.get_or_insert(cx.now + cx.timing.rumor_interval());
+        // After a request, the rest of this node's branch probably lacks the record too.
+        let first_round = if was_requested { soon } else { cx.now + cx.timing.rumor_interval() };
+        self.next_round.get_or_insert(first_round);
     }
 
-    /// Returns the stage in which a rumour begins. A key that changes all the time costs one push per round: its
-    /// writer waits, a gateway keeps the writer's rate, and other nodes only advertise it.
+    /// Returns the stage in which a rumour begins. A key that changes all the time costs one push per round, because
+    /// its writer waits.
     fn first_stage<A: Address>(&self, cx: &Context<'_, A>, rumor: &Rumor) -> Stage {
         let interval = cx.timing.rumor_interval();
         let is_too_frequent =
             self.set == Set::Keys && rumor.pushed_at.is_some_and(|at| cx.now < at + interval);
         if is_too_frequent && rumor.age == 0 {
             Stage::Deferred
-        } else if rumor.is_root || (!is_too_frequent && rumor.age < self.age_limit(cx)) {
+        } else if rumor.is_root || rumor.age < self.age_limit(cx) {
             Stage::Fresh
         } else {
             Stage::Old
@@ -244,6 +239,11 @@ impl Rumors {
     /// Returns the age limit of pushes in this cluster.
     fn age_limit<A: Address>(&self, cx: &Context<'_, A>) -> u8 {
         push_age_limit(cx.table.peer_count(Group::of(self.set)))
+    }
+
+    /// Returns the lowest age of a record that this node had to request. Direct pushes of keys take up one more age.
+    fn requested_age<A: Address>(&self, cx: &Context<'_, A>) -> u8 {
+        self.age_limit(cx) + 1 + u8::from(self.set == Set::Keys)
     }
 
     fn max_hot(&self) -> usize {
@@ -271,6 +271,9 @@ impl Rumors {
         // Push after the round, which would otherwise retire the rumours before their pushes are encoded.
         if self.next_push.is_some_and(|at| at <= cx.now) {
             self.next_push = None;
+            if self.set == Set::Members {
+                self.rested_at = self.rested_at.max(cx.now) + cx.timing.rumor_interval();
+            }
             self.push(cx, view);
         }
         self.retry(cx, view);

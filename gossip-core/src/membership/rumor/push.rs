@@ -6,8 +6,8 @@
 //! | --- | --- | --- | --- |
 //! | Remote | Direct | 0 | starts the rumour in its zone. |
 //! | Remote | Tree | 1 to the depth of the tree | does the same, and pushes to other gateways. |
-//! | Local | Direct | T | only advertises, to one member per round. |
-//! | Local | Tree | T - depth to T - 1 | pushes at the remaining ages. |
+//! | Local | Direct | T | only advertises. |
+//! | Local | Tree | 0 to T - 1 | pushes at the remaining ages. |
 //!
 //! Releases without tiers read these as ordinary ages, so they also spread a key that they receive as a gateway.
 
@@ -30,18 +30,18 @@ const REFILL_ROUNDS: u32 = 3;
 pub(super) enum Route {
     /// To every peer, at this age.
     Direct { age: u8 },
-    /// To a few random peers for each age in `first..end`.
+    /// To a few peers for each age in `first..end`.
     Tree { first: u8, end: u8 },
 }
 
 impl Route {
     pub(super) const NONE: Self = Self::Tree { first: 0, end: 0 };
 
-    /// Returns the age in a [`RumorDraft::Push`] with these `hops`, if the rumour belongs in it.
-    fn age(self, hops: Option<u8>) -> Option<u8> {
+    /// Returns the rumour's age in the [`RumorDraft::Push`] for a `tree_age`, if it belongs in that push.
+    fn age(self, tree_age: Option<u8>) -> Option<u8> {
         match self {
-            Self::Direct { age } => hops.is_none().then_some(age),
-            Self::Tree { first, end } => first.checked_add(hops?).filter(|age| *age < end),
+            Self::Direct { age } => tree_age.is_none().then_some(age),
+            Self::Tree { first, end } => tree_age.filter(|age| (first..end).contains(age)),
         }
     }
 }
@@ -99,13 +99,8 @@ impl Rumors {
             let is_direct = is_affordable && may_be_direct(rumor);
             let forwards = age == 0 || (is_root && age > 1 && !cx.timing.is_congested());
             match tier {
-                Tier::Local if is_direct => {
-                    rumor.local = Route::Direct { age: limit };
-                    rumor.is_direct = true;
-                }
-                Tier::Local if is_root => {
-                    rumor.local = Route::Tree { first: limit - depth, end: limit }
-                }
+                Tier::Local if is_direct => rumor.local = Route::Direct { age: limit },
+                Tier::Local if is_root => rumor.local = Route::Tree { first: 0, end: limit },
                 Tier::Local => {}
                 Tier::Remote if is_direct => rumor.remote = Route::Direct { age: 0 },
                 Tier::Remote if forwards => {
@@ -134,23 +129,29 @@ impl Rumors {
         is_affordable
     }
 
-    fn has_pushes(&self, tier: Tier, hops: Option<u8>) -> bool {
-        self.hot.iter().any(|rumor| rumor.route(tier).age(hops).is_some())
+    fn has_pushes(&self, tier: Tier, tree_age: Option<u8>) -> bool {
+        self.hot.iter().any(|rumor| rumor.route(tier).age(tree_age).is_some())
     }
 
-    /// Pushes to a few peers at each remaining age.
+    /// Pushes to a few peers at each remaining age. They are random if many members may be fake, because a fake one
+    /// would cut off its whole branch.
     fn push_to_tree<A: Address>(&mut self, cx: &mut Context<'_, A>, tier: Tier) {
-        // Skip a member that sent all of these rumours.
-        let pushed = self.hot.iter().filter(|rumor| rumor.stage == Stage::Pushed);
-        let mut sources = pushed.map(|rumor| rumor.from);
-        let source = sources.next().flatten().filter(|id| sources.all(|other| other == Some(*id)));
-        let count = cx.timing.fanout(cx.config.rumors.fanout);
-        let mut hops = 0;
-        while self.has_pushes(tier, Some(hops)) {
-            for to in self.sample_receivers(cx, tier, count, source) {
-                cx.send(to, RumorDraft::Push { set: self.set, hops: Some(hops), first: 0 });
+        for age in 0..=self.age_limit(cx) {
+            if !self.has_pushes(tier, Some(age)) {
+                continue;
             }
-            hops += 1;
+            let push = RumorDraft::Push { set: self.set, tree_age: Some(age), first: 0 };
+            if tier == Tier::Remote || cx.paths.unverified_are_silent() {
+                for to in self.sample_receivers(cx, tier, cx.timing.fanout(cx.config.rumors.fanout))
+                {
+                    cx.send(to, push.clone());
+                }
+            } else {
+                for to in self.children(cx, age) {
+                    cx.send(to, push.clone());
+                    verify(cx, to);
+                }
+            }
         }
     }
 
@@ -162,7 +163,7 @@ impl Rumors {
         let mut peers = Topology::new(cx.table, self.set).small(tier).unwrap_or_default();
         while let Some(to) = self.take_random(&mut peers) {
             // Bypass the effect queue, which this many effects would enlarge permanently.
-            cx.enqueue_to(to, RumorDraft::Push { set: self.set, hops: None, first: 0 }.into());
+            cx.enqueue_to(to, RumorDraft::Push { set: self.set, tree_age: None, first: 0 }.into());
             verify(cx, to);
         }
     }
@@ -174,18 +175,15 @@ impl Rumors {
         cx: &mut Context<'_, A>,
         view: View<'_>,
         to: NodeId,
-        hops: Option<u8>,
+        tree_age: Option<u8>,
         first: u8,
         writer: &mut Writer<'_>,
     ) -> Option<u8> {
         let zone = Topology::new(cx.table, self.set).remote_zone(Some(to));
         let tier = if zone.is_some() { Tier::Remote } else { Tier::Local };
-        let receiver = cx.table.short(&to);
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
-            let Some(age) = rumor.route(tier).age(hops) else { continue };
-            // A member needs no push of its own record.
-            let is_known =
-                rumor.from == Some(to) || rumor.short == receiver || rumor.came_from(zone);
+            let Some(age) = rumor.route(tier).age(tree_age) else { continue };
+            let is_known = rumor.from == Some(to) || rumor.came_from(zone);
             if is_known || !rumor.is_in(view) {
                 continue;
             }

@@ -12,30 +12,53 @@ use crate::{Address, NodeId};
 const MAX_VERIFIED: usize = 32;
 const RESAMPLE_ROUNDS: u32 = 10;
 
+/// Number of members of a branch that a node considers. An honest cluster has fewer than four in an average leaf.
+const MAX_CANDIDATES: usize = 16;
+
 impl Rumors {
-    /// Draws up to `count` peers in a tier, excluding `source`. If many members may be fake, all local draws but one
+    /// Returns the receivers of this node's local pushes at an age: one in each of the three sibling branches, or all
+    /// in its own branch at the last age.
+    pub(super) fn children<A: Address>(
+        &self,
+        cx: &Context<'_, A>,
+        age: u8,
+    ) -> SmallVec<[NodeId; 8]> {
+        let topology = Topology::new(cx.table, self.set);
+        let own = cx.table.local().short.0;
+        let id = |slot: &Slot<A>| slot.member.id;
+        if age + 1 == self.age_limit(cx) {
+            return topology.branch(own, age).take(MAX_CANDIDATES).map(id).collect();
+        }
+        // A member does not forward its own record, and a verified member needs no ping.
+        let drawbacks = |slot: &&Slot<A>| {
+            let is_subject = self.hot.iter().any(|rumor| rumor.short == slot.short);
+            (!slot.status().is_healthy(), is_subject, !slot.is_verified())
+        };
+        let sibling = |digit: u32| topology.branch(own ^ digit << (30 - 2 * age), age + 1);
+        let child = |digit| sibling(digit).take(MAX_CANDIDATES).min_by_key(drawbacks);
+        (1..4).filter_map(child).map(id).collect()
+    }
+
+    /// Draws up to `count` peers in a tier. If many members may be fake, all local draws but one
     /// come from the verified members.
     pub(super) fn sample_receivers<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         tier: Tier,
         count: usize,
-        source: Option<NodeId>,
     ) -> SmallVec<[NodeId; 8]> {
         let topology = Topology::new(cx.table, self.set);
         let mut drawn = SmallVec::<[NodeId; 8]>::new();
-        let is_eligible =
-            |id: &NodeId, drawn: &[NodeId]| Some(*id) != source && !drawn.contains(id);
         if tier == Tier::Local && cx.paths.unverified_are_silent() {
             self.resample_verified(cx);
             self.verified.retain(|id| topology.remote_zone(Some(*id)).is_none());
             for _ in 1..count {
                 let known = self.verified.get(self.rng.below(self.verified.len())).copied();
-                drawn.extend(known.filter(|id| is_eligible(id, &drawn)));
+                drawn.extend(known.filter(|id| !drawn.contains(id)));
             }
         }
         if tier == Tier::Local && !topology.has_zones() {
-            let is_eligible = |slot: &Slot<A>| is_eligible(&slot.member.id, &drawn);
+            let is_eligible = |slot: &Slot<A>| !drawn.contains(&slot.member.id);
             let rest = cx.table.sample_of(
                 Group::of(self.set),
                 &mut self.rng,
@@ -55,7 +78,7 @@ impl Rumors {
                 Some(peers) => self.take_random(peers),
                 None => topology.get(tier, self.rng.below(size)).map(|member| member.id),
             };
-            drawn.extend(peer.filter(|id| is_eligible(id, &drawn)));
+            drawn.extend(peer.filter(|id| !drawn.contains(id)));
         }
         drawn
     }

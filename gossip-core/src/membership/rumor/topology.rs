@@ -2,8 +2,9 @@
 
 use smallvec::SmallVec;
 
+use crate::id::ShortId;
 use crate::member::zone::label::Zone;
-use crate::member::{Group, Member, Table};
+use crate::member::{Group, Member, Slot, Table};
 use crate::replica::Set;
 use crate::{Address, NodeId};
 
@@ -87,6 +88,22 @@ impl<'a, A: Address> Topology<'a, A> {
         let member = &self.table.records.slot(slots.slots_from(index).next()?).member;
         let is_peer = member.is_live_in(self.group) && member.id != self.table.local().member.id;
         is_peer.then_some(member)
+    }
+
+    /// Iterates over the local peers whose short ids share their first base-4 `digits` with `short`. It starts at
+    /// `short` and wraps around.
+    pub(super) fn branch(&self, short: u32, digits: u8) -> impl Iterator<Item = &'a Slot<A>> {
+        let Self { table, group, zone } = *self;
+        let zone = zone.and_then(|zone| table.zones.number(zone));
+        let order = zone.map_or(table.order_of(group), |number| &table.zones.all()[number].1);
+        let rest = u32::MAX >> (2 * digits);
+        let all = order.between(ShortId(short & !rest), ShortId(short | rest));
+        let after = order.between(ShortId(short), ShortId(short | rest));
+        [after.clone(), all.start..after.start]
+            .into_iter()
+            .flat_map(|ranks| order.slots_from(ranks.start).take(ranks.len()))
+            .map(|slot| table.records.slot(slot))
+            .filter(move |slot| slot.member.is_live_in(group) && slot.short != table.local().short)
     }
 
     /// Returns all peers in a tier, if it is small.

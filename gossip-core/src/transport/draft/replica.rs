@@ -10,11 +10,11 @@ use crate::wire::{CHECKSUM, ENVELOPE, HEADER};
 /// A message about records, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RumorDraft {
-    /// The records being pushed, from index `first` on: those for the level `hops` of a tree, or else those that
+    /// The records being pushed, from index `first` on: those for one age of a tree, or else those that
     /// all peers get directly.
     Push {
         set: Set,
-        hops: Option<u8>,
+        tree_age: Option<u8>,
         first: u8,
     },
     /// The adverts of old rumours.
