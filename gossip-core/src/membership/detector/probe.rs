@@ -121,7 +121,7 @@ impl FailureDetector {
         let mut timing = ProbeTiming::of(cx, target.rtt);
         // A suspect is not expected to ack the first ping, so the retries do not wait for it.
         if member.record_status() != Status::Suspect {
-            timing = timing.extend_for_rtt(cx, target.rtt);
+            timing = timing.extend(cx, target.rtt);
         }
         Some(self.start_probe(cx, target, member, timing, cx.rules.rounds))
     }

@@ -7,13 +7,14 @@
 //!
 //! | Time | The first monitor to probe the member | Computed by |
 //! | --- | --- | --- |
-//! | 0 | sends five direct pings, 50 ms apart. | [`probe::direct_timeout`] |
-//! | 0.25 s | pings over TCP, and starts three rounds of indirect pings. | [`probe::ProbeTiming`] |
-//! | 0.5 s | fails the probe. A suspicion timeout of 9 s starts. | [`suspicion::suspicion_timeout_for`] |
-//! | 0.9 s | announces the suspicion, so the other monitors probe too. | [`suspicion::announce_delay`] |
-//! | 1.4 s | receives their confirmations, which cut the timeout to 1.5 s. | [`suspicion::suspicion_timeout_for`] |
-//! | 1.5 s | starts a final probe, which ends with the timeout. | `detector::suspicion` |
-//! | 2 s | marks the member as dead, if the evidence suffices. | `detector::evaluate` |
+//! | 0 | pings it, and waits for a probe timeout. | [`probe::ProbeTiming::extend`] |
+//! | 0.5 s | sends four more pings, 50 ms apart. | [`probe::direct_timeout`] |
+//! | 0.7 s | pings over TCP, and starts three rounds of indirect pings. | [`probe::ProbeTiming`] |
+//! | 0.95 s | fails the probe. A suspicion timeout of 9 s starts. | [`suspicion::suspicion_timeout_for`] |
+//! | 1.35 s | announces the suspicion, so the other monitors probe too. | [`suspicion::announce_delay`] |
+//! | 1.85 s | receives their confirmations, which cut the timeout to 1.5 s. | [`suspicion::suspicion_timeout_for`] |
+//! | 1.95 s | starts a final probe, which ends with the timeout. | `detector::suspicion` |
+//! | 2.45 s | marks the member as dead, if the evidence suffices. | `detector::evaluate` |
 //!
 //! # What extends the times
 //!

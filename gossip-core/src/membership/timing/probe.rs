@@ -7,9 +7,9 @@
 //! |<------------------------- duration ------------------------>|
 //! ```
 //!
-//! By default, each of the two phases lasts one [`direct_timeout`] times the local health factor, unless it is
-//! [extended](ProbeTiming::extend_for_rtt) for a distant member. An ack ends the probe at any point. The *RTO* is TCP's
-//! retransmission timeout: the smoothed RTT plus four times its variation.
+//! By default, each of the two phases lasts one [`direct_timeout`] times the local health factor. Both are
+//! [extended](ProbeTiming::extend) unless the member is a suspect. An ack ends the probe at any point. The *RTO* is
+//! TCP's retransmission timeout: the smoothed RTT plus four times its variation.
 //!
 //! SWIM ignores the RTT. It sends one ping, asks relays after `probe_timeout`, and fails after `probe_interval`.
 
@@ -20,6 +20,10 @@ use crate::util::rtt::Rtt;
 
 /// Length of the direct phase in RTOs, before clamping.
 const DIRECT_RTOS: u32 = 3;
+
+/// Limit on the probe timeout as the wait before the first retry. The wait delays every detection, and has to cover
+/// only a queue, which is no longer with a slower preset.
+const MAX_FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The schedule of a probe that gets no ack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,20 +71,15 @@ impl ProbeTiming {
         Self { pings, first_gap: gap, gap, duration }
     }
 
-    /// Gives a distant member time to ack the first ping, and relays time for their two round trips. Otherwise every
-    /// probe of that member would send needless retries.
-    pub(crate) fn extend_for_rtt<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
+    /// Waits longer for the ack of the first ping, because early retries would add to the queue that delays it. Also
+    /// gives the relays of a distant member time for their two round trips.
+    pub(crate) fn extend<A>(self, cx: &Context<'_, A>, rtt: Rtt) -> Self {
         let ack_time = expected_ack_time(cx, rtt);
-        if ack_time <= self.gap {
-            return self;
-        }
-        let usual_phase = self.duration / 2;
-        let min_retry_time = usual_phase / 5;
-        let direct_phase = usual_phase.max(ack_time + min_retry_time);
-        let indirect_phase = (2 * ack_time).clamp(usual_phase, usual_phase * 3 / 2);
-        let retries = u32::from(self.pings - 1);
-        let gap = (direct_phase - ack_time) / retries.max(1);
-        Self { first_gap: ack_time, gap, duration: direct_phase + indirect_phase, ..self }
+        let timeout = cx.config.detector.probe_timeout.min(MAX_FIRST_TIMEOUT);
+        let first_gap = self.gap.max(ack_time).max(timeout * cx.timing.backoff.factor());
+        let phase = self.duration / 2;
+        let relay_delay = (2 * ack_time).saturating_sub(phase).min(phase / 2);
+        Self { first_gap, duration: self.duration + first_gap - self.gap + relay_delay, ..self }
     }
 }
 
