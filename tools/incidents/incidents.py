@@ -58,10 +58,7 @@ async def kill_all_but_one(cluster: Cluster) -> None:
 
 @incident("Half of the hosts lose power")
 async def power_off_half(cluster: Cluster) -> None:
-    half = cluster.members[::2]
-    cluster.observer.excuse(half, math.inf)
-    await cluster.network.drop(entering(half), leaving(half))
-    await cluster.stop(half)
+    await power_off(cluster, cluster.members[::2])
 
 
 @incident("Agents leave and restart, one at a time")
@@ -136,6 +133,21 @@ async def minority_partition(cluster: Cluster) -> None:
     await cut(cluster, cluster.members[:size], seconds=30)
 
 
+@incident("A host loses power 3 s after a 4 s partition")
+async def crash_after_split(cluster: Cluster) -> None:
+    await cut(cluster, cluster.members[::3], seconds=4)
+    await sleep(3)
+    await power_off(cluster, cluster.members[1:2])
+
+
+@incident("A host loses power 3 s after the link between two sites has flapped for 30 s")
+async def crash_after_flaps(cluster: Cluster) -> None:
+    for gap in 2.5, 2.5, 2.5, 2.5, 3:
+        await cut(cluster, cluster.network.sites[0], seconds=4)
+        await sleep(gap)
+    await power_off(cluster, cluster.members[:1])
+
+
 @incident("A 512 kbit/s link between two sites fails for 30 s", nodes=40)
 async def split_slow_link(cluster: Cluster) -> None:
     await cluster.network.limit_link(kbit_per_second=512)
@@ -152,6 +164,12 @@ async def cut(cluster: Cluster, group: list[Host], seconds: float) -> None:
     """Partitions a group from the other members. Deaths across the partition are not false."""
     cluster.observer.excuse(group, seconds)
     await drop(cluster, entering(group), leaving(group), seconds=seconds)
+
+
+async def power_off(cluster: Cluster, group: list[Host]) -> None:
+    cluster.observer.excuse(group, math.inf)
+    await cluster.network.drop(entering(group), leaving(group))
+    await cluster.stop(group)
 
 
 async def pause(cluster: Cluster, group: list[Host], seconds: float) -> None:
