@@ -284,9 +284,10 @@ pub struct DetectorConfig {
     /// How long a node stays [isolated](crate::Node::is_isolated) before it presumes all its peers dead. Range: 0 to 30
     /// days.
     ///
-    /// Set this if a lone survivor must take over from hosts that lost power. The price is that a node that was only
-    /// cut off also lists no peer and [owns](crate::Node::owner_of) every shard, until it reconnects. The node first
-    /// pings every member twice, at eight per probe interval, even if that takes longer than this timeout.
+    /// Set this if a lone survivor must take over from hosts that lost power, or from peers behind a sidecar, which
+    /// hides their refusals. The price is that a node that was only cut off also lists no peer and
+    /// [owns](crate::Node::owner_of) every shard, until it reconnects. The node first pings every member twice, at
+    /// eight per probe interval, even if that takes longer than this timeout.
     ///
     /// With `None`, silent peers stay listed.
     ///

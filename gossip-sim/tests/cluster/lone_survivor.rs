@@ -83,6 +83,16 @@ fn killed_peers_fail_once_and_can_rejoin() {
 }
 
 #[test]
+fn killed_peers_are_dropped_if_a_refusal_takes_two_seconds() {
+    for nodes in [3, 50] {
+        let mut sim = cluster(nodes, Cause::Operator);
+        (1..nodes).for_each(|peer| sim.exit(peer));
+        sim.set_distances(|_, _| SECOND);
+        sim.run_until_all_know_all(30 * SECOND);
+    }
+}
+
+#[test]
 fn only_an_isolated_node_forgets_a_live_peer() {
     let mut sim = cluster(3, Cause::Operator);
     assert_eq!(forget(&mut sim, 1), Err(CommandError::Live));

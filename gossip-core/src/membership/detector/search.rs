@@ -21,6 +21,7 @@ use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::membership::timing::probe::ack_timeout;
 use crate::transport::requests::RequestKind;
+use crate::transport::slots::{Traffic, Usage};
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, DetectorEvent, FailedProbe, Instant, NodeId};
 
@@ -36,6 +37,9 @@ const CONFIRMING_ROUNDS: u8 = 3;
 /// Number of passes over the member list in which an isolated node also pings over TCP. The isolation timeout waits for
 /// them.
 const PASSES: usize = 2;
+
+/// How long such a ping waits at least. Windows retransmits a refused SYN, and reports the refusal after 2 s.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Whether this node can reach any peer.
 #[derive(Clone, Debug, Default)]
@@ -176,7 +180,9 @@ impl Search {
                     && !cx.table.is_presumed(&to)
                     && !cx.transport.requests.slots.are_scarce()
                 {
-                    cx.request(to, RequestKind::Ping { nonce: cx.table.cookie(&to, 0) });
+                    let ping = RequestKind::Ping { nonce: cx.table.cookie(&to, 0) };
+                    let deadline = cx.now + cx.timing.retry_interval().max(REFUSAL_TIMEOUT);
+                    cx.request_until(Usage::new(to, Traffic::Protocol, 0), ping, deadline, None);
                 }
             }
         }
