@@ -25,6 +25,9 @@ const RECENT_DEATH_INTERVALS: u32 = 4;
 /// Number of probe intervals for which a failed probe can still prove spurious.
 const RECENT_TIMEOUT_INTERVALS: u32 = 30;
 
+/// Number of open suspicions at which one signal raises the backoff level. One faulty member cannot cause that many.
+const URGENT_SUSPICIONS: usize = 3;
+
 /// A failed probe of a live member that has answered no ping since.
 #[derive(Clone, Debug)]
 pub(super) struct TimedOut {
@@ -139,6 +142,8 @@ impl FailureDetector {
     fn signal<A: Address>(&mut self, cx: &mut Context<'_, A>, about: &NodeId, signal: Signal) {
         if cx.rules.backs_off {
             let before = cx.timing.backoff.factor();
+            let signal =
+                if self.suspicions.len() < URGENT_SUSPICIONS { signal } else { Signal::Urgent };
             cx.timing.backoff.on_signal(cx.now, cx.table.short(about), signal);
             self.rescale_suspicions(cx, before);
         }

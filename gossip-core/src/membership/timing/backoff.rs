@@ -37,6 +37,8 @@ const QUEUE_WINDOW: u32 = 30;
 /// Evidence that a timeout was spurious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Signal {
+    /// Any signal while several members are suspected. Waiting for more would let their timeouts expire.
+    Urgent,
     /// A member sent a datagram after its probe failed, or refuted its death.
     Strong,
     /// A suspect has refuted, or a probe was slow or had silent relays during a backoff. Random loss and long paths
@@ -96,7 +98,7 @@ impl CongestionBackoff {
     }
 
     pub(crate) fn on_signal(&mut self, now: Instant, about: ShortId, signal: Signal) {
-        if signal == Signal::Strong {
+        if signal != Signal::Weak {
             self.alert(now);
         } else if self.alert_until <= now {
             return;
@@ -109,7 +111,7 @@ impl CongestionBackoff {
             return;
         }
         self.recent[1] = last;
-        if second_last.is_some() || (self.level > 0 && last.is_some()) {
+        if signal == Signal::Urgent || second_last.is_some() || (self.level > 0 && last.is_some()) {
             self.recent = [None; 2];
             self.raise(now);
         }
