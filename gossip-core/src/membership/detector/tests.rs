@@ -302,6 +302,13 @@ fn until_accused(
     panic!("never accused: {sent:?}");
 }
 
+/// Returns how long the probe of a healthy member with an unknown RTT lasts: a probe timeout, two more pings that take a
+/// third of it each, and another timeout for the relays.
+fn first_probe_duration(world: &mut World) -> Duration {
+    let timeout = world.config.detector.probe_timeout;
+    timeout * 3 - timeout / 3
+}
+
 /// Returns how long an accuser keeps a suspicion private.
 fn announce_delay(world: &mut World) -> Duration {
     crate::membership::timing::suspicion::announce_delay(&world.cx())
@@ -313,7 +320,7 @@ fn monitor_probes_with_three_pings_and_nine_relays() {
     let (mut detector, target, _) = monitor(&mut world);
     let begun = world.now;
     let sent = until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let failed = begun + world.config.detector.probe_timeout * 2;
+    let failed = begun + first_probe_duration(&mut world);
     let delay = announce_delay(&mut world);
     assert_eq!(world.now, failed + delay);
     let count = |fits: fn(&Effect<u32>) -> bool| sent.iter().filter(|effect| fits(effect)).count();
@@ -335,11 +342,9 @@ fn short_rtt_allows_more_pings_per_probe() {
         let mut rtt = Rtt::UNKNOWN;
         (0..100).for_each(|_| rtt.sample(Duration::from_millis(millis)));
         let target = ProbeTarget { id: target, ring: Some(0), rtt };
-        let direct_timeout = ProbeTiming::of(&world.cx(), target.rtt).duration / 2;
         let nonce = detector.probe(&mut world.cx(), target).unwrap();
-        let begun = world.now;
         let mut sent = world.effects().len();
-        while world.now + Duration::from_micros(1) < begun + direct_timeout {
+        while detector.probes.get(&nonce).is_some() {
             sent += next(&mut world, &mut detector).iter().filter(|a| is_ping(a, nonce)).count();
         }
         assert_eq!(sent, pings, "RTT of {millis} ms");

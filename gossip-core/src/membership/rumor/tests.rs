@@ -30,16 +30,17 @@ fn spread(world: &mut World, rumors: &mut Rumors, index: u32, age: u8, from: Opt
     world.with_members(|cx, view| rumors.spread(cx, view, slot, age, from));
 }
 
-/// Takes the messages that the rumours cause.
+/// Takes the messages that the rumours cause, except for pings.
 fn sent(world: &mut World) -> Vec<(NodeId, RumorDraft)> {
     let sent = |effect| match effect {
-        Effect::Send { to, draft: Draft::Rumor(draft) } => (to, draft),
+        Effect::Send { to, draft: Draft::Rumor(draft) } => Some((to, draft)),
+        Effect::Ping { .. } => None,
         other => panic!("{other:?}"),
     };
     let direct = core::mem::take(&mut world.transport.outbox.control);
     let direct =
         direct.into_iter().map(|out| Effect::Send { to: out.member.unwrap(), draft: out.draft });
-    world.effects().into_iter().chain(direct).map(sent).collect()
+    world.effects().into_iter().chain(direct).filter_map(sent).collect()
 }
 
 /// Advances to the next timeout and returns the messages.
@@ -53,18 +54,25 @@ fn is_advertising((_, draft): &(NodeId, RumorDraft)) -> bool {
     matches!(draft, RumorDraft::Adverts(_))
 }
 
+fn tree_age((_, draft): &(NodeId, RumorDraft)) -> u8 {
+    match draft {
+        RumorDraft::Push { tree_age: Some(age), .. } => *age,
+        other => panic!("{other:?}"),
+    }
+}
+
 /// Returns the records in a datagram of pushes to `to` with their ages, and the index for the next.
 fn pushed_from(
     world: &mut World,
     rumors: &Rumors,
     to: u32,
-    hops: u8,
+    age: u8,
     first: u8,
 ) -> (Vec<(NodeId, u8)>, Option<u8>) {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, CLUSTER, ShortId(0));
     let next = world.with_members(|cx, view| {
-        rumors.write_pushes(cx, view, id(to), Some(hops), first, &mut writer)
+        rumors.write_pushes(cx, view, id(to), Some(age), first, &mut writer)
     });
     let (len, _) = writer.finish();
     let record = |(kind, body): (u8, &[u8])| {
@@ -77,8 +85,8 @@ fn pushed_from(
 }
 
 /// Returns the records pushed to `to` with their ages. They must fit into one datagram.
-fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, hops: u8) -> Vec<(NodeId, u8)> {
-    let (records, next) = pushed_from(world, rumors, to, hops, 0);
+fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, age: u8) -> Vec<(NodeId, u8)> {
+    let (records, next) = pushed_from(world, rumors, to, age, 0);
     assert_eq!(next, None);
     records
 }
@@ -102,29 +110,102 @@ fn rumour_is_pushed_then_advertised_then_dropped() {
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 9, 1, None);
 
-    // floor(log4 64) + 1 = 4. The rumour arrived at age 1, so the node pushes it at the ages 1 to
-    // 3, to three members each. It does so after a short delay, in which other rumours may join.
+    // floor(log4 64) + 1 = 4. The rumour arrived at age 1, so the node pushes it at the ages 1 to 3. It does so after a
+    // short delay, in which other rumours may join.
     let pushes = next(&mut world, &mut rumors);
     assert_eq!(world.now, Instant::ORIGIN + world.config.rumors.coalesce_delay);
-    let hops = |(_, draft): &(NodeId, RumorDraft)| match draft {
-        RumorDraft::Push { hops: Some(hops), .. } => *hops,
-        other => panic!("{other:?}"),
-    };
-    assert_eq!(pushes.iter().map(hops).collect::<Vec<_>>(), [0, 0, 0, 1, 1, 1, 2, 2, 2]);
-    for hops in 0..3 {
-        assert_eq!(pushed(&mut world, &mut rumors, 1, hops), [(id(9), 1 + hops)]);
+    assert!(!pushes.is_empty() && pushes.iter().all(|push| (1..4).contains(&tree_age(push))));
+    for age in 1..4 {
+        assert_eq!(pushed(&mut world, &mut rumors, 1, age), [(id(9), age)]);
     }
     assert_eq!(adverts(&mut world, &rumors), 0);
 
-    for members in [6, 6, 3] {
+    for members in [2, 1] {
         let sent = next(&mut world, &mut rumors);
         assert!(sent.iter().all(is_advertising));
         assert_eq!((sent.len(), adverts(&mut world, &rumors)), (members, 1));
-        assert_eq!(pushed(&mut world, &mut rumors, 1, 0), []);
+        assert_eq!(pushed(&mut world, &mut rumors, 1, 1), []);
     }
     assert_eq!(next(&mut world, &mut rumors), []);
     assert!(rumors.is_idle());
     assert_eq!(rumors.next_timeout(), None);
+}
+
+/// Returns the receivers of all pushes when node 0 starts a rumour about a member. `view` gives each node's world.
+fn tree(subject: u32, view: impl Fn(u32) -> World) -> Vec<u32> {
+    let mut receivers = Vec::new();
+    let mut holders = alloc::vec![(0, 0)];
+    while let Some((holder, age)) = holders.pop() {
+        let mut world = view(holder);
+        let mut rumors = rumors();
+        spread(&mut world, &mut rumors, subject, age, None);
+        for push in next(&mut world, &mut rumors).iter().filter(|sent| !is_advertising(sent)) {
+            let to = *world.table.get(&push.0).unwrap().member.address();
+            receivers.push(to);
+            // A member does not forward its own record.
+            holders.extend((to != subject).then_some((to, tree_age(push) + 1)));
+        }
+    }
+    receivers.sort_unstable();
+    receivers
+}
+
+/// Returns one node's view of a cluster without zones.
+fn view_of(own: u32, members: u32) -> World {
+    World::in_zones(own, &alloc::vec![""; members as usize])
+}
+
+#[test]
+fn every_member_gets_one_push() {
+    for members in [2, 3, 4, 5, 15, 16, 63, 64, 100] {
+        let receivers = tree(0, |own| view_of(own, members));
+        assert_eq!(receivers, Vec::from_iter(1..members));
+    }
+}
+
+#[test]
+fn tree_bypasses_the_subject_and_suspects() {
+    for subject in 1..30 {
+        let suspect = subject % 29 + 1;
+        let receivers = tree(subject, |own| {
+            let mut world = view_of(own, 30);
+            if own != suspect {
+                world.accuse(suspect, Level::Suspect, 0);
+            }
+            world
+        });
+        assert!((1..30).all(|member| receivers.contains(&member)), "{subject}: {receivers:?}");
+    }
+}
+
+#[test]
+fn different_member_lists_cut_off_no_known_member() {
+    let receivers = tree(0, |own| view_of(own, if own < 40 && own % 2 == 0 { 40 } else { 50 }));
+    assert!((1..40).all(|member| receivers.contains(&member)), "{receivers:?}");
+}
+
+#[test]
+fn batches_of_member_rumours_are_rate_limited() {
+    let mut world = World::new(Config::lan(), 63);
+    let mut rumors = rumors();
+    let mut batches = 0;
+    for change in 0..200 {
+        spread(&mut world, &mut rumors, 1 + change % 40, 0, None);
+        world.wait(5);
+        world.with_members(|cx, view| rumors.on_timeout(cx, view));
+        batches += u32::from(!sent(&mut world).iter().all(is_advertising));
+    }
+    assert_eq!(batches, MAX_BURST + 10, "a burst, and ten rounds");
+}
+
+#[test]
+fn fanout_scales_the_adverts() {
+    for (fanout, age, expected) in [(1, 4, 1), (8, 4, 4), (1, 5, 4), (8, 5, 32)] {
+        let mut world = World::new(Config::lan().with(|it| it.rumors.fanout = fanout), 63);
+        let mut rumors = rumors();
+        spread(&mut world, &mut rumors, 9, age, None);
+        assert_eq!(next(&mut world, &mut rumors).len(), expected);
+    }
 }
 
 #[test]
@@ -138,14 +219,13 @@ fn push_survives_a_round_that_is_due_with_it() {
 }
 
 #[test]
-fn sender_and_subject_receive_no_push() {
+fn sender_receives_no_push() {
     let mut world = World::new(Config::lan(), 2);
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 1, 0, Some(id(2)));
-    let pushes = next(&mut world, &mut rumors);
-    assert_eq!(pushes, [(id(1), RumorDraft::Push { set: Set::Members, hops: Some(0), first: 0 })]);
+    next(&mut world, &mut rumors);
     assert_eq!(pushed(&mut world, &mut rumors, 2, 0), []);
-    assert_eq!(pushed(&mut world, &mut rumors, 1, 0), [], "the subject of the record");
+    assert_eq!(pushed(&mut world, &mut rumors, 1, 0), [(id(1), 0)], "a suspect has to refute");
 }
 
 #[test]
@@ -229,6 +309,14 @@ fn push_key(world: &mut World, len: usize, age: u8, from: Option<u32>) -> (usize
     (local.len(), remote)
 }
 
+/// Returns the number of a node's children in the tree of its zone, from an age on.
+fn children(world: &mut World, first: u8) -> usize {
+    let rumors = Rumors::new(&[4; 32], Set::Keys);
+    let count = (first..3).map(|age| rumors.children(&world.cx(), age).len()).sum();
+    assert!((1..10).contains(&count));
+    count
+}
+
 #[test]
 fn writer_pushes_to_the_first_healthy_gateway() {
     let mut world = two_zones(0);
@@ -241,45 +329,62 @@ fn writer_pushes_to_the_first_healthy_gateway() {
 #[test]
 fn large_value_is_pushed_along_a_tree_in_each_zone() {
     let gateway = gateways(20)[0];
-    assert_eq!(push_key(&mut two_zones(0), 1_500, 0, None), (9, [id(gateway)].into()));
-    assert_eq!(push_key(&mut two_zones(gateway), 1_500, 1, Some(0)), (9, Vec::new()));
+    let mut world = two_zones(0);
+    assert_eq!(
+        push_key(&mut world, 1_500, 0, None),
+        (children(&mut world, 0), [id(gateway)].into())
+    );
+    let mut world = two_zones(gateway);
+    assert_eq!(push_key(&mut world, 1_500, 1, Some(0)), (children(&mut world, 0), Vec::new()));
 }
 
 #[test]
 fn random_push_of_an_older_release_makes_only_gateways_roots() {
     let members = gateways(20);
     assert_eq!(push_key(&mut two_zones(members[0]), 64, 2, Some(0)), (19, Vec::new()));
-    assert_eq!(push_key(&mut two_zones(members[5]), 64, 2, Some(0)), (3, Vec::new()));
+    let mut world = two_zones(members[5]);
+    assert_eq!(push_key(&mut world, 64, 2, Some(0)), (children(&mut world, 2), Vec::new()));
 }
 
 #[test]
-fn under_congestion_only_roots_push_and_to_few_members() {
+fn under_congestion_keys_follow_the_tree() {
     let mut world = two_zones(gateways(0)[0]);
     for about in 0..3 {
         world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(about), Signal::Strong);
     }
-    assert_eq!(push_key(&mut world, 64, 0, None), (3, [id(gateways(20)[0])].into()));
-    assert_eq!(push_key(&mut world, 64, 1, Some(20)), (3, Vec::new()));
-    assert_eq!(push_key(&mut world, 64, 1, Some(gateways(0)[1])), (0, Vec::new()));
+    let [all, branch] = [0, 1].map(|age| children(&mut world, age));
+    assert_eq!(push_key(&mut world, 64, 0, None), (all, [id(gateways(20)[0])].into()));
+    assert_eq!(push_key(&mut world, 64, 1, Some(20)), (all, Vec::new()));
+    assert_eq!(push_key(&mut world, 64, 1, Some(gateways(0)[1])), (branch, Vec::new()));
 }
 
 #[test]
-fn requests_prolong_advertising_up_to_a_limit() {
+fn requests_widen_advertising_up_to_a_limit() {
     let mut world = World::new(Config::lan(), 63);
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 9, 4, None);
     let slot = world.table.find(&id(9)).unwrap();
     let mut members = |requested: bool| {
-        let age = if requested { rumors.age_for_reply(63, slot) } else { None };
+        let age = if requested { rumors.age_for_reply(&world.cx(), slot) } else { None };
         (next(&mut world, &mut rumors).len(), age)
     };
-    assert_eq!([members(false), members(false), members(false)], [(6, None), (6, None), (3, None)]);
+    assert_eq!([members(false), members(false)], [(2, None), (1, None)]);
     // The node sends the age minus one, because the receiver adds one.
-    assert_eq!([members(true), members(false)], [(6, Some(6)), (6, None)]);
+    assert_eq!([members(true), members(false)], [(12, Some(5)), (6, None)]);
     let requested: Vec<_> = (0..20).map(|_| members(true)).take_while(|(to, _)| *to > 0).collect();
-    assert_eq!(requested, (8..19).map(|age| (6, Some(age))).collect::<Vec<_>>());
+    assert_eq!(requested, (7..19).map(|age| (12, Some(age))).collect::<Vec<_>>());
     assert!(rumors.is_idle());
-    assert_eq!(rumors.age_for_reply(63, slot), None);
+    assert_eq!(rumors.age_for_reply(&world.cx(), slot), None);
+}
+
+#[test]
+fn requested_record_is_advertised_at_once_and_widely() {
+    let mut world = World::new(Config::lan(), 63);
+    let mut rumors = rumors();
+    spread(&mut world, &mut rumors, 9, 5, None);
+    assert_eq!(next(&mut world, &mut rumors).len(), 12);
+    assert_eq!(world.now, Instant::ORIGIN + world.config.rumors.coalesce_delay);
+    assert_eq!([(); 4].map(|()| next(&mut world, &mut rumors).len()), [6, 3, 1, 0]);
 }
 
 #[test]

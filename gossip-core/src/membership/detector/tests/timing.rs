@@ -9,17 +9,19 @@ fn rtt(millis: u64) -> Rtt {
 }
 
 #[test]
-fn probe_waits_for_the_ack_of_a_distant_member() {
-    let millis_at_rtt = |millis| {
-        let mut world = World::new(Config::lan(), 1);
+fn probe_waits_for_the_ack_of_its_first_ping() {
+    let millis_at_rtt = |config, millis| {
+        let mut world = World::new(config, 1);
         let cx = world.cx();
-        let timing = ProbeTiming::of(&cx, rtt(millis)).extend_for_rtt(&cx, rtt(millis));
+        let timing = ProbeTiming::of(&cx, rtt(millis)).extend(&cx, rtt(millis));
         [timing.first_gap, timing.gap, timing.duration].map(|time| time.as_millis())
     };
-    assert_eq!(millis_at_rtt(2), [50, 50, 500]);
-    assert_eq!(millis_at_rtt(200), [250, 125, 1_000]);
-    assert_eq!(millis_at_rtt(600), [750, 50, 1_600]);
-    assert_eq!(millis_at_rtt(60_000), [1_000, 50, 1_850]);
+    assert_eq!(millis_at_rtt(Config::lan(), 2), [500, 50, 950]);
+    assert_eq!(millis_at_rtt(Config::lan(), 200), [500, 166, 1_333]);
+    assert_eq!(millis_at_rtt(Config::lan(), 600), [750, 166, 1_833]);
+    assert_eq!(millis_at_rtt(Config::lan(), 60_000), [1_000, 166, 2_083]);
+    assert_eq!(millis_at_rtt(Config::wan(), 2), [500, 300, 3_200]);
+    assert_eq!(millis_at_rtt(Config::lan().swim(), 600), [500, 500, 1_000]);
 }
 
 #[test]
