@@ -25,11 +25,8 @@ impl ReplicatedKeys {
         let surveyor = surveyor(&base.state.table, zone.region()).map(|slot| slot.member.id);
         let is_enabled = zone != Zone::NONE && base.state.table.zones.is_complete();
         let now = base.state.now;
-        let mut rumor_age = None;
         let written = if is_enabled && surveyor == Some(own) {
             let published = self.store.value_of(WriterId::Owner(own), ZONE_RTTS);
-            // Later changes are left to anti-entropy. They often follow congestion, which a rumour could restart.
-            rumor_age = published.is_none().then_some(0);
             let Some(value) = self.survey.advance(&mut base.cx(), published.unwrap_or_default())
             else {
                 return;
@@ -43,7 +40,7 @@ impl ReplicatedKeys {
             self.store.unset(now, Scope::Own, ZONE_RTTS)
         };
         if let Ok(Some(change)) = written {
-            self.on_key_change(base, change, rumor_age, None);
+            self.on_key_change(base, change, Some(0), None);
         }
     }
 
