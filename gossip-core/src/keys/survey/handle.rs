@@ -16,7 +16,7 @@ impl ReplicatedKeys {
         if !base.state.table.zones.is_used() {
             return;
         }
-        if base.state.timing.is_congested() && !base.has_all_members() {
+        if base.state.timing.is_congested() {
             // The survey would measure queueing delay, and later have to publish a correction.
             return self.survey.stop();
         }

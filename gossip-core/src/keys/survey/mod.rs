@@ -25,7 +25,6 @@ use crate::member::zone::label::{Region, Zone};
 use crate::member::zone::rtts::{OWN_ZONE, read};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
-use crate::membership::timing::backoff::MAX_LEVEL;
 use crate::util::rng::Rng;
 use crate::{Address, Instant, NodeId};
 
@@ -70,8 +69,6 @@ struct Topology {
     is_alone: bool,
     /// Keys are voided with their generation.
     generation_tag: u32,
-    /// RTTs fall when congestion ends. They are corrected before the backoff ends, while an update is cheap.
-    backoff_level: u8,
 }
 
 #[derive(Clone, Debug)]
@@ -114,11 +111,6 @@ impl Survey {
     ) -> Option<Vec<u8>> {
         let interval = cx.config.detector.probe_interval;
         let topology = Topology::of(cx);
-        if topology.backoff_level == MAX_LEVEL {
-            // The survey would measure queueing delay.
-            self.stop();
-            return None;
-        }
         let since = self.last.map(|(began, _)| cx.now.saturating_duration_since(began));
         let is_same = self.last.is_some_and(|(_, last)| last == topology);
         let is_over = |intervals| since.is_none_or(|since| since >= interval * intervals);
@@ -210,7 +202,6 @@ impl Topology {
             own,
             is_alone: zones.size(own) == 1,
             generation_tag: cx.table.local_tag(),
-            backoff_level: cx.timing.backoff.level(),
         }
     }
 }

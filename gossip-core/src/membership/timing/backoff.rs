@@ -16,7 +16,7 @@ use crate::id::ShortId;
 use crate::util::backoff::Backoff;
 
 /// Each level doubles the timeouts.
-pub(crate) const MAX_LEVEL: u8 = 4;
+const MAX_LEVEL: u8 = 4;
 
 /// Window in which three signals start a backoff. During a backoff, two signals raise the level, because the node
 /// probes less. Consecutive signals about one member count once, since that member may be at fault.
