@@ -119,9 +119,6 @@ impl Survey {
                 self.begin(cx, topology);
             }
         } else if is_over(MAX_DURATION) || self.destinations.iter().all(|to| to.count == SAMPLES) {
-            if cx.timing.is_congested() {
-                self.destinations.iter_mut().for_each(Destination::discount_queueing);
-            }
             return self.finish(published);
         }
         let lost_before = cx.now.saturating_sub(cx.config.detector.probe_timeout * 2);
@@ -234,12 +231,6 @@ impl Destination {
         self.samples.copy_within(index..self.count, index + 1);
         self.samples[index] = micros;
         self.count += 1;
-    }
-
-    /// Limits the samples to a little more than the shortest, which has waited least in a queue.
-    fn discount_queueing(&mut self) {
-        let limit = self.samples[0].saturating_add(MIN_CHANGE.max(self.samples[0] / 8));
-        self.samples = self.samples.map(|sample| sample.min(limit));
     }
 
     /// Returns whether all samples are well above an RTT, or all well below. A queue delays only some.
