@@ -47,9 +47,6 @@ const MAX_DURATION: u32 = 10;
 /// An RTT is republished if it changes by a quarter and by this many microseconds. Short RTTs often vary by a quarter.
 const MIN_CHANGE: u32 = 1_000;
 
-/// The same for an increase. A smaller one is usually queueing, and publishing it would add to the load.
-const MIN_INCREASE: u32 = 5_000;
-
 /// The measurement of RTTs between zones.
 #[derive(Clone, Debug)]
 pub(crate) struct Survey {
@@ -237,7 +234,7 @@ impl Destination {
     fn rules_out(&self, rtt: u32) -> bool {
         let tolerance = MIN_CHANGE.max(rtt / 4);
         let samples = &self.samples[..self.count];
-        samples.iter().all(|&sample| sample > rtt.saturating_add(tolerance.max(MIN_INCREASE)))
+        samples.iter().all(|&sample| sample > rtt.saturating_add(tolerance))
             || samples.iter().all(|&sample| sample < rtt.saturating_sub(tolerance))
     }
 
