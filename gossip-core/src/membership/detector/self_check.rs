@@ -150,10 +150,6 @@ impl FailureDetector {
     /// Handles an ack from any member, which ends a self-check or search.
     pub(crate) fn on_reached<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         self.self_checks.silent.clear();
-        if self.search.is_isolated() {
-            // The isolation explains these timeouts, so they must not trigger a backoff.
-            self.timed_out.clear();
-        }
         self.search.on_reached(cx);
         if let Some(self_check) = self.self_checks.running.take() {
             for probe in self_check.probes {
