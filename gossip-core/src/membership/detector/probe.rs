@@ -382,7 +382,6 @@ impl FailureDetector {
     fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, probe: &mut Probe) {
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
-            self.check_silence(cx, probe);
             assess_local_health(cx, probe);
         }
         if !probe.is_about_current_record(cx) {

@@ -14,7 +14,7 @@ use crate::member::{Change, Slot};
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
 use crate::membership::timing::probe::ProbeTiming;
-use crate::{Address, ConnectionOutcome, Instant, NodeId, Status};
+use crate::{Address, Instant, NodeId, Status};
 
 /// Number of failed probes that a node remembers.
 const MAX_TIMED_OUT: usize = 32;
@@ -80,15 +80,6 @@ impl FailureDetector {
     pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
         let is_slow = || probe.started_at + 2 * cx.config.detector.probe_timeout < cx.now;
         if cx.timing.is_congested() && (probe.relays > 0 || is_slow()) {
-            self.signal(cx, &probe.target.id, Signal::Weak);
-        }
-    }
-
-    /// Checks a failed probe for continuing congestion: not even a relay or the target's host replied.
-    pub(super) fn check_silence<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
-        let is_silent = probe.nacks == 0 && probe.connection == ConnectionOutcome::Unanswered;
-        if cx.timing.is_congested() && is_silent && probe.nacks_expected > 0 && !self.is_isolated()
-        {
             self.signal(cx, &probe.target.id, Signal::Weak);
         }
     }

@@ -41,7 +41,7 @@ pub(crate) enum Signal {
     Urgent,
     /// A member sent a datagram after its probe failed, or refuted its death.
     Strong,
-    /// A suspect has refuted, or a probe was slow or had silent relays during a backoff. Random loss and long paths
+    /// A suspect has refuted, or a probe was slow or needed relays during a backoff. Random loss and long paths
     /// cause that too.
     Weak,
 }
