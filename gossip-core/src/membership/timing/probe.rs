@@ -47,8 +47,7 @@ impl ProbeTiming {
     /// pings protect members on uncongested paths, and delay the verdict at every hop.
     pub(crate) fn verification<A>(cx: &Context<'_, A>) -> Self {
         let gap = cx.config.detector.probe_timeout;
-        let pings = if cx.timing.is_congested() { 1 } else { 2 };
-        Self { pings, first_gap: gap, gap, duration: 2 * gap }
+        Self { pings: 2, first_gap: gap, gap, duration: 2 * gap }
     }
 
     /// Returns the timing of a full probe with evenly spaced pings, even if the gaps are shorter than the RTT.
