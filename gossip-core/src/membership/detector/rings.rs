@@ -116,7 +116,7 @@ impl Rings {
         let MonitoredMember { id, rtt, .. } = self.monitored[usize::from(ring)];
         let id = id?;
         let silent = cx.now.saturating_duration_since(self.last_pinged[usize::from(ring)]);
-        if silent > round * SILENT_ROUNDS * cx.timing.backoff.factor() {
+        if silent > round * SILENT_ROUNDS {
             self.last_pinged[usize::from(ring)] = cx.now;
             let monitor = monitor(cx, ring, cx.table.local().short);
             if let Some((monitor, _)) = monitor.verified.or(monitor.any) {
