@@ -17,6 +17,10 @@ use crate::{Address, NodeId};
 /// Maximum number of rounds in which a node advertises a rumour.
 const MAX_ROUNDS: u8 = 16;
 
+/// Number of hot rumours beyond which a round has at most `rumors.fanout` adverts. Some rumour is then always being
+/// requested, as in a mass join, and the rounds go on for longer anyway.
+const FEW_RUMORS: usize = 4;
+
 /// Returns to how many members a node advertises a rumour in the first round.
 pub(super) fn first_fanout<A>(cx: &Context<'_, A>, is_lossy: bool) -> u8 {
     let fanout = cx.config.rumors.fanout;
@@ -42,7 +46,8 @@ impl Rumors {
             if is_writer || Topology::new(cx.table, self.set).is_gateway(ranks) {
                 self.advertise_remotely(cx);
             }
-            for to in self.sample_receivers(cx, Tier::Local, count.into()) {
+            let max = if self.hot.len() > FEW_RUMORS { cx.config.rumors.fanout } else { u8::MAX };
+            for to in self.sample_receivers(cx, Tier::Local, count.min(max).into()) {
                 cx.send(to, RumorDraft::Adverts(self.set));
             }
             self.round = self.round.wrapping_add(1);
