@@ -41,6 +41,7 @@ pub(crate) use annotations::Annotation;
 pub use changes::Changes;
 pub(crate) use groups::Group;
 pub(crate) use merge::{Change, Merge};
+pub(crate) use peers::Sample;
 pub(crate) use record::{Claim, Meta, Phase, Presumption, VERSIONS};
 pub use record::{Member, Status};
 pub(crate) use slot::Slot;

@@ -11,6 +11,9 @@ use crate::replica::{Trie, no_share};
 use crate::util::rng::Rng;
 use crate::{Address, NodeId, Status};
 
+/// A few members. It holds the widest round of adverts of any preset without an allocation.
+pub(crate) type Sample = SmallVec<[NodeId; 16]>;
+
 /// Maximum length of a list that sampling shuffles.
 const MAX_SHUFFLED: usize = 64;
 
@@ -73,7 +76,7 @@ impl<A: Address> Table<A> {
         rng: &mut Rng,
         count: usize,
         is_eligible: impl Fn(&Slot<A>) -> bool,
-    ) -> SmallVec<[NodeId; 8]> {
+    ) -> Sample {
         self.sample_of(Group::All, rng, count, &is_eligible)
     }
 
@@ -85,7 +88,7 @@ impl<A: Address> Table<A> {
         rng: &mut Rng,
         count: usize,
         is_eligible: &dyn Fn(&Slot<A>) -> bool,
-    ) -> SmallVec<[NodeId; 8]> {
+    ) -> Sample {
         let len = self.peer_count(group);
         let shuffles = len <= MAX_SHUFFLED;
         let max_draws = if shuffles { len } else { 4 * count + 16 };

@@ -3,10 +3,8 @@
 
 use alloc::vec::Vec;
 
-use smallvec::SmallVec;
-
 use crate::id::ShortId;
-use crate::member::{Group, Slot, Table};
+use crate::member::{Group, Sample, Slot, Table};
 use crate::membership::context::Context;
 use crate::util::backoff::Backoff;
 use crate::util::rng::Rng;
@@ -17,8 +15,6 @@ use crate::{Address, Instant, NodeId, Status};
 const MAX_ASKED: usize = 16;
 
 pub(super) const MAX_BACKOFF: Backoff = Backoff::new(3);
-
-type Peers = SmallVec<[NodeId; 8]>;
 
 /// The search for an established member.
 #[derive(Clone, Debug)]
@@ -90,7 +86,7 @@ impl SeedSearch {
         rng: &mut Rng,
         source: Option<ShortId>,
         knows_all: bool,
-    ) -> Option<Peers> {
+    ) -> Option<Sample> {
         let is_overdue = self.deadline <= cx.now;
         if is_overdue {
             self.waiting.clear();
@@ -129,7 +125,7 @@ impl SeedSearch {
         table: &Table<A>,
         rng: &mut Rng,
         source: Option<ShortId>,
-    ) -> Peers {
+    ) -> Sample {
         let is_live = |id: &NodeId| table.is_live_in(id, Group::All);
         let mut waiting =
             self.waiting.iter().filter_map(|short| Some(table.by_short(*short)?.member.id));

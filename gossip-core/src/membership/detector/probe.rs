@@ -5,8 +5,6 @@
 
 use core::time::Duration;
 
-use smallvec::SmallVec;
-
 use super::FailureDetector;
 use super::quorum::is_reachable;
 use super::relay::relay_nonce;
@@ -14,7 +12,7 @@ use super::target::ProbeTarget;
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts;
-use crate::member::{Slot, Table};
+use crate::member::{Sample, Slot, Table};
 use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::membership::timing::probe::{ProbeTiming, expected_ack_time, nack_timeout};
@@ -259,7 +257,7 @@ impl FailureDetector {
         cx: &Context<'_, A>,
         target: NodeId,
         count: usize,
-    ) -> SmallVec<[NodeId; 8]> {
+    ) -> Sample {
         let is_up = |slot: &Slot<A>| slot.member.id != target && slot.status() == Status::Up;
         if cx.rules.detects_isolation {
             let reachable = cx.table.live().filter(|slot| is_up(slot) && is_reachable(cx, slot));
@@ -271,7 +269,7 @@ impl FailureDetector {
             }
             if len >= count {
                 // A partial Fisher-Yates shuffle.
-                let mut relays = SmallVec::new();
+                let mut relays = Sample::new();
                 for last in (len - count..len).rev() {
                     candidates.swap(self.rng.below(last + 1), last);
                     relays.push(candidates[last]);

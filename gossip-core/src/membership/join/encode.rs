@@ -14,7 +14,7 @@ use crate::{Address, NodeId};
 /// Maximum number of other members in a welcome.
 const INITIAL_MEMBERS: usize = 24;
 
-/// The largest sample of members that needs no allocation.
+/// Number of members that are drawn at once, which needs no allocation.
 const SAMPLE_SIZE: usize = 8;
 
 /// Bytes of a join message.

@@ -1,10 +1,8 @@
 //! Selection of the receivers of pushes and adverts.
 
-use smallvec::SmallVec;
-
 use super::Rumors;
 use super::topology::{Peers, Tier, Topology};
-use crate::member::{Group, Slot};
+use crate::member::{Group, Sample, Slot};
 use crate::membership::context::Context;
 use crate::{Address, NodeId};
 
@@ -18,11 +16,7 @@ const MAX_CANDIDATES: usize = 16;
 impl Rumors {
     /// Returns the receivers of this node's local pushes at an age: one in each of the three sibling branches, or all
     /// in its own branch at the last age.
-    pub(super) fn children<A: Address>(
-        &self,
-        cx: &Context<'_, A>,
-        age: u8,
-    ) -> SmallVec<[NodeId; 8]> {
+    pub(super) fn children<A: Address>(&self, cx: &Context<'_, A>, age: u8) -> Sample {
         let topology = Topology::new(cx.table, self.set);
         let own = cx.table.local().short.0;
         let id = |slot: &Slot<A>| slot.member.id;
@@ -46,9 +40,9 @@ impl Rumors {
         cx: &Context<'_, A>,
         tier: Tier,
         count: usize,
-    ) -> SmallVec<[NodeId; 8]> {
+    ) -> Sample {
         let topology = Topology::new(cx.table, self.set);
-        let mut drawn = SmallVec::<[NodeId; 8]>::new();
+        let mut drawn = Sample::new();
         if tier == Tier::Local && cx.paths.unverified_are_silent() {
             self.resample_verified(cx);
             self.verified.retain(|id| topology.remote_zone(Some(*id)).is_none());
