@@ -2,7 +2,6 @@
 
 use super::Membership;
 use super::claim::message::ClaimMessage;
-use super::context::State;
 use super::detector::message::DetectorMessage;
 use super::direct::message::DirectMessage;
 use super::join::message::JoinMessage;
@@ -221,10 +220,10 @@ impl<A: Address> Membership<A> {
         writer: &mut Writer<'_>,
     ) {
         let replica = self.shared_replica(protocols, to);
-        let State { table, transport, .. } = &mut self.state;
-        self.replication.rumors.piggyback(table, table, to, writer, &mut transport.scratch);
+        let cx = &mut self.state.cx();
+        self.replication.rumors.piggyback(cx, cx.table, to, writer);
         if let Some((view, rumors)) = replica {
-            rumors.piggyback(table, view, to, writer, &mut transport.scratch);
+            rumors.piggyback(cx, view, to, writer);
         }
     }
 }

@@ -1,15 +1,11 @@
 //! The pull phase: after its pushes, a rumour is advertised once per round (`rumors.interval`).
 
-use alloc::vec::Vec;
-
+use super::Rumors;
 use super::message::write_advert_list;
 use super::receivers::verify;
 use super::topology::{GATEWAYS, Tier, Topology};
-use super::{Rumors, Stage};
-use crate::member::Table;
-use crate::member::zone::label::Zone;
 use crate::membership::context::Context;
-use crate::replica::View;
+use crate::replica::{Advert, View};
 use crate::transport::draft::RumorDraft;
 use crate::wire::Writer;
 use crate::{Address, NodeId};
@@ -38,7 +34,7 @@ impl Rumors {
             return;
         }
         self.next_round = Some(cx.now + cx.timing.rumor_interval());
-        let old = || self.hot.iter().filter(|rumor| rumor.stage == Stage::Old);
+        let old = || self.hot.iter().filter(|rumor| rumor.is_advertised(cx.now));
         if let Some(count) = old().map(|rumor| rumor.fanout).max() {
             let is_writer = old().any(|rumor| rumor.is_root && rumor.from_zone.is_none());
             // The fallback joins in only after a loss.
@@ -52,7 +48,7 @@ impl Rumors {
             }
             self.round = self.round.wrapping_add(1);
         }
-        for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Old) {
+        for rumor in self.hot.iter_mut().filter(|rumor| rumor.is_advertised(cx.now)) {
             rumor.age += 1;
             rumor.fanout /= 2;
         }
@@ -88,32 +84,31 @@ impl Rumors {
     /// Appends adverts to a ping or ack, unless they would make its receiver pull keys from another zone.
     pub(crate) fn piggyback<A: Address>(
         &self,
-        table: &Table<A>,
+        cx: &mut Context<'_, A>,
         view: View<'_>,
         to: Option<NodeId>,
         writer: &mut Writer<'_>,
-        scratch: &mut Vec<u8>,
     ) {
-        if Topology::new(table, self.set).remote_zone(to).is_none() {
-            self.write_adverts(None, view, writer, scratch);
+        if Topology::new(cx.table, self.set).remote_zone(to).is_none() {
+            self.write_adverts(cx, view, to, writer);
         }
     }
 
-    /// Appends the adverts of the old rumours, for the local tier or for another `zone`.
-    pub(super) fn write_adverts(
+    /// Appends the adverts of the old rumours, except those that came from the receiver's zone.
+    pub(super) fn write_adverts<A: Address>(
         &self,
-        zone: Option<Zone>,
+        cx: &mut Context<'_, A>,
         view: View<'_>,
+        to: Option<NodeId>,
         writer: &mut Writer<'_>,
-        scratch: &mut Vec<u8>,
     ) {
+        let zone = Topology::new(cx.table, self.set).remote_zone(to);
         let old =
-            self.hot.iter().filter(|rumor| rumor.stage == Stage::Old && !rumor.came_from(zone));
-        // If a slot was reused, the advert for its new record is equally valid.
+            self.hot.iter().filter(|rumor| rumor.is_advertised(cx.now) && !rumor.came_from(zone));
+        let scratch = &mut cx.transport.scratch;
         scratch.clear();
-        for advert in old.filter_map(|rumor| view.advert(rumor.slot)) {
-            scratch.extend_from_slice(&advert.to_bytes());
-        }
+        // If a slot was reused, the advert for its new record is equally valid.
+        scratch.extend(old.filter_map(|rumor| view.advert(rumor.slot)).flat_map(Advert::to_bytes));
         write_advert_list(writer, self.set, scratch);
     }
 }

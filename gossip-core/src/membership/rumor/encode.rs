@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use super::Rumors;
-use super::topology::Topology;
 use crate::id::ShortIds;
 use crate::membership::context::Context;
 use crate::replica::{Set, View, Want};
@@ -37,8 +36,7 @@ impl Rumors {
                 next.is_some()
             }
             RumorDraft::Adverts(_) => {
-                let zone = Topology::new(cx.table, self.set).remote_zone(receiver);
-                self.write_adverts(zone, view, writer, &mut cx.transport.scratch);
+                self.write_adverts(cx, view, receiver, writer);
                 false
             }
             RumorDraft::Records(_, items) => self.write_records(cx, view, items, writer),

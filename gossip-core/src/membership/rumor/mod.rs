@@ -80,6 +80,8 @@ struct Rumor {
     remote: Route,
     /// When this node last pushed a version of the record.
     pushed_at: Option<Instant>,
+    /// The earliest time of an advert. One that overtakes the pushes causes a request, and cuts off a branch.
+    advertise_at: Instant,
     /// Number of members that get an advert in the next round.
     fanout: u8,
 }
@@ -88,6 +90,10 @@ impl Rumor {
     /// Returns whether the rumour is waiting to be pushed.
     fn is_pending(&self) -> bool {
         matches!(self.stage, Stage::Deferred | Stage::Fresh)
+    }
+
+    fn is_advertised(&self, now: Instant) -> bool {
+        self.stage == Stage::Old && self.advertise_at <= now
     }
 
     /// Returns whether the rumour came from this other zone.
@@ -176,6 +182,9 @@ impl Rumors {
             age == 0 || (from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS)));
         let Some(short) = view.short(slot) else { return };
         let was_requested = age >= self.requested_age(cx);
+        let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
+        // After a request, the rest of this node's branch probably lacks the record too.
+        let head_start = if was_requested { delay } else { cx.timing.rumor_interval() };
         let mut update = Rumor {
             short,
             slot,
@@ -187,6 +196,7 @@ impl Rumors {
             local: Route::NONE,
             remote: Route::NONE,
             pushed_at: None,
+            advertise_at: cx.now + head_start / 2,
             fanout: first_fanout(cx, was_requested || cx.paths.unverified_are_silent()),
         };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
@@ -208,17 +218,15 @@ impl Rumors {
             cx.stats.rumors.dropped += 1;
         }
         update.stage = self.first_stage(cx, &update);
-        let soon = cx.now + cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
         if update.stage == Stage::Fresh {
             let burst = cx.config.rumors.interval * MAX_BURST;
-            self.next_push.get_or_insert(soon.max(self.rested_at.saturating_sub(burst)));
+            self.next_push
+                .get_or_insert((cx.now + delay).max(self.rested_at.saturating_sub(burst)));
         }
         grow(&mut self.hot);
         self.hot.push(update);
         debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
-        // After a request, the rest of this node's branch probably lacks the record too.
-        let first_round = if was_requested { soon } else { cx.now + cx.timing.rumor_interval() };
-        self.next_round.get_or_insert(first_round);
+        self.next_round.get_or_insert(cx.now + head_start);
     }
 
     /// Returns the stage in which a rumour begins. A key that changes all the time costs one push per round, because

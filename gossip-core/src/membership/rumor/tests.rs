@@ -95,7 +95,7 @@ fn pushed(world: &mut World, rumors: &mut Rumors, to: u32, age: u8) -> Vec<(Node
 fn adverts(world: &mut World, rumors: &Rumors) -> usize {
     let mut buf = [0; 1_200];
     let mut writer = Writer::datagram(&mut buf, 1_200, CLUSTER, ShortId(0));
-    rumors.write_adverts(None, &world.table, &mut writer, &mut Vec::new());
+    world.with_members(|cx, view| rumors.write_adverts(cx, view, None, &mut writer));
     let (len, _) = writer.finish();
     let count = |(kind, body): (u8, &[u8])| match message::RumorMessage::read(kind, body) {
         Ok(message::RumorMessage::Adverts(Set::Members, items)) => items.iter().count(),
@@ -196,6 +196,20 @@ fn batches_of_member_rumours_are_rate_limited() {
         batches += u32::from(!sent(&mut world).iter().all(is_advertising));
     }
     assert_eq!(batches, MAX_BURST + 10, "a burst, and ten rounds");
+}
+
+#[test]
+fn round_of_an_earlier_rumour_does_not_overtake_the_pushes() {
+    let mut world = World::new(Config::lan(), 63);
+    let mut rumors = rumors();
+    spread(&mut world, &mut rumors, 9, 4, None);
+    world.wait(90);
+    spread(&mut world, &mut rumors, 10, 0, None);
+    assert!(!next(&mut world, &mut rumors).iter().any(is_advertising));
+    for expected in [1, 2] {
+        next(&mut world, &mut rumors);
+        assert_eq!(adverts(&mut world, &rumors), expected);
+    }
 }
 
 #[test]

@@ -89,7 +89,9 @@ fn packets_per_delivery(mut members: Vec<impl Member>, mut now: Instant) -> (f64
 
 #[test]
 fn cluster_batches_fragments_and_acks() {
-    let net = testkit::net::Net::joined(MEMBERS, &Config::lan());
+    let mut net = testkit::net::Net::joined(MEMBERS, &Config::lan());
+    // The pings that verify members would count as other datagrams.
+    net.run_for(Duration::from_secs(60), true);
     let mut nodes: Vec<_> = net.nodes().cloned().collect();
     nodes.iter_mut().for_each(|node| node.subscribe(Topic::new("large")));
     let (runs, others) = packets_per_delivery(nodes, net.now);
