@@ -3,7 +3,6 @@
 use super::context::Context;
 use super::detector::message::Ping;
 use super::effect::Effect;
-use crate::replica::Set;
 use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
 use crate::transport::outbox::Outgoing;
 use crate::transport::requests::RequestKind;
@@ -94,10 +93,6 @@ impl<A: Address> Context<'_, A> {
                 self.transport.outbox.push(self.now, self.table, &mut self.stats.traffic, out);
             }
             Via::Request => reply.push(draft),
-            // Under congestion, the peer is already pulling the members that it lacks from elsewhere.
-            Via::Reply
-                if self.timing.is_congested()
-                    && matches!(draft, Draft::Rumor(RumorDraft::Records(Set::Members, _))) => {}
             // A reply can only be followed by another request.
             Via::Reply => {
                 if let (Draft::Rumor(RumorDraft::Records(set, items)), Some(to)) =
