@@ -192,10 +192,6 @@ impl FailureDetector {
         nonce: u32,
         mut probe: Probe,
     ) {
-        if cx.timing.is_congested() && !cx.table.is_live(&probe.target.id) {
-            // The target has departed, so the probe would only occupy the probe window.
-            return;
-        }
         if probe.remaining.pings > 0 {
             let is_suspect = cx.table.is_suspect(&probe.target.id);
             self.ping(cx, nonce, probe, is_suspect);
