@@ -432,8 +432,7 @@ pub(super) fn announce_suspicion<A: Address>(
     cx.stats.detector.suspicions_raised += 1;
     accuse(cx, id, incarnation, Level::Suspect);
     // On slow links, the rumour would take longer to reach the other monitors than their probes take.
-    let is_slow = expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2;
-    if is_slow || cx.timing.is_congested() {
+    if expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2 {
         notify_monitors(cx, id);
     }
 }
