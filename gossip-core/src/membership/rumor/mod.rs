@@ -56,10 +56,6 @@ const MAX_HOT: usize = 48;
 /// Maximum number of key rumours, as many as one datagram can advertise. Keys change more often than members.
 const MAX_HOT_KEYS: usize = 190;
 
-/// Number of batches of member rumours that a node pushes back to back, as for a suspicion and its confirmations.
-/// Further ones wait for a round each, so that the updates of a large incident share datagrams.
-const MAX_BURST: u32 = 4;
-
 /// A *hot* record: one that this node is spreading.
 #[derive(Clone, Debug)]
 struct Rumor {
@@ -129,8 +125,6 @@ pub(crate) struct Rumors {
     next_round: Option<Instant>,
     /// Number of rounds of adverts since this node was last idle.
     round: usize,
-    /// When the token bucket of batches is full again.
-    rested_at: Instant,
     /// When the token bucket of direct pushes is full again.
     refilled_at: Instant,
     /// The requests in progress, the earliest first.
@@ -153,7 +147,6 @@ impl Rumors {
             next_push: None,
             next_round: None,
             round: 0,
-            rested_at: Instant::ORIGIN,
             refilled_at: Instant::ORIGIN,
             requests: VecDeque::new(),
             verified: Vec::new(),
@@ -219,9 +212,7 @@ impl Rumors {
         }
         update.stage = self.first_stage(cx, &update);
         if update.stage == Stage::Fresh {
-            let burst = cx.config.rumors.interval * MAX_BURST;
-            self.next_push
-                .get_or_insert((cx.now + delay).max(self.rested_at.saturating_sub(burst)));
+            self.next_push.get_or_insert(cx.now + delay);
         }
         grow(&mut self.hot);
         self.hot.push(update);
@@ -279,9 +270,6 @@ impl Rumors {
         // Push after the round, which would otherwise retire the rumours before their pushes are encoded.
         if self.next_push.is_some_and(|at| at <= cx.now) {
             self.next_push = None;
-            if self.set == Set::Members {
-                self.rested_at = self.rested_at.max(cx.now) + cx.timing.rumor_interval();
-            }
             self.push(cx, view);
         }
         self.retry(cx, view);

@@ -185,20 +185,6 @@ fn different_member_lists_cut_off_no_known_member() {
 }
 
 #[test]
-fn batches_of_member_rumours_are_rate_limited() {
-    let mut world = World::new(Config::lan(), 63);
-    let mut rumors = rumors();
-    let mut batches = 0;
-    for change in 0..200 {
-        spread(&mut world, &mut rumors, 1 + change % 40, 0, None);
-        world.wait(5);
-        world.with_members(|cx, view| rumors.on_timeout(cx, view));
-        batches += u32::from(!sent(&mut world).iter().all(is_advertising));
-    }
-    assert_eq!(batches, MAX_BURST + 10, "a burst, and ten rounds");
-}
-
-#[test]
 fn round_of_an_earlier_rumour_does_not_overtake_the_pushes() {
     let mut world = World::new(Config::lan(), 63);
     let mut rumors = rumors();
