@@ -1,7 +1,5 @@
 //! Queries over the live peers: counts, status and random samples.
 
-use alloc::vec::Vec;
-
 use smallvec::SmallVec;
 
 use super::table::LOCAL;
@@ -28,7 +26,7 @@ impl<A: Address> Table<A> {
         (0..self.peer_count(group)).map(move |index| self.peer(group, index))
     }
 
-    fn peer(&self, group: Group, index: usize) -> &Slot<A> {
+    pub(crate) fn peer(&self, group: Group, index: usize) -> &Slot<A> {
         let indexed = self.groups.get(group).and_then(|slots| slots.slots_from(index).next());
         self.slot(indexed.unwrap_or_else(|| self.live_slots()[index]))
     }
@@ -108,19 +106,6 @@ impl<A: Address> Table<A> {
             let slot = self.peer(group, index);
             if !drawn.contains(&slot.member.id) && is_eligible(slot) {
                 drawn.push(slot.member.id);
-            }
-        }
-        drawn
-    }
-
-    /// Draws up to `count` verified live peers of a group by reservoir sampling, which scans the whole list.
-    pub(crate) fn sample_verified(&self, group: Group, rng: &mut Rng, count: usize) -> Vec<NodeId> {
-        let mut drawn = Vec::new();
-        for (index, slot) in self.peers(group).filter(|slot| slot.is_verified()).enumerate() {
-            if drawn.len() < count {
-                drawn.push(slot.member.id);
-            } else if let Some(place) = drawn.get_mut(rng.below(index + 1)) {
-                *place = slot.member.id;
             }
         }
         drawn

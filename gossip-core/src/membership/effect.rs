@@ -42,8 +42,6 @@ pub(crate) enum Effect<A> {
     Spread { id: NodeId },
     /// Spread this node's own record, which has changed.
     SpreadOwn,
-    /// Lower the local health: this node was accused.
-    Accused,
     /// Emit a detector event, after the events of the accusations that were queued before it.
     Report(DetectorEvent),
     /// Publish an annotation of this node.

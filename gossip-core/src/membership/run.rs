@@ -80,10 +80,6 @@ impl<A: Address> Membership<A> {
                 self.replication.reconciler.on_change();
                 self.spread(self.local_id(), 0, None);
             }
-            Effect::Accused => {
-                let interval = self.state.config.detector.probe_interval;
-                self.state.timing.health.on_accused(self.state.now, interval);
-            }
             Effect::Report(event) => {
                 self.emit(Event::Detector(event));
             }

@@ -20,7 +20,6 @@ use core::time::Duration;
 use super::{LocalCondition, OwnClaim, own_incarnation};
 use crate::member::{Accusation, Level, Phase};
 use crate::membership::context::State;
-use crate::membership::effect::Effect;
 use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::util::backoff::Backoff;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
@@ -138,7 +137,7 @@ impl<A: Address> OwnClaim<A> {
 
     fn refute(&mut self, state: &mut State<A>, accused: Incarnation) {
         state.stats.local.refutations += 1;
-        state.cx().push(Effect::Accused);
+        state.timing.health.on_accused(state.now, state.config.detector.probe_interval);
         self.bump_incarnation(state, accused, |_| ());
     }
 

@@ -59,7 +59,8 @@ fn accusation_is_refuted_once() {
     let before = own(&world);
     let suspect = accusation(before, Level::Suspect);
     assert!(hear(&mut claim, &mut world, before, 0, Some(&suspect)));
-    assert_eq!(world.effects(), [Effect::Accused, Effect::SpreadOwn]);
+    assert_eq!(world.effects(), [Effect::SpreadOwn]);
+    assert_eq!(world.timing.health.score(), 1);
     assert_eq!(world.reported(), [accused(false)]);
     assert_eq!(own(&world).number, before.number + 1);
     // The sender that repeats it has missed the refutation.
@@ -326,7 +327,8 @@ fn standing_is_answered_like_a_record() {
     let mut claim = OwnClaim::new(&[1; 32]);
     let first = own(&world);
     assert!(claim.on_standing(&mut world, dead(first), HEALTHY));
-    assert_eq!(world.effects(), [Effect::Accused, Effect::SpreadOwn]);
+    assert_eq!(world.effects(), [Effect::SpreadOwn]);
+    assert_eq!(world.timing.health.score(), 1);
     assert_eq!(world.reported(), [accused(true)]);
     assert!(
         claim.on_standing(&mut world, dead(first), HEALTHY),

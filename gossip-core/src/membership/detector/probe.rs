@@ -5,6 +5,8 @@
 
 use core::time::Duration;
 
+use smallvec::SmallVec;
+
 use super::FailureDetector;
 use super::quorum::is_reachable;
 use super::relay::relay_nonce;
@@ -257,20 +259,11 @@ impl FailureDetector {
         let is_up = |slot: &Slot<A>| slot.member.id != target && slot.status() == Status::Up;
         if cx.rules.detects_isolation {
             let reachable = cx.table.live().filter(|slot| is_up(slot) && is_reachable(cx, slot));
-            let mut candidates = [target; MAX_RELAY_CANDIDATES];
-            let mut len = 0;
-            for slot in reachable.take(MAX_RELAY_CANDIDATES) {
-                candidates[len] = slot.member.id;
-                len += 1;
-            }
-            if len >= count {
-                // A partial Fisher-Yates shuffle.
-                let mut relays = Sample::new();
-                for last in (len - count..len).rev() {
-                    candidates.swap(self.rng.below(last + 1), last);
-                    relays.push(candidates[last]);
-                }
-                return relays;
+            let mut candidates: SmallVec<[_; MAX_RELAY_CANDIDATES]> =
+                reachable.take(MAX_RELAY_CANDIDATES).collect();
+            if candidates.len() >= count {
+                let mut draw = || candidates.swap_remove(self.rng.below(candidates.len()));
+                return (0..count).map(|_| draw().member.id).collect();
             }
         }
         cx.table.sample(&mut self.rng, count, is_up)

@@ -10,7 +10,7 @@ use super::FailureDetector;
 use super::probe::{Probe, RETRY_BIT};
 use super::schedule::Schedule;
 use super::target::ProbeTarget;
-use crate::member::{Change, Slot};
+use crate::member::Change;
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
 use crate::membership::timing::probe::ProbeTiming;
@@ -40,8 +40,7 @@ pub(super) struct TimedOut {
 
 impl FailureDetector {
     /// Remembers a failed probe, and returns whether it is evidence. Under congestion, it takes two failures in a row
-    /// to
-    /// start a suspicion, because every member would have to learn of the refutation.
+    /// to start a suspicion, because every member would have to learn of the refutation.
     pub(super) fn record_timeout<A>(
         &mut self,
         cx: &Context<'_, A>,
@@ -161,14 +160,12 @@ impl FailureDetector {
             return;
         }
         let before = backoff.factor();
-        if backoff.on_probe(cx.now, rtt) {
-            let is_up = |slot: &Slot<A>| slot.status() == Status::Up;
-            let signaller = cx.table.by_short(backoff.signaller).filter(|slot| is_up(slot));
-            let random = || cx.table.sample(&mut self.rng, 1, is_up).pop();
-            if let Some(id) = signaller.map(|slot| slot.member.id).or_else(random) {
-                let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
-                self.ping_directly(cx, ProbeTarget::unmonitored(id), timing);
-            }
+        if backoff.on_probe(cx.now, rtt)
+            && let Some(slot) = cx.table.by_short(backoff.signaller)
+            && slot.status() == Status::Up
+        {
+            let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
+            self.ping_directly(cx, ProbeTarget::unmonitored(slot.member.id), timing);
         }
         self.rescale_suspicions(cx, before);
     }

@@ -304,7 +304,7 @@ fn until_accused(
 
 /// Returns how long the probe of a healthy member with an unknown RTT lasts: a probe timeout, two more pings that take a
 /// third of it each, and another timeout for the relays.
-fn first_probe_duration(world: &mut World) -> Duration {
+fn first_probe_duration(world: &World) -> Duration {
     let timeout = world.config.detector.probe_timeout;
     timeout * 3 - timeout / 3
 }
@@ -320,7 +320,7 @@ fn monitor_probes_with_three_pings_and_nine_relays() {
     let (mut detector, target, _) = monitor(&mut world);
     let begun = world.now;
     let sent = until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let failed = begun + first_probe_duration(&mut world);
+    let failed = begun + first_probe_duration(&world);
     let delay = announce_delay(&mut world);
     assert_eq!(world.now, failed + delay);
     let count = |fits: fn(&Effect<u32>) -> bool| sent.iter().filter(|effect| fits(effect)).count();

@@ -210,29 +210,19 @@ impl Rumors {
             self.hot.remove(oldest.unwrap_or(0));
             cx.stats.rumors.dropped += 1;
         }
-        update.stage = self.first_stage(cx, &update);
-        if update.stage == Stage::Fresh {
+        let is_frequent =
+            update.pushed_at.is_some_and(|at| cx.now < at + cx.timing.rumor_interval());
+        if is_frequent && update.age == 0 && self.set == Set::Keys {
+            // A key that changes all the time costs one push per round.
+            update.stage = Stage::Deferred;
+        } else if update.is_root || update.age < self.age_limit(cx) {
+            update.stage = Stage::Fresh;
             self.next_push.get_or_insert(cx.now + delay);
         }
         grow(&mut self.hot);
         self.hot.push(update);
         debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
         self.next_round.get_or_insert(cx.now + head_start);
-    }
-
-    /// Returns the stage in which a rumour begins. A key that changes all the time costs one push per round, because
-    /// its writer waits.
-    fn first_stage<A: Address>(&self, cx: &Context<'_, A>, rumor: &Rumor) -> Stage {
-        let interval = cx.timing.rumor_interval();
-        let is_too_frequent =
-            self.set == Set::Keys && rumor.pushed_at.is_some_and(|at| cx.now < at + interval);
-        if is_too_frequent && rumor.age == 0 {
-            Stage::Deferred
-        } else if rumor.is_root || rumor.age < self.age_limit(cx) {
-            Stage::Fresh
-        } else {
-            Stage::Old
-        }
     }
 
     /// Returns the age limit of pushes in this cluster.
@@ -245,6 +235,7 @@ impl Rumors {
         self.age_limit(cx) + 1 + u8::from(self.set == Set::Keys)
     }
 
+    /// Returns the limit on hot rumours, and on requests in progress.
     fn max_hot(&self) -> usize {
         match self.set {
             Set::Members => MAX_HOT,

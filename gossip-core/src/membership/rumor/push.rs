@@ -64,7 +64,7 @@ impl Rumors {
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Fresh) {
             rumor.stage = Stage::Pushed;
             rumor.pushed_at = Some(cx.now);
-            rumor.local = Route::Tree { first: rumor.age, end };
+            rumor.local = Route::Tree { first: if rumor.is_root { 0 } else { rumor.age }, end };
         }
         // Other zones come first, since more members depend on each of those datagrams.
         for tier in [Tier::Remote, Tier::Local] {
@@ -81,7 +81,7 @@ impl Rumors {
         let topology = Topology::new(cx.table, self.set);
         let limit = self.age_limit(cx);
         let peers = topology.small(tier).map(|peers| peers.len());
-        let depth = push_age_limit(peers.unwrap_or(topology.size(tier) - 1)).min(limit);
+        let depth = push_age_limit(topology.size(tier) - 1).min(limit);
         let room =
             cx.config.datagram_budget.saturating_sub(cx.transport.overhead + ENVELOPE + CHECKSUM);
         let may_be_direct = |rumor: &Rumor| match tier {
@@ -100,13 +100,11 @@ impl Rumors {
             let forwards = age == 0 || (is_root && age > 1 && !cx.timing.is_congested());
             match tier {
                 Tier::Local if is_direct => rumor.local = Route::Direct { age: limit },
-                Tier::Local if is_root => rumor.local = Route::Tree { first: 0, end: limit },
-                Tier::Local => {}
                 Tier::Remote if is_direct => rumor.remote = Route::Direct { age: 0 },
                 Tier::Remote if forwards => {
                     rumor.remote = Route::Tree { first: age.max(1), end: depth + 1 }
                 }
-                Tier::Remote => {}
+                _ => {}
             }
         }
     }

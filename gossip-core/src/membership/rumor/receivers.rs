@@ -2,7 +2,7 @@
 
 use super::Rumors;
 use super::topology::{Peers, Tier, Topology};
-use crate::member::{Group, Sample, Slot};
+use crate::member::{Sample, Slot};
 use crate::membership::context::Context;
 use crate::{Address, NodeId};
 
@@ -33,8 +33,8 @@ impl Rumors {
         (1..4).filter_map(child).map(id).collect()
     }
 
-    /// Draws up to `count` peers in a tier. If many members may be fake, all local draws but one
-    /// come from the verified members.
+    /// Draws up to `count` peers in a tier. If many members may be fake, all local draws but one come from the
+    /// verified members.
     pub(super) fn sample_receivers<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
@@ -45,22 +45,10 @@ impl Rumors {
         let mut drawn = Sample::new();
         if tier == Tier::Local && cx.paths.unverified_are_silent() {
             self.resample_verified(cx);
-            self.verified.retain(|id| topology.remote_zone(Some(*id)).is_none());
             for _ in 1..count {
                 let known = self.verified.get(self.rng.below(self.verified.len())).copied();
                 drawn.extend(known.filter(|id| !drawn.contains(id)));
             }
-        }
-        if tier == Tier::Local && !topology.has_zones() {
-            let is_eligible = |slot: &Slot<A>| !drawn.contains(&slot.member.id);
-            let rest = cx.table.sample_of(
-                Group::of(self.set),
-                &mut self.rng,
-                count - drawn.len(),
-                &is_eligible,
-            );
-            drawn.extend(rest);
-            return drawn;
         }
         let size = topology.size(tier);
         let mut small = topology.small(tier);
@@ -82,12 +70,14 @@ impl Rumors {
         (!peers.is_empty()).then(|| peers.swap_remove(self.rng.below(peers.len())).id)
     }
 
-    /// Refreshes the sample of verified members if it has expired. It is cached because sampling scans the whole table.
+    /// Refreshes the sample of verified members if it has expired. It is cached because sampling may scan the whole table.
     fn resample_verified<A: Address>(&mut self, cx: &Context<'_, A>) {
         if self.resample_at.is_none_or(|at| at <= cx.now) {
             self.resample_at = Some(cx.now + cx.timing.rumor_interval() * RESAMPLE_ROUNDS);
-            self.verified =
-                cx.table.sample_verified(Group::of(self.set), &mut self.rng, MAX_VERIFIED);
+            let topology = Topology::new(cx.table, self.set);
+            let peers = topology.branch(self.rng.next_u32(), 0);
+            let verified = peers.filter(|slot| slot.is_verified()).map(|slot| slot.member.id);
+            self.verified = verified.take(MAX_VERIFIED).collect();
         }
     }
 }

@@ -2,7 +2,6 @@
 
 use alloc::vec::Vec;
 
-use super::want::MAX_REQUESTS;
 use super::*;
 use crate::id::ShortId;
 use crate::keys::store::Scope;
@@ -412,7 +411,7 @@ fn missing_records_are_requested_at_intervals() {
 
     let flood = (0..1_000).map(|short| Advert { short: ShortId(short), version: 0 });
     world.with_members(|cx, view| rumors.on_advert(cx, view, Some(id(3)), flood));
-    assert_eq!(rumors.requests.len(), MAX_REQUESTS);
+    assert_eq!(rumors.requests.len(), MAX_HOT);
     assert!(world.stats.rumors.wants_dropped > 900);
 }
 

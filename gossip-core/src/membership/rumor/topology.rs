@@ -40,10 +40,6 @@ impl<'a, A: Address> Topology<'a, A> {
         Self { table, group: Group::of(set), zone: has_zones.then(|| table.own_zone()) }
     }
 
-    pub(super) fn has_zones(&self) -> bool {
-        self.zone.is_some()
-    }
-
     /// Returns the zone of a member, unless it is in the local tier.
     pub(super) fn remote_zone(&self, id: Option<NodeId>) -> Option<Zone> {
         let own = self.zone?;
@@ -76,9 +72,12 @@ impl<'a, A: Address> Topology<'a, A> {
         }
     }
 
-    /// Returns the peer at an index below [`size`](Self::size), if there is one and zones apply.
+    /// Returns the peer at an index below [`size`](Self::size), if there is one.
     pub(super) fn get(&self, tier: Tier, index: usize) -> Option<&'a Member<A>> {
-        let own = self.zone?;
+        let Some(own) = self.zone else {
+            let is_peer = tier == Tier::Local && index < self.table.peer_count(self.group);
+            return is_peer.then(|| &self.table.peer(self.group, index).member);
+        };
         let zones = &self.table.zones;
         if tier == Tier::Remote {
             let (zone, _) = zones.all().get(index).filter(|(zone, _)| *zone != own)?;
@@ -108,13 +107,10 @@ impl<'a, A: Address> Topology<'a, A> {
 
     /// Returns all peers in a tier, if it is small.
     pub(super) fn small(&self, tier: Tier) -> Option<Peers<'a, A>> {
-        let size = self.size(tier);
-        if tier == Tier::Local && !self.has_zones() {
-            let peers = self.table.peers(self.group).map(|slot| &slot.member);
-            return (size <= MAX_SMALL).then(|| peers.collect());
-        }
-        let peers: Peers<'a, A> =
-            (0..size).filter_map(|index| self.get(tier, index)).take(MAX_SMALL).collect();
+        let peers: Peers<'a, A> = (0..self.size(tier))
+            .filter_map(|index| self.get(tier, index))
+            .take(MAX_SMALL)
+            .collect();
         (peers.len() < MAX_SMALL).then_some(peers)
     }
 }

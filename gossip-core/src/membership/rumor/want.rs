@@ -2,16 +2,12 @@
 
 use smallvec::SmallVec;
 
-use super::{MAX_HOT_KEYS, Rumors};
+use super::Rumors;
 use crate::id::ShortIds;
 use crate::membership::context::Context;
 use crate::replica::{Advert, Set, View};
 use crate::transport::draft::RumorDraft;
 use crate::{Address, Instant, NodeId};
-
-/// Maximum number of requests in progress, for members and for keys.
-pub(super) const MAX_REQUESTS: usize = 64;
-const MAX_KEY_REQUESTS: usize = MAX_HOT_KEYS;
 
 /// Maximum number of fallback members for each request.
 const MAX_FALLBACKS: usize = 3;
@@ -27,13 +23,6 @@ pub(super) struct Request {
 }
 
 impl Rumors {
-    fn max_requests(&self) -> usize {
-        match self.set {
-            Set::Members => MAX_REQUESTS,
-            Set::Keys => MAX_KEY_REQUESTS,
-        }
-    }
-
     /// Returns the advertised records to request from the sender now. If all missing records are already requested,
     /// `from` becomes a fallback for one of them.
     pub(crate) fn on_advert<A: Address>(
@@ -53,7 +42,7 @@ impl Rumors {
                 if fewest_fallbacks.is_none_or(|fewest| fallbacks(index) < fallbacks(fewest)) {
                     fewest_fallbacks = Some(index);
                 }
-            } else if self.requests.len() < self.max_requests() {
+            } else if self.requests.len() < self.max_hot() {
                 wanted.push(advert.short);
                 self.track_request(cx, advert, SmallVec::new());
             } else {
@@ -87,7 +76,7 @@ impl Rumors {
         let retry_at = cx.now + timeout;
         let index = self.requests.partition_point(|request| request.retry_at <= retry_at);
         self.requests.insert(index, Request { advert, retry_at, fallbacks });
-        debug_assert!(self.requests.len() <= self.max_requests(), "requests are bounded");
+        debug_assert!(self.requests.len() <= self.max_hot(), "requests are bounded");
     }
 
     /// Requests missing records from other members.

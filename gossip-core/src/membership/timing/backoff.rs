@@ -52,8 +52,8 @@ pub(crate) struct CongestionBackoff {
     level: u8,
     changed_at: Instant,
     alert_until: Instant,
-    /// The member and expiry of the last two signals, newest first. The two members differ.
-    recent: [Option<(ShortId, Instant)>; 2],
+    /// The expiry of the last two signals, newest first. They are about different members.
+    recent: [Instant; 2],
     /// The member of the last signal.
     pub(crate) signaller: ShortId,
     /// The longest RTT of a prompt ack.
@@ -70,7 +70,7 @@ impl CongestionBackoff {
             level: 0,
             changed_at: Instant::ORIGIN,
             alert_until: Instant::ORIGIN,
-            recent: [None; 2],
+            recent: [Instant::ORIGIN; 2],
             signaller: ShortId(0),
             prompt_rtt: Duration::ZERO,
             prompt_acks: 0,
@@ -103,16 +103,15 @@ impl CongestionBackoff {
         } else if self.alert_until <= now {
             return;
         }
-        self.signaller = about;
-        let [last, second_last] =
-            self.recent.map(|signal| signal.filter(|&(_, until)| now < until));
-        self.recent[0] = Some((about, now + self.interval * SIGNAL_WINDOW));
-        if last.is_some_and(|(member, _)| member == about) {
+        let [last, second_last] = self.recent;
+        self.recent[0] = now + self.interval * SIGNAL_WINDOW;
+        if now < last && about == self.signaller {
             return;
         }
+        self.signaller = about;
         self.recent[1] = last;
-        if signal == Signal::Urgent || second_last.is_some() || (self.level > 0 && last.is_some()) {
-            self.recent = [None; 2];
+        let oldest_needed = if self.level > 0 { last } else { second_last };
+        if signal == Signal::Urgent || now < oldest_needed {
             self.raise(now);
         }
     }
@@ -127,13 +126,14 @@ impl CongestionBackoff {
         self.prompt_acks = if counts { self.prompt_acks + 1 } else { 0 };
         if self.prompt_acks == PROMPT_ACKS {
             self.level = 0;
-            self.recent = [None; 2];
+            self.recent = [Instant::ORIGIN; 2];
         }
         counts && self.level > 0
     }
 
     /// Raises the level, at most once per interval, so that one burst of signals counts once.
     fn raise(&mut self, now: Instant) {
+        self.recent = [Instant::ORIGIN; 2];
         if self.level == 0 || self.changed_at + self.interval <= now {
             self.level = MAX_LEVEL.min(self.level + 1);
             self.changed_at = now;
@@ -152,7 +152,7 @@ impl CongestionBackoff {
 
 #[cfg(test)]
 mod tests {
-    use super::Signal::{Strong, Weak};
+    use super::Signal::{Strong, Urgent, Weak};
     use super::*;
 
     fn at(second: u32) -> Instant {
@@ -182,6 +182,38 @@ mod tests {
         assert_eq!(after(weak(0)).level, 0);
         assert_eq!(after([(0, 9, Strong)].into_iter().chain(weak(59))).level, 1);
         assert_eq!(after([(0, 9, Strong)].into_iter().chain(weak(60))).level, 0);
+    }
+
+    #[test]
+    fn one_urgent_signal_raises_the_level() {
+        assert_eq!(after([(0, 1, Urgent)]).level, 1);
+        assert_eq!(after([(0, 1, Urgent), (1, 1, Urgent)]).level, 2);
+    }
+
+    /// Returns the level after probes with these RTTs in milliseconds, at a second of a backoff.
+    fn level_after(backoff: &mut CongestionBackoff, second: u32, rtts: &[Option<u64>]) -> u8 {
+        backoff.prompt_rtt = Duration::from_millis(50);
+        for rtt in rtts {
+            backoff.on_probe(at(second), rtt.map(Duration::from_millis));
+        }
+        backoff.level
+    }
+
+    #[test]
+    fn eight_prompt_acks_in_a_row_end_a_backoff() {
+        let mut backoff = after([(0, 1, Urgent), (1, 2, Urgent)]);
+        assert_eq!(level_after(&mut backoff, 2, &[Some(50); 7]), 2);
+        assert_eq!(level_after(&mut backoff, 2, &[None]), 2);
+        assert_eq!(level_after(&mut backoff, 2, &[Some(50); 7]), 2);
+        assert_eq!(level_after(&mut backoff, 2, &[Some(50)]), 0);
+    }
+
+    #[test]
+    fn prompt_acks_do_not_count_soon_after_a_slow_one() {
+        let mut backoff = after([(0, 1, Urgent)]);
+        assert_eq!(level_after(&mut backoff, 0, &[Some(51)]), 1);
+        assert_eq!(level_after(&mut backoff, 29, &[Some(1); 20]), 1);
+        assert_eq!(level_after(&mut backoff, 30, &[Some(1); 8]), 0);
     }
 
     #[test]

@@ -97,7 +97,7 @@ pub(crate) fn next_check<A>(cx: &Context<'_, A>, deadline: Instant, is_accuser: 
     if deadline <= cx.now {
         recheck
     } else if cx.timing.is_congested() && !is_accuser {
-        // Without rumours, the suspect may learn of the suspicion only from this node.
+        // Pushes may be lost, so the suspect may learn of the suspicion only from this node.
         deadline.min(recheck)
     } else {
         deadline

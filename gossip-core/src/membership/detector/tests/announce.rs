@@ -23,7 +23,7 @@ fn slow_rumours_leave_no_announce_delay() {
     let (mut detector, target, _) = monitor(&mut world);
     let begun = world.now;
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    assert_eq!(world.now, begun + first_probe_duration(&mut world));
+    assert_eq!(world.now, begun + first_probe_duration(&world));
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn blocked_datagrams_postpone_probes() {
     block(&mut world, &mut detector);
     let released = world.now;
     until_accused(&mut world, &mut detector, target, Level::Suspect);
-    let failed = released + first_probe_duration(&mut world);
+    let failed = released + first_probe_duration(&world);
     let delay = announce_delay(&mut world);
     assert_eq!(world.now, failed + delay);
 }
