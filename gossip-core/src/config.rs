@@ -328,8 +328,10 @@ pub enum DetectorKind {
 pub struct RumorsConfig {
     /// The time between two gossip rounds. Range: 1 ms to 1 h. Presets: LAN 100 ms, WAN 500 ms, local 100 ms.
     pub interval: Duration,
-    /// The number of random members that receive a rumour in each round. Range: 1 to 16. Presets: LAN 3, WAN 4, local
-    /// 3.
+    /// Scales the number of random members to which a node advertises a rumour, in case they have missed its push.
+    /// Range: 1 to 16. Presets: LAN 3, WAN 4, local 3.
+    ///
+    /// The first round reaches half as many members, or four times as many after a loss. Each further round halves that.
     pub fanout: u8,
     /// How long a node delays a new rumour in order to batch it with others. Range: 0 to `interval`.
     ///

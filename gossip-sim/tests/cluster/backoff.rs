@@ -81,6 +81,19 @@ fn long_partition_heals_without_backoff_on_a_fast_link() {
 }
 
 #[test]
+fn backoff_after_a_short_partition_ends_within_seconds() {
+    let mut sim = Sim::formed_cluster(30, SimConfig::new(1), &Config::lan());
+    sim.run_for(20 * SECOND);
+    sim.apply(&Fault::Partition((0..30).step_by(3).collect()));
+    sim.run_for(5 * SECOND);
+    sim.heal();
+    assert!(sim.run_until(SECOND, |sim| highest_level(sim) > 0).is_some());
+    sim.run_for(2 * SECOND);
+    assert!(sim.crash_and_watch(4, 6 * SECOND).last.is_some());
+    assert_eq!(highest_level(&sim), 0);
+}
+
+#[test]
 fn published_detectors_never_back_off() {
     let mut sim = after_outage(&Config::lan().lifeguard());
     assert_eq!(sim.run_until(15 * SECOND, |sim| highest_level(sim) > 0), None);

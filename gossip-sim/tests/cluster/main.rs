@@ -37,6 +37,7 @@ mod lone_survivor;
 mod loss;
 mod messages;
 mod metadata;
+mod overhead;
 mod paced_repair;
 mod partition;
 mod pause;

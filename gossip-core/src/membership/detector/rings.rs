@@ -275,7 +275,8 @@ pub(super) fn round_duration(config: &Config) -> Duration {
 }
 
 /// Returns when to probe a new target first. The random delay saves probes when many members arrive at once, because
-/// most are soon displaced by closer successors.
+/// most are soon displaced by closer successors. The backoff scales it, because each new suspect is replaced in
+/// turn, which would keep a link full.
 fn first_probe_time<A>(cx: &Context<'_, A>, rng: &mut Rng) -> Instant {
     cx.now + rng.within(cx.timing.retry_interval().min(round_duration(cx.config)))
 }

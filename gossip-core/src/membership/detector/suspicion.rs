@@ -121,6 +121,7 @@ impl Suspicion {
 
     /// Returns whether the suspect has had a chance to refute, so that another node's verdict needs no verification.
     pub(super) fn expects_verdict<A: Address>(&self, cx: &Context<'_, A>) -> bool {
+        // Under congestion, a single ping is probably lost.
         let was_pinged =
             self.evidence.is_some() || (self.probe.is_some() && !cx.timing.is_congested());
         let could_refute = was_pinged || trusts_rumor(cx);
@@ -205,7 +206,7 @@ impl FailureDetector {
             // The other monitors of a suspect give a second opinion.
             suspicion.probe = self.probe(cx, target);
         } else if is_new && !trusts_rumor(cx) && !cx.timing.is_congested() {
-            // Pinging now saves verifying the verdict, which would delay it at each hop.
+            // Pinging now saves verifying the verdict, which would delay it at each hop. Under congestion, it would not.
             suspicion.probe =
                 self.ping_directly(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
         } else if cx.rules.needs_evidence && suspicion.evidence.is_some() {

@@ -1,6 +1,7 @@
 //! Unit tests of the failure detector, which assert on its effects.
 
 mod announce;
+mod backoff;
 mod isolation;
 mod paused;
 mod replaced;

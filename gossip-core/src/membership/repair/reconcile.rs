@@ -380,7 +380,9 @@ mod tests {
 
     use super::*;
     use crate::Config;
+    use crate::id::ShortId;
     use crate::membership::testing::{World, id};
+    use crate::membership::timing::backoff::Signal;
 
     /// Returns the peer of a digest comparison, if that is the only effect.
     fn compared(world: &mut World) -> Option<NodeId> {
@@ -556,6 +558,24 @@ mod tests {
         assert!((12..25).contains(&first), "{first}");
         let later = repairs_in_a_minute();
         assert!((2..6).contains(&later), "{later}");
+    }
+
+    #[test]
+    fn congested_node_pauses_in_proportion_to_the_compared_records() {
+        for (digits, pause) in [(1, 390), (ALL_DIGITS, 1_800)] {
+            let mut world = World::new(Config::lan(), 149);
+            world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(0), Signal::Urgent);
+            let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
+            let repair = Repair { digits, method: Method::Descent };
+            world.with_members(|cx, view| reconciler.begin_repair(cx, view, id(3), repair));
+            world.effects();
+            for (wait, compares) in [(pause - 1, false), (1, true)] {
+                world.wait(wait);
+                reconciler.next_recheck = Some(world.now);
+                world.with_members(|cx, view| reconciler.on_timeout(cx, view));
+                assert_eq!(compared(&mut world).is_some(), compares);
+            }
+        }
     }
 
     #[test]

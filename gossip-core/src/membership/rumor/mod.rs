@@ -266,7 +266,8 @@ impl Rumors {
         self.retry(cx, view);
     }
 
-    /// Moves pushed rumours on to advertising. Under congestion, drops them instead.
+    /// Moves pushed rumours on to advertising. Under congestion it drops them, because adverts and requests keep a
+    /// link full for half as long again.
     fn retire<A: Address>(&mut self, cx: &Context<'_, A>) {
         let push_age_limit = self.age_limit(cx);
         if cx.timing.is_congested() {

@@ -198,6 +198,26 @@ fn round_of_an_earlier_rumour_does_not_overtake_the_pushes() {
 }
 
 #[test]
+fn many_rumours_limit_the_adverts() {
+    for (hot, expected) in [(4, 12), (5, 3)] {
+        let mut world = World::new(Config::lan(), 63);
+        let mut rumors = rumors();
+        (1..=hot).for_each(|index| spread(&mut world, &mut rumors, index, 5, None));
+        assert_eq!(next(&mut world, &mut rumors).len(), expected);
+    }
+}
+
+#[test]
+fn congested_node_forwards_but_does_not_advertise() {
+    let mut world = World::new(Config::lan(), 63);
+    world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(0), Signal::Urgent);
+    let mut rumors = rumors();
+    spread(&mut world, &mut rumors, 9, 1, Some(id(3)));
+    assert!(next(&mut world, &mut rumors).iter().any(|push| tree_age(push) == 1));
+    assert_eq!((next(&mut world, &mut rumors), rumors.is_idle()), (Vec::new(), true));
+}
+
+#[test]
 fn fanout_scales_the_adverts() {
     for (fanout, age, expected) in [(1, 4, 1), (8, 4, 4), (1, 5, 4), (8, 5, 32)] {
         let mut world = World::new(Config::lan().with(|it| it.rumors.fanout = fanout), 63);

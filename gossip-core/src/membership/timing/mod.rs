@@ -118,7 +118,8 @@ impl Timing {
         usize::from(if self.is_congested() { configured.min(1) } else { configured })
     }
 
-    /// Returns the maximum number of unanswered probes, or `None` if there is no limit.
+    /// Returns the maximum number of unanswered probes, or `None` if there is no limit. Without one, links stay full
+    /// about twice as long.
     pub(crate) fn probe_window(&self) -> Option<usize> {
         self.is_congested().then(|| (PROBE_WINDOW >> self.backoff.level()).max(1))
     }
@@ -126,6 +127,7 @@ impl Timing {
     /// Returns the pause after an anti-entropy exchange that compared `records` records.
     ///
     /// `retry` is the caller's own backoff after ineffective exchanges. The greater of the two backoffs applies.
+    /// Under congestion each record is charged too, because version lists would otherwise keep a link full.
     pub(crate) fn repair_pause(&self, records: usize, retry: Backoff) -> Duration {
         let backoff = retry.max(Backoff::new(self.backoff.level()));
         let pause = backoff.delay(self.repair_interval) * 3 / 4;

@@ -1,0 +1,145 @@
+//! Tests of what the detector does differently during a backoff.
+
+use super::*;
+use crate::membership::timing::backoff::Signal;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Returns a node with 40 peers at a backoff level. The last signal was about member 1.
+fn at_level(level: u32) -> (World, FailureDetector) {
+    let mut world = World::new(Config::lan(), 40);
+    let short = world.table.short(&id(1));
+    for _ in 0..level {
+        world.wait(1_000);
+        let now = world.now;
+        world.timing.backoff.on_signal(now, short, Signal::Urgent);
+    }
+    assert_eq!(u32::from(world.timing.backoff.level()), level);
+    let detector = detector(&world);
+    (world, detector)
+}
+
+/// Probes a member until the probe ends. Its relays send nacks. Returns the number of relays.
+fn fail_probe(world: &mut World, detector: &mut FailureDetector, index: u32) -> usize {
+    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(index))).unwrap();
+    let mut relays = 0;
+    while detector.probes.get(&nonce).is_some() {
+        world.now = detector.next_timeout(world).unwrap();
+        detector.on_timeout(world);
+        for effect in world.effects() {
+            if let Effect::Send { to, draft } = effect {
+                nack(world, detector, to, &draft);
+                relays += 1;
+            }
+        }
+    }
+    relays
+}
+
+/// Makes a member suspect by another node's accusation, without any monitor on this node.
+fn hear_suspicion(world: &mut World, detector: &mut FailureDetector, index: u32) {
+    world.accuse(index, Level::Suspect, 77);
+    let accusation = world.table.get(&id(index)).unwrap().member.accusation().cloned().unwrap();
+    detector.suspect(&mut world.cx(), id(index), &accusation);
+}
+
+#[test]
+fn probe_asks_fewer_relays_and_must_fail_twice() {
+    for (level, relays, failures) in [(0, 9, 1), (1, 3, 2)] {
+        let (mut world, mut detector) = at_level(level);
+        for _ in 0..failures {
+            assert!(detector.suspicions.get(&id(7)).is_none());
+            assert_eq!(fail_probe(&mut world, &mut detector, 7), relays);
+        }
+        assert!(detector.suspicions.get(&id(7)).is_some());
+    }
+}
+
+#[test]
+fn unanswered_probes_are_limited() {
+    for (level, window) in [(1, 4), (2, 2), (4, 1)] {
+        let (mut world, mut detector) = at_level(level);
+        for index in 1..=window {
+            assert!(detector.may_probe(&world.cx()));
+            detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(index)));
+        }
+        assert!(!detector.may_probe(&world.cx()));
+    }
+}
+
+#[test]
+fn first_probes_of_new_targets_are_spread_out() {
+    for (level, within) in [(0, SECOND), (3, 8 * SECOND)] {
+        let (mut world, mut detector) = at_level(level);
+        detector.on_change(&mut world.cx(), id(1), true);
+        let mut due_by = |time: Duration| {
+            world.now = world.now + time;
+            core::iter::from_fn(|| detector.schedule.take(&mut world.cx(), &mut detector.rng))
+                .count()
+        };
+        let early = due_by(within / 2);
+        assert!(early < 8 && early + due_by(within / 2) == 8, "{early}");
+    }
+}
+
+#[test]
+fn bystander_does_not_ping_a_suspect_but_probes_it_early() {
+    for (level, pings, is_early) in [(0, 1, false), (1, 0, true)] {
+        let (mut world, mut detector) = at_level(level);
+        hear_suspicion(&mut world, &mut detector, 7);
+        assert_eq!(world.effects().len(), pings);
+        let deadline = detector.suspicions.get(&id(7)).unwrap().deadline();
+        assert_eq!(detector.suspicions.next().unwrap() < deadline, is_early);
+    }
+}
+
+#[test]
+fn one_unanswered_ping_does_not_make_a_verdict_expected() {
+    let (mut world, mut detector) = at_level(0);
+    hear_suspicion(&mut world, &mut detector, 7);
+    world.wait(1_000);
+    let suspicion = detector.suspicions.get(&id(7)).unwrap();
+    assert!(suspicion.expects_verdict(&world.cx()));
+    let (now, short) = (world.now, world.table.short(&id(1)));
+    world.timing.backoff.on_signal(now, short, Signal::Urgent);
+    assert!(!suspicion.expects_verdict(&world.cx()));
+}
+
+#[test]
+fn slow_acks_raise_the_level() {
+    for (millis, level) in [(1_000, 1), (1_001, 2)] {
+        let (mut world, mut detector) = at_level(1);
+        let nonces =
+            [2, 3].map(|to| detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(to))));
+        world.wait(millis);
+        for nonce in nonces {
+            detector.on_ack(&mut world.cx(), nonce.unwrap(), false, None);
+        }
+        assert_eq!(world.timing.backoff.level(), level);
+    }
+}
+
+#[test]
+fn one_spurious_timeout_starts_a_backoff_if_three_members_are_suspected() {
+    for (others, level) in [(1, 0), (2, 1)] {
+        let (mut world, mut detector) = at_level(0);
+        fail_probe(&mut world, &mut detector, 7);
+        (1..=others).for_each(|index| hear_suspicion(&mut world, &mut detector, index));
+        detector.on_datagram(&mut world.cx(), &id(7));
+        assert_eq!(world.timing.backoff.level(), level);
+    }
+}
+
+#[test]
+fn each_prompt_ack_releases_a_ping_to_the_member_of_the_last_signal() {
+    let (mut world, mut detector) = at_level(4);
+    world.timing.backoff.prompt_rtt = SECOND / 20;
+    detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2)));
+    for expected in [2, 1, 1, 1, 1, 1, 1, 1] {
+        let (to, nonce) = target_of(&world.effects());
+        assert_eq!((to, world.timing.backoff.level()), (id(expected), 4));
+        world.wait(2);
+        detector.on_ack(&mut world.cx(), nonce, false, None);
+    }
+    assert_eq!((world.effects(), world.timing.backoff.level()), (vec![], 0));
+}
