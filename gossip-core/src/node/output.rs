@@ -4,6 +4,7 @@ use alloc::vec::Vec;
 
 use super::route;
 use crate::transport::draft::Draft;
+use crate::transport::outbox::verifying_ping;
 use crate::wire::{Channel, Protection, SealTag, Sent, Writer};
 use crate::{
     Address, Event, Instant, Node, NodeId, Request, RequestId, RequestInfo, SealMode, Stats,
@@ -137,6 +138,14 @@ impl<A: Address> Node<A> {
             let mut writer = Writer::datagram(buf, state.config.datagram_budget, envelope, own);
             writer.limit(out.max_len);
             let has_rest = self.encode(out.member, &mut out.draft, &mut writer);
+            let table = &self.membership.state.table;
+            if out.draft.is_push()
+                && let Some(slot) = out.member.and_then(|id| table.get(&id))
+                && !slot.is_verified()
+            {
+                // Further pushes would be withheld, and each would cut off a branch of the tree.
+                self.encode(out.member, &mut verifying_ping(table, slot), &mut writer);
+            }
             let state = &mut self.membership.state;
             if writer.is_empty() {
                 // The draft is outdated, or does not fit within the byte limit.

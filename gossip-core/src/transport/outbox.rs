@@ -200,15 +200,8 @@ impl<A: Address> Outbox<A> {
             Allowance::Ping => out.draft.is_ping(),
             Allowance::Nothing => return false,
         };
-        let Some(Slot { member, .. }) = slot else { return is_allowed };
-        let ping = || {
-            Draft::Detector(DetectorDraft::Ping {
-                nonce: table.cookie(&member.id, 0),
-                target_tag: table.target_tag(&member.id, member.incarnation()),
-                attach: None,
-                ring: None,
-            })
-        };
+        let Some(slot) = slot else { return is_allowed };
+        let ping = || verifying_ping(table, slot);
         if !is_allowed {
             out.draft = ping();
         } else if self.unverified.is_ping_due(hash)
@@ -267,6 +260,16 @@ impl<A: Address> Outbox<A> {
             self.broadcasts.clear();
         }
     }
+}
+
+/// Returns a ping whose ack verifies a member's address.
+pub(crate) fn verifying_ping<A: Address>(table: &Table<A>, Slot { member, .. }: &Slot<A>) -> Draft {
+    Draft::Detector(DetectorDraft::Ping {
+        nonce: table.cookie(&member.id, 0),
+        target_tag: table.target_tag(&member.id, member.incarnation()),
+        attach: None,
+        ring: None,
+    })
 }
 
 #[cfg(test)]

@@ -2,7 +2,6 @@
 
 use super::Rumors;
 use super::message::write_advert_list;
-use super::receivers::verify;
 use super::topology::{GATEWAYS, Tier, Topology};
 use crate::membership::context::Context;
 use crate::replica::{Advert, View};
@@ -62,7 +61,10 @@ impl Rumors {
         let count = 2 * usize::from(cx.config.rumors.fanout);
         for gateway in self.sample_receivers(cx, Tier::Remote, count) {
             if let Some(to) = topology.gateway(cx.table.zone(&gateway), self.round % GATEWAYS) {
-                verify(cx, to.id);
+                if !cx.table.is_verified(&to.id) {
+                    // It would otherwise get only two datagrams, and no large record in reply to a want.
+                    cx.ping_once(to.id, None);
+                }
                 cx.send(to.id, RumorDraft::Adverts(self.set));
             }
         }

@@ -11,7 +11,6 @@
 //!
 //! Releases without tiers read these as ordinary ages, so they also spread a key that they receive as a gateway.
 
-use super::receivers::verify;
 use super::topology::{Tier, Topology};
 use super::{Rumor, Rumors, Stage, push_age_limit};
 use crate::membership::context::Context;
@@ -138,17 +137,13 @@ impl Rumors {
             if !self.has_pushes(tier, Some(age)) {
                 continue;
             }
-            let push = RumorDraft::Push { set: self.set, tree_age: Some(age), first: 0 };
-            if tier == Tier::Remote || cx.paths.unverified_are_silent() {
-                for to in self.sample_receivers(cx, tier, cx.timing.fanout(cx.config.rumors.fanout))
-                {
-                    cx.send(to, push.clone());
-                }
+            let receivers = if tier == Tier::Remote || cx.paths.unverified_are_silent() {
+                self.sample_receivers(cx, tier, cx.timing.fanout(cx.config.rumors.fanout))
             } else {
-                for to in self.children(cx, age) {
-                    cx.send(to, push.clone());
-                    verify(cx, to);
-                }
+                self.children(cx, age)
+            };
+            for to in receivers {
+                cx.send(to, RumorDraft::Push { set: self.set, tree_age: Some(age), first: 0 });
             }
         }
     }
@@ -162,7 +157,6 @@ impl Rumors {
         while let Some(to) = self.take_random(&mut peers) {
             // Bypass the effect queue, which this many effects would enlarge permanently.
             cx.enqueue_to(to, RumorDraft::Push { set: self.set, tree_age: None, first: 0 }.into());
-            verify(cx, to);
         }
     }
 

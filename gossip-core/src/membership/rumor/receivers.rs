@@ -81,11 +81,3 @@ impl Rumors {
         }
     }
 }
-
-/// Pings an unverified member that depends on this node for a rumour. It would otherwise get only two datagrams, and no
-/// large record in reply to a want.
-pub(super) fn verify<A: Address>(cx: &mut Context<'_, A>, id: NodeId) {
-    if !cx.table.is_verified(&id) {
-        cx.ping_once(id, None);
-    }
-}

@@ -29,17 +29,16 @@ fn spread(world: &mut World, rumors: &mut Rumors, index: u32, age: u8, from: Opt
     world.with_members(|cx, view| rumors.spread(cx, view, slot, age, from));
 }
 
-/// Takes the messages that the rumours cause, except for pings.
+/// Takes the messages that the rumours cause.
 fn sent(world: &mut World) -> Vec<(NodeId, RumorDraft)> {
     let sent = |effect| match effect {
-        Effect::Send { to, draft: Draft::Rumor(draft) } => Some((to, draft)),
-        Effect::Ping { .. } => None,
+        Effect::Send { to, draft: Draft::Rumor(draft) } => (to, draft),
         other => panic!("{other:?}"),
     };
     let direct = core::mem::take(&mut world.transport.outbox.control);
     let direct =
         direct.into_iter().map(|out| Effect::Send { to: out.member.unwrap(), draft: out.draft });
-    world.effects().into_iter().chain(direct).filter_map(sent).collect()
+    world.effects().into_iter().chain(direct).map(sent).collect()
 }
 
 /// Advances to the next timeout and returns the messages.

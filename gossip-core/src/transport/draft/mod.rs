@@ -64,9 +64,16 @@ impl Draft {
         matches!(self, Self::Detector(DetectorDraft::Ping { .. }))
     }
 
-    /// Returns whether the receiver answers this immediately.
+    /// Returns whether this is the push of a rumour, which also pings an unverified receiver.
+    pub(crate) fn is_push(&self) -> bool {
+        matches!(self, Self::Rumor(RumorDraft::Push { .. }))
+    }
+
+    /// Returns whether an unverified receiver answers this immediately.
     pub(crate) fn is_ack_eliciting(&self) -> bool {
-        self.is_ping() || matches!(self, Self::Broadcast(draft) if draft.is_ack_eliciting())
+        self.is_ping()
+            || self.is_push()
+            || matches!(self, Self::Broadcast(draft) if draft.is_ack_eliciting())
     }
 
     /// Returns how this counts against the limit for an unverified address.

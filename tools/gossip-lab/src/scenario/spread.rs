@@ -86,6 +86,8 @@ impl WireStats {
         let mut spreads = false;
         for message in wire::messages(passing.bytes) {
             match message.kind {
+                // A ping that follows a push only verifies the receiver.
+                kind::PING if spreads => break,
                 kind::PING | kind::ACK => return,
                 kind::RECORD => spreads |= is_the_change(message.body),
                 kind::ADVERTS => spreads |= self.mentions(message.body) > 0,
