@@ -378,7 +378,8 @@ async fn large_responses_succeed_as_soon_as_a_link_recovers() {
         // The full queue also drops SYNs.
         offer(Some(Link::mbit(0.05).queue(100 * MS))).await;
         for (turn, call) in offer(None).await.into_iter().enumerate() {
-            assert!(call.await.unwrap().is_ok(), "call {turn}, every {interval} ms: {load:?}");
+            let failure = call.await.unwrap().err();
+            assert_eq!(failure, None, "call {turn}, every {interval} ms: {load:?}");
         }
     }
 }

@@ -175,9 +175,7 @@ impl Rumors {
             age == 0 || (from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS)));
         let Some(short) = view.short(slot) else { return };
         let was_requested = age >= self.requested_age(cx);
-        let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
-        // After a request, the rest of this node's branch probably lacks the record too.
-        let head_start = if was_requested { delay } else { cx.timing.rumor_interval() };
+        let interval = cx.timing.rumor_interval();
         let mut update = Rumor {
             short,
             slot,
@@ -189,7 +187,7 @@ impl Rumors {
             local: Route::NONE,
             remote: Route::NONE,
             pushed_at: None,
-            advertise_at: cx.now + head_start / 2,
+            advertise_at: cx.now + interval / 2,
             fanout: first_fanout(cx, was_requested || cx.paths.unverified_are_silent()),
         };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
@@ -210,19 +208,19 @@ impl Rumors {
             self.hot.remove(oldest.unwrap_or(0));
             cx.stats.rumors.dropped += 1;
         }
-        let is_frequent =
-            update.pushed_at.is_some_and(|at| cx.now < at + cx.timing.rumor_interval());
+        let is_frequent = update.pushed_at.is_some_and(|at| cx.now < at + interval);
         if is_frequent && update.age == 0 && self.set == Set::Keys {
             // A key that changes all the time costs one push per round.
             update.stage = Stage::Deferred;
         } else if update.is_root || update.age < self.age_limit(cx) {
             update.stage = Stage::Fresh;
+            let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
         }
         grow(&mut self.hot);
         self.hot.push(update);
         debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
-        self.next_round.get_or_insert(cx.now + head_start);
+        self.next_round.get_or_insert(cx.now + interval);
     }
 
     /// Returns the age limit of pushes in this cluster.

@@ -396,13 +396,11 @@ fn requests_widen_advertising_up_to_a_limit() {
 }
 
 #[test]
-fn requested_record_is_advertised_at_once_and_widely() {
+fn requested_record_is_advertised_widely() {
     let mut world = World::new(Config::lan(), 63);
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 9, 5, None);
-    assert_eq!(next(&mut world, &mut rumors).len(), 12);
-    assert_eq!(world.now, Instant::ORIGIN + world.config.rumors.coalesce_delay);
-    assert_eq!([(); 4].map(|()| next(&mut world, &mut rumors).len()), [6, 3, 1, 0]);
+    assert_eq!([(); 5].map(|()| next(&mut world, &mut rumors).len()), [12, 6, 3, 1, 0]);
 }
 
 #[test]
