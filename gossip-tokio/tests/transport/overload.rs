@@ -15,6 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// A load with one bottleneck.
 #[derive(Clone, Copy, Debug)]
 struct Load {
+    seed: u64,
     /// The length of a response, or `None` for reliable sends.
     response: Option<usize>,
     len: usize,
@@ -35,6 +36,7 @@ struct Load {
 }
 
 const CALLS: Load = Load {
+    seed: 1,
     response: Some(4),
     len: 100,
     rtt: Duration::from_millis(2),
@@ -50,7 +52,7 @@ const CALLS: Load = Load {
 
 impl Load {
     async fn start(self) -> (Network, Vec<Gossip>) {
-        let network = Network::new(1);
+        let network = Network::new(self.seed);
         network.set_latency_between(address(1), address(2), self.rtt / 2);
         network.set_rate_limit([address(1)], self.mbit.map(Link::mbit));
         let nodes = udp_cluster(&network, 2 + self.neighbors).await;
@@ -364,7 +366,8 @@ async fn recovered_link_sheds_no_response() {
 #[tokio::test(start_paused = true)]
 async fn large_responses_succeed_as_soon_as_a_link_recovers() {
     for (interval, spread) in [(110, 0), (310, 0), (310, 400), (500, 400)] {
-        let load = Load { response: Some(20_000), work: 50 * MS, spread: spread * MS, ..CALLS };
+        let load =
+            Load { seed: 3, response: Some(20_000), work: 50 * MS, spread: spread * MS, ..CALLS };
         let (network, nodes) = load.start().await;
         let offer = async |link| {
             network.set_rate_limit([address(1)], link);

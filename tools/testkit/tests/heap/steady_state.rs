@@ -29,11 +29,13 @@ fn datagrams_in_steady_state_allocate_nothing() {
     assert!(cluster.nodes.iter().all(|node| node.keys().iter().count() == 16 * (KEYS + 1)));
 }
 
-/// Nodes by address on a perfect network that allocates nothing itself.
+/// Nodes by address on a network that allocates nothing itself.
 struct Cluster {
     nodes: Vec<Node<u32>>,
     now: Instant,
     delivered: u64,
+    /// Whether one datagram in forty is lost.
+    is_lossy: bool,
     /// The datagrams in flight: arrival, sender, receiver and contents.
     packets: VecDeque<(Instant, usize, usize, Vec<u8>)>,
     /// Buffers for contents.
@@ -49,6 +51,7 @@ impl Cluster {
             now: net.now,
             nodes: net.hosts.into_iter().map(|host| host.driven.node).collect(),
             delivered: 0,
+            is_lossy: false,
             packets: VecDeque::with_capacity(1_000),
             pool: (0..1_000).map(|_| Vec::with_capacity(config.datagram_budget)).collect(),
             buf: vec![0; config.datagram_budget],
@@ -57,8 +60,11 @@ impl Cluster {
 
     /// Checks that further datagrams allocate nothing.
     fn check(&mut self) {
-        // Buffers and queues grow to their final size.
-        self.gossip(30_000);
+        // Buffers and queues grow to their final size, including those that only a missed push needs.
+        self.is_lossy = true;
+        self.gossip(28_000);
+        self.is_lossy = false;
+        self.gossip(2_000);
 
         let (delivered, learned) = (self.delivered, self.learned());
         let region = Region::new(HEAP);
@@ -108,8 +114,10 @@ impl Cluster {
         self.now = self.now.max(next.expect("a running node has a deadline"));
         while self.packets.front().is_some_and(|packet| packet.0 <= self.now) {
             let (_, from, to, mut bytes) = self.packets.pop_front().unwrap();
-            self.nodes[to].handle_datagram(self.now, &(from as u32), &mut bytes).unwrap();
-            self.drain(to);
+            if !(self.is_lossy && self.delivered.is_multiple_of(40)) {
+                self.nodes[to].handle_datagram(self.now, &(from as u32), &mut bytes).unwrap();
+                self.drain(to);
+            }
             self.delivered += 1;
             self.pool.push(bytes);
         }
