@@ -329,9 +329,11 @@ pub struct RumorsConfig {
     /// The time between two gossip rounds. Range: 1 ms to 1 h. Presets: LAN 100 ms, WAN 500 ms, local 100 ms.
     pub interval: Duration,
     /// Scales the number of random members to which a node advertises a rumour, in case they have missed its push.
-    /// Range: 1 to 16. Presets: LAN 3, WAN 4, local 3.
+    /// Range: 1 to 16.
     ///
     /// The first round reaches half as many members, or four times as many after a loss. Each further round halves that.
+    ///
+    /// Presets: LAN 3, WAN 4, local 3.
     pub fanout: u8,
     /// How long a node delays a new rumour in order to batch it with others. Range: 0 to `interval`.
     ///
@@ -539,7 +541,7 @@ impl Config {
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 20 to 150 ms:
     ///
     /// - in a cluster of 5: median 17.8 s, worst 31.0 s;
-    /// - in a cluster of 20: median 17.2 s, worst 27.4 s.
+    /// - in a cluster of 20: median 17.2 s, worst 27.5 s.
     #[must_use]
     pub const fn wan() -> Self {
         let mut config = Self::lan();

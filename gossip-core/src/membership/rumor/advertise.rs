@@ -9,8 +9,8 @@ use crate::transport::draft::RumorDraft;
 use crate::wire::Writer;
 use crate::{Address, NodeId};
 
-/// Maximum number of rounds in which a node advertises a rumour.
-const MAX_ROUNDS: u8 = 16;
+/// Maximum number of rounds in which a rumour is advertised. Anti-entropy finds the last members more cheaply.
+const MAX_ROUNDS: u8 = 7;
 
 /// Number of hot rumours beyond which a round has at most `rumors.fanout` adverts. Some rumour is then always being
 /// requested, as in a mass join, and the rounds go on for longer anyway.

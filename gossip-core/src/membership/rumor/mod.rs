@@ -39,7 +39,7 @@ use core::time::Duration;
 
 use advertise::first_fanout;
 use push::Route;
-use topology::{GATEWAYS, Topology};
+use topology::{GATEWAYS, Tier, Topology};
 use want::Request;
 
 use super::context::Context;
@@ -174,8 +174,13 @@ impl Rumors {
         let is_root =
             age == 0 || (from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS)));
         let Some(short) = view.short(slot) else { return };
-        let was_requested = age >= self.requested_age(cx);
+        let is_lossy = age >= self.requested_age(cx) || cx.paths.unverified_are_silent();
+        // Whole zones depend on the writer, so it advertises for one more round.
+        let starts_zones = age == 0 && topology.size(Tier::Remote) > 1;
         let interval = cx.timing.rumor_interval();
+        let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
+        // A key may need two repairs in a row, between zones and within one. Early adverts of members fill slow links.
+        let wait = if is_lossy && self.set == Set::Keys { delay } else { interval };
         let mut update = Rumor {
             short,
             slot,
@@ -187,8 +192,8 @@ impl Rumors {
             local: Route::NONE,
             remote: Route::NONE,
             pushed_at: None,
-            advertise_at: cx.now + interval / 2,
-            fanout: first_fanout(cx, was_requested || cx.paths.unverified_are_silent()),
+            advertise_at: cx.now + wait / 2,
+            fanout: first_fanout(cx, is_lossy) << u8::from(starts_zones),
         };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
         if let Some(index) = self.hot.iter().position(is_same) {
@@ -214,13 +219,12 @@ impl Rumors {
             update.stage = Stage::Deferred;
         } else if update.is_root || update.age < self.age_limit(cx) {
             update.stage = Stage::Fresh;
-            let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
         }
         grow(&mut self.hot);
         self.hot.push(update);
         debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
-        self.next_round.get_or_insert(cx.now + interval);
+        self.next_round.get_or_insert(cx.now + wait);
     }
 
     /// Returns the age limit of pushes in this cluster.

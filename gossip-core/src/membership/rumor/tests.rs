@@ -390,7 +390,7 @@ fn requests_widen_advertising_up_to_a_limit() {
     // The node sends the age minus one, because the receiver adds one.
     assert_eq!([members(true), members(false)], [(12, Some(5)), (6, None)]);
     let requested: Vec<_> = (0..20).map(|_| members(true)).take_while(|(to, _)| *to > 0).collect();
-    assert_eq!(requested, (7..19).map(|age| (12, Some(age))).collect::<Vec<_>>());
+    assert_eq!(requested, (7..10).map(|age| (12, Some(age))).collect::<Vec<_>>());
     assert!(rumors.is_idle());
     assert_eq!(rumors.age_for_reply(&world.cx(), slot), None);
 }
