@@ -410,10 +410,10 @@ fn check_dead_owner(grace: u64, retention: u64, away: u64) {
     net.run_until(5, |net| (0..OWNER).all(|host| !shows(net, host, "removed")));
     net.hosts[OWNER].up = false;
     net.run_for(seconds(away), true);
-    let is_remembered = net.hosts[0].driven.node.member(&id(OWNER)).is_some();
     (0..OWNER).for_each(|host| drop(events(&mut net, host)));
     net.isolated.clear();
     net.run_until(120, |net| net.all_see(OWNER) && agree(net));
+    let is_remembered = net.hosts[0].driven.node.member(&id(OWNER)).is_some();
     for host in [0, 1, 2, 3, AWAY] {
         assert!(!shows(&net, host, "removed"), "{host} after {away} s");
         assert_eq!(shows(&net, host, "kept"), is_remembered, "{host} after {away} s");

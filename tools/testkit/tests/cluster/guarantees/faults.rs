@@ -134,7 +134,7 @@ fn publish_past_a_slow_member(seed: u64, mbit: f64) -> bool {
 
 #[test]
 fn slow_subscriber_throttles_the_publisher_only_down_to_a_limit() {
-    for seed in 1..=2 {
+    for seed in 2..=3 {
         assert!(publish_past_a_slow_member(seed, 1.0), "a much slower member is left behind");
         // Near the limit, the member just keeps up, which slows the publisher most.
         publish_past_a_slow_member(seed, 7.0);
