@@ -26,6 +26,11 @@ pub trait Member: Any {
 
     fn live_peers(&self) -> usize;
 
+    fn set_tags(&mut self, now: u64, tags: &[u8]);
+
+    /// Returns whether some member has these tags.
+    fn knows_tags(&self, tags: &[u8]) -> bool;
+
     /// Publishes on the topic to which all nodes subscribe.
     fn announce(&mut self, now: u64);
 
@@ -113,6 +118,14 @@ macro_rules! release {
 
                 fn live_peers(&self) -> usize {
                     self.live_peer_count()
+                }
+
+                fn set_tags(&mut self, now: u64, tags: &[u8]) {
+                    self.set_meta(at(now), tags).unwrap();
+                }
+
+                fn knows_tags(&self, tags: &[u8]) -> bool {
+                    self.members().any(|member| member.meta() == tags)
                 }
 
                 fn announce(&mut self, now: u64) {

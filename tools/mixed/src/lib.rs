@@ -70,6 +70,32 @@ fn nothing_is_lost_beside_members_without_keys_and_topics() {
     }
 }
 
+/// Returns the mean milliseconds until all of 100 members, which alternate between two releases, have a new tag.
+fn tag_change_millis(releases: [Release; 2]) -> u64 {
+    const CHANGES: u8 = 40;
+    let mut cluster = Cluster::of(&releases.repeat(50));
+    let mut total = 0;
+    for writer in 0..CHANGES {
+        let began = cluster.now;
+        cluster.nodes[usize::from(writer)].set_tags(began, &[writer]);
+        while !cluster.nodes.iter().all(|node| node.knows_tags(&[writer])) {
+            assert!(cluster.now < began + 5_000);
+            cluster.run_for(1);
+        }
+        total += cluster.now - began;
+        cluster.run_for(1_000);
+    }
+    total / u64::from(CHANGES)
+}
+
+#[test]
+fn tag_change_takes_at_most_twice_as_long_during_an_upgrade() {
+    let before = tag_change_millis([v3::node; 2]);
+    let during = tag_change_millis([v3::node, PRESENT]);
+    println!("{before} ms before, {during} ms during");
+    assert!(during <= 2 * before);
+}
+
 #[test]
 fn releases_pass_on_which_protocols_a_member_lacks() {
     for old in RELEASES {
