@@ -22,8 +22,7 @@ use crate::transport::draft::DetectorDraft;
 use crate::transport::requests::RequestKind;
 use crate::util::rtt::Rtt;
 use crate::{
-    Address, ConnectionOutcome, DetectorEvent, FailedProbe, Incarnation, Instant, Member, NodeId,
-    Status,
+    Address, ConnectionOutcome, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status,
 };
 
 /// Flipped in the nonce of every retry, so that an ack of the first ping is an unambiguous RTT sample.
@@ -117,13 +116,12 @@ impl FailureDetector {
         target: ProbeTarget,
     ) -> Option<u32> {
         cx.stats.detector.probes += 1;
-        let member = &cx.table.get(&target.id)?.member;
         let mut timing = ProbeTiming::of(cx, target.rtt);
         // A suspect is not expected to ack the first ping, so the retries do not wait for it.
-        if member.record_status() != Status::Suspect {
+        if !cx.table.is_suspect(&target.id) {
             timing = timing.extend(cx, target.rtt);
         }
-        Some(self.start_probe(cx, target, member, timing, cx.rules.rounds))
+        self.start_probe(cx, target, timing, cx.rules.rounds)
     }
 
     /// Starts a probe without an indirect phase. Returns its nonce.
@@ -133,23 +131,21 @@ impl FailureDetector {
         target: ProbeTarget,
         timing: ProbeTiming,
     ) -> Option<u32> {
-        let member = &cx.table.get(&target.id)?.member;
-        Some(self.start_probe(cx, target, member, timing, 0))
+        self.start_probe(cx, target, timing, 0)
     }
 
     fn start_probe<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
-        member: &Member<A>,
         timing: ProbeTiming,
         rounds: u8,
-    ) -> u32 {
-        let is_suspect = member.record_status() == Status::Suspect;
+    ) -> Option<u32> {
+        let incarnation = cx.table.get(&target.id)?.member.incarnation();
         let nonce = self.rng.next_u32();
         let probe = Probe {
             target,
-            incarnation: member.incarnation(),
+            incarnation,
             started_at: cx.now,
             connectivity_epoch: self.search.connectivity_epoch(),
             timing,
@@ -169,15 +165,15 @@ impl FailureDetector {
             // The probe begins once the node can send again.
             self.probes.set(nonce, cx.now, probe);
         } else {
-            self.ping(cx, nonce, probe, is_suspect);
+            self.ping(cx, nonce, probe);
         }
-        nonce
+        Some(nonce)
     }
 
-    fn ping<A>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe, is_suspect: bool) {
+    fn ping<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
         debug_assert!(probe.remaining.pings > 0, "the probe is in its direct phase");
         let ProbeTarget { id: to, ring, .. } = probe.target;
-        let attach = (is_suspect && cx.rules.notifies_suspects).then_some(to);
+        let attach = (cx.rules.notifies_suspects && cx.table.is_suspect(&to)).then_some(to);
         let is_first = probe.pings == 0;
         let wire_nonce = if is_first { nonce } else { nonce ^ RETRY_BIT };
         let gap = if is_first { probe.timing.first_gap } else { probe.timing.gap };
@@ -195,8 +191,7 @@ impl FailureDetector {
         mut probe: Probe,
     ) {
         if probe.remaining.pings > 0 {
-            let is_suspect = cx.table.is_suspect(&probe.target.id);
-            self.ping(cx, nonce, probe, is_suspect);
+            self.ping(cx, nonce, probe);
         } else if probe.remaining.rounds > 0 {
             self.ask_relays(cx, nonce, probe);
         } else if probe.fails_at <= cx.now {
