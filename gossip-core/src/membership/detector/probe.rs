@@ -317,7 +317,7 @@ impl FailureDetector {
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.started_at));
-        self.check_delay(cx, &probe);
+        self.check_delay(cx, &probe, rtt);
         if let Some(rtt) = rtt {
             cx.paths.on_rtt_sample(rtt);
         }

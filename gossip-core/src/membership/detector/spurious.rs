@@ -76,9 +76,14 @@ impl FailureDetector {
 
     /// Checks a successful probe for congestion, which the longer timeouts of a backoff would hide. A slow ack or the
     /// need for relays is a signal. A single lost ping is not, because it is common without congestion.
-    pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
-        let is_slow = || probe.started_at + 2 * cx.config.detector.probe_timeout < cx.now;
-        if cx.timing.is_congested() && (probe.relays > 0 || is_slow()) {
+    pub(super) fn check_delay<A: Address>(
+        &mut self,
+        cx: &mut Context<'_, A>,
+        probe: &Probe,
+        rtt: Option<Duration>,
+    ) {
+        let is_slow = rtt > Some(2 * cx.config.detector.probe_timeout);
+        if cx.timing.is_congested() && (probe.relays > 0 || is_slow) {
             self.signal(cx, &probe.target.id, Signal::Weak);
         }
     }

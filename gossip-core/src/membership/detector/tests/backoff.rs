@@ -1,6 +1,7 @@
 //! Tests of what the detector does differently during a backoff.
 
 use super::*;
+use crate::membership::detector::probe::RETRY_BIT;
 use crate::membership::timing::backoff::Signal;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -106,14 +107,14 @@ fn one_unanswered_ping_does_not_make_a_verdict_expected() {
 }
 
 #[test]
-fn slow_acks_raise_the_level() {
-    for (millis, level) in [(1_000, 1), (1_001, 2)] {
+fn slow_acks_raise_the_level_but_acks_of_retries_do_not() {
+    for (millis, retry, level) in [(1_000, 0, 1), (1_001, 0, 2), (1_001, RETRY_BIT, 1)] {
         let (mut world, mut detector) = at_level(1);
         let nonces =
             [2, 3].map(|to| detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(to))));
         world.wait(millis);
         for nonce in nonces {
-            detector.on_ack(&mut world.cx(), nonce.unwrap(), false, None);
+            detector.on_ack(&mut world.cx(), nonce.unwrap() ^ retry, false, None);
         }
         assert_eq!(world.timing.backoff.level(), level);
     }
