@@ -362,15 +362,19 @@ impl FailureDetector {
     }
 
     fn fail_probe<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, probe: &mut Probe) {
+        let id = probe.target.id;
+        let is_suspected = self.suspicions.get(&id).is_some();
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
-            assess_local_health(cx, probe);
+            // A suspect's silence is expected. Without relays it would slow each further probe, and a verdict with it.
+            if probe.relays > 0 || !is_suspected {
+                assess_local_health(cx, probe);
+            }
         }
         if !probe.is_about_current_record(cx) {
             return;
         }
-        let id = probe.target.id;
-        if self.suspicions.get(&id).is_none() {
+        if !is_suspected {
             // A suspect's silence says nothing new about the network.
             self.check_recovery(cx, None);
         }
