@@ -313,6 +313,10 @@ impl FailureDetector {
             return None;
         };
         cx.timing.health.improve(1);
+        if self.suspicions.len() == 0 {
+            // No member is silent. The failures of an outage would otherwise count until further members join.
+            cx.paths.on_unverified(true);
+        }
         cx.stats.detector.probes_rescued_by_request += u64::from(via_stream);
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
