@@ -178,9 +178,6 @@ impl Rumors {
         // Whole zones depend on the writer, so it advertises for one more round.
         let starts_zones = age == 0 && topology.size(Tier::Remote) > 1;
         let interval = cx.timing.rumor_interval();
-        let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
-        // A key may need two repairs in a row, between zones and within one. Early adverts of members fill slow links.
-        let wait = if is_lossy && self.set == Set::Keys { delay } else { interval };
         let mut update = Rumor {
             short,
             slot,
@@ -192,7 +189,7 @@ impl Rumors {
             local: Route::NONE,
             remote: Route::NONE,
             pushed_at: None,
-            advertise_at: cx.now + wait / 2,
+            advertise_at: cx.now + interval / 2,
             fanout: first_fanout(cx, is_lossy) << u8::from(starts_zones),
         };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
@@ -219,12 +216,13 @@ impl Rumors {
             update.stage = Stage::Deferred;
         } else if update.is_root || update.age < self.age_limit(cx) {
             update.stage = Stage::Fresh;
+            let delay = cx.config.rumors.coalesce_delay.max(Duration::from_micros(1));
             self.next_push.get_or_insert(cx.now + delay);
         }
         grow(&mut self.hot);
         self.hot.push(update);
         debug_assert!(self.hot.len() <= self.max_hot(), "a push draft indexes rumours with a u8");
-        self.next_round.get_or_insert(cx.now + wait);
+        self.next_round.get_or_insert(cx.now + interval);
     }
 
     /// Returns the age limit of pushes in this cluster.
