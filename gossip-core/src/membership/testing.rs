@@ -7,6 +7,7 @@ use core::time::Duration;
 
 use super::context::{Context, State};
 use super::effect::Effect;
+use super::timing::backoff::Signal;
 use crate::id::ShortId;
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIONS};
 use crate::replica::{Entry, Records, View};
@@ -67,6 +68,13 @@ impl World {
             world.table.verify(Instant::ORIGIN, &id(index), &index);
         }
         world
+    }
+
+    /// Raises the backoff level, by a signal about a member.
+    pub(crate) fn back_off(&mut self, index: u32) {
+        let (now, short) = (self.now, self.table.short(&id(index)));
+        self.timing.backoff.on_signal(now, short, Signal::Strong);
+        self.timing.backoff.raise_early(now);
     }
 
     fn of(own: Member<u32>, config: Config) -> Self {

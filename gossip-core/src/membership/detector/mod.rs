@@ -302,7 +302,7 @@ impl FailureDetector {
     pub(crate) fn on_timeout<A: Address>(&mut self, state: &mut State<A>) {
         let defers_verdicts = defers_verdicts(state);
         let cx = &mut state.cx();
-        self.decay_backoff(cx);
+        self.update_backoff(cx, cx.timing.backoff.factor());
         while !cx.is_blocked
             && let Some((nonce, probe)) = self.probes.pop(cx.now)
         {

@@ -25,8 +25,9 @@ const RECENT_DEATH_INTERVALS: u32 = 4;
 /// Number of probe intervals for which a failed probe can still prove spurious.
 const RECENT_TIMEOUT_INTERVALS: u32 = 30;
 
-/// Number of open suspicions at which one signal raises the backoff level. One faulty member cannot cause that many.
-const URGENT_SUSPICIONS: usize = 3;
+/// Number of open suspicions at which one signal raises the backoff level, and prompt acks do not lower it. One faulty
+/// member cannot cause that many, and waiting for more signals would let their timeouts expire.
+const MANY_SUSPICIONS: usize = 3;
 
 /// A failed probe of a live member that has answered no ping since.
 #[derive(Clone, Debug)]
@@ -137,17 +138,16 @@ impl FailureDetector {
     fn signal<A: Address>(&mut self, cx: &mut Context<'_, A>, about: &NodeId, signal: Signal) {
         if cx.rules.backs_off {
             let before = cx.timing.backoff.factor();
-            let signal =
-                if self.suspicions.len() < URGENT_SUSPICIONS { signal } else { Signal::Urgent };
             cx.timing.backoff.on_signal(cx.now, cx.table.short(about), signal);
-            self.rescale_suspicions(cx, before);
+            self.update_backoff(cx, before);
         }
     }
 
     /// Checks whether a probe helps to end a backoff. It has an `rtt` if its first ping was acked.
     ///
     /// Each prompt ack releases one ping, so that a free link proves itself within a few RTTs. The ping goes to the
-    /// member of the last signal, because most other paths may avoid the congested link.
+    /// member of the last signal, because most other paths may avoid the congested link. A lost ping ends that series,
+    /// so a full link gets at most one more ping for each regular probe.
     pub(super) fn check_recovery<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -165,36 +165,33 @@ impl FailureDetector {
             return;
         }
         let before = backoff.factor();
-        if backoff.on_probe(cx.now, rtt)
+        let is_prompt = rtt.is_some_and(|rtt| backoff.on_rtt(cx.now, rtt));
+        if backoff.on_probe(is_prompt && self.suspicions.len() < MANY_SUSPICIONS)
             && let Some(slot) = cx.table.by_short(backoff.signaller)
             && slot.status() == Status::Up
         {
             let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
             self.ping_directly(cx, ProbeTarget::unmonitored(slot.member.id), timing);
         }
-        self.rescale_suspicions(cx, before);
+        self.update_backoff(cx, before);
     }
 
-    /// Lowers the backoff level if that is due.
-    #[inline]
-    pub(super) fn decay_backoff<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let before = cx.timing.backoff.factor();
-        if before > 1 {
-            cx.timing.backoff.decay(cx.now);
-            self.rescale_suspicions(cx, before);
+    /// Applies the changes of the backoff level that are due. Rescales all suspicions if the factor is no longer
+    /// the one from `before`.
+    pub(super) fn update_backoff<A: Address>(&mut self, cx: &mut Context<'_, A>, before: u32) {
+        let backoff = &mut cx.timing.backoff;
+        backoff.decay(cx.now);
+        if self.suspicions.len() >= MANY_SUSPICIONS {
+            backoff.raise_early(cx.now);
         }
-    }
-
-    /// Rescales the remaining time of all suspicions if the backoff factor has changed from `before`.
-    fn rescale_suspicions<A: Address>(&mut self, cx: &Context<'_, A>, before: u32) {
-        let factor = cx.timing.backoff.factor();
+        let factor = backoff.factor();
         if factor == before {
             return;
         }
         let ids: Vec<_> = self.suspicions.iter_mut().map(|(id, _)| *id).collect();
         for id in ids {
             if let Some(mut suspicion) = self.suspicions.remove(&id) {
-                suspicion.rescale(cx.now, before, factor);
+                suspicion.rescale(before, factor);
                 self.reschedule(cx, suspicion);
             }
         }

@@ -144,9 +144,11 @@ impl Suspicion {
         self.evidence.replace(evidence).is_none()
     }
 
-    /// Converts the remaining times from one backoff factor to another.
-    pub(super) fn rescale(&mut self, now: Instant, from: u32, to: u32) {
-        let rescale = |at: Instant| at.min(now) + at.saturating_duration_since(now) * to / from;
+    /// Converts the timeout from one backoff factor to another. That includes the part that has passed, because a
+    /// backoff often starts shortly before the deadline.
+    pub(super) fn rescale(&mut self, from: u32, to: u32) {
+        let start = self.timeout_start;
+        let rescale = |at: Instant| start + at.saturating_duration_since(start) * to / from;
         self.private_until = self.private_until.map(rescale);
         self.expires_at = rescale(self.expires_at);
     }

@@ -380,9 +380,7 @@ mod tests {
 
     use super::*;
     use crate::Config;
-    use crate::id::ShortId;
     use crate::membership::testing::{World, id};
-    use crate::membership::timing::backoff::Signal;
 
     /// Returns the peer of a digest comparison, if that is the only effect.
     fn compared(world: &mut World) -> Option<NodeId> {
@@ -564,7 +562,7 @@ mod tests {
     fn congested_node_pauses_in_proportion_to_the_compared_records() {
         for (digits, pause) in [(1, 390), (ALL_DIGITS, 1_800)] {
             let mut world = World::new(Config::lan(), 149);
-            world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(0), Signal::Urgent);
+            world.back_off(1);
             let mut reconciler = Reconciler::new(&[1; 32], Set::Members);
             let repair = Repair { digits, method: Method::Descent };
             world.with_members(|cx, view| reconciler.begin_repair(cx, view, id(3), repair));

@@ -9,7 +9,6 @@ use crate::member::Level;
 use crate::member::message::Record;
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
-use crate::membership::timing::backoff::Signal;
 use crate::replica::Advert;
 use crate::transport::draft::{Draft, RumorDraft};
 use crate::util::hash::{ClusterMark, HashKey};
@@ -209,7 +208,7 @@ fn many_rumours_limit_the_adverts() {
 #[test]
 fn congested_node_forwards_but_does_not_advertise() {
     let mut world = World::new(Config::lan(), 63);
-    world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(0), Signal::Urgent);
+    world.back_off(1);
     let mut rumors = rumors();
     spread(&mut world, &mut rumors, 9, 1, Some(id(3)));
     assert!(next(&mut world, &mut rumors).iter().any(|push| tree_age(push) == 1));
@@ -367,9 +366,7 @@ fn random_push_of_an_older_release_makes_only_gateways_roots() {
 #[test]
 fn under_congestion_keys_follow_the_tree() {
     let mut world = two_zones(gateways(0)[0]);
-    for about in 0..3 {
-        world.timing.backoff.on_signal(Instant::ORIGIN, ShortId(about), Signal::Strong);
-    }
+    world.back_off(1);
     let [all, branch] = [0, 1].map(|age| children(&mut world, age));
     assert_eq!(push_key(&mut world, 64, 0, None), (all, [id(gateways(20)[0])].into()));
     assert_eq!(push_key(&mut world, 64, 1, Some(20)), (all, Vec::new()));

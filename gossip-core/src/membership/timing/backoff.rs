@@ -25,7 +25,7 @@ const SIGNAL_WINDOW: u32 = 8;
 /// How long weak signals count after a strong signal.
 const ALERT_WINDOW: u32 = 60;
 
-/// The level falls by one after this long without a raise.
+/// The level falls by one after this long without a raise or a slow ack.
 const DECAY: u32 = 15;
 
 /// Number of consecutive prompt acks that end a backoff.
@@ -37,8 +37,6 @@ const QUEUE_WINDOW: u32 = 30;
 /// Evidence that a timeout was spurious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Signal {
-    /// Any signal while several members are suspected. Waiting for more would let their timeouts expire.
-    Urgent,
     /// A member sent a datagram after its probe failed, or refuted its death.
     Strong,
     /// A suspect has refuted, or a probe was slow or needed relays during a backoff. Random loss and long paths
@@ -50,7 +48,8 @@ pub(crate) enum Signal {
 #[derive(Clone, Debug)]
 pub(crate) struct CongestionBackoff {
     level: u8,
-    changed_at: Instant,
+    raised_at: Instant,
+    decays_at: Instant,
     alert_until: Instant,
     /// The expiry of the last two signals, newest first. They are about different members.
     recent: [Instant; 2],
@@ -68,7 +67,8 @@ impl CongestionBackoff {
     pub(super) fn new(interval: Duration) -> Self {
         Self {
             level: 0,
-            changed_at: Instant::ORIGIN,
+            raised_at: Instant::ORIGIN,
+            decays_at: Instant::ORIGIN,
             alert_until: Instant::ORIGIN,
             recent: [Instant::ORIGIN; 2],
             signaller: ShortId(0),
@@ -98,61 +98,76 @@ impl CongestionBackoff {
     }
 
     pub(crate) fn on_signal(&mut self, now: Instant, about: ShortId, signal: Signal) {
-        if signal != Signal::Weak {
+        if signal == Signal::Strong {
             self.alert(now);
         } else if self.alert_until <= now {
             return;
         }
         let [last, second_last] = self.recent;
-        self.recent[0] = now + self.interval * SIGNAL_WINDOW;
-        if now < last && about == self.signaller {
+        if about == self.signaller && (now < last || self.level > 0) {
             return;
         }
         self.signaller = about;
-        self.recent[1] = last;
+        self.recent = [now + self.interval * SIGNAL_WINDOW, last];
         let oldest_needed = if self.level > 0 { last } else { second_last };
-        if signal == Signal::Urgent || now < oldest_needed {
+        if now < oldest_needed {
             self.raise(now);
         }
     }
 
-    /// Handles the end of a probe while this node is alert. It has an `rtt` if its first ping was acked. Returns whether
-    /// the ack was prompt, and the backoff needs more to end.
-    pub(crate) fn on_probe(&mut self, now: Instant, rtt: Option<Duration>) -> bool {
-        if rtt > Some(self.prompt_rtt) {
-            self.queued_until = now + self.interval * QUEUE_WINDOW;
+    /// Raises the level if there is a recent signal, without waiting for more.
+    pub(crate) fn raise_early(&mut self, now: Instant) {
+        if now < self.recent[0] {
+            self.raise(now);
         }
-        let counts = self.level > 0 && rtt.is_some() && self.queued_until <= now;
-        self.prompt_acks = if counts { self.prompt_acks + 1 } else { 0 };
+    }
+
+    /// Handles the RTT of a first ping. Returns whether it is prompt, and no other has recently shown a queue.
+    pub(crate) fn on_rtt(&mut self, now: Instant, rtt: Duration) -> bool {
+        // An earlier ping may have waited on a stream for a partition to end.
+        if rtt > self.prompt_rtt && self.level > 0 && self.raised_at + rtt <= now {
+            self.queued_until = now + self.interval * QUEUE_WINDOW;
+            // A lower level would restart the failures. The limit is for a path that has become longer for good.
+            if now < self.alert_until + self.interval * ALERT_WINDOW {
+                self.decays_at = now + self.interval * DECAY;
+            }
+        }
+        rtt <= self.prompt_rtt && self.queued_until <= now
+    }
+
+    /// Counts a probe towards the end of a backoff, or restarts the count. Returns whether that needs another ack now.
+    pub(crate) fn on_probe(&mut self, is_prompt: bool) -> bool {
+        self.prompt_acks = if is_prompt && self.level > 0 { self.prompt_acks + 1 } else { 0 };
         if self.prompt_acks == PROMPT_ACKS {
             self.level = 0;
             self.recent = [Instant::ORIGIN; 2];
         }
-        counts && self.level > 0
+        is_prompt && self.level > 0
     }
 
     /// Raises the level, at most once per interval, so that one burst of signals counts once.
     fn raise(&mut self, now: Instant) {
         self.recent = [Instant::ORIGIN; 2];
-        if self.level == 0 || self.changed_at + self.interval <= now {
+        if self.level == 0 || self.raised_at + self.interval <= now {
             self.level = MAX_LEVEL.min(self.level + 1);
-            self.changed_at = now;
+            self.raised_at = now;
+            self.decays_at = now + self.interval * DECAY;
             self.prompt_acks = 0;
         }
     }
 
     /// Lowers the level if that is due. It needs no timer, because probes wake the node often enough.
     pub(crate) fn decay(&mut self, now: Instant) {
-        while self.level > 0 && self.changed_at + self.interval * DECAY <= now {
+        while self.level > 0 && self.decays_at <= now {
             self.level -= 1;
-            self.changed_at = self.changed_at + self.interval * DECAY;
+            self.decays_at = self.decays_at + self.interval * DECAY;
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Signal::{Strong, Urgent, Weak};
+    use super::Signal::{Strong, Weak};
     use super::*;
 
     fn at(second: u32) -> Instant {
@@ -185,35 +200,62 @@ mod tests {
     }
 
     #[test]
-    fn one_urgent_signal_raises_the_level() {
-        assert_eq!(after([(0, 1, Urgent)]).level, 1);
-        assert_eq!(after([(0, 1, Urgent), (1, 1, Urgent)]).level, 2);
+    fn one_member_raises_the_level_early_only_once() {
+        let mut backoff = after([]);
+        for (second, member, level) in [(0, 1, 1), (1, 1, 1), (2, 2, 2)] {
+            backoff.on_signal(at(second), ShortId(member), Strong);
+            backoff.raise_early(at(second));
+            assert_eq!(backoff.level, level);
+        }
     }
 
-    /// Returns the level after probes with these RTTs in milliseconds, at a second of a backoff.
-    fn level_after(backoff: &mut CongestionBackoff, second: u32, rtts: &[Option<u64>]) -> u8 {
-        backoff.prompt_rtt = Duration::from_millis(50);
-        for rtt in rtts {
-            backoff.on_probe(at(second), rtt.map(Duration::from_millis));
+    /// Returns a backoff that has started at second 0, and takes 50 ms as prompt.
+    fn started() -> CongestionBackoff {
+        let backoff = after((1..=3).map(|member| (0, member, Strong)));
+        CongestionBackoff { prompt_rtt: Duration::from_millis(50), ..backoff }
+    }
+
+    /// Returns the level after acks with these RTTs in milliseconds.
+    fn level_after(backoff: &mut CongestionBackoff, second: u32, rtts: &[u64]) -> u8 {
+        for &rtt in rtts {
+            let is_prompt = backoff.on_rtt(at(second), Duration::from_millis(rtt));
+            backoff.on_probe(is_prompt);
         }
         backoff.level
     }
 
     #[test]
     fn eight_prompt_acks_in_a_row_end_a_backoff() {
-        let mut backoff = after([(0, 1, Urgent), (1, 2, Urgent)]);
-        assert_eq!(level_after(&mut backoff, 2, &[Some(50); 7]), 2);
-        assert_eq!(level_after(&mut backoff, 2, &[None]), 2);
-        assert_eq!(level_after(&mut backoff, 2, &[Some(50); 7]), 2);
-        assert_eq!(level_after(&mut backoff, 2, &[Some(50)]), 0);
+        let mut backoff = started();
+        assert_eq!(level_after(&mut backoff, 2, &[50; 7]), 1);
+        backoff.on_probe(false);
+        assert_eq!(level_after(&mut backoff, 2, &[50; 7]), 1);
+        assert_eq!(level_after(&mut backoff, 2, &[50]), 0);
     }
 
     #[test]
     fn prompt_acks_do_not_count_soon_after_a_slow_one() {
-        let mut backoff = after([(0, 1, Urgent)]);
-        assert_eq!(level_after(&mut backoff, 0, &[Some(51)]), 1);
-        assert_eq!(level_after(&mut backoff, 29, &[Some(1); 20]), 1);
-        assert_eq!(level_after(&mut backoff, 30, &[Some(1); 8]), 0);
+        let mut backoff = started();
+        assert_eq!(level_after(&mut backoff, 1, &[51]), 1);
+        assert_eq!(level_after(&mut backoff, 30, &[1; 20]), 1);
+        assert_eq!(level_after(&mut backoff, 31, &[1; 8]), 0);
+    }
+
+    #[test]
+    fn ping_from_before_the_backoff_shows_no_queue() {
+        let mut backoff = started();
+        assert_eq!(level_after(&mut backoff, 1, &[1_001]), 1);
+        assert_eq!(level_after(&mut backoff, 1, &[1; 8]), 0);
+    }
+
+    #[test]
+    fn slow_acks_hold_the_level_for_two_minutes() {
+        let mut backoff = started();
+        let end = (1..).find(|&second| {
+            backoff.decay(at(second));
+            level_after(&mut backoff, second, &[51]) == 0
+        });
+        assert_eq!(end, Some(119 + DECAY));
     }
 
     #[test]

@@ -1,19 +1,18 @@
 //! Tests of what the detector does differently during a backoff.
 
 use super::*;
+use crate::member::Merge;
 use crate::membership::detector::probe::RETRY_BIT;
-use crate::membership::timing::backoff::Signal;
+use crate::membership::testing::claim;
 
 const SECOND: Duration = Duration::from_secs(1);
 
 /// Returns a node with 40 peers at a backoff level. The last signal was about member 1.
 fn at_level(level: u32) -> (World, FailureDetector) {
     let mut world = World::new(Config::lan(), 40);
-    let short = world.table.short(&id(1));
-    for _ in 0..level {
+    for index in (1..=level).rev() {
         world.wait(1_000);
-        let now = world.now;
-        world.timing.backoff.on_signal(now, short, Signal::Urgent);
+        world.back_off(index);
     }
     assert_eq!(u32::from(world.timing.backoff.level()), level);
     let detector = detector(&world);
@@ -101,8 +100,7 @@ fn one_unanswered_ping_does_not_make_a_verdict_expected() {
     world.wait(1_000);
     let suspicion = detector.suspicions.get(&id(7)).unwrap();
     assert!(suspicion.expects_verdict(&world.cx()));
-    let (now, short) = (world.now, world.table.short(&id(1)));
-    world.timing.backoff.on_signal(now, short, Signal::Urgent);
+    world.back_off(1);
     assert!(!suspicion.expects_verdict(&world.cx()));
 }
 
@@ -128,6 +126,49 @@ fn one_spurious_timeout_starts_a_backoff_if_three_members_are_suspected() {
         (1..=others).for_each(|index| hear_suspicion(&mut world, &mut detector, index));
         detector.on_datagram(&mut world.cx(), &id(7));
         assert_eq!(world.timing.backoff.level(), level);
+    }
+}
+
+#[test]
+fn third_suspicion_starts_a_backoff_only_after_a_spurious_timeout() {
+    for (is_spurious, level) in [(false, 0), (true, 1)] {
+        let (mut world, mut detector) = at_level(0);
+        fail_probe(&mut world, &mut detector, 7);
+        if is_spurious {
+            detector.on_datagram(&mut world.cx(), &id(7));
+        }
+        (1..=3).for_each(|index| hear_suspicion(&mut world, &mut detector, index));
+        // An ordinary refutation.
+        let now = world.now;
+        let merge = world.table.merge(now, id(3), &claim(3, 1), None, Duration::ZERO);
+        let Merge::Changed(change) = merge else { panic!("{merge:?}") };
+        detector.check_refutation(&mut world.cx(), &id(3), change);
+        detector.on_timeout(&mut world);
+        assert_eq!(world.timing.backoff.level(), level);
+    }
+}
+
+#[test]
+fn backoff_just_before_a_deadline_doubles_the_whole_timeout() {
+    let (mut world, mut detector) = at_level(0);
+    fail_probe(&mut world, &mut detector, 7);
+    let deadline = |detector: &FailureDetector| detector.suspicions.get(&id(7)).unwrap().deadline();
+    let (start, end) = (world.now, deadline(&detector));
+    world.now = end;
+    world.back_off(1);
+    detector.update_backoff(&mut world.cx(), 1);
+    assert_eq!(deadline(&detector), end + end.saturating_duration_since(start));
+}
+
+#[test]
+fn prompt_acks_do_not_count_while_three_members_are_suspected() {
+    for (suspects, pings) in [(2, 1), (3, 0)] {
+        let (mut world, mut detector) = at_level(1);
+        (0..suspects).for_each(|index| hear_suspicion(&mut world, &mut detector, 7 + index));
+        let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2))).unwrap();
+        world.effects();
+        detector.on_ack(&mut world.cx(), nonce, false, None);
+        assert_eq!(world.effects().len(), pings);
     }
 }
 
