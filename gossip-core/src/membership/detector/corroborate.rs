@@ -66,14 +66,17 @@ impl FailureDetector {
     ) {
         let Some(suspicion) = self.suspicions.get_mut(&id) else { return };
         suspicion.is_contested = true;
+        // The backoff does not scale these pings, because they protect members on uncongested paths, and delay the
+        // verdict at every hop.
+        let gap = cx.config.detector.probe_timeout;
+        let timing = ProbeTiming { pings: 2, first_gap: gap, gap, duration: 2 * gap };
         if doubt == Doubt::Unfounded {
             cx.stats.detector.deaths_doubted += 1;
             if cx.table.is_verified(&id) {
                 cx.ping_once(id, Some(id));
             }
         } else if suspicion.verification.is_none()
-            && let Some(nonce) =
-                self.ping_directly(cx, ProbeTarget::unmonitored(id), ProbeTiming::verification(cx))
+            && let Some(nonce) = self.ping_directly(cx, ProbeTarget::unmonitored(id), timing)
             && let Some(suspicion) = self.suspicions.get_mut(&id)
         {
             if let Some(address) = cx.table.claimed_hash(&id) {

@@ -43,13 +43,6 @@ impl ProbeTiming {
         Self { pings: 1, first_gap: duration, gap: duration, duration }
     }
 
-    /// Returns the timing of the pings that verify another node's verdict. The backoff does not scale it, because the
-    /// pings protect members on uncongested paths, and delay the verdict at every hop.
-    pub(crate) fn verification<A>(cx: &Context<'_, A>) -> Self {
-        let gap = cx.config.detector.probe_timeout;
-        Self { pings: 2, first_gap: gap, gap, duration: 2 * gap }
-    }
-
     /// Returns the timing of a full probe with evenly spaced pings, even if the gaps are shorter than the RTT.
     pub(crate) fn of<A>(cx: &Context<'_, A>, rtt: Rtt) -> Self {
         let scale = cx.timing.health_factor();
