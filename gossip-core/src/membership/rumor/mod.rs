@@ -64,8 +64,6 @@ struct Rumor {
     slot: u32,
     /// The hop count on arrival. It grows by one with each round of adverts.
     age: u8,
-    /// The sender, which needs no push.
-    from: Option<NodeId>,
     /// The sender's zone, if it is remote.
     from_zone: Option<Zone>,
     /// Whether this node starts the rumour in its zone, as its writer or a gateway.
@@ -182,7 +180,6 @@ impl Rumors {
             short,
             slot,
             age,
-            from,
             from_zone,
             is_root,
             stage: Stage::Old,
@@ -200,10 +197,7 @@ impl Rumors {
                 // The new version inherits the pending pushes.
                 update.age = age.min(known.age);
                 update.is_root |= known.is_root;
-                if known.from != from {
-                    update.from = None;
-                    update.from_zone = None;
-                }
+                update.from_zone = from_zone.filter(|_| known.from_zone == from_zone);
             }
         } else if self.hot.len() >= self.max_hot() {
             let oldest = (0..self.hot.len()).max_by_key(|&index| self.hot[index].age);

@@ -175,8 +175,7 @@ impl Rumors {
         let tier = if zone.is_some() { Tier::Remote } else { Tier::Local };
         for (index, rumor) in (0..).zip(&self.hot).skip(first.into()) {
             let Some(age) = rumor.route(tier).age(tree_age) else { continue };
-            let is_known = rumor.from == Some(to) || rumor.came_from(zone);
-            if is_known || !rumor.is_in(view) {
+            if rumor.came_from(zone) || !rumor.is_in(view) {
                 continue;
             }
             if view.write(writer, rumor.slot, age, cx.now) {

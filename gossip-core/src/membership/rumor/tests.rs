@@ -236,16 +236,6 @@ fn push_survives_a_round_that_is_due_with_it() {
 }
 
 #[test]
-fn sender_receives_no_push() {
-    let mut world = World::new(Config::lan(), 2);
-    let mut rumors = rumors();
-    spread(&mut world, &mut rumors, 1, 0, Some(id(2)));
-    next(&mut world, &mut rumors);
-    assert_eq!(pushed(&mut world, &mut rumors, 2, 0), []);
-    assert_eq!(pushed(&mut world, &mut rumors, 1, 0), [(id(1), 0)], "a suspect has to refute");
-}
-
-#[test]
 fn rumours_beyond_the_limit_are_dropped() {
     let mut world = World::new(Config::lan(), 200);
     let mut rumors = rumors();
