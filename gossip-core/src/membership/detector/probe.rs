@@ -321,7 +321,7 @@ impl FailureDetector {
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.started_at));
-        self.check_delay(cx, &probe, rtt);
+        self.check_delay(cx, &probe);
         if let Some(rtt) = rtt {
             cx.paths.on_rtt_sample(rtt);
         }

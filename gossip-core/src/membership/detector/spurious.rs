@@ -75,16 +75,10 @@ impl FailureDetector {
         }
     }
 
-    /// Checks a successful probe for congestion, which the longer timeouts of a backoff would hide. A slow ack or the
-    /// need for relays is a signal. A single lost ping is not, because it is common without congestion.
-    pub(super) fn check_delay<A: Address>(
-        &mut self,
-        cx: &mut Context<'_, A>,
-        probe: &Probe,
-        rtt: Option<Duration>,
-    ) {
-        let is_slow = rtt > Some(2 * cx.config.detector.probe_timeout);
-        if cx.timing.is_congested() && (probe.relays > 0 || is_slow) {
+    /// Checks a successful probe for congestion, which the longer timeouts of a backoff would hide. The need for relays
+    /// is a signal. A single lost ping is not, because it is common without congestion.
+    pub(super) fn check_delay<A: Address>(&mut self, cx: &mut Context<'_, A>, probe: &Probe) {
+        if cx.timing.is_congested() && probe.relays > 0 {
             self.signal(cx, &probe.target.id, Signal::Weak);
         }
     }

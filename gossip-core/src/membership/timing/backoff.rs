@@ -39,8 +39,7 @@ const QUEUE_WINDOW: u32 = 30;
 pub(crate) enum Signal {
     /// A member sent a datagram after its probe failed, or refuted its death.
     Strong,
-    /// A suspect has refuted, or a probe was slow or needed relays during a backoff. Random loss and long paths
-    /// cause that too.
+    /// A suspect has refuted, or a probe needed relays during a backoff. Random loss causes that too.
     Weak,
 }
 

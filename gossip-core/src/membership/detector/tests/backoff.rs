@@ -105,14 +105,18 @@ fn one_unanswered_ping_does_not_make_a_verdict_expected() {
 }
 
 #[test]
-fn slow_acks_raise_the_level_but_acks_of_retries_do_not() {
-    for (millis, retry, level) in [(1_000, 0, 1), (1_001, 0, 2), (1_001, RETRY_BIT, 1)] {
+fn probes_that_need_relays_raise_the_level_but_retries_do_not() {
+    // The first retry follows after 1 s, and the relays after two more pings.
+    for (steps, level) in [(2, 1), (3, 2)] {
         let (mut world, mut detector) = at_level(1);
         let nonces =
             [2, 3].map(|to| detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(to))));
-        world.wait(millis);
+        for _ in 0..steps {
+            world.now = detector.probes.next().unwrap();
+            detector.on_timeout(&mut world);
+        }
         for nonce in nonces {
-            detector.on_ack(&mut world.cx(), nonce.unwrap() ^ retry, false, None);
+            detector.on_ack(&mut world.cx(), nonce.unwrap() ^ RETRY_BIT, false, None);
         }
         assert_eq!(world.timing.backoff.level(), level);
     }
