@@ -232,8 +232,8 @@ pub struct DetectorConfig {
     /// How long a probe waits for a direct ack before it falls back to indirect probes. Range: 1 ms to 4/5 of
     /// `probe_interval`.
     ///
-    /// [`DetectorKind::Rings`] adapts the timeout to the measured RTT. It waits half as long for a nearby member, and
-    /// longer for a distant one, whose RTT may be up to 4/3 of this value.
+    /// [`DetectorKind::Rings`] waits this long, but at most 500 ms, before it retries. It adapts the retries to the
+    /// measured RTT, which may be up to 4/3 of this value.
     ///
     /// Presets: LAN 500 ms, WAN 3 s, local 200 ms.
     pub probe_timeout: Duration,
@@ -322,7 +322,7 @@ pub enum DetectorKind {
     Rings,
 }
 
-/// Settings for pushing updates to random members as rumours.
+/// Settings for spreading updates as rumours.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RumorsConfig {
@@ -332,6 +332,7 @@ pub struct RumorsConfig {
     /// Range: 1 to 16.
     ///
     /// The first round reaches half as many members, or four times as many after a loss. Each further round halves that.
+    /// This is also the number of random pushes per hop where no tree applies, as between many zones.
     ///
     /// Presets: LAN 3, WAN 4, local 3.
     pub fanout: u8,
@@ -589,7 +590,7 @@ impl Config {
     ///
     /// | | Limits | Times and rates |
     /// | --- | --- | --- |
-    /// | Membership | 16 members | a probe every 20 s, rumours to 2 members every 10 s |
+    /// | Membership | 16 members | a probe every 20 s, a round of adverts every 10 s |
     /// | Keys | 64 keys, 4 KiB in total, 4 owned and 4 shared per member | tombstones for 10 min |
     /// | Topics | 1 KiB per message, a 4 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 170 s |
     /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |

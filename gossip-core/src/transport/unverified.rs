@@ -3,9 +3,9 @@
 //! A record can name any address. Without this limit, one forged record would direct a whole cluster's pings and pushes
 //! at a third party.
 //!
-//! An address that stays silent gets a few datagrams, and then pings with exponential backoff. Any packet from it
-//! resets the backoff, which spares most members a ping. That packet may be spoofed, so there is also a quota that only
-//! the ack to a ping restores.
+//! An address that stays silent gets a few datagrams, and then, with exponential backoff, only those that it would
+//! answer. Any packet from it resets the backoff, which spares most members a ping. That packet may be spoofed, so
+//! there is also a quota that only the ack to a ping restores.
 //!
 //! Query responses skip the backoff, and a query in the member's name resets it. Once the quota is spent, a reset
 //! allows only one ping. The joins, queries and direct messages that this node originates are exempt.

@@ -90,7 +90,7 @@ impl<S> Builder<S> {
     ///
     /// # Limits
     ///
-    /// - **The cluster should have at most about 500 members.** Updates go to random members, so a busy node soon has a
+    /// - **The cluster should have at most about 500 members.** Adverts go to random members, so a busy node soon has a
     ///   stream to and from each one. It keeps 512 streams in each direction, and beyond that it constantly evicts and
     ///   redials. Raise the open file limit to 4,096.
     /// - **Peers must be able to dial the advertised address.** A node replies on a stream that it dials itself, so a

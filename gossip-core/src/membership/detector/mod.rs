@@ -42,9 +42,9 @@
 //!   here that nack would arrive after the probe has ended, and the prober would blame its own link for a dead member's
 //!   silence. After the nack, the relay forwards an ack for another probe timeout, or 1.25 typical RTTs if that is
 //!   longer.
-//! - **RTT-based timeouts** (`timing`). Probing a nearby member takes half a second, while a probe of a distant
-//!   member waits for the first ack before it sends more. Only the first ping has a unique nonce, so its ack is a valid
-//!   RTT sample however late it arrives.
+//! - **RTT-based timeouts** (`timing`). A probe waits for the first ack before it sends more, and its retries are
+//!   faster for a nearby member. Only the first ping has a unique nonce, so its ack is a valid RTT sample however late
+//!   it arrives.
 //! - **Corroboration** (`evaluate`, `quorum`). A timeout alone never marks a member as dead.
 //! - **Self-checks** (`self_check`, `search`). A node that reaches no member suspects its own link first.
 //!

@@ -6,8 +6,8 @@
 //! - *Push*: short ids, read in base 4, form a tree with T = floor(log4 n) + 1 levels. A node that holds a rumour at
 //!   age a covers the members that share its first a digits. It pushes the whole record to one member in each of the
 //!   three other branches at that level, and repeats this within its own branch for the ages up to T - 1. Every member
-//!   gets one copy. Branches do not depend on the member list or on the root, so nodes with different lists, and
-//!   rumours with several roots, still reach everybody. A node sends all its pushes immediately.
+//!   gets one copy. Branches do not depend on the member list or on the root, so a rumour may have several roots, and
+//!   lists may differ as long as T is the same. A node sends all its pushes immediately.
 //! - *Advertise*: a lost push, or a member that does not forward, cuts off a branch. So from age T on, a node sends an
 //!   advert, the record's short id and version, to random members and on pings and acks. A member that is missing the
 //!   record requests it. This is the push-pull scheme of Karp et al. (FOCS 2000).
@@ -16,7 +16,7 @@
 //! that setting on both nodes. A rumour thus costs more under packet loss, without the loss rate being known.
 //!
 //! A node spreads at most 48 member rumours and 190 key rumours at a time. It leaves the rest to anti-entropy, which is
-//! cheaper at that volume. Under congestion it advertises nothing.
+//! cheaper at that volume. Under congestion it sends no rounds of adverts.
 //!
 //! Keys are larger and change more often, so their rumours differ in two ways:
 //!

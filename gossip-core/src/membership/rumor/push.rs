@@ -96,6 +96,7 @@ impl Rumors {
         for rumor in self.hot.iter_mut().filter(|rumor| rumor.stage == Stage::Pushed) {
             let Rumor { age, is_root, .. } = *rumor;
             let is_direct = is_affordable && may_be_direct(rumor);
+            // Pushes between zones are random, so most that a gateway forwards would be duplicates on a full link.
             let forwards = age == 0 || (is_root && age > 1 && !cx.timing.is_congested());
             match tier {
                 Tier::Local if is_direct => rumor.local = Route::Direct { age: limit },

@@ -5,7 +5,8 @@
 //! failures give no such signal, so they do not slow detection.
 //!
 //! A short partition causes the same signals without any queue. So a run of *prompt* acks, which are about as fast as
-//! before the timeouts, ends the backoff at once. Otherwise the level decays.
+//! before the timeouts, ends the backoff at once. Otherwise the level decays, unless slow acks show that a queue
+//! remains.
 //!
 //! All time constants in this file are in probe intervals.
 

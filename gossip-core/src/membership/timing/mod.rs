@@ -35,7 +35,7 @@
 //! that [is congested](Timing::is_congested) also sends less:
 //!
 //! - It limits its unanswered probes, asks fewer relays, and needs two failed probes to suspect a member.
-//! - It sends no adverts, and leaves lost pushes to anti-entropy.
+//! - It sends no rounds of adverts, and leaves lost pushes to anti-entropy.
 //! - It runs one anti-entropy exchange at a time, and pauses in proportion to its size.
 
 pub(crate) mod backoff;

@@ -22,7 +22,7 @@ use crate::util::rtt::Rtt;
 const DIRECT_RTOS: u32 = 3;
 
 /// Limit on the probe timeout as the wait before the first retry. The wait delays every detection, and has to cover
-/// only a queue, which is no longer with a slower preset.
+/// only a queue, whose length does not depend on the preset.
 const MAX_FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The schedule of a probe that gets no ack.

@@ -143,12 +143,15 @@ pub enum Scenario {
     /// Each seed selects 6 to 150 members at one to three sites, with or without zone tags. Each pair of sites shares a
     /// link, and a single site shares a bus. A link has at least 64 kbit/s, of which steady traffic uses up to 30%, and
     /// a queue of four full datagrams to 2 s. The incident is an outage, a competing TCP flow, a mass start, a mass
-    /// restart, or a crash of all but two or more members.
+    /// restart, a crash of all but two or more members, one crash, or one tag change.
     ///
     /// A run fails unless all member lists are right from 120 probe intervals after the incident on, and the traffic of
     /// the next 30 is at most 1.5 times the steady traffic. It also fails if members with no shared link between them
-    /// mark each other as dead. --svg plots the link load of the first run that does not recover, or else of the first
-    /// run. The incident starts at 30 s, and the load exceeds 100% while a queue fills.
+    /// mark each other as dead, or if a link is full (over 90%) for more than 3 s before the incident. It reports the
+    /// other false deaths, and for how long a link was full.
+    ///
+    /// --svg plots the link load of the first run that does not recover, or else of the first run. The incident starts
+    /// at 30 s, and the load exceeds 100% while a queue fills.
     ///
     /// --load adds application traffic, and in a quarter of the runs a joining site. From the deadline on:
     ///
