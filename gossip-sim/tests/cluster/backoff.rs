@@ -94,6 +94,20 @@ fn backoff_after_a_short_partition_ends_within_seconds() {
 }
 
 #[test]
+fn failed_probes_of_the_only_peer_do_not_delay_its_verdict() {
+    let mut sim = Sim::formed_cluster(2, SimConfig::new(1), &Config::lan());
+    // After two refutations, a suspicion lasts 3 s longer.
+    for _ in 0..2 {
+        sim.apply(&Fault::Partition(vec![0]));
+        sim.run_for(8 * SECOND);
+        sim.heal();
+        sim.run_until_all_know_all(60 * SECOND);
+        sim.run_for(3 * SECOND);
+    }
+    assert!(sim.crash_and_watch(0, 8 * SECOND).last.is_some());
+}
+
+#[test]
 fn published_detectors_never_back_off() {
     let mut sim = after_outage(&Config::lan().lifeguard());
     assert_eq!(sim.run_until(15 * SECOND, |sim| highest_level(sim) > 0), None);
