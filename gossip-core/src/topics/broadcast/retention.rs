@@ -61,9 +61,12 @@ impl Retention {
         }
     }
 
-    /// Records that a member responds, so stability checks wait for it.
+    /// Records that a member responds, so stability checks wait for it. They also wait for the other silent members
+    /// again, because one partition may have cut off all of them.
     pub(super) fn on_response(&mut self, member: NodeId) {
-        self.silent.retain(|silent| *silent != member);
+        if self.silent.contains(&member) {
+            self.silent.clear();
+        }
     }
 
     /// Forgets the messages of the former generation.
