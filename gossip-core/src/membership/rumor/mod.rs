@@ -39,7 +39,7 @@ use core::time::Duration;
 
 use advertise::first_fanout;
 use push::Route;
-use topology::{GATEWAYS, Tier, Topology};
+use topology::{GATEWAYS, Topology};
 use want::Request;
 
 use super::context::Context;
@@ -173,8 +173,6 @@ impl Rumors {
             age == 0 || (from_zone.is_some() && (age == 1 || topology.is_gateway(GATEWAYS)));
         let Some(short) = view.short(slot) else { return };
         let is_lossy = age >= self.requested_age(cx) || cx.paths.unverified_are_silent();
-        // Whole zones depend on the writer, so it advertises for one more round.
-        let starts_zones = age == 0 && topology.size(Tier::Remote) > 1;
         let interval = cx.timing.rumor_interval();
         let mut update = Rumor {
             short,
@@ -187,7 +185,7 @@ impl Rumors {
             remote: Route::NONE,
             pushed_at: None,
             advertise_at: cx.now + interval / 2,
-            fanout: first_fanout(cx, is_lossy) << u8::from(starts_zones),
+            fanout: first_fanout(cx, is_lossy),
         };
         let is_same = |rumor: &Rumor| (rumor.short, rumor.slot) == (short, slot);
         if let Some(index) = self.hot.iter().position(is_same) {

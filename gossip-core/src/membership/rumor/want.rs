@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 use super::Rumors;
 use crate::id::ShortIds;
 use crate::membership::context::Context;
-use crate::replica::{Advert, Set, View};
+use crate::replica::{Advert, View};
 use crate::transport::draft::RumorDraft;
 use crate::{Address, Instant, NodeId};
 
@@ -44,7 +44,8 @@ impl Rumors {
                 }
             } else if self.requests.len() < self.max_hot() {
                 wanted.push(advert.short);
-                self.track_request(cx, advert, SmallVec::new());
+                // Few members advertise a record, so the first one is its own fallback.
+                self.track_request(cx, advert, from.into_iter().collect());
             } else {
                 cx.stats.rumors.wants_dropped += 1;
             }
@@ -61,19 +62,15 @@ impl Rumors {
         wanted
     }
 
-    /// Schedules a request's retry. For a key it waits at least one RTO, because an early retry would fetch a second
-    /// copy.
+    /// Schedules a request's retry. It waits at least one RTO, because an early retry would fetch a second copy.
     fn track_request<A: Address>(
         &mut self,
         cx: &Context<'_, A>,
         advert: Advert,
         fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
     ) {
-        let mut timeout = cx.timing.rumor_interval() / 4;
-        if self.set == Set::Keys {
-            timeout = timeout.max(cx.paths.rtt().timeout().unwrap_or_default());
-        }
-        let retry_at = cx.now + timeout;
+        let rto = cx.paths.rtt().timeout().unwrap_or_default();
+        let retry_at = cx.now + rto.max(cx.timing.rumor_interval() / 4);
         let index = self.requests.partition_point(|request| request.retry_at <= retry_at);
         self.requests.insert(index, Request { advert, retry_at, fallbacks });
         debug_assert!(self.requests.len() <= self.max_hot(), "requests are bounded");
