@@ -69,14 +69,14 @@ impl FailureDetector {
         // The backoff does not scale these pings, because they protect members on uncongested paths, and delay the
         // verdict at every hop.
         let gap = cx.config.detector.probe_timeout;
-        let timing = ProbeTiming { pings: 2, first_gap: gap, gap, duration: 2 * gap };
+        let timing = ProbeTiming { pings: 2, duration: 2 * gap, ..ProbeTiming::one_ping(gap) };
         if doubt == Doubt::Unfounded {
             cx.stats.detector.deaths_doubted += 1;
             if cx.table.is_verified(&id) {
                 cx.ping_once(id, Some(id));
             }
         } else if suspicion.verification.is_none()
-            && let Some(nonce) = self.ping_directly(cx, ProbeTarget::unmonitored(id), timing)
+            && let Some(nonce) = self.start_probe(cx, ProbeTarget::unmonitored(id), timing)
             && let Some(suspicion) = self.suspicions.get_mut(&id)
         {
             if let Some(address) = cx.table.claimed_hash(&id) {

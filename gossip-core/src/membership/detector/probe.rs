@@ -121,25 +121,15 @@ impl FailureDetector {
         if !cx.table.is_suspect(&target.id) {
             timing = timing.extend(cx, target.rtt);
         }
-        self.start_probe(cx, target, timing, cx.rules.rounds)
+        self.start_probe(cx, target, timing)
     }
 
-    /// Starts a probe without an indirect phase. Returns its nonce.
-    pub(super) fn ping_directly<A: Address>(
+    /// Starts a probe with this schedule. Returns its nonce.
+    pub(super) fn start_probe<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         target: ProbeTarget,
         timing: ProbeTiming,
-    ) -> Option<u32> {
-        self.start_probe(cx, target, timing, 0)
-    }
-
-    fn start_probe<A: Address>(
-        &mut self,
-        cx: &mut Context<'_, A>,
-        target: ProbeTarget,
-        timing: ProbeTiming,
-        rounds: u8,
     ) -> Option<u32> {
         let incarnation = cx.table.get(&target.id)?.member.incarnation();
         let nonce = self.rng.next_u32();
@@ -150,8 +140,8 @@ impl FailureDetector {
             connectivity_epoch: self.search.connectivity_epoch(),
             timing,
             fails_at: cx.now + timing.duration,
-            is_full_probe: rounds > 0,
-            remaining: Steps { pings: timing.pings, rounds },
+            is_full_probe: timing.rounds > 0,
+            remaining: Steps { pings: timing.pings, rounds: timing.rounds },
             pings: 0,
             relays: 0,
             nacks: 0,

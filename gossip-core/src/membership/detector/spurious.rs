@@ -165,7 +165,7 @@ impl FailureDetector {
             && slot.status() == Status::Up
         {
             let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
-            self.ping_directly(cx, ProbeTarget::unmonitored(slot.member.id), timing);
+            self.start_probe(cx, ProbeTarget::unmonitored(slot.member.id), timing);
         }
         self.update_backoff(cx, before);
     }

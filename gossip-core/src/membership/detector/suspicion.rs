@@ -210,7 +210,7 @@ impl FailureDetector {
         } else if is_new && !trusts_rumor(cx) && !cx.timing.is_congested() {
             // Pinging now saves verifying the verdict, which would delay it at each hop. Under congestion, it would not.
             suspicion.probe =
-                self.ping_directly(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
+                self.start_probe(cx, target, ProbeTiming::one_ping(ack_timeout(cx, target.rtt)));
         } else if cx.rules.needs_evidence && suspicion.evidence.is_some() {
             self.align_final_probe(cx, &mut suspicion, old_deadline);
         }
@@ -361,7 +361,7 @@ impl FailureDetector {
             ack_timeout(cx, target.rtt)
         };
         let duration = timeout.min(until_final_probe);
-        self.ping_directly(cx, target, ProbeTiming::one_ping(duration))
+        self.start_probe(cx, target, ProbeTiming::one_ping(duration))
     }
 
     /// Handles a suspicion's timer. SWIM marks the suspect as dead, whereas the default detector only probes it.

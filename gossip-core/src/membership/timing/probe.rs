@@ -30,6 +30,8 @@ const MAX_FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) struct ProbeTiming {
     /// Number of direct pings.
     pub(crate) pings: u8,
+    /// Number of rounds of indirect pings. Only a full probe has any.
+    pub(crate) rounds: u8,
     /// Time from the first ping to the next step.
     pub(crate) first_gap: Duration,
     /// Time from each further ping to the next step.
@@ -40,7 +42,7 @@ pub(crate) struct ProbeTiming {
 
 impl ProbeTiming {
     pub(crate) const fn one_ping(duration: Duration) -> Self {
-        Self { pings: 1, first_gap: duration, gap: duration, duration }
+        Self { pings: 1, rounds: 0, first_gap: duration, gap: duration, duration }
     }
 
     /// Returns the timing of a full probe with evenly spaced pings, even if the gaps are shorter than the RTT.
@@ -60,7 +62,7 @@ impl ProbeTiming {
             }
         }
         let gap = direct_phase / u32::from(pings);
-        Self { pings, first_gap: gap, gap, duration }
+        Self { pings, rounds: cx.rules.rounds, first_gap: gap, gap, duration }
     }
 
     /// Waits longer for the ack of the first ping, because early retries would add to the queue that delays it. Also
