@@ -3,6 +3,7 @@
 use super::context::Context;
 use super::detector::message::Ping;
 use super::effect::Effect;
+use crate::replica::Set;
 use crate::transport::draft::{DetectorDraft, Draft, RumorDraft};
 use crate::transport::outbox::Outgoing;
 use crate::transport::requests::RequestKind;
@@ -97,6 +98,8 @@ impl<A: Address> Context<'_, A> {
             Via::Reply => {
                 if let (Draft::Rumor(RumorDraft::Records(set, items)), Some(to)) =
                     (draft, source.member)
+                    // Under congestion, the peer is already pulling the members that it lacks from elsewhere.
+                    && (set == Set::Keys || !self.timing.is_congested())
                 {
                     self.request(to, RequestKind::Records(set, items));
                 }
@@ -127,6 +130,44 @@ impl<A: Address> Context<'_, A> {
             *ping_back = Some((nonce, target_tag));
         } else {
             self.respond(source, reply, ping);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Config;
+    use crate::id::ShortIds;
+    use crate::membership::testing::{World, id};
+    use crate::wire::Protection;
+
+    #[test]
+    fn congested_node_sends_no_request_with_members_that_a_reply_wants() {
+        for (set, is_congested, requests) in
+            [(Set::Members, false, 1), (Set::Members, true, 0), (Set::Keys, true, 1)]
+        {
+            let mut world = World::new(Config::lan(), 1);
+            if is_congested {
+                world.back_off(1);
+            }
+            let sender = world.table.short(&id(1));
+            let source = Source {
+                address: &1,
+                via: Via::Reply,
+                sender,
+                member: Some(id(1)),
+                is_verified: true,
+                has_answered: false,
+                has_forged: false,
+                was_refused: false,
+                was_live_refused: false,
+                protection: Protection::Plain,
+                is_for_us: true,
+            };
+            let draft = RumorDraft::Records(set, ShortIds::from_slice(&[sender]));
+            world.cx().respond(&source, &mut Reply::default(), draft.into());
+            assert_eq!(world.transport.requests.kinds().count(), requests);
         }
     }
 }
