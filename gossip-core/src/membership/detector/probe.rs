@@ -371,6 +371,7 @@ impl FailureDetector {
         if !is_suspected {
             // A suspect's silence says nothing new about the network.
             self.check_recovery(cx, None);
+            cx.timing.backoff.signaller.take_if(|_| !probe.is_full_probe);
         }
         if !probe.is_full_probe {
             self.end_verification(cx, id, nonce);

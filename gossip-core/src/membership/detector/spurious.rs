@@ -140,8 +140,8 @@ impl FailureDetector {
     /// Checks whether a probe helps to end a backoff. It has an `rtt` if its first ping was acked.
     ///
     /// Each prompt ack releases one ping, so that a free link proves itself within a few RTTs. The ping goes to the
-    /// member of the last signal, because most other paths may avoid the congested link. A lost ping ends that series,
-    /// so a full link gets at most one more ping for each regular probe.
+    /// member of the last signal, because most other paths may avoid the congested link. A lost ping ends this until the
+    /// next signal, or each ack within a large site would send another over the full link.
     pub(super) fn check_recovery<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -161,8 +161,7 @@ impl FailureDetector {
         let before = backoff.factor();
         let is_prompt = rtt.is_some_and(|rtt| backoff.on_rtt(cx.now, rtt));
         if backoff.on_probe(is_prompt && self.suspicions.len() < MANY_SUSPICIONS)
-            && let Some(slot) = cx.table.by_short(backoff.signaller)
-            && slot.status() == Status::Up
+            && let Some(slot) = backoff.signaller.and_then(|short| cx.table.by_short(short))
         {
             let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
             self.start_probe(cx, ProbeTarget::unmonitored(slot.member.id), timing);

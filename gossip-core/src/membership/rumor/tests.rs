@@ -455,6 +455,8 @@ fn retries_go_to_other_advertisers() {
     // The second record arrives.
     world.accuse(3, Level::Suspect, 1);
     assert_eq!(next(&mut world, &mut rumors), [want(6, first)]);
+    // The first advertiser gets one retry, after the others.
+    assert_eq!(next(&mut world, &mut rumors), [want(4, first)]);
     assert_eq!(next(&mut world, &mut rumors), []);
     assert_eq!(rumors.next_timeout(), None);
 }

@@ -189,3 +189,16 @@ fn each_prompt_ack_releases_a_ping_to_the_member_of_the_last_signal() {
     }
     assert_eq!((world.effects(), world.timing.backoff.level()), (vec![], 0));
 }
+
+#[test]
+fn lost_ping_to_the_member_of_the_last_signal_is_not_repeated() {
+    let (mut world, mut detector) = at_level(1);
+    for pings in [1, 0] {
+        let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2))).unwrap();
+        world.effects();
+        detector.on_ack(&mut world.cx(), nonce, false, None);
+        assert_eq!(world.effects().len(), pings);
+        world.wait(1_000);
+        detector.on_timeout(&mut world);
+    }
+}
