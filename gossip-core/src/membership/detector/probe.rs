@@ -44,7 +44,8 @@ pub(crate) struct Probe {
     fails_at: Instant,
     /// Whether the probe has an indirect phase. Only the failure of a full probe is evidence.
     pub(super) is_full_probe: bool,
-    remaining: Steps,
+    /// Number of rounds of indirect pings that are still to come.
+    rounds_left: u8,
     /// Number of direct pings sent.
     pings: u8,
     /// Number of relays asked.
@@ -60,15 +61,6 @@ pub(crate) struct Probe {
     /// The last relay that forwarded an ack.
     last_acking_relay: Option<ShortId>,
     pub(super) connection: ConnectionOutcome,
-}
-
-/// The remaining steps of a probe.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Steps {
-    /// Direct pings.
-    pings: u8,
-    /// Rounds of indirect pings.
-    rounds: u8,
 }
 
 impl Probe {
@@ -141,7 +133,7 @@ impl FailureDetector {
             timing,
             fails_at: cx.now + timing.duration,
             is_full_probe: timing.rounds > 0,
-            remaining: Steps { pings: timing.pings, rounds: timing.rounds },
+            rounds_left: timing.rounds,
             pings: 0,
             relays: 0,
             nacks: 0,
@@ -161,14 +153,13 @@ impl FailureDetector {
     }
 
     fn ping<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
-        debug_assert!(probe.remaining.pings > 0, "the probe is in its direct phase");
+        debug_assert!(probe.pings < probe.timing.pings, "the probe is in its direct phase");
         let ProbeTarget { id: to, ring, .. } = probe.target;
         let attach = (cx.rules.notifies_suspects && cx.table.is_suspect(&to)).then_some(to);
         let is_first = probe.pings == 0;
         let wire_nonce = if is_first { nonce } else { nonce ^ RETRY_BIT };
         let gap = if is_first { probe.timing.first_gap } else { probe.timing.gap };
         cx.push(Effect::Ping { to, nonce: wire_nonce, attach, ring });
-        probe.remaining.pings -= 1;
         probe.pings += 1;
         self.probes.set(nonce, cx.now + gap, probe);
     }
@@ -180,9 +171,9 @@ impl FailureDetector {
         nonce: u32,
         mut probe: Probe,
     ) {
-        if probe.remaining.pings > 0 {
+        if probe.pings < probe.timing.pings {
             self.ping(cx, nonce, probe);
-        } else if probe.remaining.rounds > 0 {
+        } else if probe.rounds_left > 0 {
             self.ask_relays(cx, nonce, probe);
         } else if probe.fails_at <= cx.now {
             self.fail_probe(cx, nonce, &mut probe);
@@ -194,9 +185,9 @@ impl FailureDetector {
     /// Sends one round of indirect pings, and with the first round the TCP ping. The rounds divide the remaining time
     /// evenly.
     fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
-        debug_assert!(probe.remaining.rounds > 0, "the probe is in its indirect phase");
-        let is_first_round = probe.remaining.rounds == cx.rules.rounds;
-        let is_last_round = probe.remaining.rounds == 1;
+        debug_assert!(probe.rounds_left > 0, "the probe is in its indirect phase");
+        let is_first_round = probe.rounds_left == cx.rules.rounds;
+        let is_last_round = probe.rounds_left == 1;
         let target = probe.target.id;
         let configured = cx.config.detector.indirect_probes;
         // Without a stream, fewer relays would fail so many probes on a lossy path that the backoff never ends.
@@ -228,8 +219,8 @@ impl FailureDetector {
         if is_in_time || cx.rules.rounds == 1 {
             probe.nacks_expected += relays.len() as u8;
         }
-        let next = cx.now + time_left / u32::from(probe.remaining.rounds);
-        probe.remaining.rounds -= 1;
+        let next = cx.now + time_left / u32::from(probe.rounds_left);
+        probe.rounds_left -= 1;
         self.probes.set(nonce, next, probe);
     }
 
