@@ -16,18 +16,13 @@ pub(crate) struct LocalHealth {
     max_score: u8,
     degraded_until: Instant,
     /// The earliest time at which another accusation raises the score.
-    next_accusation: Instant,
+    next_accusation: Option<Instant>,
 }
 
 impl LocalHealth {
     /// A `max_score` of zero disables the multiplier.
     pub(crate) fn new(max_score: u8) -> Self {
-        Self {
-            score: 0,
-            max_score,
-            degraded_until: Instant::ORIGIN,
-            next_accusation: Instant::ORIGIN,
-        }
+        Self { score: 0, max_score, degraded_until: Instant::ORIGIN, next_accusation: None }
     }
 
     pub(crate) fn score(&self) -> u8 {
@@ -44,10 +39,15 @@ impl LocalHealth {
 
     /// Worsens the score because this node was accused, at most once per `interval`.
     pub(crate) fn on_accused(&mut self, now: Instant, interval: Duration) {
-        if self.next_accusation <= now {
-            self.next_accusation = now + interval;
+        if self.next_accusation <= Some(now) {
+            self.next_accusation = Some(now + interval);
             self.worsen(1);
         }
+    }
+
+    /// Returns whether this node has recently refuted an accusation.
+    pub(crate) fn was_accused(&self, now: Instant) -> bool {
+        self.next_accusation.is_some_and(|at| now < at + DEGRADED_FOR)
     }
 
     /// Records a pause of this process, or a failed probe with missing nacks or without relays.

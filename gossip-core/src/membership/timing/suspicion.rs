@@ -51,9 +51,9 @@ pub(crate) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
 /// refutation, and three steps after more. A step is about as long as a probe with an unknown RTT.
 ///
 /// Such a member may be lossy or slow at times, and a few pings cost less than sending a suspicion and its refutation
-/// to all members.
+/// to all members. If this node had to refute too, the network was at fault instead.
 pub(crate) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Duration {
-    if !cx.rules.delays_announcement {
+    if !cx.rules.delays_announcement || cx.timing.health.was_accused(cx.now) {
         return Duration::ZERO;
     }
     let refutations = cx.table.get(id).map_or(0, |slot| slot.refutations(cx.now));

@@ -43,6 +43,10 @@ fn recent_refutations_delay_the_announcement() {
     for (seconds, factor) in [(0, 0), (0, 1), (0, 3), (580, 3), (601, 0), (0, 1)] {
         assert_eq!(delayed(&mut world, seconds), expected(factor), "after {seconds} s");
     }
+    // As after a partition.
+    let now = world.now;
+    world.timing.health.on_accused(now, Duration::from_secs(1));
+    assert_eq!([0, 61].map(|seconds| delayed(&mut world, seconds)), [0, 3].map(expected));
 }
 
 #[test]
