@@ -90,7 +90,8 @@ fn backoff_after_a_short_partition_ends_within_seconds() {
     assert!(sim.run_until(SECOND, |sim| highest_level(sim) > 0).is_some());
     sim.run_for(2 * SECOND);
     assert!(sim.crash_and_watch(4, 6 * SECOND).last.is_some());
-    assert_eq!(highest_level(&sim), 0);
+    // The level alone would take 15 s to fall.
+    assert!(sim.run_until(3 * SECOND, |sim| highest_level(sim) == 0).is_some());
 }
 
 #[test]
@@ -100,7 +101,7 @@ fn only_the_first_failed_probes_of_the_only_peer_worsen_the_health() {
         sim.run_for(10 * SECOND);
         sim.crash(0);
         // Each further point would lengthen the next probe.
-        assert_eq!(sim.run_until(6 * SECOND, |sim| sim.node(1).health() > 2), None);
+        assert_eq!(sim.run_until(8 * SECOND, |sim| sim.node(1).health() > 2), None);
         assert!(!sim.knows(1, 0));
     }
 }

@@ -115,6 +115,8 @@ pub(crate) struct FailureDetector {
     probes: Deadlines<u32, Probe>,
     /// Recently failed probes, newest first.
     timed_out: Vec<TimedOut>,
+    /// The member of the last congestion signal, whose acks can end a backoff. It is unset while an ack is missing.
+    recovery_target: Option<NodeId>,
     /// The pings that this node has sent as a relay, by nonce.
     forwarded: Deadlines<u32, ForwardedProbe>,
     suspicions: Deadlines<NodeId, Suspicion>,
@@ -134,6 +136,7 @@ impl FailureDetector {
             rng,
             probes: Deadlines::new(secret),
             timed_out: Vec::new(),
+            recovery_target: None,
             forwarded: Deadlines::new(secret),
             suspicions: Deadlines::new(secret),
             verdicts: Deadlines::new(secret),

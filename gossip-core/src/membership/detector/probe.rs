@@ -310,6 +310,10 @@ impl FailureDetector {
             cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));
         }
         self.clear_evidence(cx, &id);
+        if !probe.is_full_probe {
+            // The member may get another single ping.
+            self.recovery_target = Some(id);
+        }
         self.check_recovery(cx, rtt);
         Some(id)
     }
@@ -362,7 +366,6 @@ impl FailureDetector {
         if !is_suspected {
             // A suspect's silence says nothing new about the network.
             self.check_recovery(cx, None);
-            cx.timing.backoff.signaller.take_if(|_| !probe.is_full_probe);
         }
         if !probe.is_full_probe {
             self.end_verification(cx, id, nonce);

@@ -131,6 +131,10 @@ impl FailureDetector {
 
     fn signal<A: Address>(&mut self, cx: &mut Context<'_, A>, about: &NodeId, signal: Signal) {
         if cx.rules.backs_off {
+            // Pings to an unverified member may be withheld.
+            if cx.table.is_verified(about) {
+                self.recovery_target = Some(*about);
+            }
             let before = cx.timing.backoff.factor();
             cx.timing.backoff.on_signal(cx.now, cx.table.short(about), signal);
             self.update_backoff(cx, before);
@@ -161,10 +165,10 @@ impl FailureDetector {
         let before = backoff.factor();
         let is_prompt = rtt.is_some_and(|rtt| backoff.on_rtt(cx.now, rtt));
         if backoff.on_probe(is_prompt && self.suspicions.len() < MANY_SUSPICIONS)
-            && let Some(slot) = backoff.signaller.and_then(|short| cx.table.by_short(short))
+            && let Some(id) = self.recovery_target.take()
         {
             let timing = ProbeTiming::one_ping(cx.timing.probe_timeout());
-            self.start_probe(cx, ProbeTarget::unmonitored(slot.member.id), timing);
+            self.start_probe(cx, ProbeTarget::unmonitored(id), timing);
         }
         self.update_backoff(cx, before);
     }

@@ -53,8 +53,8 @@ pub(crate) struct CongestionBackoff {
     alert_until: Instant,
     /// The expiry of the last two signals, newest first. They are about different members.
     recent: [Instant; 2],
-    /// The member of the last signal, until it misses a ping.
-    pub(crate) signaller: Option<ShortId>,
+    /// The member of the last signal.
+    signaller: ShortId,
     /// The longest RTT of a prompt ack.
     pub(crate) prompt_rtt: Duration,
     /// Number of consecutive prompt acks at this level.
@@ -71,7 +71,7 @@ impl CongestionBackoff {
             decays_at: Instant::ORIGIN,
             alert_until: Instant::ORIGIN,
             recent: [Instant::ORIGIN; 2],
-            signaller: None,
+            signaller: ShortId(0),
             prompt_rtt: Duration::ZERO,
             prompt_acks: 0,
             queued_until: Instant::ORIGIN,
@@ -104,9 +104,10 @@ impl CongestionBackoff {
             return;
         }
         let [last, second_last] = self.recent;
-        if self.signaller.replace(about) == Some(about) && (now < last || self.level > 0) {
+        if about == self.signaller && (now < last || self.level > 0) {
             return;
         }
+        self.signaller = about;
         self.recent = [now + self.interval * SIGNAL_WINDOW, last];
         let oldest_needed = if self.level > 0 { last } else { second_last };
         if now < oldest_needed {

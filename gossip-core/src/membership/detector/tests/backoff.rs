@@ -15,7 +15,7 @@ fn at_level(level: u32) -> (World, FailureDetector) {
         world.back_off(index);
     }
     assert_eq!(u32::from(world.timing.backoff.level()), level);
-    let detector = detector(&world);
+    let detector = FailureDetector { recovery_target: Some(id(1)), ..detector(&world) };
     (world, detector)
 }
 
