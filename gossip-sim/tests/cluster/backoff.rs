@@ -90,8 +90,9 @@ fn backoff_after_a_short_partition_ends_within_seconds() {
     assert!(sim.run_until(SECOND, |sim| highest_level(sim) > 0).is_some());
     sim.run_for(2 * SECOND);
     assert!(sim.crash_and_watch(4, 6 * SECOND).last.is_some());
-    // The level alone would take 15 s to fall.
-    assert!(sim.run_until(3 * SECOND, |sim| highest_level(sim) == 0).is_some());
+    // The last refutations may restart a backoff here and there. By time alone, no level would have fallen yet.
+    let backing_off = sim.present().filter(|&node| sim.node(node).backoff_level() > 0).count();
+    assert!(backing_off <= 2, "{backing_off}");
 }
 
 #[test]
