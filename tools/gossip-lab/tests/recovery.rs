@@ -4,7 +4,7 @@ use gossip_lab::scenario::recovery::{Load, Recovery, summarize};
 
 #[test]
 fn clusters_recover_from_each_kind_of_incident() {
-    // Longer timeouts alone save none of the first eight. In 180, a surveyor corrects its RTTs after the backoff.
+    // Each of these incidents fills its link.
     for seed in [1, 11, 19, 23, 28, 30, 31, 85, 180] {
         let runs = Recovery { runs: 1, load: None }.run(seed, 1, || ());
         let (outcome, failure) = summarize(&runs).unwrap();
