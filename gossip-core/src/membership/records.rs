@@ -94,7 +94,7 @@ impl<A: Address> Membership<A> {
         let doubt = accusation.and_then(|it| self.detector.doubt(&state.cx(), id, it));
         let downgraded =
             doubt.and(accusation).map(|it| Accusation { level: Level::Suspect, ..it.clone() });
-        // A joiner knows too few members for the tree, and a leaver may soon stop. So each of their receivers is a root.
+        // A joiner knows too few members for the tree, and a leaver may soon stop, so their receivers are roots.
         let is_root = record.round == 0
             && state.table.short(id) == source.sender
             && (known < Some(epoch) || claim.phase != Phase::Up);

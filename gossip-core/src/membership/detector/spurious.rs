@@ -144,8 +144,8 @@ impl FailureDetector {
     /// Checks whether a probe helps to end a backoff. It has an `rtt` if its first ping was acked.
     ///
     /// Each prompt ack releases one ping, so that a free link proves itself within a few RTTs. The ping goes to the
-    /// member of the last signal, because most other paths may avoid the congested link. A lost ping ends this until the
-    /// next signal, or each ack within a large site would send another over the full link.
+    /// member of the last signal, because most other paths may avoid the congested link. A lost ping ends this until
+    /// the next signal, or each ack within a large site would send another over the full link.
     pub(super) fn check_recovery<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
