@@ -63,7 +63,7 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 5 --trials 300` takes up to 5.6 s.
+/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 5 --trials 300` takes up to 6.1 s.
 const DETECTION: Duration = Duration::from_millis(6_500);
 
 /// An allowance for the detector's flap delay, which postpones the suspicion timeout of a member that has refuted.
