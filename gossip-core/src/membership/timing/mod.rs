@@ -23,7 +23,7 @@
 //! | The RTT is long. | [`probe`] | Probes take longer, and so does the minimum suspicion timeout. |
 //! | The network is congested. | [`backoff`] | The times of [`Timing`] grow up to 16-fold. The probe interval stays. |
 //! | This node is slow. | [`health`] | Its probes and self-checks take up to 9 times as long by default. |
-//! | Only the member flaps. | [`suspicion::flap_delay`] | Its suspicion timeout starts 1 s or 3 s later. |
+//! | The member flaps. | [`suspicion::flap_delay`] | Its suspicion timeout starts 1 s or 3 s later. |
 //! | The member accepts TCP. | [`suspicion::stall_timeout`] | It stays suspect until at least 6 s on the timeline. |
 //!
 //! Congestion triggers the backoff, local health and the flap delay together, so they must not multiply. A probe is

@@ -51,15 +51,15 @@ pub(crate) fn announce_delay<A: Address>(cx: &Context<'_, A>) -> Duration {
 /// refutation, and three steps after more. A step is about as long as a probe with an unknown RTT.
 ///
 /// Such a member may be lossy or slow at times, and a few pings cost less than sending a suspicion and its refutation
-/// to all members. If this node had to refute too, the network was at fault instead.
+/// to all members. If this node had to refute too, one refutation is due to the network.
 pub(crate) fn flap_delay<A: Address>(cx: &Context<'_, A>, id: &NodeId) -> Duration {
-    if !cx.rules.delays_announcement || cx.timing.health.was_accused(cx.now) {
+    if !cx.rules.delays_announcement {
         return Duration::ZERO;
     }
     let refutations = cx.table.get(id).map_or(0, |slot| slot.refutations(cx.now));
-    let step_with_backoff = announce_delay(cx).max(cx.timing.probe_timeout() * 2);
-    let step = step_with_backoff / cx.timing.backoff.factor();
-    step * (Backoff::new(refutations).factor() - 1)
+    let excused = cx.timing.health.was_accused(cx.now).into();
+    let step = announce_delay(cx).max(cx.timing.probe_timeout() * 2) / cx.timing.backoff.factor();
+    step * (Backoff::new(refutations.saturating_sub(excused)).factor() - 1)
 }
 
 /// Returns a member's suspicion timeout. A leaving member gets the minimum, because it is expected to stop, and will be

@@ -46,7 +46,7 @@ fn recent_refutations_delay_the_announcement() {
     // As after a partition.
     let now = world.now;
     world.timing.health.on_accused(now, Duration::from_secs(1));
-    assert_eq!([0, 61].map(|seconds| delayed(&mut world, seconds)), [0, 3].map(expected));
+    assert_eq!([0, 61].map(|seconds| delayed(&mut world, seconds)), [1, 3].map(expected));
 }
 
 #[test]
