@@ -4,7 +4,7 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-use super::sweep::Progress;
+use super::sweep::{Progress, StallCause};
 use super::*;
 use crate::Scope;
 use crate::id::ShortId;
@@ -177,6 +177,27 @@ fn sweep_of_empty_peer_completes_without_a_bulk_push() {
     }
     assert_eq!(sync.advance(&mut world.cx()), Some(RoundEvent::Finished));
     assert!(!world.base.effects().iter().any(|effect| matches!(effect, Effect::Exchange { .. })));
+}
+
+#[test]
+fn reported_download_excuses_the_earlier_silence_of_a_peer() {
+    for (reported, is_skipped) in [(StallCause::Idle, true), (StallCause::Downloading, false)] {
+        let mut world = World::new(Config::lan(), 2);
+        let now = world.base.now;
+        let mut sync = Synchronizer::new(now, &[0; 32]);
+        sync.begin_round(now);
+        sync.advance(&mut world.cx());
+        sync.round.as_mut().unwrap().on_ack(&world.cx(), id(1), true);
+        for cause in [StallCause::Silent, reported, StallCause::Silent] {
+            sync.round.as_mut().unwrap().on_ack(&world.cx(), id(2), false);
+            sync.advance(&mut world.cx());
+            let sweep = sync.sweep_with(Some(id(2))).unwrap();
+            sweep.stall_cause = cause;
+            sweep.deadline = now;
+            assert_eq!(sync.advance(&mut world.cx()), Some(RoundEvent::Overdue(id(2))));
+        }
+        assert_eq!(sync.advance(&mut world.cx()), is_skipped.then_some(RoundEvent::Finished));
+    }
 }
 
 /// Returns a node whose round has pinged its only peer, because a page of that peer's history waits for a sweep.

@@ -131,22 +131,37 @@ fn late_member_is_waited_for_once() {
     assert!(wait(&mut bench) >= Duration::from_secs(4), "the exemption ends with the window");
 }
 
+/// Returns how long a check takes that only the members from 1 to `answering` answer.
+fn check_duration(bench: &mut Bench, answering: u32) -> Duration {
+    check(bench);
+    for member in 1..=answering {
+        answer(bench, id(member), bench.own_last(), false);
+    }
+    let begin = bench.world.now;
+    while !bench.broadcast.is_all_confirmed() {
+        bench.advance(Duration::from_millis(10));
+    }
+    bench.world.now.saturating_duration_since(begin)
+}
+
 #[test]
 fn silent_member_is_waited_for_again_once_it_responds() {
     let mut bench = Bench::new(2);
-    let wait = |bench: &mut Bench| {
-        check(bench);
-        answer(bench, id(1), bench.own_last(), false);
-        let begin = bench.world.now;
-        while !bench.broadcast.is_all_confirmed() {
-            bench.advance(Duration::from_millis(10));
-        }
-        bench.world.now.saturating_duration_since(begin)
-    };
-    assert!(wait(&mut bench) >= Duration::from_secs(4));
-    assert!((0..2).all(|_| wait(&mut bench) <= Duration::from_secs(2)), "it is still silent");
+    assert!(check_duration(&mut bench, 1) >= Duration::from_secs(4));
+    for _ in 0..2 {
+        assert!(check_duration(&mut bench, 1) <= Duration::from_secs(2), "it is still silent");
+    }
     bench.broadcast.on_copy_acks(&mut bench.world.cx(), id(2), Load::NONE, core::iter::empty());
-    assert!(wait(&mut bench) >= Duration::from_secs(4));
+    assert!(check_duration(&mut bench, 1) >= Duration::from_secs(4));
+}
+
+#[test]
+fn silent_member_is_waited_for_again_once_another_one_responds() {
+    let mut bench = Bench::new(3);
+    assert!(check_duration(&mut bench, 1) >= Duration::from_secs(4));
+    assert!(check_duration(&mut bench, 1) <= Duration::from_secs(2), "both are still silent");
+    bench.broadcast.on_copy_acks(&mut bench.world.cx(), id(2), Load::NONE, core::iter::empty());
+    assert!(check_duration(&mut bench, 2) >= Duration::from_secs(4));
 }
 
 #[test]
