@@ -45,7 +45,7 @@ pub(crate) enum Signal {
 }
 
 /// The node-wide backoff level, which spurious timeouts raise, and prompt acks or time lower.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct CongestionBackoff {
     level: u8,
     raised_at: Instant,
@@ -65,18 +65,7 @@ pub(crate) struct CongestionBackoff {
 
 impl CongestionBackoff {
     pub(super) fn new(interval: Duration) -> Self {
-        Self {
-            level: 0,
-            raised_at: Instant::ORIGIN,
-            decays_at: Instant::ORIGIN,
-            alert_until: Instant::ORIGIN,
-            recent: [Instant::ORIGIN; 2],
-            signaller: ShortId(0),
-            prompt_rtt: Duration::ZERO,
-            prompt_acks: 0,
-            queued_until: Instant::ORIGIN,
-            interval,
-        }
+        Self { interval, ..Self::default() }
     }
 
     pub(crate) fn level(&self) -> u8 {

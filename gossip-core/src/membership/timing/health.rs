@@ -10,7 +10,7 @@ const DEGRADED_FOR: Duration = Duration::from_secs(60);
 /// Lifeguard's local health multiplier (arXiv 1707.00788, section IV-A): a saturating score, where 0 is healthy.
 ///
 /// Missing nacks and refuted accusations raise the score, and each successful probe lowers it by one.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct LocalHealth {
     score: u8,
     max_score: u8,
@@ -22,7 +22,7 @@ pub(crate) struct LocalHealth {
 impl LocalHealth {
     /// A `max_score` of zero disables the multiplier.
     pub(crate) fn new(max_score: u8) -> Self {
-        Self { score: 0, max_score, degraded_until: Instant::ORIGIN, next_accusation: None }
+        Self { max_score, ..Self::default() }
     }
 
     pub(crate) fn score(&self) -> u8 {
