@@ -48,6 +48,7 @@ pub(crate) enum Signal {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct CongestionBackoff {
     level: u8,
+    started_at: Instant,
     raised_at: Instant,
     decays_at: Instant,
     alert_until: Instant,
@@ -114,7 +115,7 @@ impl CongestionBackoff {
     /// Handles the RTT of a first ping. Returns whether it is prompt, and no other has recently shown a queue.
     pub(crate) fn on_rtt(&mut self, now: Instant, rtt: Duration) -> bool {
         // An earlier ping may have waited on a stream for a partition to end.
-        if rtt > self.prompt_rtt && self.level > 0 && self.raised_at + rtt <= now {
+        if rtt > self.prompt_rtt && self.level > 0 && self.started_at + rtt <= now {
             self.queued_until = now + self.interval * QUEUE_WINDOW;
             // A lower level would restart the failures. The limit is for a path that has become longer for good.
             if now < self.alert_until + self.interval * ALERT_WINDOW {
@@ -137,6 +138,9 @@ impl CongestionBackoff {
     /// Raises the level, at most once per interval, so that one burst of signals counts once.
     fn raise(&mut self, now: Instant) {
         self.recent = [Instant::ORIGIN; 2];
+        if self.level == 0 {
+            self.started_at = now;
+        }
         if self.level == 0 || self.raised_at + self.interval <= now {
             self.level = MAX_LEVEL.min(self.level + 1);
             self.raised_at = now;
@@ -235,6 +239,17 @@ mod tests {
         let mut backoff = started();
         assert_eq!(level_after(&mut backoff, 1, &[1_001]), 1);
         assert_eq!(level_after(&mut backoff, 1, &[1; 8]), 0);
+        backoff.raise(at(9));
+        assert_eq!(level_after(&mut backoff, 10, &[1_001]), 1);
+        assert_eq!(level_after(&mut backoff, 10, &[1; 8]), 0);
+    }
+
+    #[test]
+    fn ping_from_before_a_further_raise_shows_a_queue() {
+        let mut backoff = started();
+        backoff.raise(at(2));
+        assert_eq!(level_after(&mut backoff, 3, &[2_000]), 2);
+        assert_eq!(level_after(&mut backoff, 3, &[1; 8]), 2);
     }
 
     #[test]
