@@ -311,8 +311,8 @@ impl FailureDetector {
         }
         self.clear_evidence(cx, &id);
         if !probe.is_full_probe {
-            // The member may get another single ping.
-            self.recovery_target = Some(id);
+            // The member may get another single ping, unless a signal has named another one meanwhile.
+            self.recovery_target.get_or_insert(id);
         }
         self.check_recovery(cx, rtt);
         Some(id)

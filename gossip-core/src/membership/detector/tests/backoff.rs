@@ -43,6 +43,22 @@ fn hear_suspicion(world: &mut World, detector: &mut FailureDetector, index: u32)
     detector.suspect(&mut world.cx(), id(index), &accusation);
 }
 
+/// Lets a member refute its accusation.
+fn hear_refutation(world: &mut World, detector: &mut FailureDetector, index: u32) {
+    let now = world.now;
+    let merge = world.table.merge(now, id(index), &claim(index, 1), None, Duration::ZERO);
+    let Merge::Changed(change) = merge else { panic!("{merge:?}") };
+    detector.check_refutation(&mut world.cx(), &id(index), change);
+}
+
+/// Probes a member, which acks the first ping at once. Returns the effects of the ack.
+fn ack_promptly(world: &mut World, detector: &mut FailureDetector, index: u32) -> Vec<Effect<u32>> {
+    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(index))).unwrap();
+    world.effects();
+    detector.on_ack(&mut world.cx(), nonce, false, None);
+    world.effects()
+}
+
 #[test]
 fn probe_asks_fewer_relays_and_must_fail_twice() {
     for (level, relays, failures) in [(0, 9, 1), (1, 3, 2)] {
@@ -142,11 +158,7 @@ fn third_suspicion_starts_a_backoff_only_after_a_spurious_timeout() {
             detector.on_datagram(&mut world.cx(), &id(7));
         }
         (1..=3).for_each(|index| hear_suspicion(&mut world, &mut detector, index));
-        // An ordinary refutation.
-        let now = world.now;
-        let merge = world.table.merge(now, id(3), &claim(3, 1), None, Duration::ZERO);
-        let Merge::Changed(change) = merge else { panic!("{merge:?}") };
-        detector.check_refutation(&mut world.cx(), &id(3), change);
+        hear_refutation(&mut world, &mut detector, 3);
         detector.on_timeout(&mut world);
         assert_eq!(world.timing.backoff.level(), level);
     }
@@ -169,10 +181,7 @@ fn prompt_acks_do_not_count_while_three_members_are_suspected() {
     for (suspects, pings) in [(2, 1), (3, 0)] {
         let (mut world, mut detector) = at_level(1);
         (0..suspects).for_each(|index| hear_suspicion(&mut world, &mut detector, 7 + index));
-        let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2))).unwrap();
-        world.effects();
-        detector.on_ack(&mut world.cx(), nonce, false, None);
-        assert_eq!(world.effects().len(), pings);
+        assert_eq!(ack_promptly(&mut world, &mut detector, 2).len(), pings);
     }
 }
 
@@ -194,11 +203,22 @@ fn each_prompt_ack_releases_a_ping_to_the_member_of_the_last_signal() {
 fn lost_ping_to_the_member_of_the_last_signal_is_not_repeated() {
     let (mut world, mut detector) = at_level(1);
     for pings in [1, 0] {
-        let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2))).unwrap();
-        world.effects();
-        detector.on_ack(&mut world.cx(), nonce, false, None);
-        assert_eq!(world.effects().len(), pings);
+        assert_eq!(ack_promptly(&mut world, &mut detector, 2).len(), pings);
         world.wait(1_000);
         detector.on_timeout(&mut world);
+    }
+}
+
+#[test]
+fn newer_signal_redirects_the_pings_if_its_member_is_verified() {
+    for (signaller, expected) in [(7, 7), (50, 1)] {
+        let (mut world, mut detector) = at_level(1);
+        let now = world.now;
+        world.table.merge(now, id(50), &claim(50, 0), None, Duration::ZERO);
+        let (_, nonce) = target_of(&ack_promptly(&mut world, &mut detector, 2));
+        world.accuse(signaller, Level::Suspect, 77);
+        hear_refutation(&mut world, &mut detector, signaller);
+        detector.on_ack(&mut world.cx(), nonce, false, None);
+        assert_eq!(target_of(&world.effects()).0, id(expected));
     }
 }
