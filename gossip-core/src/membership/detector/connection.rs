@@ -27,7 +27,11 @@ impl FailureDetector {
             probe.connection = outcome;
         }
         self.search.on_connection(request.to, outcome);
-        self.update_evidence(cx, &request.to, outcome);
+        self.update_suspicion(cx, &request.to, |suspicion| {
+            if let Some(evidence) = &mut suspicion.evidence {
+                evidence.connection = Some(outcome);
+            }
+        });
     }
 
     /// Handles the end of a TCP ping. A process that closes an accepted connection is not stalled, even if it did not

@@ -187,10 +187,7 @@ impl FailureDetector {
         }
         let ids: Vec<_> = self.suspicions.iter_mut().map(|(id, _)| *id).collect();
         for id in ids {
-            if let Some(mut suspicion) = self.suspicions.remove(&id) {
-                suspicion.rescale(before, factor);
-                self.reschedule(cx, suspicion);
-            }
+            self.update_suspicion(cx, &id, |suspicion| suspicion.rescale(before, factor));
         }
     }
 }

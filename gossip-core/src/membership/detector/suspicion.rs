@@ -217,19 +217,18 @@ impl FailureDetector {
         self.reschedule(cx, suspicion);
     }
 
-    /// Records the outcome of an accuser's TCP ping, which may move the deadline.
-    pub(super) fn update_evidence<A: Address>(
+    /// Applies a change that may move the deadline of a member's suspicion.
+    pub(super) fn update_suspicion<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         id: &NodeId,
-        outcome: ConnectionOutcome,
+        change: impl FnOnce(&mut Suspicion),
     ) {
         let Some(mut suspicion) = self.suspicions.remove(id) else { return };
         let old_deadline = suspicion.deadline();
-        if let Some(evidence) = &mut suspicion.evidence {
-            evidence.connection = Some(outcome);
-        }
-        if cx.now < old_deadline && suspicion.deadline() < old_deadline {
+        change(&mut suspicion);
+        let is_shortened = cx.now < old_deadline && suspicion.deadline() < old_deadline;
+        if is_shortened && suspicion.evidence.is_some() {
             self.align_final_probe(cx, &mut suspicion, old_deadline);
         }
         self.reschedule(cx, suspicion);

@@ -177,6 +177,20 @@ fn backoff_just_before_a_deadline_doubles_the_whole_timeout() {
 }
 
 #[test]
+fn final_probe_starts_at_once_if_the_end_of_a_backoff_expires_a_suspicion() {
+    let (mut world, mut detector) = at_level(2);
+    for _ in 0..2 {
+        fail_probe(&mut world, &mut detector, 7);
+    }
+    let deadline = detector.suspicions.get(&id(7)).unwrap().deadline();
+    world.now = deadline.saturating_sub(SECOND);
+    while world.timing.backoff.on_probe(true) {}
+    let probes = world.stats.detector.probes;
+    detector.update_backoff(&mut world.cx(), 4);
+    assert_eq!(world.stats.detector.probes, probes + 1);
+}
+
+#[test]
 fn prompt_acks_do_not_count_while_three_members_are_suspected() {
     for (suspects, pings) in [(2, 1), (3, 0)] {
         let (mut world, mut detector) = at_level(1);
