@@ -67,8 +67,8 @@ impl Replication {
         self.reconciler.on_digest(cx, view, from, digest, !self.rumors.is_idle());
     }
 
-    /// Requests the advertised records that this node lacks. If they are already requested, the sender becomes a
-    /// fallback, and the retry's bytes are charged to its amplification limit now.
+    /// Requests the advertised records that this node lacks. The sender also becomes a fallback, if its
+    /// amplification limit has room for the retry.
     pub(crate) fn on_adverts<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
@@ -77,15 +77,17 @@ impl Replication {
         source: &Source<'_, A>,
         reply: &mut Reply,
     ) {
-        let reserve = padded_want(1, cx.table.proofs.is_some());
-        let can_retry = reply.bytes.is_none_or(|left| left >= reserve);
-        let from = if can_retry { source.member } else { None };
-        let items = self.rumors.on_advert(cx, view, from, items.iter().map(Advert::from_bytes));
-        if items.is_empty() {
-            reply.take_bytes(Some(reserve));
-        } else {
-            let want = RumorDraft::Want { set: view.set(), items, padded: true };
+        let adverts = || items.iter().map(Advert::from_bytes);
+        let wanted = self.rumors.on_advert(cx, view, adverts());
+        if !wanted.is_empty() {
+            let want = RumorDraft::Want { set: view.set(), items: wanted, padded: true };
             cx.respond(source, reply, want.into());
+        }
+        let retry = padded_want(1, cx.table.proofs.is_some());
+        if reply.take_bytes(Some(retry)) >= retry
+            && let Some(from) = source.member
+        {
+            self.rumors.add_fallback(view, from, adverts());
         }
     }
 
@@ -273,4 +275,34 @@ pub(crate) fn exchange_by_datagram<A: Address>(
         return false;
     }
     cx.enqueue_to(with, RepairDraft { set, content: Content::Sync { first } }.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec::Vec;
+
+    use super::*;
+    use crate::Config;
+    use crate::membership::testing::{World, source};
+
+    #[test]
+    fn adverts_cause_one_retry_if_the_amplification_limit_has_room() {
+        let advert = |short| Advert { short: ShortId(short), version: 0 }.to_bytes();
+        let adverts: Vec<_> = (1..=20).flat_map(advert).collect();
+        for (limit, retries) in [(None, 1), (Some(2_000), 1), (Some(400), 0)] {
+            let mut world = World::new(Config::lan(), 1);
+            let mut members = Replication::new(&[0; 32], Set::Members);
+            let source = source(&world, Via::Datagram);
+            let mut reply = Reply::default();
+            reply.bytes = limit;
+            world.with_members(|cx, view| {
+                members.on_adverts(cx, view, Items(&adverts), &source, &mut reply);
+            });
+            while let Some(at) = members.rumors.next_timeout() {
+                world.now = at;
+                world.with_members(|cx, view| members.rumors.on_timeout(cx, view));
+            }
+            assert_eq!(world.effects().len(), retries);
+        }
+    }
 }

@@ -139,8 +139,7 @@ mod tests {
     use super::*;
     use crate::Config;
     use crate::id::ShortIds;
-    use crate::membership::testing::{World, id};
-    use crate::wire::Protection;
+    use crate::membership::testing::{World, source};
 
     #[test]
     fn congested_node_sends_no_request_with_members_that_a_reply_wants() {
@@ -151,21 +150,8 @@ mod tests {
             if is_congested {
                 world.back_off(1);
             }
-            let sender = world.table.short(&id(1));
-            let source = Source {
-                address: &1,
-                via: Via::Reply,
-                sender,
-                member: Some(id(1)),
-                is_verified: true,
-                has_answered: false,
-                has_forged: false,
-                was_refused: false,
-                was_live_refused: false,
-                protection: Protection::Plain,
-                is_for_us: true,
-            };
-            let draft = RumorDraft::Records(set, ShortIds::from_slice(&[sender]));
+            let source = source(&world, Via::Reply);
+            let draft = RumorDraft::Records(set, ShortIds::from_slice(&[source.sender]));
             world.cx().respond(&source, &mut Reply::default(), draft.into());
             assert_eq!(world.transport.requests.kinds().count(), requests);
         }

@@ -11,8 +11,10 @@ use super::timing::backoff::Signal;
 use crate::id::ShortId;
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table, VERSIONS};
 use crate::replica::{Entry, Records, View};
+use crate::transport::source::{Source, Via};
 use crate::util::event_queue::EventQueue;
 use crate::util::hash::HashKey;
+use crate::wire::Protection;
 use crate::{Config, Epoch, Event, Incarnation, Instant, NodeId, Tags};
 
 pub(crate) struct World(State<u32>);
@@ -129,6 +131,23 @@ impl World {
     /// Takes the events that the component under test has reported.
     pub(crate) fn reported(&mut self) -> Vec<Event<u32>> {
         core::iter::from_fn(|| self.events.pop()).map(Event::from).collect()
+    }
+}
+
+/// Returns the source of a message from member 1, at its verified address.
+pub(crate) fn source(world: &World, via: Via) -> Source<'static, u32> {
+    Source {
+        address: &1,
+        via,
+        sender: world.table.short(&id(1)),
+        member: Some(id(1)),
+        is_verified: true,
+        has_answered: false,
+        has_forged: false,
+        was_refused: false,
+        was_live_refused: false,
+        protection: Protection::Plain,
+        is_for_us: true,
     }
 }
 

@@ -399,22 +399,18 @@ fn missing_records_are_requested_at_intervals() {
     let newer = newer(2);
     let unknown = Advert { short: ShortId(1), version: 1 };
     let adverts = [same, newer, unknown];
-    let wanted =
-        world.with_members(|cx, view| rumors.on_advert(cx, view, None, adverts.into_iter()));
+    let wanted = world.with_members(|cx, view| rumors.on_advert(cx, view, adverts.into_iter()));
     assert_eq!(wanted.as_slice(), [newer.short, unknown.short]);
     assert!(
-        world
-            .with_members(|cx, view| rumors.on_advert(cx, view, None, adverts.into_iter()))
-            .is_empty(),
+        world.with_members(|cx, view| rumors.on_advert(cx, view, adverts.into_iter())).is_empty(),
         "already requested"
     );
     assert_eq!(next(&mut world, &mut rumors), [], "no other member to ask");
-    let wanted =
-        world.with_members(|cx, view| rumors.on_advert(cx, view, None, adverts.into_iter()));
+    let wanted = world.with_members(|cx, view| rumors.on_advert(cx, view, adverts.into_iter()));
     assert_eq!(wanted.len(), 2, "the requests were lost");
 
     let flood = (0..1_000).map(|short| Advert { short: ShortId(short), version: 0 });
-    world.with_members(|cx, view| rumors.on_advert(cx, view, Some(id(3)), flood));
+    world.with_members(|cx, view| rumors.on_advert(cx, view, flood));
     assert_eq!(rumors.requests.len(), MAX_HOT);
     assert!(world.stats.rumors.wants_dropped > 900);
 }
@@ -435,7 +431,9 @@ fn retries_go_to_other_advertisers() {
     let mut receive = |world: &mut World, from: u32, adverts: &[Advert]| {
         world
             .with_members(|cx, view| {
-                rumors.on_advert(cx, view, Some(id(from)), adverts.iter().copied())
+                let wanted = rumors.on_advert(cx, view, adverts.iter().copied());
+                rumors.add_fallback(view, id(from), adverts.iter().copied());
+                wanted
             })
             .to_vec()
     };

@@ -16,50 +16,55 @@ const MAX_FALLBACKS: usize = 3;
 #[derive(Clone, Debug)]
 pub(super) struct Request {
     advert: Advert,
-    /// When this node asks another member.
+    /// When this node asks a fallback.
     pub(super) retry_at: Instant,
-    /// Other members that advertised the record, and that this node has not asked.
+    /// Members that advertised the record, and that each get one retry.
     fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
 }
 
 impl Rumors {
-    /// Returns the advertised records to request from the sender now. If all missing records are already requested,
-    /// `from` becomes a fallback for one of them.
+    /// Returns the advertised records that this node lacks and has not requested yet. They now count as requested.
     pub(crate) fn on_advert<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         view: View<'_>,
-        from: Option<NodeId>,
         adverts: impl Iterator<Item = Advert>,
     ) -> ShortIds {
         let mut wanted = SmallVec::new();
-        // The index of the first matching request with the fewest fallbacks.
-        let mut fewest_fallbacks = None;
         for advert in adverts.filter(|advert| lacks(view, *advert)) {
-            let known = |request: &Request| request.advert.short == advert.short;
-            if let Some(index) = self.requests.iter().position(known) {
-                let fallbacks = |index: usize| self.requests[index].fallbacks.len();
-                if fewest_fallbacks.is_none_or(|fewest| fallbacks(index) < fallbacks(fewest)) {
-                    fewest_fallbacks = Some(index);
-                }
-            } else if self.requests.len() < self.max_hot() {
+            if self.find_request(advert).is_some() {
+                continue;
+            }
+            if self.requests.len() < self.max_hot() {
                 wanted.push(advert.short);
-                // Few members advertise a record, so the first one is its own fallback.
-                self.track_request(cx, advert, from.into_iter().collect());
+                self.track_request(cx, advert, SmallVec::new());
             } else {
                 cx.stats.rumors.wants_dropped += 1;
             }
         }
-        if wanted.is_empty()
-            && let Some(from) = from
-            && let Some(index) = fewest_fallbacks
-        {
+        wanted
+    }
+
+    /// Makes a member a fallback for the advertised record that has the fewest. One datagram thus causes at most one
+    /// retry. That may be a retry of the member's own request, because few members advertise a record.
+    pub(crate) fn add_fallback(
+        &mut self,
+        view: View<'_>,
+        from: NodeId,
+        adverts: impl Iterator<Item = Advert>,
+    ) {
+        let missing = adverts.filter(|advert| lacks(view, *advert));
+        let indices = missing.filter_map(|advert| self.find_request(advert));
+        if let Some(index) = indices.min_by_key(|&index| self.requests[index].fallbacks.len()) {
             let fallbacks = &mut self.requests[index].fallbacks;
             if fallbacks.len() < MAX_FALLBACKS && !fallbacks.contains(&from) {
                 fallbacks.push(from);
             }
         }
-        wanted
+    }
+
+    fn find_request(&self, advert: Advert) -> Option<usize> {
+        self.requests.iter().position(|request| request.advert.short == advert.short)
     }
 
     /// Schedules a request's retry. It waits at least one RTO, because an early retry would fetch a second copy.
@@ -76,17 +81,15 @@ impl Rumors {
         debug_assert!(self.requests.len() <= self.max_hot(), "requests are bounded");
     }
 
-    /// Requests missing records from other members.
+    /// Requests missing records from their fallbacks.
     pub(super) fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
-        while self.requests.front().is_some_and(|request| request.retry_at <= cx.now) {
-            let Some(Request { advert, mut fallbacks, .. }) = self.requests.pop_front() else {
-                return;
-            };
-            if !lacks(view, advert) {
-                continue;
-            }
+        while self.requests.front().is_some_and(|request| request.retry_at <= cx.now)
+            && let Some(Request { advert, mut fallbacks, .. }) = self.requests.pop_front()
+        {
             // Without fallbacks, this node requests the record from the next member that advertises it.
-            if let Some(from) = fallbacks.pop() {
+            if lacks(view, advert)
+                && let Some(from) = fallbacks.pop()
+            {
                 cx.send(from, RumorDraft::want(self.set, advert.short));
                 self.track_request(cx, advert, fallbacks);
             }
