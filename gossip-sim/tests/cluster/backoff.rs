@@ -96,15 +96,17 @@ fn backoff_after_a_short_partition_ends_within_seconds() {
 }
 
 #[test]
-fn only_the_first_failed_probes_of_the_only_peer_worsen_the_health() {
-    for seed in 0..10 {
-        let mut sim = Sim::formed_cluster(2, SimConfig::new(seed), &Config::lan());
-        sim.run_for(10 * SECOND);
-        sim.crash(0);
-        // Each further point would lengthen the next probe.
-        assert_eq!(sim.run_until(8 * SECOND, |sim| sim.node(1).health() > 2), None);
-        assert!(!sim.knows(1, 0));
+fn failed_probes_of_the_only_peer_do_not_delay_its_verdict() {
+    let mut sim = Sim::formed_cluster(2, SimConfig::new(1), &Config::lan());
+    // After two refutations, a suspicion lasts 3 s longer.
+    for _ in 0..2 {
+        sim.apply(&Fault::Partition(vec![0]));
+        sim.run_for(8 * SECOND);
+        sim.heal();
+        sim.run_until_all_know_all(60 * SECOND);
+        sim.run_for(70 * SECOND);
     }
+    assert!(sim.crash_and_watch(0, 8 * SECOND).last.is_some());
 }
 
 #[test]

@@ -7,9 +7,12 @@ use core::time::Duration;
 use proptest::prelude::*;
 
 use super::agreement::Agreement;
+use crate::id::ShortId;
+use crate::keys::ReplicatedKeys;
 use crate::member::zone::label::Zone;
 use crate::member::zone::rtts::read;
 use crate::member::{Claim, Level};
+use crate::membership::Membership;
 use crate::membership::testing::{World, id, tagged};
 use crate::util::hash::HashKey;
 use crate::{Config, Instant, Tags};
@@ -106,4 +109,24 @@ proptest! {
             prop_assert_eq!(listed.collect::<Vec<_>>(), live);
         }
     }
+}
+
+#[test]
+fn survey_pauses_during_a_backoff() {
+    let pings = |own: u32, is_congested: bool| {
+        let mut world = World::in_zones(own, &["east", "west"]);
+        if is_congested {
+            world.back_off(1 - own);
+        }
+        let mut base = Membership::new(world.now, Config::lan(), world.table.clone(), &[0; 32]);
+        base.state.timing = world.timing.clone();
+        let mut keys = ReplicatedKeys::new(&base.state, &[0; 32], ShortId(1));
+        for _ in 0..10 {
+            base.state.now = base.state.now + Duration::from_secs(1);
+            keys.survey_zones(&mut base);
+        }
+        base.state.effects.len()
+    };
+    assert_ne!(pings(0, false), 0);
+    assert_eq!(pings(0, true), 0);
 }

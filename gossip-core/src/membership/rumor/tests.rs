@@ -364,6 +364,28 @@ fn under_congestion_keys_follow_the_tree() {
 }
 
 #[test]
+fn congested_gateway_does_not_forward_to_other_zones() {
+    let zones: Vec<_> = (0..80).map(|index| alloc::format!("zone-{index}")).collect();
+    let mut world = World::in_zones(0, &zones);
+    assert_ne!(push_key(&mut world, 64, 2, Some(9)).1, []);
+    world.back_off(1);
+    assert_eq!(push_key(&mut world, 64, 2, Some(9)).1, []);
+}
+
+#[test]
+fn pushes_go_to_random_members_while_unverified_ones_are_silent() {
+    let mut world = World::new(Config::lan(), 63);
+    let mut rumors = rumors();
+    let mut receivers = |world: &mut World| {
+        spread(world, &mut rumors, 0, 0, None);
+        next(world, &mut rumors)
+    };
+    assert_eq!(receivers(&mut world), receivers(&mut world));
+    (0..11).for_each(|_| world.paths.on_unverified(false));
+    assert_ne!(receivers(&mut world), receivers(&mut world));
+}
+
+#[test]
 fn requests_widen_advertising_up_to_a_limit() {
     let mut world = World::new(Config::lan(), 63);
     let mut rumors = rumors();

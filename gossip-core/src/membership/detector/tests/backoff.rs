@@ -1,9 +1,11 @@
 //! Tests of what the detector does differently during a backoff.
 
 use super::*;
+use crate::ConnectionOutcome;
 use crate::member::Merge;
 use crate::membership::detector::probe::RETRY_BIT;
 use crate::membership::testing::claim;
+use crate::membership::timing::suspicion::{flap_delay, next_check};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -234,5 +236,119 @@ fn newer_signal_redirects_the_pings_if_its_member_is_verified() {
         hear_refutation(&mut world, &mut detector, signaller);
         detector.on_ack(&mut world.cx(), nonce, false, None);
         assert_eq!(target_of(&world.effects()).0, id(expected));
+    }
+}
+
+#[test]
+fn healed_partition_only_prolongs_a_backoff() {
+    for (before, after) in [(0, 0), (1, 2)] {
+        let (mut world, mut detector) = at_level(before);
+        world.wait(1_000);
+        for index in 7..10 {
+            world.accuse(index, Level::Dead, 77);
+            hear_refutation(&mut world, &mut detector, index);
+        }
+        assert_eq!(world.timing.backoff.level(), after);
+        assert!(world.timing.backoff.is_alert(world.now));
+    }
+}
+
+#[test]
+fn prompt_rtt_is_kept_while_a_member_is_suspected() {
+    for (suspects, is_kept) in [(0, false), (1, true)] {
+        let (mut world, mut detector) = at_level(0);
+        world.timing.backoff.prompt_rtt = SECOND;
+        detector.on_change(&mut world.cx(), id(1), true);
+        let target = loop {
+            world.wait(100);
+            if let Some(target) = detector.schedule.take(&mut world.cx(), &mut detector.rng) {
+                break target;
+            }
+        };
+        (1..=suspects).for_each(|index| hear_suspicion(&mut world, &mut detector, index));
+        let nonce = detector.probe(&mut world.cx(), target).unwrap();
+        world.wait(2);
+        detector.on_ack(&mut world.cx(), nonce, false, None);
+        assert_eq!(world.timing.backoff.prompt_rtt == SECOND, is_kept);
+    }
+}
+
+#[test]
+fn failed_probe_restarts_the_count_of_prompt_acks_unless_its_target_is_suspected() {
+    for (suspect, level) in [(7, 0), (8, 1)] {
+        let (mut world, mut detector) = at_level(1);
+        hear_suspicion(&mut world, &mut detector, suspect);
+        assert!((0..7).all(|_| world.timing.backoff.on_probe(true)));
+        fail_probe(&mut world, &mut detector, 7);
+        world.timing.backoff.on_probe(true);
+        assert_eq!(world.timing.backoff.level(), level);
+    }
+}
+
+#[test]
+fn probe_without_a_stream_asks_all_relays() {
+    let (mut world, mut detector) = at_level(1);
+    world.config.requests.enabled = false;
+    assert_eq!(fail_probe(&mut world, &mut detector, 7), 9);
+}
+
+#[test]
+fn refused_probe_leaves_room_for_another() {
+    let (mut world, mut detector) = at_level(4);
+    let nonce = detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2))).unwrap();
+    detector.probes.get_mut(&nonce).unwrap().connection = ConnectionOutcome::Refused;
+    assert!(detector.may_probe(&world.cx()));
+}
+
+#[test]
+fn bystander_in_a_large_cluster_pings_a_suspect_only_after_a_partition() {
+    let mut world = World::new(Config::lan(), 300);
+    let mut detector = detector(&world);
+    hear_suspicion(&mut world, &mut detector, 7);
+    assert_eq!(world.effects(), []);
+    let now = world.now;
+    world.timing.backoff.alert(now);
+    hear_suspicion(&mut world, &mut detector, 8);
+    assert_eq!(world.effects().len(), 1);
+}
+
+#[test]
+fn acks_outweigh_silent_unverified_members_once_nobody_is_suspected() {
+    for (suspects, are_silent) in [(0, false), (1, true)] {
+        let (mut world, mut detector) = at_level(0);
+        (0..11).for_each(|_| world.paths.on_unverified(false));
+        (1..=suspects).for_each(|index| hear_suspicion(&mut world, &mut detector, index));
+        ack_promptly(&mut world, &mut detector, 7);
+        assert_eq!(world.paths.unverified_are_silent(), are_silent);
+    }
+}
+
+#[test]
+fn first_retry_waits_longer_at_each_level() {
+    for (level, wait) in [(0, SECOND / 2), (2, 2 * SECOND)] {
+        let (mut world, mut detector) = at_level(level);
+        detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(7)));
+        assert_eq!(detector.probes.next(), Some(world.now + wait));
+    }
+}
+
+#[test]
+fn level_does_not_multiply_the_flap_delay_or_local_health() {
+    for (level, health_factor) in [(0, 8), (2, 2)] {
+        let (mut world, mut detector) = at_level(level);
+        world.accuse(7, Level::Suspect, 77);
+        hear_refutation(&mut world, &mut detector, 7);
+        world.timing.health.worsen(7);
+        assert_eq!(flap_delay(&world.cx(), &id(7)), SECOND);
+        assert_eq!(world.timing.health_factor(), health_factor);
+    }
+}
+
+#[test]
+fn expired_suspicion_is_rechecked_at_least_half_as_often() {
+    for (level, wait) in [(0, 4 * SECOND), (4, 8 * SECOND)] {
+        let (mut world, _) = at_level(level);
+        let now = world.now;
+        assert_eq!(next_check(&world.cx(), now, true), now + wait);
     }
 }
