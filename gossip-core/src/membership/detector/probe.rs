@@ -156,9 +156,10 @@ impl FailureDetector {
         debug_assert!(probe.pings < probe.timing.pings, "the probe is in its direct phase");
         let ProbeTarget { id: to, ring, .. } = probe.target;
         let attach = (cx.rules.notifies_suspects && cx.table.is_suspect(&to)).then_some(to);
-        let is_first = probe.pings == 0;
-        let wire_nonce = if is_first { nonce } else { nonce ^ RETRY_BIT };
-        let gap = if is_first { probe.timing.first_gap } else { probe.timing.gap };
+        let (wire_nonce, gap) = match probe.pings {
+            0 => (nonce, probe.timing.first_gap),
+            _ => (nonce ^ RETRY_BIT, probe.timing.gap),
+        };
         cx.push(Effect::Ping { to, nonce: wire_nonce, attach, ring });
         probe.pings += 1;
         self.probes.set(nonce, cx.now + gap, probe);

@@ -58,11 +58,7 @@ impl FailureDetector {
     /// Forgets a member's failed probe. Returns whether there was one.
     #[inline]
     pub(super) fn forget_timeout(&mut self, id: &NodeId) -> bool {
-        let Some(index) = self.timed_out.iter().position(|probe| probe.id == *id) else {
-            return false;
-        };
-        self.timed_out.remove(index);
-        true
+        self.timed_out.extract_if(.., |probe| probe.id == *id).next().is_some()
     }
 
     /// Handles an ack that matches no running probe. If it matches a failed probe, that evidence is withdrawn.
