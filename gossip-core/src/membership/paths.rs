@@ -12,7 +12,8 @@ pub(crate) struct PathStats {
     rtt: Rtt,
     /// The RTT of broadcast packets within a zone. They are so numerous that they would dominate `rtt`.
     zone_rtt: Rtt,
-    /// Moving average of how often a probed unverified member responds, as a fraction of [`FULL_RATE`].
+    /// Moving average of how often a probed unverified member responds, as a fraction of [`FULL_RATE`]. While no
+    /// member is suspected, every ack counts, so that the failures of an outage fade.
     unverified_ack_rate: u32,
     /// Number of timeouts since the last RTT sample.
     timeouts: u8,

@@ -275,10 +275,12 @@ impl<A: Address> Node<A> {
     /// Returns the backoff level, from 0 (normal) to 4.
     ///
     /// The level rises when timeouts for several members turn out to be wrong, as on a congested link. It returns to
-    /// 0 after eight acks at the usual RTT, and otherwise falls by one every 15 probe intervals without a slower ack.
+    /// 0 after eight acks at the usual RTT, unless three members are suspected. Otherwise it falls by one every 15
+    /// probe intervals, which slower acks delay by up to 120.
+    ///
     /// The node multiplies its probe and suspicion timeouts, and its rumour and anti-entropy intervals, by
-    /// 2<sup>level</sup>, so it sends less and detects crashes later.
-    /// [`config`](Self::config) still returns the configured values.
+    /// 2<sup>level</sup>, so it sends less and detects crashes later. [`config`](Self::config) still returns the
+    /// configured values.
     #[must_use]
     pub fn backoff_level(&self) -> u8 {
         self.membership.state.timing.backoff.level()

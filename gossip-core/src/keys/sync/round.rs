@@ -311,7 +311,7 @@ impl Round {
         self.timeouts = 1;
         self.unanswered = 0;
         let penalties = match sweep.stall_cause {
-            // Its download fills its link, which explains an earlier silence.
+            // The download fills the link, which explains an earlier silence.
             StallCause::Downloading => return self.penalties.retain(|peer| *peer != sweep.with),
             StallCause::Idle => 1,
             StallCause::Silent => PEER_PENALTIES / 2,

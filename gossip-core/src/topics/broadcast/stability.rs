@@ -6,8 +6,8 @@
 //! and the origin keeps no state per member.
 //!
 //! A check waits neither for dead or [stalled](is_overdue) members, nor longer than [`max_wait`] for a late one. The
-//! origin does not wait for that member again until it has caught up or, if it was silent and not slow, until it
-//! responds. Either exemption expires after one window.
+//! origin does not wait for that member again until it has caught up or, if it was silent and not slow, until any
+//! silent member responds. Either exemption expires after one window.
 
 use alloc::vec::Vec;
 use core::time::Duration;
