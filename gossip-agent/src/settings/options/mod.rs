@@ -136,8 +136,9 @@ pub(crate) struct AgentOptions {
     /// Time in isolation after which the agent presumes all its peers dead, up to 30 days. Disabled by default or by 0
     ///
     /// An agent that reaches no member cannot tell whether they lost power or its own network is down, so by default it
-    /// keeps them listed. Set this if a lone survivor must take over. The price is that an agent that is only cut off
-    /// also drops its peers from DNS, runs its member-failed handlers and owns every shard, until it reconnects.
+    /// keeps them listed. Set this if a lone survivor must take over from hosts that lost power, or from peers behind a
+    /// sidecar. The price is that an agent that is only cut off also drops its peers from DNS, runs its member-failed
+    /// handlers and owns every shard, until it reconnects.
     #[arg(long, env = "GOSSIP_ISOLATION_TIMEOUT", value_name = "TIME")]
     #[serde(deserialize_with = "de::parse_some")]
     pub(crate) isolation_timeout: Option<humantime::Duration>,
