@@ -187,7 +187,6 @@ impl FailureDetector {
     /// evenly.
     fn ask_relays<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32, mut probe: Probe) {
         debug_assert!(probe.rounds_left > 0, "the probe is in its indirect phase");
-        let is_first_round = probe.rounds_left == cx.rules.rounds;
         let is_last_round = probe.rounds_left == 1;
         let target = probe.target.id;
         let configured = cx.config.detector.indirect_probes;
@@ -210,7 +209,7 @@ impl FailureDetector {
             let nonce = relay_nonce(cx.table, &relay, nonce);
             cx.send(relay, DetectorDraft::PingRequest { target, nonce });
         }
-        if is_first_round {
+        if probe.rounds_left == cx.rules.rounds {
             cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
         }
         probe.relays += relays.len() as u8;
