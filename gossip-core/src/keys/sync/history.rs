@@ -283,7 +283,8 @@ impl HistoryFetch {
         if let Stage::Requesting { source, timeout: Some(timeout), tries } = self.stage
             && timeout <= cx.now
         {
-            if tries < MAX_TRIES {
+            // A peer that has restarted may no longer have the protocol for keys.
+            if tries < MAX_TRIES && source_of(cx, source.id) == Some(source) {
                 self.request_page(cx, source, tries);
             } else {
                 self.give_up(cx.now);

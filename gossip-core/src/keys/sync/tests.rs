@@ -3,6 +3,7 @@
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use super::sweep::{Progress, StallCause};
 use super::*;
@@ -16,7 +17,7 @@ use crate::keys::testing::World;
 use crate::membership::Membership;
 use crate::membership::effect::Effect;
 use crate::membership::repair::message::{Digests, RepairMessage, Sync};
-use crate::membership::testing::id;
+use crate::membership::testing::{claim, id};
 use crate::replica::{Entry, Prefix};
 use crate::transport::draft::KeysDraft;
 use crate::transport::source::{Source, Via};
@@ -114,6 +115,19 @@ fn history_requests_back_off() {
     });
     let timeouts = Vec::from_iter(timeouts);
     assert_eq!(timeouts, [1, 1, 2, 2, 4, 4].map(|factor| factor * timeouts[0]));
+}
+
+#[test]
+fn history_request_is_not_repeated_to_a_restarted_peer() {
+    let (mut world, Synchronizer { mut history, .. }) = fetching_history(Config::lan());
+    let mut restarted = claim(1, 0);
+    restarted.incarnation.nonce = 1;
+    let due = history.next_timeout().unwrap();
+    world.base.now = due;
+    world.base.table.merge(due, id(1), &restarted, None, Duration::ZERO);
+    world.base.effects();
+    history.on_timeout(&mut world.cx());
+    assert_eq!((world.base.effects(), history.is_running()), (Vec::new(), false));
 }
 
 #[test]
