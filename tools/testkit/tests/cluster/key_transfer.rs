@@ -14,7 +14,7 @@ const LATENCY: Duration = Duration::from_millis(5);
 
 /// Returns a converged cluster whose first node has written `keys` values of `len` bytes.
 fn cluster(nodes: usize, keys: usize, len: usize) -> Sim {
-    let mut sim = Sim::formed_cluster(nodes, SimConfig::new(4), &Config::lan());
+    let mut sim = Sim::formed_cluster(nodes, SimConfig::new(1), &Config::lan());
     sim.set_distances(|_, _| LATENCY);
     sim.run_for(5 * SECOND);
     sim.command(0, |node, now| write_keys(node, now, keys, len));
