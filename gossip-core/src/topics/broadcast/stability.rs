@@ -9,7 +9,6 @@
 //! origin does not wait for that member again until it has caught up or, if it was silent and not slow, until any
 //! silent member responds. Either exemption expires after one window.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use smallvec::SmallVec;
@@ -78,6 +77,8 @@ pub(super) struct Check {
     exempt: ShortIds,
     /// The members that still lacked messages when their timeout expired.
     late: ShortIds,
+    /// Whether a silent member was skipped. It may lack messages, although it is not in `late`.
+    has_skipped: bool,
     /// Whether this node has everything itself.
     has_all: bool,
     is_over: bool,
@@ -115,6 +116,7 @@ impl Check {
             branches: parts.filter_map(branch).collect(),
             exempt,
             late: ShortIds::new(),
+            has_skipped: false,
             has_all: false,
             is_over: false,
         }
@@ -178,12 +180,14 @@ impl Check {
             // An exempt member is asked once, so that it can report that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_exempt = branch.tries > 0 && self.exempt.contains(&asked);
-            let is_skipped = is_exempt || (branch.tries > 0 && silent.contains(&branch.to));
+            let is_silent = branch.tries > 0 && silent.contains(&branch.to);
             let is_alone = Segment::of(cx.table, Span::All(branch.range)).is_single(cx.table);
-            let next = if is_skipped && is_alone { None } else { self.next_delegate(cx, branch) };
+            let is_skipped = (is_exempt || is_silent) && is_alone;
+            let next = if is_skipped { None } else { self.next_delegate(cx, branch) };
             let branch = &mut self.branches[index];
             let Some(to) = next else {
                 branch.has_answered = true;
+                self.has_skipped |= is_silent;
                 if is_exempt {
                     self.record_late(asked);
                 }
@@ -229,8 +233,8 @@ impl Broadcast {
         }
         if let Some(high) = self.last_unconfirmed() {
             if self.retention.exempt_until <= cx.now {
-                self.retention.late = ShortIds::new();
-                self.retention.silent = Vec::new();
+                self.retention.late.clear();
+                self.retention.silent.clear();
             }
             let exempt = self.retention.late.clone();
             let range = Range::all_but(cx.table.local().short);
@@ -281,13 +285,12 @@ impl Broadcast {
         if check.high != answer.high || check.is_over {
             return;
         }
-        let is_exempt = check.exempt.contains(&cx.table.short(&from));
-        let asked = check.branches.iter_mut().find(|branch| branch.to == from);
-        let Some(branch) = asked else { return };
+        let short = cx.table.short(&from);
+        let is_exempt = check.exempt.contains(&short);
+        let Some(branch) = check.branches.iter_mut().find(|it| it.to == from) else { return };
         if branch.has_answered && !answer.is_waiting && answer.late.iter().next().is_none() {
             // A member that was skipped has caught up after all.
-            let caught_up = cx.table.short(&from);
-            check.late.retain(|late| *late != caught_up);
+            check.late.retain(|late| *late != short);
         }
         if branch.has_answered || (answer.is_waiting && is_exempt) {
             return;
@@ -352,6 +355,7 @@ impl Broadcast {
             self.retention.silent.extend(check.branches.iter().filter(is_silent).map(|it| it.to));
             if !check.branches.is_empty()
                 && check.late.is_empty()
+                && !check.has_skipped
                 && self.retention.silent.is_empty()
             {
                 self.publisher.on_delivered(high);

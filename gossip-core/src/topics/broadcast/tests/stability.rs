@@ -165,6 +165,24 @@ fn silent_member_is_waited_for_again_once_another_one_responds() {
 }
 
 #[test]
+fn check_that_skipped_a_silent_member_proves_no_delivery() {
+    let mut bench = Bench::new(3);
+    check_duration(&mut bench, 1);
+    check(&mut bench);
+    // Member 1 keeps the check open until both silent members have been skipped.
+    for _ in 0..200 {
+        answer(&mut bench, id(1), 2, true);
+        bench.advance(Duration::from_millis(10));
+    }
+    bench.broadcast.on_copy_acks(&mut bench.world.cx(), id(2), Load::NONE, core::iter::empty());
+    bench.world.accuse(1, Level::Dead, 9);
+    bench.advance(Duration::from_secs(2));
+    assert!(bench.broadcast.is_all_confirmed());
+    bench.broadcast.stop(&mut bench.world.cx());
+    assert_eq!(bench.world.stats.broadcast.unsent, 2);
+}
+
+#[test]
 fn member_answers_once_it_has_everything() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
