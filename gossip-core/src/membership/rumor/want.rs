@@ -1,4 +1,7 @@
 //! Requests for advertised records.
+//!
+//! Retries need no backoff of their own. Each uses up one datagram of adverts, and congested nodes send no rounds of
+//! adverts. The delay before a retry also grows with the node's backoff level.
 
 use smallvec::SmallVec;
 
