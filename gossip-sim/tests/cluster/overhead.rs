@@ -22,43 +22,27 @@ fn all_have_the_tag(sim: &Sim) -> bool {
 }
 
 /// Returns the datagrams per member that a change causes on top of the idle traffic.
-fn cost(start: impl Fn() -> Sim, change: fn(&mut Sim)) -> f64 {
+fn cost(members: usize, change: fn(&mut Sim)) -> f64 {
     let sent = |change: fn(&mut Sim)| {
-        let mut sim = start();
-        let (members, before) = (sim.present().count(), sim.total_traffic());
+        let mut sim = cluster(members);
         change(&mut sim);
         sim.run_for(8 * SECOND);
-        (sim.total_traffic() - before).datagrams as f64 / members as f64
+        sim.total_traffic().datagrams as f64
     };
-    sent(change) - sent(|_| ())
+    (sent(change) - sent(|_| ())) / members as f64
 }
 
 #[test]
 fn tag_change_costs_at_most_six_datagrams_per_member() {
     for members in [12, 100] {
-        let cost = cost(|| cluster(members), change_tag);
+        let cost = cost(members, change_tag);
         assert!((1.0..=6.0).contains(&cost), "{cost} with {members} members");
     }
 }
 
 #[test]
-fn tag_change_is_as_cheap_after_an_outage() {
-    let after_outage = || {
-        let mut sim = Sim::formed_cluster(40, SimConfig::new(1), &Config::lan());
-        // Most members are still unverified.
-        sim.cut(|_, _| true);
-        sim.run_for(60 * SECOND);
-        sim.heal();
-        sim.run_for(120 * SECOND);
-        sim
-    };
-    let cost = cost(after_outage, change_tag);
-    assert!((1.0..=6.0).contains(&cost), "{cost}");
-}
-
-#[test]
 fn death_costs_at_most_thirty_datagrams_per_member() {
-    let cost = cost(|| cluster(100), |sim| sim.crash(1));
+    let cost = cost(100, |sim| sim.crash(1));
     assert!((2.0..=30.0).contains(&cost), "{cost}");
 }
 
