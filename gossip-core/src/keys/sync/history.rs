@@ -154,8 +154,13 @@ impl HistoryFetch {
         }
     }
 
+    /// Requests the next page, or abandons the fetch if the peer has restarted or ignored too many requests.
     fn request_page<A: Address>(&mut self, cx: &mut Context<'_, A>, source: Source, tries: u8) {
         debug_assert!(self.pages.len() < MAX_PAGES, "the requested page has room to wait");
+        // A peer that has restarted may no longer have the protocol for keys.
+        if tries >= MAX_TRIES || source_of(cx, source.id) != Some(source) {
+            return self.give_up(cx.now);
+        }
         let from = self.next_page.unwrap_or(HistoryPosition::FIRST);
         if self.pages.is_empty() {
             self.resume_at = from;
@@ -283,12 +288,7 @@ impl HistoryFetch {
         if let Stage::Requesting { source, timeout: Some(timeout), tries } = self.stage
             && timeout <= cx.now
         {
-            // A peer that has restarted may no longer have the protocol for keys.
-            if tries < MAX_TRIES && source_of(cx, source.id) == Some(source) {
-                self.request_page(cx, source, tries);
-            } else {
-                self.give_up(cx.now);
-            }
+            self.request_page(cx, source, tries);
         }
     }
 }

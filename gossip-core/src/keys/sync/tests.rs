@@ -120,14 +120,29 @@ fn history_requests_back_off() {
 #[test]
 fn history_request_is_not_repeated_to_a_restarted_peer() {
     let (mut world, Synchronizer { mut history, .. }) = fetching_history(Config::lan());
-    let mut restarted = claim(1, 0);
-    restarted.incarnation.nonce = 1;
-    let due = history.next_timeout().unwrap();
-    world.base.now = due;
-    world.base.table.merge(due, id(1), &restarted, None, Duration::ZERO);
-    world.base.effects();
+    world.base.now = history.next_timeout().unwrap();
+    restart_peer(&mut world);
     history.on_timeout(&mut world.cx());
     assert_eq!((world.base.effects(), history.is_running()), (Vec::new(), false));
+}
+
+#[test]
+fn failed_stream_to_a_restarted_peer_ends_a_history_fetch() {
+    let (mut world, Synchronizer { mut history, .. }) = fetching_history(Config::lan());
+    let second = HistoryPosition { version: 2, ..HistoryPosition::FIRST };
+    history.on_page(&mut world.cx(), id(1), &page(Some(second), &[]), false);
+    restart_peer(&mut world);
+    history.on_request_ended(&mut world.cx(), id(1), second);
+    assert_eq!((world.base.effects(), history.is_running()), (Vec::new(), false));
+}
+
+/// Gives member 1 a new generation, and discards the effects so far.
+fn restart_peer(world: &mut World) {
+    let mut restarted = claim(1, 0);
+    restarted.incarnation.nonce = 1;
+    let now = world.base.now;
+    world.base.table.merge(now, id(1), &restarted, None, Duration::ZERO);
+    world.base.effects();
 }
 
 #[test]
