@@ -77,7 +77,7 @@ pub(super) struct Check {
     exempt: ShortIds,
     /// The members that still lacked messages when their timeout expired.
     late: ShortIds,
-    /// Whether a silent member was skipped. It may lack messages, although it is not in `late`.
+    /// Whether a part was skipped. Its members may lack messages, although they are not in `late`.
     has_skipped: bool,
     /// Whether this node has everything itself.
     has_all: bool,
@@ -180,14 +180,13 @@ impl Check {
             // An exempt member is asked once, so that it can report that it has caught up.
             let asked = cx.table.short(&branch.to);
             let is_exempt = branch.tries > 0 && self.exempt.contains(&asked);
-            let is_silent = branch.tries > 0 && silent.contains(&branch.to);
+            let is_skipped = is_exempt || (branch.tries > 0 && silent.contains(&branch.to));
             let is_alone = Segment::of(cx.table, Span::All(branch.range)).is_single(cx.table);
-            let is_skipped = (is_exempt || is_silent) && is_alone;
-            let next = if is_skipped { None } else { self.next_delegate(cx, branch) };
+            let next = if is_skipped && is_alone { None } else { self.next_delegate(cx, branch) };
             let branch = &mut self.branches[index];
             let Some(to) = next else {
                 branch.has_answered = true;
-                self.has_skipped |= is_silent;
+                self.has_skipped = true;
                 if is_exempt {
                     self.record_late(asked);
                 }

@@ -183,6 +183,17 @@ fn check_that_skipped_a_silent_member_proves_no_delivery() {
 }
 
 #[test]
+fn check_whose_only_member_dies_proves_no_delivery() {
+    let mut bench = Bench::new(1);
+    check(&mut bench);
+    bench.world.accuse(1, Level::Dead, 9);
+    bench.advance(Duration::from_secs(2));
+    assert!(bench.broadcast.is_all_confirmed());
+    bench.broadcast.stop(&mut bench.world.cx());
+    assert_eq!(bench.world.stats.broadcast.unsent, 1);
+}
+
+#[test]
 fn member_answers_once_it_has_everything() {
     let mut bench = Bench::new(3);
     let alone = only(&bench, 0);
