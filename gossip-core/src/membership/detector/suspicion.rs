@@ -318,8 +318,9 @@ impl FailureDetector {
     ) {
         let Some(mut suspicion) = self.suspicions.remove(id) else { return };
         suspicion.connectivity_epoch = connectivity_epoch;
-        let is_unreliable = self.is_unreliable(&suspicion);
-        if !is_unreliable && suspicion.private_until.take_if(|until| *until <= cx.now).is_some() {
+        if !self.is_unreliable(&suspicion)
+            && suspicion.private_until.take_if(|until| *until <= cx.now).is_some()
+        {
             // If the announcement is late, shift the timeout so that the suspect keeps its full time to refute.
             let timeout_start = cx.now.saturating_sub(announce_delay(cx));
             suspicion.timeout_start = suspicion.timeout_start.max(timeout_start);
@@ -376,8 +377,7 @@ impl FailureDetector {
             return declare_dead(cx, id, incarnation);
         }
         if !self.is_probing(&suspicion) && self.may_probe(cx) {
-            let target = ProbeTarget { ring: None, ..suspicion.target };
-            suspicion.probe = self.probe(cx, target);
+            suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
         }
         self.reschedule(cx, suspicion);
     }
@@ -403,9 +403,8 @@ impl FailureDetector {
     /// Returns whether a private suspicion rests on probes that may have failed because this node
     /// was cut off.
     fn is_unreliable(&self, suspicion: &Suspicion) -> bool {
-        let is_current = suspicion.connectivity_epoch == self.search.connectivity_epoch();
-        let cut_off = self.search.is_searching() || !is_current;
-        cut_off && suspicion.private_until.is_some()
+        let is_stale = suspicion.connectivity_epoch != self.search.connectivity_epoch();
+        suspicion.private_until.is_some() && (self.search.is_searching() || is_stale)
     }
 
     fn is_probing(&self, suspicion: &Suspicion) -> bool {
