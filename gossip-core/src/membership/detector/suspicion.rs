@@ -241,17 +241,19 @@ impl FailureDetector {
         suspicion: &mut Suspicion,
         old_deadline: Instant,
     ) {
-        let is_shortened = suspicion.deadline() < old_deadline;
-        let running = suspicion.probe.and_then(|nonce| self.probes.get(&nonce));
+        let deadline = suspicion.deadline();
+        let running = suspicion.probe.and_then(|nonce| self.probes.entry(&nonce));
         // A running full probe always finishes. A single ping is superseded if the deadline has moved closer.
-        if running.is_some_and(|probe| probe.is_full_probe || !is_shortened) {
+        if running.is_some_and(|(_, probe)| probe.is_full_probe || deadline >= old_deadline) {
             return;
         }
-        let time_left = suspicion.deadline().saturating_duration_since(cx.now);
+        // A ping from a backoff that has ended may outlast even a distant deadline.
+        let is_too_slow = running.is_some_and(|(ends_at, _)| ends_at > deadline);
+        let time_left = deadline.saturating_duration_since(cx.now);
         let rtt = self.schedule.target(suspicion.target.id).rtt;
         if time_left.is_zero() {
             suspicion.probe = self.probe(cx, ProbeTarget { ring: None, ..suspicion.target });
-        } else if time_left < ProbeTiming::of(cx, rtt).duration * 2 {
+        } else if is_too_slow || time_left < ProbeTiming::of(cx, rtt).duration * 2 {
             suspicion.probe = self.next_ping(cx, suspicion);
         }
     }

@@ -193,6 +193,25 @@ fn final_probe_starts_at_once_if_the_end_of_a_backoff_expires_a_suspicion() {
 }
 
 #[test]
+fn slow_ping_from_an_ended_backoff_does_not_delay_the_final_probe() {
+    let (mut world, mut detector) = at_level(0);
+    fail_probe(&mut world, &mut detector, 7);
+    world.accuse(7, Level::Suspect, 78);
+    hear_suspicion(&mut world, &mut detector, 7);
+    let deadline = detector.suspicions.get(&id(7)).unwrap().deadline();
+    for index in 1..=4 {
+        world.wait(1_000);
+        world.back_off(index);
+    }
+    detector.update_backoff(&mut world.cx(), 1);
+    detector.on_timeout(&mut world);
+    assert!(detector.probes.next().unwrap() > deadline, "the running ping is slow");
+    while world.timing.backoff.on_probe(true) {}
+    detector.update_backoff(&mut world.cx(), 16);
+    assert!(detector.probes.next().unwrap() < deadline);
+}
+
+#[test]
 fn prompt_acks_do_not_count_while_three_members_are_suspected() {
     for (suspects, pings) in [(2, 1), (3, 0)] {
         let (mut world, mut detector) = at_level(1);
@@ -240,7 +259,7 @@ fn newer_signal_redirects_the_pings_if_its_member_is_verified() {
 }
 
 #[test]
-fn healed_partition_only_prolongs_a_backoff() {
+fn refuted_old_deaths_raise_a_backoff_but_start_none() {
     for (before, after) in [(0, 0), (1, 2)] {
         let (mut world, mut detector) = at_level(before);
         world.wait(1_000);
