@@ -298,6 +298,8 @@ mod tests {
             world.with_members(|cx, view| {
                 members.on_adverts(cx, view, Items(&adverts), &source, &mut reply);
             });
+            // The request takes 820 bytes, and the retry 49.
+            assert_eq!(reply.bytes, limit.map(|limit: usize| limit.saturating_sub(820 + 49)));
             while let Some(at) = members.rumors.next_timeout() {
                 world.now = at;
                 world.with_members(|cx, view| members.rumors.on_timeout(cx, view));

@@ -113,10 +113,10 @@ proptest! {
 
 #[test]
 fn survey_pauses_during_a_backoff() {
-    let pings = |own: u32, is_congested: bool| {
-        let mut world = World::in_zones(own, &["east", "west"]);
+    let pings = |is_congested: bool| {
+        let mut world = World::in_zones(0, &["east", "west"]);
         if is_congested {
-            world.back_off(1 - own);
+            world.back_off(1);
         }
         let mut base = Membership::new(world.now, Config::lan(), world.table.clone(), &[0; 32]);
         base.state.timing = world.timing.clone();
@@ -127,6 +127,6 @@ fn survey_pauses_during_a_backoff() {
         }
         base.state.effects.len()
     };
-    assert_ne!(pings(0, false), 0);
-    assert_eq!(pings(0, true), 0);
+    assert_ne!(pings(false), 0);
+    assert_eq!(pings(true), 0);
 }

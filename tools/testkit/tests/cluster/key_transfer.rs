@@ -75,6 +75,7 @@ fn few_very_large_values_cross_once() {
     assert_crosses_once(3, 40, 100_000, 2.0);
 }
 
+/// The result depends on the seed: on a link this slow, about a quarter of them exceed the bounds.
 #[test]
 fn link_that_carries_no_full_frame_within_the_timeout_gets_keys_once() {
     assert_crosses_once(3, 1_000, 4_000, 0.25);
