@@ -317,8 +317,8 @@ pub enum DetectorKind {
     /// - *Flap damping*: a member that refuted a suspicion in the last ten minutes is probed for longer before it is
     ///   suspected again. The extra time is twice `probe_timeout` or a third of the minimum suspicion timeout,
     ///   whichever is longer, and triples after a second refutation. Detecting a real crash of that member takes
-    ///   correspondingly longer. For a minute after this node has refuted an accusation itself, one refutation does not
-    ///   count.
+    ///   correspondingly longer. For a minute after this node has refuted a suspicion of itself, one of the member's
+    ///   refutations does not count.
     #[default]
     Rings,
 }

@@ -1,7 +1,7 @@
 //! Requests for advertised records.
 //!
-//! Retries need no backoff of their own. Each uses up one datagram of adverts, and congested nodes send no rounds of
-//! adverts. The delay before a retry also grows with the node's backoff level.
+//! Retries need no backoff of their own. Each uses up one list of adverts, and congested nodes send no rounds of
+//! adverts. The minimum delay before a retry also grows with the node's backoff level.
 
 use smallvec::SmallVec;
 
@@ -48,8 +48,8 @@ impl Rumors {
         wanted
     }
 
-    /// Makes a member a fallback for the advertised record that has the fewest. One datagram thus causes at most one
-    /// retry. That may be a retry of the member's own request, because few members advertise a record.
+    /// Makes a member a fallback for the advertised record that has the fewest. One list of adverts thus causes at most
+    /// one retry. A verified member can be the fallback for its own request, because few members advertise a record.
     pub(crate) fn add_fallback(
         &mut self,
         view: View<'_>,
