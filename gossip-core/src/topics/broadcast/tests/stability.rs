@@ -164,6 +164,13 @@ fn silent_member_is_waited_for_again_once_another_one_responds() {
     assert!(check_duration(&mut bench, 2) >= Duration::from_secs(4));
 }
 
+/// Stops a node whose checks have ended, and returns how many messages it reports as unsent.
+fn unsent_at_stop(bench: &mut Bench) -> u64 {
+    assert!(bench.broadcast.is_all_confirmed());
+    bench.broadcast.stop(&mut bench.world.cx());
+    bench.world.stats.broadcast.unsent
+}
+
 #[test]
 fn check_that_skipped_a_silent_member_proves_no_delivery() {
     let mut bench = Bench::new(3);
@@ -175,11 +182,8 @@ fn check_that_skipped_a_silent_member_proves_no_delivery() {
         bench.advance(Duration::from_millis(10));
     }
     bench.broadcast.on_copy_acks(&mut bench.world.cx(), id(2), Load::NONE, core::iter::empty());
-    bench.world.accuse(1, Level::Dead, 9);
-    bench.advance(Duration::from_secs(2));
-    assert!(bench.broadcast.is_all_confirmed());
-    bench.broadcast.stop(&mut bench.world.cx());
-    assert_eq!(bench.world.stats.broadcast.unsent, 2);
+    answer(&mut bench, id(1), 2, false);
+    assert_eq!(unsent_at_stop(&mut bench), 2);
 }
 
 #[test]
@@ -188,9 +192,7 @@ fn check_whose_only_member_dies_proves_no_delivery() {
     check(&mut bench);
     bench.world.accuse(1, Level::Dead, 9);
     bench.advance(Duration::from_secs(2));
-    assert!(bench.broadcast.is_all_confirmed());
-    bench.broadcast.stop(&mut bench.world.cx());
-    assert_eq!(bench.world.stats.broadcast.unsent, 1);
+    assert_eq!(unsent_at_stop(&mut bench), 1);
 }
 
 #[test]
