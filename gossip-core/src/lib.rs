@@ -129,6 +129,7 @@
 //! | `serde` | Implements `Serialize` for members, events and counters. |
 //! | `seal-aes` | Adds AES-256-GCM-SIV as an alternative to the default cipher, XChaCha20-Poly1305. |
 //! | `seal-ring` | Computes XChaCha20-Poly1305 faster with `ring`, which needs a C compiler. The output is identical. |
+//! | `log` | Logs what the protocols decide, through the `log` crate. Without it, the statements cost no code. |
 //! | `signed` | Adds signed mode (`Local::signed`), in which a node's id is derived from its public key. |
 
 #![no_std]

@@ -5,6 +5,7 @@
 use alloc::boxed::Box;
 use core::time::Duration;
 
+use super::delivery::LossCause;
 use super::kept::{DatedSequence, published_at};
 use super::message::{MessageCopy, OriginName as Name};
 use super::{Host, Journal};
@@ -120,7 +121,7 @@ impl<P: Copy + Eq> Journal<P> {
             self.skip_history(host, name, skipped, upto.continuation_count);
         }
         if !predates_start || self.window.has_expired(host.now(), upto.published) {
-            self.give_up_through(host, name, upto);
+            self.give_up_through(host, name, upto, LossCause::Expired);
         }
     }
 }

@@ -8,6 +8,7 @@ use super::message::{ContinuationCount, Part};
 use super::topic::Order;
 use super::*;
 use crate::id::ShortId;
+use crate::util::log::Prefix;
 
 const TOPIC: Topic = Topic(1);
 const ORIGIN: Name = Name { short: ShortId(1), generation_tag: 1 };
@@ -27,6 +28,10 @@ struct Application {
 impl Host for Application {
     fn now(&self) -> Instant {
         self.now
+    }
+
+    fn log_prefix(&self) -> Prefix {
+        Prefix { now: self.now, node: NodeId::from_u128(0) }
     }
 
     fn limits(&self) -> &BroadcastConfig {

@@ -26,7 +26,9 @@ use super::round::{Round, Tally};
 use super::seat::Votes;
 use super::wanted::Wanted;
 use super::{Clocks, Context, LeaseError, LeaseEvent, LeaseWarning, Leases, Tenure, directory};
+use crate::util::log::{debug, trace};
 use crate::util::rng::Rng;
+use crate::util::text::Count;
 use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 
 /// Number of durations without a quorum after which a candidate warns.
@@ -105,6 +107,7 @@ impl Candidate {
     pub(super) fn release<A: Address>(&mut self, cx: &mut Context<'_, A>, name: &str) {
         let hash = NameHash::new(name);
         if self.wanted.get(&hash).is_some_and(|wanted| *wanted.name == *name) {
+            debug!(cx, "releasing lease {name:?}");
             self.wanted.remove(&hash);
             directory::announce_holder(cx.node, cx.now.monotonic, name, None);
             self.release_grants(cx.now.monotonic, hash, Action::Release);
@@ -320,6 +323,7 @@ impl Candidate {
         let request = message::encode(&Request { process, number, duration }, items);
         let voters: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
         let count = voters.len();
+        trace!(cx, "sending lease request {number} to {}", Count(count as u64, "voter"));
         let voters = Targets::Members(voters);
         // Voters send their offers as queries.
         cx.node.accept_queries(Topic::LEASES);
@@ -401,6 +405,13 @@ impl Candidate {
         };
         let round = self.rounds.remove(index);
         if round.number > self.last_answered {
+            debug!(
+                cx,
+                "lease request {} missed the quorum: {} of {} voters answered",
+                round.number,
+                round.answered.len(),
+                round.targets
+            );
             self.missed_quorum = Some((cx.now.monotonic, round.answered));
         }
         self.plan_retries(cx, &round);
@@ -426,6 +437,13 @@ impl Candidate {
                 if retry.term.is_some() {
                     self.cooldowns.insert(tally.name, now + COOLDOWN);
                 }
+                debug!(
+                    cx,
+                    "lease {:?} refused: {} of {} voters granted it",
+                    wanted.name,
+                    tally.granted.len(),
+                    round.targets
+                );
                 wanted.on_refused(now, tally, retry, jitter);
                 wanted.warn_at = Some(now + self.duration * WARN_AFTER);
             } else {

@@ -78,6 +78,7 @@ pub use seat::Seat;
 pub use tenure::{Clocks, Tenure};
 use voter::Voter;
 
+use crate::util::log::Prefix;
 use crate::{Address, Event, Instant, MemberEvent, Node, NodeId, QueryEvent, Topic};
 
 const MAX_SEATS: usize = 15;
@@ -105,6 +106,12 @@ struct Context<'a, A> {
     now: Clocks,
     directory: &'a Directory,
     events: &'a mut VecDeque<LeaseEvent>,
+}
+
+impl<A: Address> Context<'_, A> {
+    fn log_prefix(&self) -> Prefix {
+        Prefix { now: self.now.monotonic, node: self.node.local().id() }
+    }
 }
 
 impl Leases {

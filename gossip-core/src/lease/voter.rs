@@ -10,6 +10,7 @@ use super::directory::Directory;
 use super::grants::Grants;
 use super::message::{self, Action, Item, Reply, Request};
 use super::{Clocks, Context, LeaseEvent, LeaseWarning, Seat};
+use crate::util::log::{Seconds, debug};
 use crate::{Address, Node, NodeId, QueryId, Targets, Topic};
 
 /// Maximum number of unacknowledged offers, so that they leave query slots for renewals. A waiter that gets no offer
@@ -57,6 +58,11 @@ impl Voter {
         items: &[Item],
     ) -> Option<Vec<u8>> {
         if cx.now.monotonic < self.grants.abstain_until() {
+            debug!(
+                cx,
+                "declining a lease request from {from:.8}: this voter abstains until {}",
+                Seconds(self.grants.abstain_until())
+            );
             // Learn the holders and the queues, or a waiter could take this vote just as the next voter restarts.
             let mut known = items.to_vec();
             known.retain(|(_, action)| {
@@ -68,6 +74,10 @@ impl Voter {
         }
         let seat = self.seat;
         if let Some((member, other)) = self.conflict(cx.node, cx.directory) {
+            debug!(
+                cx,
+                "declining a lease request from {from:.8}: the seat of {member:.8} conflicts"
+            );
             if self.reported_conflict.replace(member) != Some(member) {
                 let warning = LeaseWarning::SeatConflict { seat, member, other };
                 cx.events.push_back(LeaseEvent::Warning(warning));
@@ -103,6 +113,7 @@ impl Voter {
     fn send_offers<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let now = cx.now.monotonic;
         for (member, items) in mem::take(&mut self.grants.offers) {
+            debug!(cx, "offering {member:.8} a lease that it waits for");
             let target = Targets::Members(vec![member]);
             let room = MAX_OPEN_OFFERS - self.open_offers.len();
             for items in message::batches(&items, cx.node.config()).take(room) {

@@ -9,6 +9,7 @@ use super::grants::clock_tolerance;
 use super::message::Action;
 use super::round::{Retry, Tally};
 use super::{Clocks, Context, LeaseEvent, Tenure, directory};
+use crate::util::log::debug;
 use crate::{Address, Instant, NodeId};
 
 /// Number of lease durations for which a candidate defers a future term that only a minority demands.
@@ -172,6 +173,7 @@ impl Wanted {
             directory::announce_holder(cx.node, cx.now.monotonic, &self.name, Some(term));
         }
         if self.tenure.is_none() {
+            debug!(cx, "acquired lease {:?} with token {term}", self.name);
             cx.events.push_back(LeaseEvent::Acquired { name: self.name.to_string(), term });
         }
         self.tenure = Some(tenure);
@@ -186,6 +188,7 @@ impl Wanted {
     /// Ends the tenure, if there is one.
     pub(super) fn lose<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         if let Some(tenure) = self.tenure.take() {
+            debug!(cx, "lost lease {:?} with token {}", self.name, tenure.term());
             directory::announce_holder(cx.node, cx.now.monotonic, &self.name, None);
             cx.events
                 .push_back(LeaseEvent::Lost { name: self.name.to_string(), term: tenure.term() });

@@ -11,6 +11,7 @@ use crate::member::Table;
 use crate::transport::Transport;
 use crate::transport::draft::Draft;
 use crate::util::event_queue::EventQueue;
+use crate::util::log::Prefix;
 use crate::{Address, Config, Event, Instant, NodeId, Stats};
 
 /// Initial capacity of the effect queue, sufficient for steady state.
@@ -53,6 +54,10 @@ impl<A: Address> State<A> {
             events: EventQueue::new(config.queues.max_events, payload_bytes),
             config,
         }
+    }
+
+    pub(crate) fn log_prefix(&self) -> Prefix {
+        Prefix { now: self.now, node: self.table.local().member.id }
     }
 }
 
@@ -130,6 +135,13 @@ impl<A> Context<'_, A> {
         let kept = self.events.push(report);
         self.stats.events_lost += u64::from(!kept);
         kept
+    }
+
+    pub(crate) fn log_prefix(&self) -> Prefix
+    where
+        A: Address,
+    {
+        Prefix { now: self.now, node: self.table.local().member.id }
     }
 
     /// Returns whether the event queue has room for a deferrable payload, and for an urgent one after it.

@@ -1,15 +1,14 @@
 //! The member list as the application sees it: the records, and the deaths that an isolated node presumes.
 //!
 //! A node that hears nobody may only be cut off. If it wrote its conclusions into the records, they would spread when
-//! it
-//! returns, its barriers would pass without a peer, and it would reap the members that it needs to find the cluster
+//! it returns, its barriers would pass without a peer, and it would reap the members that it needs to find the cluster
 //! again. So a [`Presumption`] changes only events and [`Member::status`](crate::Member::status), and the protocol
-//! still
-//! treats the member as live. It ends when the member answers, or when its record catches up.
+//! still treats the member as live. It ends when the member answers, or when its record catches up.
 
 use super::Membership;
 use super::protocol::{Notice, Protocols};
 use crate::member::{Change, Presumption};
+use crate::util::log::debug;
 use crate::{Address, Changes, ConnectionOutcome, Event, MemberEvent, NodeId, Status};
 
 impl<A: Address> Membership<A> {
@@ -24,6 +23,7 @@ impl<A: Address> Membership<A> {
         if before.is_some_and(Status::is_live) {
             self.state.table.presume(self.state.now, &id, Some(Presumption::Dead));
             self.detector.on_presumed(&mut self.state.cx(), id, connection);
+            debug!(self.state, "presuming that {id:.8} is dead");
             self.report(id, before, None);
             self.cx().fail_requests_to(id);
             protocols.notify(self, Notice::PresumedDead { id });
@@ -74,6 +74,9 @@ impl<A: Address> Membership<A> {
         let Some(slot) = self.state.table.get(&id) else { return };
         let member = slot.member.clone();
         let after = member.status();
+        if before != Some(after) {
+            debug!(self.state, "member {id:.8} at {:?} has status {after}", member.address());
+        }
         let was_live = before.is_some_and(Status::is_live);
         if after.is_live() && !was_live {
             self.emit(Event::Member(MemberEvent::Up { member: member.clone() }));

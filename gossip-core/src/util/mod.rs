@@ -1,4 +1,4 @@
-//! Protocol-independent containers, hashes, random numbers, backoff and RTT estimation.
+//! Protocol-independent containers, hashes, random numbers, backoff, RTT estimation and logging.
 
 pub(crate) mod backoff;
 pub(crate) mod deadline;
@@ -6,6 +6,7 @@ pub(crate) mod event_queue;
 pub(crate) mod hash;
 mod heap;
 pub(crate) mod index_map;
+pub(crate) mod log;
 pub(crate) mod oldest;
 pub(crate) mod queue;
 pub(crate) mod rng;

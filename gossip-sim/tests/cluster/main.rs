@@ -33,6 +33,7 @@ mod keys_files;
 mod late_return;
 mod leases;
 mod leave;
+mod logging;
 mod lone_survivor;
 mod loss;
 mod messages;

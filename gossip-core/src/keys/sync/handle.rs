@@ -106,7 +106,7 @@ impl ReplicatedKeys {
         }
         self.sync.on_confirmed(&mut StoreContext::new(base, &self.store), with, true);
         if self.do_digests_agree(base) {
-            self.sync.on_agreement(base.state.now);
+            self.sync.on_agreement(&base.cx());
             if self.sync.state.seed().is_none() {
                 self.replication.reconciler.end_catch_up();
             }

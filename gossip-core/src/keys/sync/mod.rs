@@ -58,7 +58,9 @@ use crate::member::Group;
 use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
 use crate::membership::gateway::Gateway;
+use crate::util::log::{debug, trace};
 use crate::util::rng::Rng;
+use crate::util::text::Count;
 use crate::{Address, Config, Instant, NodeId, time};
 
 /// Number of peers that must confirm for a barrier or a stale node.
@@ -136,7 +138,8 @@ impl Synchronizer {
 
     /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round unless it
     /// is a hand-over, since its confirmations are out of date. Earlier equal digests count until one differs.
-    pub(crate) fn fall_behind<A>(&mut self, cx: &Context<'_, A>) {
+    pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>) {
+        debug!(cx, "keys may be stale");
         self.state.become_stale();
         self.gateway.reset();
         if self.handover.is_none() {
@@ -194,17 +197,20 @@ impl Synchronizer {
             self.history.begin_if_due(cx, peer, is_equal, has_source);
         }
         if is_seed && self.state.is_newcomer && self.history.is_running() {
+            debug!(cx, "keys from seed {peer:.8} have arrived, so fetching their history");
             self.state.phase = Phase::FetchingHistory { seed: peer };
         } else if is_seed {
+            debug!(cx, "keys from seed {peer:.8} have arrived");
             self.state.finish_join();
         }
     }
 
     /// Stops waiting for a peer if it is the seed. If it was established, only another such member can replace it.
-    pub(super) fn lose_seed<A>(&mut self, cx: &Context<'_, A>, peer: NodeId) {
+    pub(super) fn lose_seed<A: Address>(&mut self, cx: &Context<'_, A>, peer: NodeId) {
         if self.state.awaited_seed() != Some(peer) {
             return;
         }
+        debug!(cx, "giving up on the keys of seed {peer:.8}");
         if self.state.source.is_some() {
             self.state.phase = Phase::FindingSeed(Box::new(SeedSearch::new(cx)));
         } else {
@@ -213,10 +219,13 @@ impl Synchronizer {
     }
 
     /// Handles equal digests from the last three peers. A seed or a barrier still needs a round, which is cheap now.
-    fn on_agreement(&mut self, now: Instant) {
+    fn on_agreement<A: Address>(&mut self, cx: &Context<'_, A>) {
+        if self.state.is_stale() {
+            debug!(cx, "keys are no longer stale: three peers have equal digests");
+        }
         self.state.on_agreement();
         if self.state.seed().is_some() || self.has_pending_barrier() {
-            self.schedule(now);
+            self.schedule(cx.now);
         }
     }
 
@@ -276,6 +285,11 @@ impl Synchronizer {
     fn finish_round<A: Address>(&mut self, cx: &Context<'_, A>) {
         let Some(round) = self.round.take() else { return };
         let has_succeeded = !round.confirmed.is_empty();
+        trace!(
+            cx,
+            "key sync round ends with {}",
+            Count(round.confirmed.len() as u64, "confirmation")
+        );
         self.due = None;
         if let Some(handover) = &mut self.handover {
             *handover = if has_succeeded { Handover::Confirmed } else { Handover::Impossible };
@@ -283,6 +297,9 @@ impl Synchronizer {
         }
         if has_succeeded {
             debug_assert!(self.passed_barrier <= self.covered_barrier, "barriers pass in order");
+            if self.state.is_stale() {
+                debug!(cx, "keys are no longer stale: a sync round has succeeded");
+            }
             self.passed_barrier = self.covered_barrier;
             let is_delivered = round.is_delivered && !self.has_written;
             self.state.on_round_finished(trust_deadline(cx.now, cx.config), is_delivered);
@@ -326,6 +343,7 @@ impl Synchronizer {
             None => self.begin_round(cx.now),
             Some(round) => {
                 if let Some(peer) = round.on_timeout(cx, &mut self.rng, required, is_transferring) {
+                    debug!(cx, "key sync with {peer:.8} has timed out");
                     if round.is_exhausted() {
                         self.lose_seed(cx, peer);
                     }

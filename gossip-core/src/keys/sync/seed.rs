@@ -24,6 +24,7 @@ use crate::membership::Membership;
 use crate::membership::context::Context;
 use crate::membership::join::message::{JoinStatus, KeysStatus};
 use crate::util::backoff::Backoff;
+use crate::util::log::debug;
 use crate::wire::keys::ClockReading;
 use crate::{Address, NodeId};
 
@@ -43,6 +44,7 @@ impl ReplicatedKeys {
         }
         let is_new = matches!(state.phase, Phase::New);
         if table.is_outside(&seed, Group::Keys) || (!status.is_joined() && is_new) {
+            debug!(cx, "seed {seed:.8} cannot vouch for the cluster's keys");
             state.begin_search(SeedSearch::new(cx));
         }
         // A member without any key may have just restarted, so it only replaces a source that is lost.
@@ -95,8 +97,10 @@ impl ReplicatedKeys {
         let table = &base.state.table;
         let state = &mut self.sync.state;
         if stamp.0.is_some() {
+            debug!(base.state, "seed {seed:.8} reports that the cluster has keys");
             state.fetch_from(seed, is_established.then(|| table.short(&seed)));
         } else if state.awaited_seed().is_none() {
+            debug!(base.state, "seed {seed:.8} reports that the cluster has no keys");
             state.finish_join();
         }
         if !table.is_live_in(&seed, Group::Keys) {
@@ -130,6 +134,7 @@ impl ReplicatedKeys {
             // The welcome of a join in progress is usually right behind the record.
             let retry_at = (supports_keys && base.is_joining())
                 .then(|| base.state.now + base.state.timing.probe_timeout());
+            debug!(base.state, "peer {id:.8} has appeared before the cluster's keys");
             state.begin_search(SeedSearch { retry_at, ..SeedSearch::new(&base.cx()) });
         }
         let Phase::FindingSeed(search) = &mut state.phase else { return };
@@ -147,7 +152,10 @@ impl ReplicatedKeys {
     pub(crate) fn review_join<A: Address>(&mut self, base: &mut Membership<A>) {
         let Synchronizer { state, history, .. } = &*self.sync;
         match state.phase {
-            Phase::FetchingHistory { .. } if history.has_arrived() => self.sync.state.finish_join(),
+            Phase::FetchingHistory { seed } if history.has_arrived() => {
+                debug!(base.state, "key history from seed {seed:.8} has arrived");
+                self.sync.state.finish_join();
+            }
             Phase::FetchingHistory { seed } if !history.is_running() => {
                 self.sync.lose_seed(&base.cx(), seed);
                 self.request_welcome(base);
@@ -171,6 +179,7 @@ impl ReplicatedKeys {
         if let Some(peers) = search.advance(&base.cx(), rng, state.source, knows_all) {
             return peers.into_iter().for_each(|peer| base.rejoin(peer));
         }
+        debug!(base.state, "found no member that has the cluster's keys");
         let fallback = search.fallback;
         state.source = None;
         state.finish_join();

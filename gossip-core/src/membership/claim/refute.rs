@@ -22,6 +22,7 @@ use crate::member::{Accusation, Level, Phase};
 use crate::membership::context::State;
 use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::util::backoff::Backoff;
+use crate::util::log::debug;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 
 /// Time for which a death counts as a flap.
@@ -126,6 +127,11 @@ impl<A: Address> OwnClaim<A> {
     /// Counts an accusation of the current incarnation, and reports it at most once per interval.
     fn report_accusation(&mut self, state: &mut State<A>, dead: bool) {
         state.stats.local.accusations += 1;
+        debug!(
+            state,
+            "another member reports this node as {}",
+            if dead { "dead" } else { "suspect" }
+        );
         let now = state.now;
         let interval = state.config.detector.probe_interval;
         let is_recent = |at| now.saturating_duration_since(at) < interval;
@@ -137,6 +143,7 @@ impl<A: Address> OwnClaim<A> {
 
     fn refute(&mut self, state: &mut State<A>, accused: Incarnation) {
         state.stats.local.refutations += 1;
+        debug!(state, "refuting incarnation {accused}");
         state.timing.health.on_accused(state.now, state.config.detector.probe_interval);
         self.bump_incarnation(state, accused, |_| ());
     }
@@ -158,6 +165,7 @@ impl<A: Address> OwnClaim<A> {
             return false;
         }
         let hold_down = Backoff::new(deaths.len() as u8).delay(BASE_HOLD_DOWN).min(MAX_HOLD_DOWN);
+        debug!(state, "flapping, so delaying the refutation by {hold_down:?}");
         self.damping.delayed_refutation = Some((state.now + hold_down, accused));
         self.damping.awaits_ping = self.damping.is_unreachable(state);
         true

@@ -17,6 +17,7 @@ use crate::membership::effect::{Effect, ReportedVerdict};
 use crate::membership::rules::ACCUSERS_NEEDED;
 use crate::membership::timing::probe::ProbeTiming;
 use crate::membership::timing::suspicion::min_suspicion_timeout;
+use crate::util::log::debug;
 use crate::{Address, NodeId};
 
 /// Why a verdict is downgraded to a suspicion.
@@ -72,6 +73,7 @@ impl FailureDetector {
         let timing = ProbeTiming { pings: 2, duration: 2 * gap, ..ProbeTiming::one_ping(gap) };
         if doubt == Doubt::Unfounded {
             cx.stats.detector.deaths_doubted += 1;
+            debug!(cx, "treating an unfounded report that {id:.8} is dead as a suspicion");
             if cx.table.is_verified(&id) {
                 cx.ping_once(id, Some(id));
             }
@@ -83,6 +85,7 @@ impl FailureDetector {
                 cx.transport.outbox.unverified.grant_ping(address);
             }
             cx.stats.detector.deaths_checked += 1;
+            debug!(cx, "verifying a report that {id:.8} is dead");
             suspicion.verification = Some(Box::new(Verification { nonce, verdict }));
         }
     }

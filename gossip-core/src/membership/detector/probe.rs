@@ -20,7 +20,9 @@ use crate::membership::effect::Effect;
 use crate::membership::timing::probe::{ProbeTiming, expected_ack_time, nack_timeout};
 use crate::transport::draft::DetectorDraft;
 use crate::transport::requests::RequestKind;
+use crate::util::log::{debug, trace};
 use crate::util::rtt::Rtt;
+use crate::util::text::Count;
 use crate::{
     Address, ConnectionOutcome, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status,
 };
@@ -108,6 +110,7 @@ impl FailureDetector {
         target: ProbeTarget,
     ) -> Option<u32> {
         cx.stats.detector.probes += 1;
+        trace!(cx, "probing {:.8}", target.id);
         let mut timing = ProbeTiming::of(cx, target.rtt);
         // A suspect is not expected to ack the first ping, so the retries do not wait for it.
         if !cx.table.is_suspect(&target.id) {
@@ -210,6 +213,11 @@ impl FailureDetector {
             cx.send(relay, DetectorDraft::PingRequest { target, nonce });
         }
         if probe.rounds_left == cx.rules.rounds {
+            trace!(
+                cx,
+                "no ack from {target:.8} yet, so asking {}",
+                Count(relays.len() as u64, "relay")
+            );
             cx.push(Effect::Request { to: target, kind: RequestKind::Ping { nonce } });
         }
         probe.relays += relays.len() as u8;
@@ -302,6 +310,11 @@ impl FailureDetector {
         let id = probe.target.id;
         let is_first = !is_retry && !via_stream;
         let rtt = is_first.then(|| cx.now.saturating_duration_since(probe.started_at));
+        trace!(
+            cx,
+            "ack from {id:.8} after {:?}",
+            cx.now.saturating_duration_since(probe.started_at)
+        );
         self.check_delay(cx, &probe);
         if let Some(rtt) = rtt {
             cx.paths.on_rtt_sample(rtt);
@@ -355,6 +368,7 @@ impl FailureDetector {
         let is_suspected = self.suspicions.get(&id).is_some();
         if probe.is_full_probe {
             cx.stats.detector.probes_failed += 1;
+            debug!(cx, "no ack from {id:.8}; {}", probe.evidence(cx));
             // A suspect's silence is expected. Without relays it would slow each further probe, and a verdict with it.
             if probe.relays > 0 || !is_suspected {
                 assess_local_health(cx, probe);
@@ -372,6 +386,8 @@ impl FailureDetector {
             self.keep_probing(cx, &id, probe.connectivity_epoch);
         } else if self.record_timeout(cx, id, nonce) {
             self.on_failure(cx, probe);
+        } else {
+            debug!(cx, "not suspecting {id:.8} after one failed probe, because of the backoff");
         }
     }
 }

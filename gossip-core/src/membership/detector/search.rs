@@ -22,6 +22,7 @@ use crate::membership::effect::Effect;
 use crate::membership::timing::probe::ack_timeout;
 use crate::transport::requests::RequestKind;
 use crate::transport::slots::{Traffic, Usage};
+use crate::util::log::debug;
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, DetectorEvent, FailedProbe, Instant, NodeId};
 
@@ -99,6 +100,7 @@ impl Search {
     }
 
     pub(super) fn start<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        debug!(cx, "no peer responds, so searching for one and suspecting none");
         self.continue_or_isolate(cx, 0);
     }
 
@@ -114,6 +116,7 @@ impl Search {
                 refused: Vec::new(),
                 accepted: Vec::new(),
             };
+            debug!(cx, "isolated");
             cx.push(Effect::Report(DetectorEvent::Isolated));
         }
         self.ping_next(cx, PINGS_PER_ROUND);
@@ -128,6 +131,7 @@ impl Search {
         if self.is_isolated() {
             cx.push(Effect::Report(DetectorEvent::Reconnected));
         }
+        debug!(cx, "a peer responds again");
         self.state = Connectivity::Connected;
         self.connectivity_epoch = self.connectivity_epoch.wrapping_add(1);
         for slot in cx.table.live().filter(|slot| slot.is_presumed()) {

@@ -17,6 +17,7 @@ use super::FailureDetector;
 use super::probe::Probe;
 use crate::membership::context::Context;
 use crate::membership::timing::probe::ack_timeout;
+use crate::util::log::debug;
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, Instant, NodeId};
 
@@ -117,6 +118,7 @@ impl FailureDetector {
 
     /// Pings the members that this node heard from last, even silent ones: a small cluster has no others.
     fn start_self_check<A: Address>(&mut self, cx: &mut Context<'_, A>) {
+        debug!(cx, "checking own connectivity before counting failed probes");
         for to in self.quorum.recent_peers().filter(|id| cx.table.is_live(id)) {
             cx.ping_once(to, None);
         }

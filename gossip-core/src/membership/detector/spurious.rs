@@ -14,6 +14,7 @@ use crate::member::Change;
 use crate::membership::context::Context;
 use crate::membership::timing::backoff::Signal;
 use crate::membership::timing::probe::ProbeTiming;
+use crate::util::log::debug;
 use crate::{Address, Instant, NodeId, Status};
 
 /// Number of failed probes that a node remembers.
@@ -65,6 +66,7 @@ impl FailureDetector {
     pub(super) fn on_late_ack<A: Address>(&mut self, cx: &mut Context<'_, A>, nonce: u32) {
         let is_answered = |probe: &&TimedOut| (probe.nonce | RETRY_BIT) == (nonce | RETRY_BIT);
         if let Some(&TimedOut { id, .. }) = self.timed_out.iter().find(is_answered) {
+            debug!(cx, "late ack from {id:.8} withdraws its failed probe");
             self.on_answer(cx, id);
             self.self_checks.drop_deferred(&id);
             self.clear_evidence(cx, &id);
@@ -87,6 +89,7 @@ impl FailureDetector {
         {
             probe.signals_until = cx.now;
             cx.stats.detector.spurious_timeouts += 1;
+            debug!(cx, "datagram from {from:.8} shows that its probe timed out spuriously");
             self.signal(cx, from, Signal::Strong);
         }
     }
@@ -181,6 +184,7 @@ impl FailureDetector {
         if factor == before {
             return;
         }
+        debug!(cx, "backoff factor changes from {before} to {factor}");
         let ids: Vec<_> = self.suspicions.iter_mut().map(|(id, _)| *id).collect();
         for id in ids {
             self.update_suspicion(cx, &id, |suspicion| suspicion.rescale(before, factor));

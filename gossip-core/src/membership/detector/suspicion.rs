@@ -40,6 +40,7 @@ use crate::membership::timing::probe::{
 use crate::membership::timing::suspicion::{
     announce_delay, flap_delay, next_check, stall_timeout, suspicion_timeout_for,
 };
+use crate::util::log::{Seconds, debug};
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, FailedProbe, Incarnation, Instant, NodeId};
 
@@ -287,6 +288,7 @@ impl FailureDetector {
             suspicion.timeout_start = cx.now + flap_delay(cx, &id);
             suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, &id, 1);
             let announce_at = suspicion.timeout_start + announce_delay(cx);
+            debug!(cx, "suspecting {id:.8}, to be announced at {}", Seconds(announce_at));
             suspicion.private_until = (announce_at > cx.now).then_some(announce_at);
             suspicion
         });
@@ -303,7 +305,10 @@ impl FailureDetector {
             announce_suspicion(cx, id, incarnation);
         } else if is_expired && evaluation == Evaluation::Dead {
             return declare_dead(cx, id, incarnation);
-        } else if is_expired && evaluation == Evaluation::Unconfirmed {
+        } else if is_expired && evaluation == Evaluation::CutOff {
+            debug!(cx, "not marking {id:.8} as dead, because this node may be cut off");
+        } else if is_expired {
+            debug!(cx, "not marking {id:.8} as dead, because no other member suspects it");
             // The members that could confirm may not have learned of the suspicion.
             cx.push(Effect::Spread { id });
         }
@@ -392,11 +397,13 @@ impl FailureDetector {
         }
         let Some(mut suspicion) = self.suspicions.remove(id) else { return };
         if suspicion.private_until.is_some() {
+            debug!(cx, "ack from {id:.8} ends its suspicion before the announcement");
             return;
         }
         suspicion.is_contested = true;
         suspicion.verification = None;
         if suspicion.evidence.take().is_some() {
+            debug!(cx, "ack from suspect {id:.8} withdraws this node's evidence");
             suspicion.expires_at = suspicion.timeout_start + suspicion_timeout_for(cx, id, 1);
         }
         self.reschedule(cx, suspicion);
@@ -433,6 +440,7 @@ pub(super) fn announce_suspicion<A: Address>(
     incarnation: Incarnation,
 ) {
     cx.stats.detector.suspicions_raised += 1;
+    debug!(cx, "announcing the suspicion of {id:.8}");
     accuse(cx, id, incarnation, Level::Suspect);
     // On slow links, the rumour would take longer to reach the other monitors than their probes take.
     if expected_ack_time(cx, Rtt::UNKNOWN) > cx.timing.probe_timeout() / 2 {
@@ -442,6 +450,7 @@ pub(super) fn announce_suspicion<A: Address>(
 
 fn declare_dead<A: Address>(cx: &mut Context<'_, A>, id: NodeId, incarnation: Incarnation) {
     cx.stats.detector.deaths_declared += 1;
+    debug!(cx, "marking {id:.8} as dead");
     accuse(cx, id, incarnation, Level::Dead);
 }
 

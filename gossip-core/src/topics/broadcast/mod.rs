@@ -60,6 +60,7 @@ use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::stats::broadcast::BroadcastStats;
 use crate::util::hash::HashKey;
+use crate::util::log::{Prefix, debug};
 use crate::wire::kind::{ASK, HEADS};
 use crate::{
     Address, BroadcastConfig, Config, Epoch, Event, Incarnation, Instant, Member, NodeId, time,
@@ -301,6 +302,10 @@ impl<A: Address> Host for Context<'_, A> {
         self.now
     }
 
+    fn log_prefix(&self) -> Prefix {
+        Context::log_prefix(self)
+    }
+
     fn limits(&self) -> &BroadcastConfig {
         &self.config.broadcast
     }
@@ -329,6 +334,7 @@ impl<A: Address> Host for Context<'_, A> {
 
     fn report_gap(&mut self, author: Option<&Author>, topic: Topic, first: u64, last: u64) {
         let origin = author.map_or(self.table.local().member.id, |author| author.id);
+        debug!(self, "gap from {first} to {last} in the messages of {origin:.8} on topic {topic}");
         self.emit(Event::Topic(TopicEvent::Gap { topic, origin, first, last }));
     }
 }
