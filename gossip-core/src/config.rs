@@ -361,6 +361,9 @@ pub struct RepairConfig {
     /// are far behind, and speeds up joins in clusters of thousands. A lower limit causes less loss on slow paths and
     /// with small socket buffers. The limit does not apply to streams, which have their own congestion control.
     ///
+    /// A limit below 1 MiB indicates a low-bandwidth link. It then also paces the fragments of topic messages, and a
+    /// publisher has at most a quarter of its retransmit buffer in flight as small messages.
+    ///
     /// Presets: LAN 4 MiB, WAN 1 MiB, local 4 MiB.
     pub bytes_per_second: u32,
 }
@@ -593,8 +596,11 @@ impl Config {
     /// | --- | --- | --- |
     /// | Membership | 16 members | a probe every 20 s, a round of adverts every 10 s |
     /// | Keys | 64 keys, 4 KiB in total, 4 owned and 4 shared per member | tombstones for 10 min |
-    /// | Topics | 1 KiB per message, a 4 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 170 s |
+    /// | Topics | 1 KiB per message, a 12 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 170 s |
     /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |
+    ///
+    /// At most four messages of the largest size, or 48 small ones, may be in transit in the whole cluster. Beyond
+    /// that, subscribers can get gaps.
     ///
     /// The times suit a bus of 38,400 baud. On a slower one, lengthen them in proportion or use fewer nodes.
     #[must_use]
@@ -612,7 +618,9 @@ impl Config {
         config.broadcast = BroadcastConfig {
             max_payload: 1 << 10,
             window: Duration::from_secs(170),
-            window_bytes: 4 << 10,
+            // At the minimum MTU, the largest message is charged 2,256 bytes. Four must fit into the three quarters
+            // that incomplete messages may fill.
+            window_bytes: 12 << 10,
             max_origins: 32,
             hold: Duration::from_secs(170),
             min_rto: Duration::from_secs(12),

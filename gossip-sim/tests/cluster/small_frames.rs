@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gossip_core::{
     CommandError, Config, Delivery, Event, Instant, MessageEvent, Node, Order, QueryEvent, Scope,
-    SealKey, Suite, Targets, Topic,
+    SealKey, Suite, Targets, Topic, TopicEvent,
 };
 use gossip_sim::{Link, Network, Protocols, SharedLink, Sim, SimConfig, local};
 
@@ -39,6 +39,15 @@ fn join(sim: &mut Sim) {
     sim.join_all(Duration::ZERO);
     sim.run_until_all_know_all(10 * MINUTE);
     sim.run_until_converged(10 * MINUTE);
+}
+
+/// Returns 16 members with the embedded preset, on a bus of 38,400 baud with 5% loss.
+fn bus(seed: u64) -> Sim {
+    let mut sim = nodes(16, seed, &Config::embedded(244), Protocols::ALL);
+    sim.set_network(Network { loss: 0.05, ..Network::lan() });
+    sim.set_shared_link(&SharedLink::bus(0..16), Some(Link::mbit(0.0384).queue(MINUTE / 6)));
+    join(&mut sim);
+    sim
 }
 
 /// Runs a command with the largest payload that it accepts, and returns that size.
@@ -146,10 +155,7 @@ fn preset_limits_open_queries_in_both_directions() {
 #[test]
 fn bursts_on_a_slow_bus_cause_few_retransmissions() {
     for seed in 0..3 {
-        let mut sim = nodes(16, seed, &Config::embedded(244), Protocols::ALL);
-        sim.set_network(Network { loss: 0.05, ..Network::lan() });
-        sim.set_shared_link(&SharedLink::bus(0..16), Some(Link::mbit(0.0384).queue(MINUTE / 6)));
-        join(&mut sim);
+        let mut sim = bus(seed);
         for _ in 0..20 {
             for node in 0..16 {
                 sim.publish(node, topic(), &[7; 32], Order::Fifo).unwrap();
@@ -164,4 +170,48 @@ fn bursts_on_a_slow_bus_cause_few_retransmissions() {
         assert!(duplicates < received / 4, "seed {seed}: {duplicates} duplicates");
         sim.check_deliveries().unwrap();
     }
+}
+
+/// Asserts that each of three bursts reaches all members of the bus. `burst` returns the number of its messages.
+fn assert_bursts_arrive(burst: impl Fn(&mut Sim) -> usize) {
+    for seed in 0..3 {
+        let mut sim = bus(seed);
+        sim.record(|logged| matches!(logged.event, Event::Topic(TopicEvent::Published { .. })));
+        for _ in 0..3 {
+            sim.run_for(5 * MINUTE);
+            let published = burst(&mut sim);
+            sim.run_for(10 * MINUTE);
+            assert_eq!(sim.take_log().len(), 16 * published, "seed {seed}");
+        }
+    }
+}
+
+#[test]
+fn preset_delivers_four_largest_messages_at_once() {
+    assert_bursts_arrive(|sim| {
+        for node in 0..4 {
+            sim.publish(node, topic(), &[7; 1_024], Order::Fifo).unwrap();
+        }
+        4
+    });
+}
+
+#[test]
+fn preset_delivers_three_small_messages_from_every_member_at_once() {
+    assert_bursts_arrive(|sim| {
+        for node in (0..16).cycle().take(48) {
+            sim.publish(node, topic(), &[7; 32], Order::Fifo).unwrap();
+        }
+        48
+    });
+}
+
+#[test]
+fn preset_delivers_all_small_messages_that_one_publisher_accepts() {
+    assert_bursts_arrive(|sim| {
+        let accepted = (0..).take_while(|_| sim.publish(0, topic(), &[7], Order::Fifo).is_ok());
+        let accepted = accepted.count();
+        assert!(accepted > 100, "only {accepted} messages were accepted");
+        accepted
+    });
 }

@@ -3,6 +3,8 @@
 //! Fragments are limited by flow control and congestion control, but one leaves at least every eighth of
 //! `broadcast.window`, because members drop a payload that has stopped growing. They are also limited to
 //! `repair.bytes_per_second` if that is below 1 MiB/s, or if a member of minor version 0 is live.
+//!
+//! Small messages are limited by congestion control, and on a low-bandwidth link also by flow control.
 
 use core::time::Duration;
 
@@ -20,6 +22,9 @@ const TICK: Duration = Duration::from_millis(5);
 
 /// A `repair.bytes_per_second` below this indicates a low-bandwidth link, and then also limits large payloads.
 const SLOW_LINK_RATE: u32 = 1 << 20;
+
+/// The bytes of unconfirmed small messages that flow control allows even with a tiny window: 27 messages at most.
+const MIN_SMALL_CREDIT: usize = 3 << 10;
 
 /// Payload size above which the first fragment is sent ahead of the rest. It tells other bulk publishers to reduce
 /// their share of the window.
@@ -77,10 +82,19 @@ impl Broadcast {
         let is_due = self.publisher.large().is_some_and(|large| large.deadline(window) <= cx.now);
         let is_within_rate = self.flow.pacer.ready_at(Duration::ZERO) <= cx.now;
         Room {
-            small: self.sender.room_for_small(cx.now),
+            small: self.sender.room_for_small(cx.now).filter(|_| self.has_small_credit(cx)),
             first_fragment: has_room,
             next_fragment: ((has_room && has_credit) || is_due) && is_within_rate,
         }
+    }
+
+    /// Returns whether flow control allows another small message.
+    ///
+    /// Relays cannot queue a whole window of them, and leave the excess to anti-entropy. On a low-bandwidth link, that
+    /// would take longer than the messages are retained.
+    fn has_small_credit<A>(&self, cx: &Context<'_, A>) -> bool {
+        let credit = (cx.config.broadcast.window_bytes / 4).max(MIN_SMALL_CREDIT);
+        cx.config.repair.bytes_per_second >= SLOW_LINK_RATE || self.retention.small_bytes() < credit
     }
 
     /// Returns whether the send buffer holds more than flow control allows before the next stability check ends. The

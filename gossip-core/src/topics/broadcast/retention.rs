@@ -25,7 +25,7 @@ pub(super) struct Retention {
     /// The number of messages above `confirmed`.
     unconfirmed: usize,
     unconfirmed_bytes: usize,
-    /// The unconfirmed bytes in fragments. Flow control does not limit small messages, which would take all its credit.
+    /// The unconfirmed bytes in fragments. Small messages do not count, because they would take all the credit.
     pub(super) fragment_bytes: usize,
     /// The members that still lacked messages when the last stability check ended.
     pub(super) late: ShortIds,
@@ -59,6 +59,11 @@ impl Retention {
         if kept.fragment.is_some() {
             self.fragment_bytes -= kept.memory_size();
         }
+    }
+
+    /// Returns the unconfirmed bytes in unfragmented messages.
+    pub(super) fn small_bytes(&self) -> usize {
+        self.unconfirmed_bytes - self.fragment_bytes
     }
 
     /// Records that a member responds, so stability checks wait for it. They also wait for the other silent members
