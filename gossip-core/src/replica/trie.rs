@@ -10,8 +10,8 @@
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::array;
 use core::ops::Range;
-use core::{array, iter};
 
 use super::leaf::{Leaf, ShareFn};
 use super::prefix::{DIGITS, Prefix, digit};
@@ -192,13 +192,8 @@ impl Node {
     }
 
     /// Iterates over the entries, starting at rank `from`.
-    fn entries(&self, mut from: usize) -> impl Iterator<Item = (ShortId, u32)> {
-        let runs = iter::from_fn(move || {
-            let run = self.run(from);
-            from += run.len();
-            (!run.is_empty()).then_some(run)
-        });
-        runs.flatten().copied()
+    fn entries(&self, from: usize) -> Entries<'_> {
+        Entries { root: self, run: &[], next_run: from }
     }
 
     /// Returns the entries from rank `from` to the end of its leaf.
@@ -220,6 +215,28 @@ impl Node {
                 }
             }
         }
+    }
+}
+
+/// An iterator over entries in short id order. `flatten` would generate its loops again for every caller.
+struct Entries<'a> {
+    root: &'a Node,
+    /// The rest of the current leaf.
+    run: &'a [(ShortId, u32)],
+    /// The rank of the first entry after `run`.
+    next_run: usize,
+}
+
+impl Iterator for Entries<'_> {
+    type Item = (ShortId, u32);
+
+    #[inline]
+    fn next(&mut self) -> Option<(ShortId, u32)> {
+        if self.run.is_empty() {
+            self.run = self.root.run(self.next_run);
+            self.next_run += self.run.len();
+        }
+        self.run.split_off_first().copied()
     }
 }
 

@@ -33,6 +33,58 @@ impl<T> Page<T> {
     }
 }
 
+/// The index of a page, and of a value in it. After the last value comes the start of a page that does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Position {
+    page: usize,
+    rank: usize,
+}
+
+impl Position {
+    /// Returns the position of a rank, which may be the end of its page.
+    fn new<T>(pages: &VecDeque<Page<T>>, page: usize, rank: usize) -> Self {
+        if rank < pages[page].values.len() {
+            Self { page, rank }
+        } else {
+            Self { page: page + 1, rank: 0 }
+        }
+    }
+}
+
+/// An iterator over the values from `front` up to `back`. `flat_map` would generate its loops again for every caller.
+struct Values<'a, T> {
+    pages: &'a VecDeque<Page<T>>,
+    front: Position,
+    back: Position,
+}
+
+impl<'a, T> Iterator for Values<'a, T> {
+    type Item = &'a T;
+
+    fn next(&mut self) -> Option<&'a T> {
+        if self.front == self.back {
+            return None;
+        }
+        let Position { page, rank } = self.front;
+        self.front = Position::new(self.pages, page, rank + 1);
+        self.pages[page].values.get(rank)
+    }
+}
+
+impl<'a, T> DoubleEndedIterator for Values<'a, T> {
+    fn next_back(&mut self) -> Option<&'a T> {
+        if self.front == self.back {
+            return None;
+        }
+        if self.back.rank == 0 {
+            self.back.page -= 1;
+            self.back.rank = self.pages[self.back.page].values.len();
+        }
+        self.back.rank -= 1;
+        self.pages[self.back.page].values.get(self.back.rank)
+    }
+}
+
 /// Returns the bit of a key in its page's bitmap.
 fn bit(key: u64) -> u32 {
     1 << (key % PAGE)
@@ -79,14 +131,17 @@ impl<T> SequenceMap<T> {
 
     /// Iterates over the values in a range of keys.
     pub(crate) fn range(&self, keys: Range<u64>) -> impl DoubleEndedIterator<Item = &T> {
-        let start = keys.start;
-        let end = keys.end.max(keys.start);
-        let (Ok(low) | Err(low)) = self.find_page(start);
-        let (Ok(high) | Err(high)) = self.find_page(end).map(|index| index + 1);
-        (low..high).flat_map(move |index| {
-            let page = &self.pages[index];
-            (page.rank(start)..page.rank(end)).map(|rank| &page.values[rank])
-        })
+        let front = self.position(keys.start);
+        let back = self.position(keys.end.max(keys.start));
+        Values { pages: &self.pages, front, back }
+    }
+
+    /// Returns the position of the first value from a key on.
+    fn position(&self, key: u64) -> Position {
+        match self.find_page(key) {
+            Ok(page) => Position::new(&self.pages, page, self.pages[page].rank(key)),
+            Err(page) => Position { page, rank: 0 },
+        }
     }
 
     /// Iterates over the values from a key on. No sequence number reaches `u64::MAX`.
