@@ -178,7 +178,7 @@ impl<A: Address> Seeds<A> {
             return false;
         }
         let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
-        let is_waiting = self.lacks_welcome(cx.table) && !self.needed(cx.table).any(is_listed);
+        let is_waiting = self.lacks_welcome(cx.table) && !self.has_needed(cx.table, &is_listed);
         if is_waiting {
             self.wait_deadline.get_or_insert(cx.now + cx.config.join.timeout);
         } else {
@@ -195,18 +195,28 @@ impl<A: Address> Seeds<A> {
     }
 
     fn has_only_hints(&self, table: &Table<A>) -> bool {
-        !self.are_expected && self.others(table).all(|seed| self.hints.contains(seed))
+        !self.are_expected && !self.has_other(table, &|seed| !self.hints.contains(seed))
     }
 
     pub(crate) fn is_seed(&self, table: &Table<A>, id: &NodeId) -> bool {
-        table.get(id).is_some_and(|slot| self.others(table).any(|seed| slot.is_live_at(seed)))
+        table.get(id).is_some_and(|slot| self.has_other(table, &|seed| slot.is_live_at(seed)))
     }
 
-    /// Iterates over the seeds that can end this node's wait. Hints can only if there are no others, because they may
-    /// be newcomers that joined through this node before it restarted.
-    fn needed(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
+    /// Returns whether a seed that can end this node's wait matches. Hints can only if there are no others, because
+    /// they may be newcomers that joined through this node before it restarted.
+    fn has_needed(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> bool {
         let has_only_hints = self.has_only_hints(table);
-        self.others(table).filter(move |seed| has_only_hints || !self.hints.contains(seed))
+        let is_needed = |seed: &A| has_only_hints || !self.hints.contains(seed);
+        self.has_other(table, &|seed| is_needed(seed) && is_match(seed))
+    }
+
+    fn has_other(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> bool {
+        self.find_other(table, is_match).is_some()
+    }
+
+    /// Returns the first match among the [other seeds](Self::others). All searches share this loop, to save flash.
+    fn find_other(&self, table: &Table<A>, is_match: &dyn Fn(&A) -> bool) -> Option<&A> {
+        self.others(table).find(|seed| is_match(seed))
     }
 
     /// Iterates over all seeds other than this node. They may repeat.
@@ -268,11 +278,11 @@ impl<A: Address> Seeds<A> {
             let ends_wait = if is_own {
                 // The node founds the cluster if it has no other seed. Only a join's nonce reveals which seed is this
                 // node, so without a known alias, assume the first.
-                let alias = self.others(cx.table).next().filter(|_| self.aliases.is_empty());
-                self.others(cx.table).all(|seed| Some(seed) == alias)
+                let alias = self.find_other(cx.table, &|_| self.aliases.is_empty());
+                !self.has_other(cx.table, &|seed| Some(seed) != alias)
             } else {
                 let is_needed =
-                    hint.is_none_or(|hint| self.needed(cx.table).any(|seed| seed == hint));
+                    hint.is_none_or(|hint| self.has_needed(cx.table, &|seed| seed == hint));
                 (is_needed && !is_rejoin) || welcome.keys.status.is_joined()
             };
             // A seed that has led back to this node may be a load balancer, which the driver still explores.
@@ -363,9 +373,14 @@ impl<A: Address> Seeds<A> {
 
     /// Returns the index and address of the next seed that has no live member.
     fn next_missing_seed(&self, table: &Table<A>) -> Option<(usize, A)> {
-        let seeds = self.configured.iter().chain(&self.silent).enumerate();
-        let later = seeds.clone().skip(self.cursor);
-        let mut seeds = later.chain(seeds.take(self.cursor));
+        let count = self.configured.len() + self.silent.len();
+        let start = self.cursor.min(count);
+        let at = |index| {
+            self.configured
+                .get(index)
+                .unwrap_or_else(|| &self.silent[index - self.configured.len()])
+        };
+        let mut seeds = (start..start + count).map(|index| (index % count, at(index % count)));
         let absent = |seed: &A| !table.records.iter().any(|slot| slot.is_live_at(seed));
         seeds.find(|(_, seed)| absent(seed)).map(|(index, seed)| (index, seed.clone()))
     }
