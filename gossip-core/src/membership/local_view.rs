@@ -70,7 +70,7 @@ impl<A: Address> Membership<A> {
 
     /// Applies a change to the application's sends, and emits its events: first for the claim, then for the status.
     fn report(&mut self, id: NodeId, before: Option<Status>, visible: Option<Changes>) {
-        self.review_sends(id);
+        (self.review_sends)(&mut self.state, id);
         let Some(slot) = self.state.table.get(&id) else { return };
         let member = slot.member.clone();
         let after = member.status();

@@ -116,6 +116,8 @@ pub(crate) struct Membership<A> {
     payload_limits: RateLimiter,
     recent_payloads: DedupCache,
     delivered_payloads: DeliveredPayloads,
+    /// Updates when the reliable sends to a member end. See [`enable_send_reviews`](Self::enable_send_reviews).
+    review_sends: fn(&mut State<A>, NodeId),
     /// The generation tag at the last [`Notice::NewGeneration`].
     generation: u32,
     table_full_reported: bool,
@@ -142,6 +144,7 @@ impl<A: Address> Membership<A> {
             payload_limits: RateLimiter::new(table.secret),
             recent_payloads: DedupCache::default(),
             delivered_payloads: DeliveredPayloads::new(&config, table.secret),
+            review_sends: |_, _| {},
             generation: table.local_tag(),
             table_full_reported: false,
             refuses_payloads: false,

@@ -8,7 +8,7 @@ use super::replication::exchange_by_datagram;
 use crate::replica::Set;
 use crate::transport::requests::reliable::ReliableSend;
 use crate::transport::requests::{Delivered, InFlight, RequestKind};
-use crate::{Address, ConnectionOutcome, Event, MessageEvent, NodeId, RequestId};
+use crate::{Address, ConnectionOutcome, Event, MessageEvent, RequestId};
 
 impl<A: Address> Membership<A> {
     pub(crate) fn on_connection(&mut self, id: RequestId, outcome: ConnectionOutcome) {
@@ -72,7 +72,7 @@ impl<A: Address> Membership<A> {
         let to = request.to;
         match self.state.transport.requests.retry(self.state.now, request, outcome) {
             Some(request) => self.on_request_failed(protocols, &request),
-            None => self.review_sends(to),
+            None => (self.review_sends)(&mut self.state, to),
         }
     }
 
@@ -92,9 +92,11 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    pub(super) fn review_sends(&mut self, to: NodeId) {
-        let State { now, table, config, transport, .. } = &mut self.state;
-        transport.requests.review_sends(*now, table, to, config.requests.timeout);
+    /// Precedes a reliable send. A program that makes none does not link the code that reviews them.
+    pub(super) fn enable_send_reviews(&mut self) {
+        self.review_sends = |State { now, table, config, transport, .. }, to| {
+            transport.requests.review_sends(*now, table, to, config.requests.timeout);
+        };
     }
 
     pub(crate) fn on_request_failed(

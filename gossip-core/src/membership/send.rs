@@ -38,20 +38,32 @@ impl<A: Address> Context<'_, A> {
             RequestKind::Ping { .. } => self.timing.retry_interval(),
             _ => self.config.requests.timeout,
         };
-        self.request_until(Usage::new(to, Traffic::Protocol, 0), kind, self.now + timeout, None)
+        self.request_until(to, kind, self.now + timeout)
     }
 
-    /// Starts a request with a deadline. If it has application data, its caller waits until `end`.
+    /// Starts a request with a deadline.
     pub(crate) fn request_until(
+        &mut self,
+        to: NodeId,
+        kind: RequestKind,
+        deadline: Instant,
+    ) -> bool {
+        let usage = Usage::new(to, Traffic::Protocol, 0);
+        let stats = &mut self.stats.traffic;
+        self.transport.requests.start(deadline, None, self.config, stats, usage, kind)
+    }
+
+    /// Starts a request with application data, whose caller waits until `end`.
+    pub(crate) fn request_with_data(
         &mut self,
         usage: Usage,
         kind: RequestKind,
         deadline: Instant,
-        end: Option<Instant>,
+        end: Instant,
     ) -> bool {
-        let awaited = end.map(|end| self.now..end);
-        let stats = &mut self.stats.traffic;
-        self.transport.requests.start(deadline, awaited, self.config, stats, usage, kind)
+        let requests = &mut self.transport.requests;
+        let operation = requests.slots.begin_operation(usage, self.now..end);
+        requests.start(deadline, Some(operation), self.config, &mut self.stats.traffic, usage, kind)
     }
 
     /// Starts a request for a query that ends at `end`, if there is room. A retry does not start a second one, which
@@ -71,7 +83,7 @@ impl<A: Address> Context<'_, A> {
                 RequestKind::Answer(_) => end.min(self.now + timeout),
                 _ => self.now + timeout,
             };
-            self.request_until(usage, kind, deadline, Some(end));
+            self.request_with_data(usage, kind, deadline, end);
         }
     }
 

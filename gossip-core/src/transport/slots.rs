@@ -91,12 +91,21 @@ pub(crate) struct Slots {
     /// The requests in flight, sorted by member.
     taken: Vec<Usage>,
     pub(crate) windows: Windows,
+    /// [`Windows::on_finished`], from the first operation on. A program that starts none does not link it.
+    on_finished: fn(&mut Windows, Instant, &Operation, u32),
 }
 
 impl Slots {
     pub(super) fn new(max_shared: usize) -> Self {
         let windows = Windows::new(MAX_PER_CLASS, MAX_PER_CLASS);
-        Self { max_shared, max_reserved: 0, reserved: 0, taken: Vec::new(), windows }
+        Self {
+            max_shared,
+            max_reserved: 0,
+            reserved: 0,
+            taken: Vec::new(),
+            windows,
+            on_finished: |_, _, _, _| {},
+        }
     }
 
     pub(crate) fn enable_reserve(&mut self) {
@@ -151,7 +160,8 @@ impl Slots {
     }
 
     /// Describes a request that is about to start, for its window.
-    pub(super) fn operation(&self, new: Usage, awaited: Range<Instant>) -> Operation {
+    pub(crate) fn begin_operation(&mut self, new: Usage, awaited: Range<Instant>) -> Operation {
+        self.on_finished = Windows::on_finished;
         Operation { flow: new.flow(), concurrent: self.of_class(new).0 + 1, awaited }
     }
 
@@ -162,7 +172,7 @@ impl Slots {
             && self.windows.size(now, operation.flow) == MAX_PER_CLASS;
         let tolerance =
             if may_be_cold_start { 2 * MAX_PER_CLASS as u32 } else { operation.tolerance(rtt) };
-        self.windows.on_finished(now, operation, tolerance);
+        (self.on_finished)(&mut self.windows, now, operation, tolerance);
     }
 
     /// Returns the positions of a member's requests.

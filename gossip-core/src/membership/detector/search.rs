@@ -21,7 +21,6 @@ use crate::membership::context::Context;
 use crate::membership::effect::Effect;
 use crate::membership::timing::probe::ack_timeout;
 use crate::transport::requests::RequestKind;
-use crate::transport::slots::{Traffic, Usage};
 use crate::util::log::debug;
 use crate::util::rtt::Rtt;
 use crate::{Address, ConnectionOutcome, DetectorEvent, FailedProbe, Instant, NodeId};
@@ -186,7 +185,7 @@ impl Search {
                 {
                     let ping = RequestKind::Ping { nonce: cx.table.cookie(&to, 0) };
                     let deadline = cx.now + cx.timing.retry_interval().max(REFUSAL_TIMEOUT);
-                    cx.request_until(Usage::new(to, Traffic::Protocol, 0), ping, deadline, None);
+                    cx.request_until(to, ping, deadline);
                 }
             }
         }

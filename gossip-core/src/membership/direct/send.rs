@@ -87,7 +87,8 @@ impl<A: Address> Membership<A> {
                 });
                 let deadline = end.max(self.state.now + min_timeout);
                 let usage = Usage::new(to, Traffic::Send, payload.len());
-                self.cx().request_until(usage, kind, deadline, Some(end))
+                self.enable_send_reviews();
+                self.cx().request_with_data(usage, kind, deadline, end)
             }
         };
         if accepted { Ok(id) } else { Err(CommandError::Busy) }

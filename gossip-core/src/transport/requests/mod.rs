@@ -4,7 +4,6 @@ pub(crate) mod reliable;
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::ops::Range;
 
 use reliable::ReliableSend;
 
@@ -241,7 +240,7 @@ impl Requests {
     pub(crate) fn start(
         &mut self,
         deadline: Instant,
-        awaited: Option<Range<Instant>>,
+        operation: Option<Operation>,
         config: &Config,
         stats: &mut TrafficStats,
         usage: Usage,
@@ -250,7 +249,6 @@ impl Requests {
         if !config.requests.enabled {
             return false;
         }
-        let operation = awaited.map(|awaited| self.slots.operation(usage, awaited));
         let own_slot = operation.as_ref().and_then(|_| self.slots.find_for(usage.to, true).ok());
         let Some(slot) = own_slot.or(self.slots.find_shared()) else {
             stats.requests_dropped += 1;
