@@ -1,6 +1,7 @@
 //! The process that published a message, in a cluster or a swarm.
 
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
@@ -30,11 +31,12 @@ pub(crate) type AuthorRef<'a> = Author<&'a [u8]>;
 
 impl Author {
     pub(crate) fn new(id: NodeId, epoch: u64, nonce: u32, proofs: Option<&Proofs>) -> Self {
-        let credentials = proofs.and_then(|proofs| proofs.credentials(&id));
-        let bytes = credentials.into_iter().flat_map(|(key, certificate)| {
-            key.0.into_iter().chain(certificate.into_iter().flat_map(|certificate| certificate.0))
-        });
-        Self { id, epoch, nonce, credentials: bytes.collect() }
+        let credentials = match proofs.and_then(|proofs| proofs.credentials(&id)) {
+            Some((key, Some(certificate))) => [&key.0[..], &certificate.0].concat(),
+            Some((key, None)) => key.0.to_vec(),
+            None => Vec::new(),
+        };
+        Self { id, epoch, nonce, credentials: credentials.into() }
     }
 
     pub(crate) fn to_ref(&self) -> AuthorRef<'_> {

@@ -8,7 +8,7 @@
 //! win over a later one, which operators should know. This module compares and reports. [`handle`](super::handle)
 //! adopts a peer's clock, and rejects the stamps that older members would reject.
 
-use alloc::collections::VecDeque;
+use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::context::StoreContext;
@@ -30,7 +30,7 @@ const MAX_CLOCKS: usize = 16;
 #[derive(Clone, Debug)]
 pub(crate) struct PeerClocks {
     /// The milliseconds by which each peer's clock is ahead of this node's, oldest sample first.
-    offsets: VecDeque<(NodeId, i64)>,
+    offsets: Vec<(NodeId, i64)>,
     /// Number of pings that have carried this node's clock since it last jumped.
     sent: usize,
     /// The earliest time at which another ping carries it.
@@ -43,7 +43,7 @@ pub(crate) struct PeerClocks {
 
 impl PeerClocks {
     pub(crate) fn new(now: Instant, max_drift: Duration) -> Self {
-        Self { offsets: VecDeque::new(), sent: 0, due: now, max_drift, has_reported_stamps: false }
+        Self { offsets: Vec::new(), sent: 0, due: now, max_drift, has_reported_stamps: false }
     }
 
     fn exceeds_drift(&self, ahead: i64) -> bool {
@@ -53,13 +53,13 @@ impl PeerClocks {
     /// Stores a peer's clock offset, and returns its previous offset.
     fn record_offset(&mut self, id: NodeId, ahead: i64) -> Option<i64> {
         let known = self.offsets.iter().position(|(peer, _)| *peer == id);
-        let before = known.and_then(|known| self.offsets.remove(known));
+        let before = known.map(|known| self.offsets.remove(known));
         if self.offsets.len() >= MAX_CLOCKS {
             // Evict a clock that agrees: the others were reported to the application.
             let agrees = self.offsets.iter().position(|(_, ahead)| !self.exceeds_drift(*ahead));
             self.offsets.remove(agrees.unwrap_or(0));
         }
-        self.offsets.push_back((id, ahead));
+        self.offsets.push((id, ahead));
         before.map(|(_, ahead)| ahead)
     }
 

@@ -50,7 +50,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &(K, V)> {
-        self.pages.iter().flatten()
+        Entries { page: &[], later: &self.pages }
     }
 
     pub(crate) fn iter_mut(&mut self) -> impl Iterator<Item = (&K, &mut V)> {
@@ -60,7 +60,10 @@ impl<K: Ord, V> SortedMap<K, V> {
     /// Iterates over the entries whose keys are at least `first`.
     pub(crate) fn iter_from(&self, first: K) -> impl Iterator<Item = &(K, V)> {
         let (page, Ok(offset) | Err(offset)) = self.search(&first);
-        self.pages[page..].iter().flatten().skip(offset)
+        match self.pages[page..].split_first() {
+            Some((page, later)) => Entries { page: &page[offset..], later },
+            None => Entries { page: &[], later: &[] },
+        }
     }
 
     pub(crate) fn insert(&mut self, key: K, value: V) {
@@ -110,6 +113,24 @@ impl<K: Ord, V> SortedMap<K, V> {
             lower.append(upper);
             self.pages.remove(page + 1);
         }
+    }
+}
+
+/// An iterator over entries. `flatten` would generate its loops again for every caller.
+struct Entries<'a, T> {
+    /// The rest of the current page.
+    page: &'a [T],
+    later: &'a [Vec<T>],
+}
+
+impl<'a, T> Iterator for Entries<'a, T> {
+    type Item = &'a T;
+
+    fn next(&mut self) -> Option<&'a T> {
+        if self.page.is_empty() {
+            self.page = self.later.split_off_first()?;
+        }
+        self.page.split_off_first()
     }
 }
 

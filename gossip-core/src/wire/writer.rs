@@ -2,6 +2,7 @@
 
 use alloc::vec::Vec;
 
+use postcard::ser_flavors::{Flavor, Slice};
 use serde::ser::SerializeTuple;
 use serde::{Serialize, Serializer};
 use smallvec::SmallVec;
@@ -130,7 +131,7 @@ impl<'b> Writer<'b> {
 
     /// Appends a message and returns `true`. Writes nothing and returns `false` if it does not fit.
     pub(crate) fn put<T: Serialize>(&mut self, kind: u8, body: &T) -> bool {
-        self.put_with(kind, &|space| postcard::to_slice(body, space).ok().map(|bytes| bytes.len()))
+        self.put_with(kind, &|serializer| body.serialize(serializer))
     }
 
     /// Does the work of [`put`](Self::put), once for all types of bodies.
@@ -210,14 +211,16 @@ impl<'b> Writer<'b> {
     }
 }
 
-/// Writes a body and returns its length, if it fits.
-type Body<'a> = &'a dyn Fn(&mut [u8]) -> Option<usize>;
+/// Serializes a body, which fails if it does not fit.
+type Body<'a> = &'a dyn Fn(&mut postcard::Serializer<Slice<'_>>) -> postcard::Result<()>;
 
 /// Writes kind, length and body, and returns the number of bytes. The body is written in place if
 /// its length takes one byte, and moved if it takes more.
 fn encode(space: &mut [u8], kind: u8, body: Body<'_>) -> Option<usize> {
     let start = 2;
-    let len = body(space.get_mut(start..)?)?;
+    let mut serializer = postcard::Serializer { output: Slice::new(space.get_mut(start..)?) };
+    body(&mut serializer).ok()?;
+    let len = serializer.output.finalize().ok()?.len();
     if len < 0x80 {
         space[0] = kind;
         space[1] = len as u8;

@@ -2,8 +2,6 @@
 
 use alloc::vec::Vec;
 
-use smallvec::SmallVec;
-
 use super::{Origin, QueueEntry, sequence_of};
 use crate::journal::kept::KeptMessage;
 use crate::journal::seen::Span;
@@ -25,7 +23,7 @@ impl Origin {
         self.adopt_head();
         self.shrink();
         let begun = self.queue.iter().take_while(|entry| entry.base <= lost.last);
-        let incomplete: SmallVec<[u64; 2]> = begun
+        let incomplete: Vec<u64> = begun
             .filter(|entry| entry.missing > 0 && self.may_lack_fragments(**entry, lost))
             .map(|entry| entry.base)
             .collect();

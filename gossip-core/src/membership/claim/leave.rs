@@ -157,13 +157,14 @@ impl<A: Address> OwnClaim<A> {
         let Some(leave_stage) = &mut self.leave_stage else { return };
         leave_stage.next_announcement = state.now + state.config.rumors.interval;
         let start = self.rng.below(state.table.live().len());
-        let live = || state.table.live().skip(start).chain(state.table.live().take(start));
-        let has_staying = live().any(is_staying);
+        let (before, after) = state.table.live_slots().split_at(start);
+        let live = after.iter().chain(before).map(|slot| state.table.records.slot(*slot));
+        let has_staying = state.table.live().any(is_staying);
         let is_eligible = |slot: &&Slot<A>| {
             let is_acked = leave_stage.acked_by.contains(&slot.member.id);
             !is_acked && (is_staying(slot) || !has_staying)
         };
-        let peers = live().filter(is_eligible).map(|slot| slot.member.id).take(2 * ACKS_NEEDED);
+        let peers = live.filter(is_eligible).map(|slot| slot.member.id).take(2 * ACKS_NEEDED);
         let peers: Vec<NodeId> = peers.collect();
         let own = own_id(state);
         let salt = salt(state);

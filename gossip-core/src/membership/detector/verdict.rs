@@ -29,8 +29,8 @@ impl FailureDetector {
             (_, Some(suspicion)) => (suspicion.heard_at, None, suspicion.evidence),
             (None, None) => return None,
         };
-        let accusers = slot.member.accusation().into_iter().flat_map(|it| it.accusers.as_slice());
-        let known = accusers.filter_map(|&short| table.by_short(short));
+        let accusers = slot.member.accusation().map_or(&[][..], |it| it.accusers.as_slice());
+        let known = accusers.iter().filter_map(|&short| table.by_short(short));
         let accusers = known.map(|slot| slot.member.id).collect();
         Some(Verdict { accusers, suspected, declared, probe, presumed: slot.is_presumed() })
     }

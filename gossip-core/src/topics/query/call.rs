@@ -171,15 +171,15 @@ impl Queries {
         }
         self.windows.on_unanswered(now, operation.flow);
         if self.timed_out.len() == MAX_TIMED_OUT.min(config.queues.max_pending) {
-            self.timed_out.pop_front();
+            self.timed_out.remove(0);
         }
-        self.timed_out.push_back((open.id, operation));
+        self.timed_out.push((open.id, operation));
     }
 
     /// Handles a response that no open query expects.
     pub(super) fn on_late_answer<A: Address>(&mut self, cx: &Context<'_, A>, id: u32) {
         let Some(index) = self.timed_out.iter().position(|(it, _)| *it == id) else { return };
-        let Some((_, operation)) = self.timed_out.remove(index) else { return };
+        let (_, operation) = self.timed_out.remove(index);
         let rtt = cx.paths.rtt().smoothed().unwrap_or_default();
         let timeout = operation.timeout();
         let lateness = cx.now.saturating_duration_since(operation.awaited.end);

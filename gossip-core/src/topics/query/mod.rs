@@ -25,7 +25,7 @@ mod shedding;
 mod tests;
 mod waiting;
 
-use alloc::collections::{BinaryHeap, VecDeque};
+use alloc::collections::BinaryHeap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -87,7 +87,7 @@ pub(crate) struct Queries {
     /// The limits on open calls, by member and topic.
     pub(super) windows: Windows,
     /// The latest calls that have timed out, with their ids.
-    timed_out: VecDeque<(u32, Operation)>,
+    timed_out: Vec<(u32, Operation)>,
     incoming: IncomingQueries,
     shedder: Shedder,
     /// The topics on which the application accepts queries, sorted.
@@ -118,7 +118,7 @@ impl Queries {
             acks: Vec::new(),
             windows: Windows::new(call::SHARE_PER_TOPIC, call::MAX_CALLS_PER_TOPIC)
                 .with_grace_period(),
-            timed_out: VecDeque::new(),
+            timed_out: Vec::new(),
             incoming: IncomingQueries::new(max_pending, secret),
             shedder: Shedder::default(),
             topics: Vec::new(),

@@ -6,7 +6,6 @@
 //! A waiting query is not acknowledged, so its sender keeps retrying. A large one can therefore lose its payload and
 //! keep its place, until a retry restores the payload at the expense of a flow further back.
 
-use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -51,6 +50,10 @@ struct Queue {
 }
 
 impl Queue {
+    fn bytes(&self) -> usize {
+        self.queries.iter().map(QueuedQuery::len).sum()
+    }
+
     /// Iterates over the indices of the queries that have their payloads.
     fn ready(&self) -> impl DoubleEndedIterator<Item = usize> {
         (0..self.queries.len()).filter(|&index| self.queries[index].payload.is_some())
@@ -68,7 +71,7 @@ impl Queue {
 /// The flows with waiting queries, in the order of their turns.
 #[derive(Clone, Debug)]
 pub(super) struct FairQueue {
-    queues: VecDeque<Queue>,
+    queues: Vec<Queue>,
     /// Number of queries that may wait.
     capacity: usize,
     /// When expired queries are next dropped.
@@ -77,7 +80,7 @@ pub(super) struct FairQueue {
 
 impl FairQueue {
     pub(super) fn new(capacity: usize) -> Self {
-        Self { queues: VecDeque::new(), capacity, sweep_at: None }
+        Self { queues: Vec::new(), capacity, sweep_at: None }
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -98,7 +101,7 @@ impl FairQueue {
         let flow = query.flow;
         self.sweep_at.get_or_insert(query.arrived + SWEEP_INTERVAL);
         let turn = self.queues.iter().position(|queue| queue.flow == flow).unwrap_or_else(|| {
-            self.queues.push_back(Queue { flow, queries: Vec::new(), latency: Duration::ZERO });
+            self.queues.push(Queue { flow, queries: Vec::new(), latency: Duration::ZERO });
             self.queues.len() - 1
         });
         let queries = &mut self.queues[turn].queries;
@@ -127,7 +130,7 @@ impl FairQueue {
     fn limit_bytes(&mut self, local: NodeId) {
         let is_limited = |queue: &Queue| queue.flow.is_large && queue.flow.from != local;
         let limited = self.queues.iter().filter(|queue| is_limited(queue));
-        let mut bytes: usize = limited.flat_map(|queue| &queue.queries).map(QueuedQuery::len).sum();
+        let mut bytes: usize = limited.map(Queue::bytes).sum();
         while bytes > MAX_BYTES {
             let limited = self.queues.iter_mut().filter(|queue| is_limited(queue));
             // Among equals, this is the flow whose turn comes last.
@@ -149,10 +152,10 @@ impl FairQueue {
                 self.queues.iter().enumerate().filter(|(_, queue)| has_room(queue.flow));
             let (turn, index) =
                 admissible.find_map(|(turn, queue)| Some((turn, queue.next(now)?)))?;
-            let mut queue = self.queues.remove(turn)?;
+            let mut queue = self.queues.remove(turn);
             let query = queue.queries.remove(index);
             if !queue.queries.is_empty() {
-                self.queues.push_back(queue);
+                self.queues.push(queue);
             }
             if now < query.deadline {
                 return Some(query);
