@@ -202,6 +202,7 @@ impl KeptMessage {
     }
 
     /// Returns the sequence number of the whole payload: that of its first fragment.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn base(&self) -> u64 {
         self.fragment.map_or(self.sequence, |fragment| self.sequence - fragment.distance)
     }
@@ -245,6 +246,7 @@ pub(crate) fn age_of(now: Instant, published: i64) -> u64 {
 }
 
 /// Converts an age in milliseconds to a publication time. Ages saturate at 34 years.
+#[cfg_attr(target_os = "none", inline(never))]
 pub(crate) fn published_at(now: Instant, age: u64) -> i64 {
     now.as_signed_micros() - age.min(1 << 40) as i64 * 1_000
 }

@@ -47,11 +47,13 @@ impl Trie {
         Self { root: Node::Leaf(Leaf::new(0, Vec::new(), &no_share)) }
     }
 
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn len(&self) -> usize {
         self.root.len()
     }
 
     /// Returns the sum of all hashes.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(super) fn total(&self) -> u64 {
         self.root.total()
     }

@@ -50,7 +50,8 @@ impl HashKey {
     }
 
     /// Returns the [hash](Self::hash) of an id.
-    #[inline]
+    #[cfg_attr(not(target_os = "none"), inline)]
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn hash_id(self, id: &NodeId) -> u64 {
         self.hasher_after(id).finish()
     }

@@ -38,11 +38,13 @@ impl Rtt {
     }
 
     /// Returns the smoothed RTT, or `None` before the first sample.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn smoothed(&self) -> Option<Duration> {
         (*self != Self::UNKNOWN).then_some(Duration::from_nanos(self.0.smoothed))
     }
 
     /// Returns the longest time that an ack should take, or `None` before the first sample.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn timeout(&self) -> Option<Duration> {
         (*self != Self::UNKNOWN).then(|| Duration::from_nanos(self.0.smoothed + self.0.margin()))
     }

@@ -19,6 +19,7 @@ pub(crate) struct PeerHead {
 
 impl Origin {
     /// Returns the number that counts in the sum of all heads, or zero.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn head_in_sum(&self) -> u64 {
         if self.is_in_sum { self.head.sequence } else { 0 }
     }

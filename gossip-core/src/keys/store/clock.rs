@@ -50,11 +50,13 @@ impl Clock {
     }
 
     /// Returns the wall clock in milliseconds.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn wall(&self, now: Instant) -> Option<u64> {
         self.wall.get(now).map(|wall| wall.min(MAX_STAMP >> COUNTER_BITS))
     }
 
     /// Returns the stamp that the next write exceeds, whatever the wall clock says. It is 0 until the first stamp.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn reading(&self, now: Instant) -> u64 {
         if self.last == 0 {
             return 0;
@@ -65,6 +67,7 @@ impl Clock {
     }
 
     /// Returns the milliseconds by which a stamp is ahead of the wall clock, if that is known.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(crate) fn lead(&self, now: Instant, stamp: u64) -> Option<i64> {
         self.wall(now).map(|wall| (stamp >> COUNTER_BITS) as i64 - wall as i64)
     }

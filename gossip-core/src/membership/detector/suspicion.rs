@@ -108,6 +108,7 @@ impl Suspicion {
     }
 
     /// Returns when the timeout ends, which is later for a stalled process.
+    #[cfg_attr(target_os = "none", inline(never))]
     pub(super) fn deadline(&self) -> Instant {
         if self.accepts_connections() {
             self.expires_at.max(self.stall_until)
