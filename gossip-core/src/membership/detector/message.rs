@@ -21,7 +21,9 @@ impl DetectorMessage {
         match kind {
             PING => Ping::read(body).map(Self::Ping).ok_or(ReadError::Malformed),
             ACK => Ack::read(body).map(Self::Ack).ok_or(ReadError::Malformed),
-            PING_REQUEST => take(body).map(Self::PingRequest),
+            PING_REQUEST => {
+                PingRequest::read(body).map(Self::PingRequest).ok_or(ReadError::Malformed)
+            }
             INDIRECT_ACK => take(body).map(Self::IndirectAck),
             NACK => take(body).map(Self::Nack),
             _ => Err(ReadError::Unknown),
@@ -106,11 +108,18 @@ fn is_zero(digest: &u32) -> bool {
 }
 
 /// A request to ping a target on the sender's behalf.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct PingRequest {
     #[serde(with = "postcard::fixint::le")]
     pub(crate) nonce: u32,
     pub(crate) target: NodeId,
+}
+
+impl PingRequest {
+    fn read(body: &[u8]) -> Option<Self> {
+        let mut reader = Reader(body);
+        Some(Self { nonce: reader.fixed32()?, target: NodeId(reader.array()?) })
+    }
 }
 
 /// A relay's report that the target answered.

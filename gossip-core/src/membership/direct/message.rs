@@ -16,8 +16,8 @@ impl<'a> DirectMessage<'a> {
     pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
         let mut reader = Reader(body);
         let from = match kind {
-            PAYLOAD => reader.value().map(Sender::Id),
-            SEQUENCED_PAYLOAD => reader.value().map(Sender::Sequence),
+            PAYLOAD => reader.array().map(NodeId).map(Sender::Id),
+            SEQUENCED_PAYLOAD => SendSequence::read(&mut reader).map(Sender::Sequence),
             _ => return Err(ReadError::Unknown),
         };
         let payload = from.and_then(|from| Payload::read(from, reader));
