@@ -77,6 +77,11 @@ pub(crate) const fn micros(duration: Duration) -> u64 {
     duration.as_secs().saturating_mul(1_000_000).saturating_add(duration.subsec_micros() as u64)
 }
 
+/// Converts an age for the wire, saturating after 49 days.
+pub(crate) fn millis(age: Duration) -> u32 {
+    u32::try_from(age.as_millis()).unwrap_or(u32::MAX)
+}
+
 /// The wall clock as last set by the driver, stored as the Unix time in milliseconds at the origin of [`Instant`].
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct WallTime(Option<u64>);

@@ -18,6 +18,7 @@ use super::message::{Have, OriginName as Name, write_items};
 use super::origin::Origin;
 use super::{Host, Journal};
 use crate::Instant;
+use crate::util::small_vec;
 use crate::wire::Writer;
 use crate::wire::kind::HAVE;
 
@@ -94,7 +95,8 @@ impl<P: Copy + Eq> Journal<P> {
         recent.any(|origin| add_have(origin, MAX_HAVES / 2));
         let (before, after) = self.window.origins().split_at(start);
         after.iter().chain(before).any(|origin| add_have(origin, MAX_HAVES));
-        let items: SmallVec<[_; MAX_HAVES]> = haves.into_iter().map(Have::to_bytes).collect();
+        let items: SmallVec<[_; MAX_HAVES]> =
+            small_vec::collect(haves.into_iter().map(Have::to_bytes));
         write_items(writer, HAVE, &items);
     }
 

@@ -1,11 +1,11 @@
 //! Records on the wire, and requests for them.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use super::{Accusation, Claim, Level, Member, Phase, Slot, Table};
 use crate::id::Epoch;
 use crate::replica::Want;
+use crate::time::millis;
 use crate::wire::kind::{RECORD, WANT, WIDE_RECORD};
 use crate::wire::{ReadError, Reader, Rest, Writer, take};
 use crate::{Address, Incarnation, Instant, MAX_ADDRESS, MAX_META, NodeId};
@@ -188,8 +188,4 @@ pub(crate) fn write_record_or_bare<A: Address>(
     let proof = table.proofs.as_ref().map(|proofs| proofs.bare_proof_bytes(id, &claim.meta));
     let bare = (round, age, id, claim.bare(), Option::<&Accusation>::None);
     writer.put(RECORD, &(bare, Rest(&proof.unwrap_or_default())))
-}
-
-fn millis(age: Duration) -> u32 {
-    u32::try_from(age.as_millis()).unwrap_or(u32::MAX)
 }

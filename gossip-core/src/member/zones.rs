@@ -1,5 +1,7 @@
 //! The zones of the members in the table.
 
+use core::iter;
+
 use super::table::LOCAL;
 use super::zone::index::Placement;
 use super::zone::label::Zone;
@@ -46,8 +48,8 @@ impl<A: Address> Table<A> {
     /// All nodes derive the same order from the member list, so there is no election.
     pub(crate) fn gateways(&self, zone: Zone, group: Group) -> impl Iterator<Item = &Member<A>> {
         let members = self.zones.number(zone).map(|number| &self.zones.all()[number].1);
-        let slots = members.into_iter().flat_map(|members| members.slots_from(0));
-        slots
+        let mut slots = members.map(|members| members.slots_from(0));
+        iter::from_fn(move || slots.as_mut()?.next())
             .map(|slot| &self.slot(slot).member)
             .filter(move |member| member.claim.is_in(group) && member.claim.phase == Phase::Up)
     }

@@ -22,6 +22,7 @@ use smallvec::SmallVec;
 use super::context::Context;
 use crate::member::zone::label::Zone;
 use crate::member::{Group, Table};
+use crate::util::small_vec;
 use crate::{Address, Instant, NodeId};
 
 /// Number of members that a node tries as its gateway.
@@ -38,7 +39,7 @@ const MEMBER_TIMEOUTS: u32 = 30;
 pub(crate) fn candidates<A: Address>(table: &Table<A>, group: Group) -> SmallVec<[NodeId; 4]> {
     let gateways = table.gateways(table.own_zone(), group);
     let capable = gateways.filter(|member| member.claim.supports_parts());
-    capable.take(CANDIDATES).map(|member| member.id).collect()
+    small_vec::collect(capable.take(CANDIDATES).map(|member| member.id))
 }
 
 /// How to get the data of a member.

@@ -14,6 +14,7 @@ use crate::replica::{Advert, Set, View, Want};
 use crate::transport::draft::{Content, Draft, RepairDraft, RumorDraft, padded_want};
 use crate::transport::requests::{InFlight, MAX_RETRIES, RequestKind};
 use crate::transport::source::{Reply, Source, Via};
+use crate::util::small_vec;
 use crate::wire::kind::SYNC_END;
 use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId, time};
@@ -235,7 +236,7 @@ pub(crate) fn on_want<A: Address>(
     source: &Source<'_, A>,
     reply: &mut Reply,
 ) {
-    let items: SmallVec<_> = want.iter().take(reply.items).collect();
+    let items: SmallVec<_> = small_vec::collect(want.iter().take(reply.items));
     reply.take_items(items.len());
     cx.respond(source, reply, RumorDraft::Records(set, items).into());
 }

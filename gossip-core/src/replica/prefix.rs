@@ -3,6 +3,7 @@
 use smallvec::SmallVec;
 
 use crate::id::ShortId;
+use crate::util::small_vec;
 
 /// Number of hexadecimal digits in a short id.
 pub(crate) const DIGITS: u8 = 8;
@@ -57,7 +58,7 @@ impl Prefix {
     /// Returns the prefixes that are one digit longer, one for each bit that is set in `digits`.
     pub(crate) fn children(self, digits: u16) -> Prefixes {
         let set = (0..16).filter(|digit| digits >> digit & 1 == 1);
-        set.filter_map(|digit| self.child(digit)).collect()
+        small_vec::collect(set.filter_map(|digit| self.child(digit)))
     }
 
     /// Returns the prefix extended by one digit, or `None` if it is a whole short id.

@@ -12,5 +12,6 @@ pub(crate) mod queue;
 pub(crate) mod rng;
 pub(crate) mod rtt;
 pub(crate) mod sequence_map;
+pub(crate) mod small_vec;
 pub(crate) mod sorted_map;
 pub(crate) mod text;

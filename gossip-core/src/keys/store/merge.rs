@@ -7,10 +7,11 @@ use super::entry::StoredKey;
 use super::history::Extract;
 use super::reserved::{HOLDER_PREFIX, is_reserved};
 use super::usage::{Limit, Usage};
-use super::{Store, WriterId, millis};
+use super::{Store, WriterId};
 use crate::id::ShortId;
 use crate::keys::message::{ExtraTtl, KeyRecord, Value};
 use crate::replica::Entry;
+use crate::time::millis;
 use crate::{Instant, NodeId};
 
 /// Maximum number of keys with the same short id. Even three are unlikely without an attack.

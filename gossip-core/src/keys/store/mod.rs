@@ -65,6 +65,7 @@ use writers::Writers;
 use super::message::{ExtraTtl, KeyRecord, Value};
 use crate::id::ShortId;
 use crate::replica::{Records, View};
+use crate::time::millis;
 use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{Config, Instant, MAX_KEY, NodeId};
@@ -293,8 +294,4 @@ impl Store {
         bytes[PREFIX..end].copy_from_slice(key);
         ShortId(self.cluster.hash(&bytes[..end]) as u32)
     }
-}
-
-fn millis(age: Duration) -> u32 {
-    u32::try_from(age.as_millis()).unwrap_or(u32::MAX)
 }

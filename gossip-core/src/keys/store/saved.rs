@@ -4,9 +4,10 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::history::{Extent, Extract};
-use super::{Store, StoredKey, millis};
+use super::{Store, StoredKey};
 use crate::Instant;
 use crate::keys::message::{ExtraTtl, KeyRecord};
+use crate::time::millis;
 use crate::wire::keys::{HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader};
 

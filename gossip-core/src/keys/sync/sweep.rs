@@ -31,6 +31,7 @@ use crate::membership::repair::message::{Digests, Sync};
 use crate::replica::{Entry, Prefix, Set};
 use crate::transport::draft::{Content, KeysDraft, RepairDraft, RumorDraft};
 use crate::transport::source::Via;
+use crate::util::small_vec;
 use crate::wire::NOT_A_RUMOR;
 use crate::wire::keys::Import;
 use crate::{Address, Instant, NodeId};
@@ -312,8 +313,8 @@ impl Sweep {
     ) -> Option<Difference> {
         let records = &cx.store.records;
         let theirs = list.iter().filter(|item| item.0 == short).map(|item| item.1);
-        let theirs: SmallVec<[u32; 2]> = theirs.collect();
-        let ours: SmallVec<[u32; 2]> = records.slots_by_short(short).collect();
+        let theirs: SmallVec<[u32; 2]> = small_vec::collect(theirs);
+        let ours: SmallVec<[u32; 2]> = small_vec::collect(records.slots_by_short(short));
         let is_equal = |&slot: &u32| theirs.contains(&records.slot(slot).version());
         if ours.len() == theirs.len() && ours.iter().all(is_equal) {
             return None;
@@ -390,7 +391,7 @@ fn digest_request(parent: Prefix, digits: u16, is_padded: bool) -> RepairDraft {
 /// Pushes this node's records, and then requests the peer's. The replies double as acks for the push.
 fn exchange_keys<A>(cx: &mut StoreContext<'_, A>, with: NodeId, keys: &[Difference]) {
     let to_push = keys.iter().filter(|key| key.to_push.is_some());
-    let to_push: ShortIds = to_push.map(|key| key.short).collect();
+    let to_push: ShortIds = small_vec::collect(to_push.map(|key| key.short));
     if !to_push.is_empty() {
         cx.send(with, RumorDraft::Records(Set::Keys, to_push));
     }

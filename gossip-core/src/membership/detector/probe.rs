@@ -22,6 +22,7 @@ use crate::transport::draft::DetectorDraft;
 use crate::transport::requests::RequestKind;
 use crate::util::log::{debug, trace};
 use crate::util::rtt::Rtt;
+use crate::util::small_vec;
 use crate::util::text::Count;
 use crate::{
     Address, ConnectionOutcome, DetectorEvent, FailedProbe, Incarnation, Instant, NodeId, Status,
@@ -244,10 +245,10 @@ impl FailureDetector {
         if cx.rules.detects_isolation {
             let reachable = cx.table.live().filter(|slot| is_up(slot) && is_reachable(cx, slot));
             let mut candidates: SmallVec<[_; MAX_RELAY_CANDIDATES]> =
-                reachable.take(MAX_RELAY_CANDIDATES).collect();
+                small_vec::collect(reachable.take(MAX_RELAY_CANDIDATES));
             if candidates.len() >= count {
                 let mut draw = || candidates.swap_remove(self.rng.below(candidates.len()));
-                return (0..count).map(|_| draw().member.id).collect();
+                return small_vec::collect((0..count).map(|_| draw().member.id));
             }
         }
         cx.table.sample(&mut self.rng, count, is_up)

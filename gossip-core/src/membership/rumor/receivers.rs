@@ -4,6 +4,7 @@ use super::Rumors;
 use super::topology::{Peers, Tier, Topology};
 use crate::member::{Sample, Slot};
 use crate::membership::context::Context;
+use crate::util::small_vec;
 use crate::{Address, NodeId};
 
 /// Size of the sample of verified members, and its lifetime in rounds.
@@ -21,7 +22,7 @@ impl Rumors {
         let own = cx.table.local().short.0;
         let id = |slot: &Slot<A>| slot.member.id;
         if age + 1 == self.age_limit(cx) {
-            return topology.branch(own, age).take(MAX_CANDIDATES).map(id).collect();
+            return small_vec::collect(topology.branch(own, age).take(MAX_CANDIDATES).map(id));
         }
         // A member does not forward its own record, and a verified member needs no ping.
         let drawbacks = |slot: &&Slot<A>| {
@@ -30,7 +31,7 @@ impl Rumors {
         };
         let sibling = |digit: u32| topology.branch(own ^ digit << (30 - 2 * age), age + 1);
         let child = |digit| sibling(digit).take(MAX_CANDIDATES).min_by_key(drawbacks);
-        (1..4).filter_map(child).map(id).collect()
+        small_vec::collect((1..4).filter_map(child).map(id))
     }
 
     /// Draws up to `count` peers in a tier. If many members may be fake, all local draws but one come from the
@@ -47,7 +48,7 @@ impl Rumors {
             self.resample_verified(cx);
             for _ in 1..count {
                 let known = self.verified.get(self.rng.below(self.verified.len())).copied();
-                drawn.extend(known.filter(|id| !drawn.contains(id)));
+                add_new(&mut drawn, known);
             }
         }
         let size = topology.size(tier);
@@ -60,7 +61,7 @@ impl Rumors {
                 Some(peers) => self.take_random(peers),
                 None => topology.get(tier, self.rng.below(size)).map(|member| member.id),
             };
-            drawn.extend(peer.filter(|id| !drawn.contains(id)));
+            add_new(&mut drawn, peer);
         }
         drawn
     }
@@ -79,5 +80,13 @@ impl Rumors {
             let verified = peers.filter(|slot| slot.is_verified()).map(|slot| slot.member.id);
             self.verified = verified.take(MAX_VERIFIED).collect();
         }
+    }
+}
+
+fn add_new(drawn: &mut Sample, peer: Option<NodeId>) {
+    if let Some(peer) = peer
+        && !drawn.contains(&peer)
+    {
+        drawn.push(peer);
     }
 }

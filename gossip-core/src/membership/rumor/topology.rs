@@ -1,11 +1,14 @@
 //! The two tiers in which a rumour spreads: between zones, and within each.
 
+use core::ops::Range;
+
 use smallvec::SmallVec;
 
 use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::member::{Group, Member, Slot, Table};
 use crate::replica::Set;
+use crate::util::small_vec;
 use crate::{Address, NodeId};
 
 /// Maximum size, including this node, of a *small* tier, which allows direct pushes.
@@ -98,19 +101,17 @@ impl<'a, A: Address> Topology<'a, A> {
         let rest = u32::MAX >> (2 * digits);
         let all = order.between(ShortId(short & !rest), ShortId(short | rest));
         let after = order.between(ShortId(short), ShortId(short | rest));
-        [after.clone(), all.start..after.start]
-            .into_iter()
-            .flat_map(|ranks| order.slots_from(ranks.start).take(ranks.len()))
+        let slots = |ranks: Range<usize>| order.slots_from(ranks.start).take(ranks.len());
+        slots(after.clone())
+            .chain(slots(all.start..after.start))
             .map(|slot| table.records.slot(slot))
             .filter(move |slot| slot.member.is_live_in(group) && slot.short != table.local().short)
     }
 
     /// Returns all peers in a tier, if it is small.
     pub(super) fn small(&self, tier: Tier) -> Option<Peers<'a, A>> {
-        let peers: Peers<'a, A> = (0..self.size(tier))
-            .filter_map(|index| self.get(tier, index))
-            .take(MAX_SMALL)
-            .collect();
+        let all = (0..self.size(tier)).filter_map(|index| self.get(tier, index));
+        let peers: Peers<'a, A> = small_vec::collect(all.take(MAX_SMALL));
         (peers.len() < MAX_SMALL).then_some(peers)
     }
 }

@@ -25,6 +25,7 @@ use crate::membership::timing::suspicion::is_overdue;
 use crate::transport::draft::BroadcastDraft;
 use crate::util::backoff::Backoff;
 use crate::util::deadline::Deadlines;
+use crate::util::small_vec;
 use crate::wire::kind::{HAVE, STABILITY_ANSWER, STABILITY_CHECK};
 use crate::wire::{Items, Writer};
 use crate::{Address, Instant, NodeId};
@@ -113,7 +114,7 @@ impl Check {
             range,
             parent: None,
             deadline: cx.now + wait,
-            branches: parts.filter_map(branch).collect(),
+            branches: small_vec::collect(parts.filter_map(branch)),
             exempt,
             late: ShortIds::new(),
             has_skipped: false,
@@ -263,7 +264,7 @@ impl Broadcast {
             cx.send(from, BroadcastDraft::StabilityAnswer { origin });
             return;
         }
-        let exempt = exempt.iter().take(MAX_LATE).map(ShortId::from_bytes).collect();
+        let exempt = small_vec::collect(exempt.iter().take(MAX_LATE).map(ShortId::from_bytes));
         let wait = Duration::from_millis(wait.into()).min(max_wait(cx));
         let check = Check::new(cx, high, range, wait, exempt);
         self.checks.set(origin, check.deadline, Check { parent: Some(from), ..check });
@@ -414,7 +415,7 @@ impl Broadcast {
 fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<[u8; 16]> {
     const OVERHEAD: usize = 48;
     let fitting = ids.iter().take(writer.room().saturating_sub(OVERHEAD) / 4);
-    fitting.flat_map(|id| id.0.to_le_bytes()).collect()
+    small_vec::collect(fitting.flat_map(|id| id.0.to_le_bytes()))
 }
 
 /// Returns how long an origin waits for a member that is late.

@@ -192,7 +192,7 @@ impl IncomingQueries {
     /// Ends the queries of a requester that has died or left. If that was a false positive, a retry reopens the query.
     /// A call that was still open is declined instead, because the application may have dropped it meanwhile.
     pub(super) fn on_gone(&mut self, now: Instant, requester: NodeId) {
-        self.waiting.retain(|flow| flow.from == requester, |_| false);
+        self.waiting.retain(&|flow| flow.from == requester, &mut |_| false);
         for (query, entry) in self.entries.iter_mut() {
             if query.from == requester {
                 self.load.remove(*query);
@@ -207,7 +207,7 @@ impl IncomingQueries {
     /// Finishes the previous call in a slot. An open call stays, because the incoming call may be an older, delayed
     /// one.
     fn acknowledge(&mut self, now: Instant, from: NodeId, slot: u8) {
-        let acked = self.earliest_by(|id, entry| {
+        let acked = self.earliest_by(&|id, entry| {
             (entry.slot == Some(slot) && id.from == from && !entry.is_open(now))
                 .then_some(entry.due)
         });
@@ -229,7 +229,7 @@ impl IncomingQueries {
             let is_similar = entry.slot.is_some() == flow.is_call && entry.topic != Topic::LEASES;
             (id.from == flow.from && is_similar && entry.is_open(now)).then_some(entry.deadline)
         };
-        if is_full && let Some(first) = self.earliest_by(deadline) {
+        if is_full && let Some(first) = self.earliest_by(&deadline) {
             self.close(now, &first);
         }
     }
@@ -262,7 +262,7 @@ impl IncomingQueries {
         self.waiting.remove(id);
         if self.entries.len() >= self.load.len() + self.max_cached
             && let Some(first) =
-                self.earliest_by(|_, entry| (!entry.is_needed(now)).then_some(entry.due))
+                self.earliest_by(&|_, entry| (!entry.is_needed(now)).then_some(entry.due))
         {
             self.evict(now, first);
         }
@@ -273,7 +273,7 @@ impl IncomingQueries {
     /// Returns the query with the earliest `time`, skipping entries for which it returns `None`.
     fn earliest_by(
         &self,
-        time: impl Fn(&QuestionId, &Entry) -> Option<Instant>,
+        time: &dyn Fn(&QuestionId, &Entry) -> Option<Instant>,
     ) -> Option<QuestionId> {
         let all = self.entries.iter_with_deadlines();
         let times = all.filter_map(|(id, _, entry)| Some((time(id, entry)?, *id)));
@@ -340,7 +340,7 @@ impl IncomingQueries {
             if bytes + len.min(MAX_ANSWER) <= limit {
                 return Ok(());
             }
-            let first = self.earliest_by(|_, entry| {
+            let first = self.earliest_by(&|_, entry| {
                 (entry.len() > 0 && entry.slot.is_some() == is_call && !is_fresh(entry))
                     .then_some(entry.due)
             });

@@ -11,6 +11,7 @@ use super::{Queries, max_answer, max_datagram_answer};
 use crate::events::query::{QueryEvent, QuestionId};
 use crate::member::Phase;
 use crate::membership::context::Context;
+use crate::time::millis;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
 use crate::transport::slots::{Traffic, Usage};
@@ -97,13 +98,10 @@ impl Queries {
     /// Refuses the waiting calls of other members, because this node begins to leave.
     pub(crate) fn refuse_waiting<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let local = cx.table.local().member.id;
-        self.incoming.waiting.retain(
-            |flow| flow.is_call && flow.from != local,
-            |call| {
-                refuse(cx, call);
-                false
-            },
-        );
+        self.incoming.waiting.retain(&|flow| flow.is_call && flow.from != local, &mut |call| {
+            refuse(cx, call);
+            false
+        });
     }
 
     fn deliver<A: Address>(&mut self, cx: &mut Context<'_, A>, query: QueuedQuery) {
@@ -190,7 +188,7 @@ impl Queries {
 /// Refuses a call. This needs no state, because a node never stops leaving, and so refuses every later copy too.
 fn refuse<A: Address>(cx: &mut Context<'_, A>, call: &QueuedQuery) {
     let history = call.history + cx.now.saturating_duration_since(call.arrived);
-    let history = u32::try_from(history.as_millis()).unwrap_or(u32::MAX);
+    let history = millis(history);
     cx.stats.query.refused += 1;
     cx.send(call.id.from, QueryDraft::Refusal { id: call.id.id, history });
 }

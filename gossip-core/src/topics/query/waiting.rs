@@ -170,18 +170,18 @@ impl FairQueue {
     }
 
     pub(super) fn remove(&mut self, id: QuestionId) {
-        self.retain(|flow| flow.from == id.from, |query| query.id != id);
+        self.retain(&|flow| flow.from == id.from, &mut |query| query.id != id);
     }
 
     /// Drops the queries for which `keep` returns `false`, from the selected flows.
     pub(super) fn retain(
         &mut self,
-        is_selected: impl Fn(Flow) -> bool,
-        mut keep: impl FnMut(&QueuedQuery) -> bool,
+        is_selected: &dyn Fn(Flow) -> bool,
+        keep: &mut dyn FnMut(&QueuedQuery) -> bool,
     ) {
         self.queues.retain_mut(|queue| {
             if is_selected(queue.flow) {
-                queue.queries.retain(&mut keep);
+                queue.queries.retain(&mut *keep);
             }
             !queue.queries.is_empty()
         });
@@ -189,7 +189,7 @@ impl FairQueue {
 
     pub(super) fn on_timeout(&mut self, now: Instant) {
         if self.sweep_at.is_some_and(|at| at <= now) {
-            self.retain(|_| true, |query| now < query.deadline);
+            self.retain(&|_| true, &mut |query| now < query.deadline);
             self.sweep_at = (!self.is_empty()).then_some(now + SWEEP_INTERVAL);
         }
     }
