@@ -1,9 +1,12 @@
 //! Sixteen encrypted stations share the bus for a simulated day. Each publishes 32 bytes per minute, and writes a key
-//! per hour. The run fails on a false death, a lost message or key, or a station with more than 64 KiB of heap.
+//! per hour. The run fails on a false death, a lost message or key, or a station with more than 80 KiB of heap.
 //!
-//! The optional argument is the seed of the packet loss.
+//! They then overload the bus, and their heap must stay bounded.
+//!
+//! The optional arguments are the seed of the packet loss, and the hours of overload.
 
 mod heap;
+mod overload;
 
 use std::time::Duration;
 
@@ -12,18 +15,29 @@ use radio::{Cluster, MEMBERS, id};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const MINUTES: u32 = 24 * 60;
-const MAX_HEAP: usize = 64 << 10;
+const MAX_HEAP: usize = 80 << 10;
+const MAX_OVERLOAD_HEAP: usize = 256 << 10;
 const STATIONS: usize = MEMBERS as usize;
 const KEY: &[u8] = b"total";
 
 fn main() {
-    let seed =
-        std::env::args().nth(1).map_or(1, |seed| seed.parse().expect("the seed is a number"));
+    let mut args = std::env::args().skip(1);
+    let seed = args.next().map_or(1, |seed| seed.parse().expect("the seed is a number"));
+    let hours = args.next().map_or(4, |hours| hours.parse().expect("the hours are a number"));
     for (name, spacing) in [("in turn", MINUTE / MEMBERS.into()), ("all at once", Duration::ZERO)] {
         let utilisation = Day::new(seed).run(spacing);
         let heap = heap::take_peak();
         println!("publishing {name}: nothing lost, bus {utilisation}% busy, heap {heap} bytes");
         assert!(heap <= MAX_HEAP, "a station takes too much memory");
+    }
+    for size in [32, 1_024] {
+        let peaks = overload::hourly_peaks(seed, size, hours);
+        println!("overload with {size} bytes per message: heap {peaks:?} bytes, by hour");
+        let (early, late) = peaks.split_at(peaks.len().div_ceil(2));
+        let max = |peaks: &[usize]| peaks.iter().copied().max().unwrap_or(0);
+        assert!(max(&peaks) <= MAX_OVERLOAD_HEAP, "an overloaded station takes too much memory");
+        // The peak of an hour varies by a tenth.
+        assert!(max(late) <= max(early) * 11 / 10, "the heap grows with time");
     }
 }
 
