@@ -16,7 +16,7 @@
 //! | Level | Content |
 //! | --- | --- |
 //! | `ERROR` | A panic on the driver's thread, or a new epoch that cannot be stored |
-//! | `WARN` | Each [`Warning`], suspicions of this node, isolation, clock skew, a full member list or store, id conflicts, lost events, lost leases, file errors, a missing cluster name |
+//! | `WARN` | Each [`Warning`], suspicions of this node, isolation, clock skew, a full member list or store, id conflicts, lost events, lost leases, file errors, a missing cluster name, a closure that blocks the node |
 //! | `INFO` | Startup with all addresses, membership changes and clock steps |
 //! | `DEBUG` | Key changes, swarm peers, gaps on topics, slow subscribers, rejected packets and connections, failed requests, socket errors, repeated warnings |
 //! | `TRACE` | Every packet |

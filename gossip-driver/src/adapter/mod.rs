@@ -71,7 +71,7 @@
 //! No foreign code runs while the node is locked, because a log subscriber may block and a waker may drop a task that
 //! uses the node. Log lines, metrics and wake-ups are collected under the lock and dispatched after it is released. The
 //! closures passed to `read`, `until` and `watch` are the exception. They run under a shared lock, so they may read any
-//! node but modify none.
+//! node but modify none, and must take no other lock.
 
 mod backoff;
 pub(crate) mod connection;

@@ -320,8 +320,8 @@ impl Gossip {
     /// Waits until `condition` returns `true`.
     ///
     /// Resolves to `true`, or to `false` if the node stops first. The waiting task or thread evaluates `condition`
-    /// after every change, with the same restrictions as [`read`](Self::read). A state that lasts only briefly may be
-    /// missed.
+    /// after every change. Like a [`read`](Self::read) closure, it runs under the node's lock, so it must not modify the
+    /// node or take another lock. A state that lasts only briefly may be missed.
     ///
     /// # Examples
     ///
@@ -336,8 +336,9 @@ impl Gossip {
 
     /// Returns a [`Watch`] on a value computed from the node's state.
     ///
-    /// The waiting task or thread evaluates `compute`, with the same restrictions as [`read`](Self::read). The watch
-    /// wakes you only when the result differs from the previous one.
+    /// The waiting task or thread evaluates `compute`. Like a [`read`](Self::read) closure, it runs under the node's
+    /// lock, so it must not modify the node or take another lock. The watch wakes you only when the result differs from
+    /// the previous one.
     ///
     /// Each wait evaluates `compute` when it begins and before it times out. In between, a change of a member, a key or
     /// this node's own state triggers an evaluation at once. Other traffic triggers at most one every 100 ms, so a
@@ -368,6 +369,12 @@ impl Gossip {
     ///
     /// The node is locked while `f` runs, so keep `f` short. It may read this node and other nodes through their
     /// handles, but it must not modify them.
+    ///
+    /// # Deadlocks
+    ///
+    /// Take no lock in `f`, such as a `Mutex` of your application. A thread that uses the node while it holds that lock
+    /// would wait for `f`, and the node would hang until its peers mark it as dead. Copy what `f` needs beforehand. A
+    /// node that stays locked for five seconds logs a warning.
     ///
     /// # Panics
     ///

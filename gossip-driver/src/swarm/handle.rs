@@ -200,7 +200,8 @@ impl Swarm {
 
     /// Calls `f` with the member's protocol state and returns its result.
     ///
-    /// `f` has the same restrictions as a [`Gossip::read`](crate::Gossip::read) closure.
+    /// Like a [`Gossip::read`](crate::Gossip::read) closure, `f` runs under the member's lock, so it must not take
+    /// another lock.
     ///
     /// # Panics
     ///
