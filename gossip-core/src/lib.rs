@@ -25,30 +25,33 @@
 //! 4. If the deadline has passed, call [`Node::handle_timeout`].
 //!
 //! Keep steps 3 and 4 in this order, or a probe can time out while its ack is waiting in the socket buffer. This is a
-//! complete driver for UDP:
+//! minimal driver for UDP:
 //!
 //! ```no_run
 //! use std::net::{SocketAddr, UdpSocket};
-//! use std::time::{Duration, Instant as Clock};
+//! use std::time::{Duration, Instant as Clock, SystemTime};
 //!
 //! use gossip_core::{Config, Epoch, Instant, Local, Node, NodeId};
 //!
 //! fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let mut args = std::env::args().skip(1);
 //!     let socket = UdpSocket::bind(args.next().ok_or("usage: ADDRESS [SEED]...")?)?;
+//!     socket.set_write_timeout(Some(Duration::from_millis(1)))?; // a send must not block
 //!     let seeds = args.map(|seed| seed.parse()).collect::<Result<Vec<SocketAddr>, _>>()?;
 //!     let address = socket.local_addr()?;
 //!     let origin = Clock::now();
 //!     let now = || Instant::from_micros(origin.elapsed().as_micros() as u64);
 //!
-//!     // In production, increase the epoch on every start and get the entropy from the operating system.
-//!     let epoch = Epoch::new(1).unwrap();
-//!     let entropy = [42; 32];
+//!     let unix_millis = SystemTime::UNIX_EPOCH.elapsed()?.as_millis() as u64;
+//!     let epoch = Epoch::new(unix_millis).ok_or("the wall clock is wrong")?; // higher on every start
+//!     let mut entropy = [0; 32];
+//!     getrandom::fill(&mut entropy)?;
 //!     let id = NodeId::from_name(&address.to_string());
 //!     let local = Local::new(id, epoch, address).cluster("orders");
 //!     // This driver has no stream transport, so the node must use datagrams only.
 //!     let config = Config::lan().with(|config| config.requests.enabled = false);
 //!     let mut node = Node::new(now(), local, config, entropy)?;
+//!     node.set_wall_clock(now(), unix_millis);
 //!     node.set_seeds(now(), seeds); // retried until they respond
 //!
 //!     let mut buf = [0; 65_535];
@@ -74,8 +77,8 @@
 //! }
 //! ```
 //!
-//! [`Node`] documents the full contract, including what the clock must do and how to add a stream transport such as
-//! TCP. To use another network, implement [`Address`].
+//! [`Node`] documents the full contract, including what to do when a clock jumps and how to add a stream transport such
+//! as TCP. To use another network, implement [`Address`].
 //!
 //! # What a node provides
 //!

@@ -61,6 +61,9 @@ use crate::{Address, Instant, time};
 /// [`Config::datagram_budget`](crate::Config::datagram_budget) bytes. A stream transport is optional: either handle
 /// [`poll_request`](Self::poll_request), or turn off [`RequestsConfig::enabled`](crate::RequestsConfig::enabled).
 ///
+/// A datagram that cannot be delivered must be dropped, and must never hold up others. The node keeps contacting dead
+/// members and seeds, so a send queue that waits for address resolution, as smoltcp's does, would silence it.
+///
 /// # Time
 ///
 /// `now` does not have to be precise, and a value earlier than the previous one is treated as the previous one. If a
