@@ -14,6 +14,7 @@ use crate::signed::Proofs;
 use crate::time::WallTime;
 use crate::topics::Topics;
 use crate::util::hash::HashKey;
+use crate::util::log::debug;
 use crate::util::rng::Rng;
 use crate::wire::MIN_ENCRYPTED_BUDGET;
 use crate::{Address, Config, ConfigError, Incarnation, Instant, KeyRing, Local, Member, Node};
@@ -196,6 +197,7 @@ impl<A: Address> NodeBuilder<A> {
         for attach in [keys, topics, seal].into_iter().flatten() {
             attach(&mut node, &mut setup);
         }
+        debug!(node.membership.state, "starting as incarnation {}", node.local().incarnation());
         node.run_effects();
         Ok(node)
     }

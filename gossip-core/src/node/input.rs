@@ -11,6 +11,7 @@ use crate::membership::detector::message::DetectorMessage;
 use crate::membership::repair::message::RepairMessage;
 use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source, Via};
+use crate::util::log::debug;
 use crate::wire::kind::{KEY_WANT, RECORD, WIDE_RECORD};
 use crate::wire::{Channel, ENVELOPE, ReadError, SEALED, Unsealed};
 use crate::{
@@ -50,6 +51,7 @@ impl<A: Address> Node<A> {
         let len = datagram.len();
         let opened =
             self.open(datagram, MAX_DATAGRAM, Channel::Datagram).inspect_err(|reject| {
+                debug!(self.membership.state, "rejecting a datagram from {from:?}: {reject}");
                 if matches!(reject, Reject::Cluster | Reject::UnknownKey(_) | Reject::Version(_)) {
                     self.membership.on_foreign(&from);
                 }

@@ -3,7 +3,9 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use gossip_core::{Config, Event, KeyRing, Order, Scope, Topic};
+use gossip_core::{
+    Config, Epoch, Event, Instant, KeyRing, Local, Node, NodeId, Order, Scope, Topic,
+};
 use gossip_sim::{App, Cx, Network, Sim, SimConfig};
 use log::{Level, LevelFilter, Log, Metadata, Record};
 
@@ -79,6 +81,31 @@ fn crash_is_logged_from_the_probe_to_the_verdict() {
             "member 00000005 at 4 has status dead",
         ],
     );
+}
+
+#[test]
+fn failed_join_is_logged_on_both_sides() {
+    let lines = capture(Level::Debug, || {
+        let start = |address: u8, cluster| {
+            let local = Local::new(NodeId::from_u128(address.into()), Epoch::default(), address);
+            Node::new(Instant::ORIGIN, local.cluster(cluster), Config::lan(), [address; 32])
+                .unwrap()
+        };
+        let mut seed = start(1, "orders");
+        let mut joiner = start(2, "odrers");
+        joiner.set_seeds(Instant::ORIGIN, [1]);
+        let now = Instant::ORIGIN + seconds(5);
+        let mut buf = [0; 1_500];
+        let mut join = joiner.poll_transmit(now, &mut buf).unwrap().bytes.to_vec();
+        seed.handle_datagram(now, &2, &mut join).unwrap_err();
+        joiner.handle_timeout(now);
+    });
+    let expected = [
+        "00000002: starting as incarnation",
+        "00000001: rejecting a datagram from 2: packet from another cluster",
+        "00000002: retrying seed 1",
+    ];
+    assert_in_order(&lines, &expected);
 }
 
 /// The example in the testing recipe.

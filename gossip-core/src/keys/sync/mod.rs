@@ -221,7 +221,7 @@ impl Synchronizer {
     /// Handles equal digests from the last three peers. A seed or a barrier still needs a round, which is cheap now.
     fn on_agreement<A: Address>(&mut self, cx: &Context<'_, A>) {
         if self.state.is_stale() {
-            debug!(cx, "keys are no longer stale: three peers have equal digests");
+            debug!(cx, "keys are no longer stale: recent peers have equal digests");
         }
         self.state.on_agreement();
         if self.state.seed().is_some() || self.has_pending_barrier() {

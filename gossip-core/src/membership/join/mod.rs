@@ -23,6 +23,7 @@ use super::effect::Effect;
 use super::round_robin::RoundRobin;
 use crate::member::{Slot, Table};
 use crate::transport::draft::JoinDraft;
+use crate::util::log::debug;
 use crate::util::rng::Rng;
 use crate::{Address, Config, Event, Instant, JoinError, JoinEvent, JoinId, NodeId, Status};
 
@@ -356,6 +357,7 @@ impl<A: Address> Seeds<A> {
         {
             cx.ping_once(to, Some(to));
         } else if let Some((index, to)) = seed {
+            debug!(cx, "retrying seed {to:?}, where no live member is known");
             self.cursor = index + 1;
             cx.push(join_effect(&to, self.nonce));
         }
