@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::error::Error;
 use std::fs::{self, File};
 use std::io::{self, Read};
+use std::net::Ipv4Addr;
 use std::os::fd::AsRawFd;
 use std::time::{Instant as Clock, SystemTime};
 
@@ -22,7 +23,8 @@ pub(crate) fn run() -> Result<Infallible, Box<dyn Error>> {
     let args: Vec<String> = std::env::args().skip(1).collect();
     let [tap, settings @ ..] = &args[..] else { return Err(USAGE.into()) };
     let boot = parse(settings)?;
-    let device = TunTapInterface::new(tap, Medium::Ethernet).map_err(|e| format!("{tap}: {e}"))?;
+    let device = open(tap).map_err(|error| format!("{tap}: {error}"))?;
+    eprintln!("joining {:?} as {} through {:?}", boot.cluster, boot.address, boot.seeds);
     let fd = device.as_raw_fd();
 
     let origin = Clock::now();
@@ -46,27 +48,40 @@ pub(crate) fn run() -> Result<Infallible, Box<dyn Error>> {
     }
 }
 
+fn open(tap: &str) -> io::Result<TunTapInterface> {
+    // For root, the kernel would create a missing device, but leave it down.
+    let devices = fs::read_to_string("/proc/net/dev")?;
+    if !devices.lines().any(|line| line.split(':').next().map(str::trim) == Some(tap)) {
+        return Err(io::Error::other("no such device"));
+    }
+    TunTapInterface::new(tap, Medium::Ethernet)
+}
+
 fn parse(args: &[String]) -> Result<Boot, Box<dyn Error>> {
     let [key_file, cluster, address, gateway, seeds @ ..] = args else { return Err(USAGE.into()) };
     let keys = fs::read_to_string(key_file).map_err(|error| format!("{key_file}: {error}"))?;
-    let address: Ipv4Cidr = address.parse().map_err(|()| USAGE)?;
+    let cidr = address.parse().ok().filter(|cidr: &Ipv4Cidr| is_unicast(cidr.address()));
+    let address = cidr.ok_or_else(|| format!("{address}: expected a unicast IP/PREFIX"))?;
+    let seeds =
+        seeds.iter().map(|seed| seed.parse().map_err(|_| format!("{seed}: expected IP:PORT")));
     let [a, b, c, d] = address.address().octets();
     let unix_millis = unix_millis();
     Ok(Boot {
         // Locally administered, and as unique as the IP address.
         mac: EthernetAddress([0x02, 0, a, b, c, d]),
         address,
-        gateway: Some(gateway.parse().map_err(|_| USAGE)?),
+        gateway: Some(gateway.parse().map_err(|_| format!("{gateway}: expected an IP"))?),
         cluster: cluster.clone(),
         keyring: keys.parse().map_err(|error| format!("{key_file}: {error}"))?,
-        seeds: seeds
-            .iter()
-            .map(|seed| seed.parse().map_err(|_| USAGE))
-            .collect::<Result<_, _>>()?,
+        seeds: seeds.collect::<Result<_, _>>()?,
         epoch: Epoch::new(unix_millis).ok_or("the wall clock is too far in the future")?,
         entropy: entropy()?,
         unix_millis,
     })
+}
+
+fn is_unicast(ip: Ipv4Addr) -> bool {
+    !ip.is_unspecified() && !ip.is_multicast() && !ip.is_broadcast()
 }
 
 /// `phy::wait` rounds down to milliseconds, so the loop would spin through the rest.

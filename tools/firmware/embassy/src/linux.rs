@@ -11,6 +11,11 @@ pub(crate) use std::{eprintln, println};
 pub(crate) use embassy_net_tuntap::TunTapDevice as Driver;
 
 pub(crate) fn ethernet(tap: &str, mac: [u8; 6]) -> io::Result<Driver> {
+    // For root, the kernel would create a missing device, but leave it down.
+    let devices = fs::read_to_string("/proc/net/dev")?;
+    if !devices.lines().any(|line| line.split(':').next().map(str::trim) == Some(tap)) {
+        return Err(io::Error::other("no such device"));
+    }
     let mut driver = Driver::new(tap)?;
     driver.set_hardware_address(mac);
     Ok(driver)

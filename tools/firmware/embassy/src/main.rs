@@ -25,6 +25,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::ToString;
 use core::error::Error;
+use core::net::Ipv4Addr;
 
 use embassy_executor::Spawner;
 use embassy_net::{Ipv4Cidr, Runner, StackResources, StaticConfigV4};
@@ -53,9 +54,11 @@ fn start(spawner: Spawner) -> Result<(), Box<dyn Error>> {
         return Err(USAGE.into());
     };
     let keys = platform::read_file(key_file).map_err(|error| format!("{key_file}: {error}"))?;
-    let address: Ipv4Cidr = address.parse().map_err(|()| USAGE)?;
-    let gateway = Some(gateway.parse().map_err(|_| USAGE)?);
-    let seeds = seeds.iter().map(|seed| seed.parse().map_err(|_| USAGE));
+    let cidr = address.parse().ok().filter(|cidr: &Ipv4Cidr| is_unicast(cidr.address()));
+    let address = cidr.ok_or_else(|| format!("{address}: expected a unicast IP/PREFIX"))?;
+    let gateway = Some(gateway.parse().map_err(|_| format!("{gateway}: expected an IP"))?);
+    let seeds =
+        seeds.iter().map(|seed| seed.parse().map_err(|_| format!("{seed}: expected IP:PORT")));
     let unix_millis = platform::unix_millis()?;
     let boot = Boot {
         id: NodeId::from_name(&address.address().to_string()),
@@ -79,9 +82,14 @@ fn start(spawner: Spawner) -> Result<(), Box<dyn Error>> {
     let random_seed = u64::from_le_bytes(platform::entropy()?);
     let (stack, runner) = ethernet::stack(driver, config, resources, random_seed);
 
+    eprintln!("joining {cluster:?} as {address} through {:?}", boot.seeds);
     spawner.spawn(network(runner)?);
     spawner.spawn(task::gossip(stack, boot)?);
     Ok(())
+}
+
+fn is_unicast(ip: Ipv4Addr) -> bool {
+    !ip.is_unspecified() && !ip.is_multicast() && !ip.is_broadcast()
 }
 
 #[embassy_executor::task]

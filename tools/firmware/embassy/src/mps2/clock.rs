@@ -1,4 +1,4 @@
-//! Embassy's clock, in milliseconds. The FPGA's counter keeps the time, because an emulator can miss SysTick interrupts.
+//! Embassy's clock, in milliseconds. The FPGA's counter keeps the time, because QEMU can miss SysTick interrupts.
 
 use core::cell::{Cell, RefCell};
 use core::task::Waker;
