@@ -19,7 +19,7 @@
 //!
 //! The code that connects a node to the outside world is called a *driver*. It repeats four steps:
 //!
-//! 1. Send every datagram from [`Node::poll_transmit`], and handle every event from [`Node::poll_event`].
+//! 1. Handle every event from [`Node::poll_event`], and send every datagram from [`Node::poll_transmit`].
 //! 2. Wait for a datagram, but no longer than the deadline from [`Node::poll_timeout`].
 //! 3. If a datagram arrived, pass it to [`Node::handle_datagram`].
 //! 4. If the deadline has passed, call [`Node::handle_timeout`].
@@ -56,12 +56,12 @@
 //!
 //!     let mut buf = [0; 65_535];
 //!     loop {
+//!         while let Some(event) = node.poll_event() {
+//!             println!("{event}");
+//!         }
 //!         while let Some(transmit) = node.poll_transmit(now(), &mut buf) {
 //!             // A send error is equivalent to packet loss.
 //!             let _ = socket.send_to(transmit.bytes, transmit.to);
-//!         }
-//!         while let Some(event) = node.poll_event() {
-//!             println!("{event}");
 //!         }
 //!         let deadline = node.poll_timeout().expect("a running node has a deadline");
 //!         let wait = deadline.saturating_duration_since(now()).max(Duration::from_millis(1));

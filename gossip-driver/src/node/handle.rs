@@ -320,8 +320,8 @@ impl Gossip {
     /// Waits until `condition` returns `true`.
     ///
     /// Resolves to `true`, or to `false` if the node stops first. The waiting task or thread evaluates `condition`
-    /// after every change. Like a [`read`](Self::read) closure, it runs under the node's lock, so it must not modify the
-    /// node or take another lock. A state that lasts only briefly may be missed.
+    /// after every change. Like a [`read`](Self::read) closure, it runs under the node's lock, so it must not modify
+    /// the node or take another lock. A state that lasts only briefly may be missed.
     ///
     /// # Examples
     ///
