@@ -362,7 +362,7 @@ pub struct RepairConfig {
     /// with small socket buffers. The limit does not apply to streams, which have their own congestion control.
     ///
     /// A limit below 1 MiB indicates a low-bandwidth link. It then also paces the fragments of topic messages, and a
-    /// publisher has at most a quarter of its retransmit buffer in flight as small messages.
+    /// publisher with a retransmit buffer of up to 64 KiB has a quarter of it, or 4 KiB, in flight as small messages.
     ///
     /// Presets: LAN 4 MiB, WAN 1 MiB, local 4 MiB.
     pub bytes_per_second: u32,
@@ -599,8 +599,8 @@ impl Config {
     /// | Topics | 1 KiB per message, a 12 KiB retransmit buffer, 32 publishers | retransmission after 12 s, for 170 s |
     /// | Queues | 64 events, 16 transmits, 16 pending operations | anti-entropy at 256 B/s |
     ///
-    /// At most four messages of the largest size, or 48 small ones, may be in transit in the whole cluster. Beyond
-    /// that, subscribers can get gaps.
+    /// At most four messages of the largest size, or 32 of up to 32 bytes, may be in transit in the whole cluster.
+    /// Beyond that, subscribers can get gaps.
     ///
     /// The times suit a bus of 38,400 baud. On a slower one, lengthen them in proportion or use fewer nodes.
     #[must_use]

@@ -197,12 +197,12 @@ fn preset_delivers_four_largest_messages_at_once() {
 }
 
 #[test]
-fn preset_delivers_three_small_messages_from_every_member_at_once() {
+fn preset_delivers_two_small_messages_from_every_member_at_once() {
     assert_bursts_arrive(|sim| {
-        for node in (0..16).cycle().take(48) {
+        for node in (0..16).cycle().take(32) {
             sim.publish(node, topic(), &[7; 32], Order::Fifo).unwrap();
         }
-        48
+        32
     });
 }
 
@@ -214,4 +214,30 @@ fn preset_delivers_all_small_messages_that_one_publisher_accepts() {
         assert!(accepted > 100, "only {accepted} messages were accepted");
         accepted
     });
+}
+
+#[test]
+fn publisher_sleeps_while_it_waits_for_credit() {
+    let mut sim = bus(0);
+    sim.run_for(5 * MINUTE);
+    while sim.publish(0, topic(), &[7], Order::Fifo).is_ok() {}
+    let is_polling = |_: &u32| {
+        sim.run_for(Duration::from_secs(1));
+        sim.node(0).poll_timeout() <= Some(sim.clock(0) + Duration::from_millis(5))
+    };
+    let seconds = (0..600).filter(is_polling).count();
+    assert!(seconds < 120, "it polled for {seconds} s");
+}
+
+#[test]
+fn low_repair_rate_does_not_shrink_a_large_window() {
+    let config = Config::lan().with(|config| config.repair.bytes_per_second = 512 << 10);
+    let mut sim = nodes(5, 1, &config, Protocols::ALL);
+    join(&mut sim);
+    // Until its death, no message is confirmed.
+    sim.crash(4);
+    for _ in 0..15_000 {
+        sim.publish(0, topic(), &[7; 100], Order::Fifo).unwrap();
+        sim.run_for(Duration::from_micros(66));
+    }
 }

@@ -4,7 +4,8 @@
 //! `broadcast.window`, because members drop a payload that has stopped growing. They are also limited to
 //! `repair.bytes_per_second` if that is below 1 MiB/s, or if a member of minor version 0 is live.
 //!
-//! Small messages are limited by congestion control, and on a low-bandwidth link also by flow control.
+//! Small messages are limited by congestion control, and with a small window on a low-bandwidth link also by flow
+//! control.
 
 use core::time::Duration;
 
@@ -23,8 +24,11 @@ const TICK: Duration = Duration::from_millis(5);
 /// A `repair.bytes_per_second` below this indicates a low-bandwidth link, and then also limits large payloads.
 const SLOW_LINK_RATE: u32 = 1 << 20;
 
-/// The bytes of unconfirmed small messages that flow control allows even with a tiny window: 27 messages at most.
-const MIN_SMALL_CREDIT: usize = 3 << 10;
+/// The bytes of unconfirmed small messages that flow control allows even with a tiny window: 36 messages at most.
+const MIN_SMALL_CREDIT: usize = 4 << 10;
+
+/// The largest window whose small messages all fit into the send buffer, where they can wait for credit.
+const MAX_BUFFERED_WINDOW: usize = 64 << 10;
 
 /// Payload size above which the first fragment is sent ahead of the rest. It tells other bulk publishers to reduce
 /// their share of the window.
@@ -36,7 +40,7 @@ const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 /// Time for which this node yields to another origin that has stopped sending.
 const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// The flow control state for outgoing fragments.
+/// The flow control state for outgoing messages.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Flow {
     /// In bytes per second.
@@ -44,9 +48,23 @@ pub(super) struct Flow {
     pacer: Pacer,
     /// Maximum number of unconfirmed bytes in fragments. It is recomputed at `next_tick`.
     pub(super) in_flight_limit: usize,
-    pub(super) next_tick: Instant,
+    next_tick: Instant,
     /// When the last fragment left.
     sent_at: Option<Instant>,
+    /// Maximum number of unconfirmed bytes in small messages, if they are limited.
+    small_credit: Option<usize>,
+}
+
+impl Flow {
+    /// Relays cannot queue a whole window of small messages, and leave the excess to anti-entropy. On a low-bandwidth
+    /// link, that would take longer than the messages are retained, so a publisher holds most of them back.
+    pub(super) fn new(config: &Config) -> Self {
+        let window = config.broadcast.window_bytes;
+        let is_limited =
+            config.repair.bytes_per_second < SLOW_LINK_RATE && window <= MAX_BUFFERED_WINDOW;
+        let small_credit = is_limited.then_some(MIN_SMALL_CREDIT.max(window / 4));
+        Self { small_credit, ..Self::default() }
+    }
 }
 
 /// Returns the bytes of a payload that fit into a datagram.
@@ -82,19 +100,21 @@ impl Broadcast {
         let is_due = self.publisher.large().is_some_and(|large| large.deadline(window) <= cx.now);
         let is_within_rate = self.flow.pacer.ready_at(Duration::ZERO) <= cx.now;
         Room {
-            small: self.sender.room_for_small(cx.now).filter(|_| self.has_small_credit(cx)),
+            small: self.sender.room_for_small(cx.now).filter(|_| self.has_small_credit()),
             first_fragment: has_room,
             next_fragment: ((has_room && has_credit) || is_due) && is_within_rate,
         }
     }
 
     /// Returns whether flow control allows another small message.
-    ///
-    /// Relays cannot queue a whole window of them, and leave the excess to anti-entropy. On a low-bandwidth link, that
-    /// would take longer than the messages are retained.
-    fn has_small_credit<A>(&self, cx: &Context<'_, A>) -> bool {
-        let credit = (cx.config.broadcast.window_bytes / 4).max(MIN_SMALL_CREDIT);
-        cx.config.repair.bytes_per_second >= SLOW_LINK_RATE || self.retention.small_bytes() < credit
+    pub(super) fn has_small_credit(&self) -> bool {
+        self.flow.small_credit.is_none_or(|credit| self.retention.small_bytes() < credit)
+    }
+
+    /// Returns when to try the send buffer again. Polling for small credit could keep a device awake for minutes.
+    pub(super) fn next_tick(&self) -> Option<Instant> {
+        let awaits_credit = !self.has_small_credit() && !self.publisher.has_fragments();
+        (!self.publisher.is_empty() && !awaits_credit).then_some(self.flow.next_tick)
     }
 
     /// Returns whether the send buffer holds more than flow control allows before the next stability check ends. The

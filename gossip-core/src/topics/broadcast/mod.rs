@@ -113,7 +113,7 @@ impl Broadcast {
                 secret,
             ),
             publisher: Publisher::default(),
-            flow: Flow::default(),
+            flow: Flow::new(config),
             retention: Retention::default(),
             checks: Checks::new(secret),
             recheck: None,
@@ -286,7 +286,7 @@ impl Timer for Broadcast {
     fn next_timeout(&self) -> Option<Instant> {
         time::earliest([
             self.sender.next_timeout(),
-            (!self.publisher.is_empty()).then_some(self.flow.next_tick),
+            self.next_tick(),
             self.own_timeout(),
             self.checks.next(),
             self.recheck.map(|recheck| recheck.due),

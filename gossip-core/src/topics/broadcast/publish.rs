@@ -181,6 +181,7 @@ impl Broadcast {
             && self.can_retain(cx, 2)
             && self.sender.has_room(Class::Fragment)
             && self.sender.room_for_small(cx.now).is_some()
+            && self.has_small_credit()
         {
             self.publisher.on_ready(cx.now);
             cx.emit(Event::Topic(TopicEvent::Ready));
