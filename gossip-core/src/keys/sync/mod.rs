@@ -139,7 +139,9 @@ impl Synchronizer {
     /// Marks this node as stale, because peers may have many keys that it lacks. Discards the current round unless it
     /// is a hand-over, since its confirmations are out of date. Earlier equal digests count until one differs.
     pub(crate) fn fall_behind<A: Address>(&mut self, cx: &Context<'_, A>) {
-        debug!(cx, "keys may be stale");
+        if !self.state.is_stale() {
+            debug!(cx, "keys may be stale");
+        }
         self.state.become_stale();
         self.gateway.reset();
         if self.handover.is_none() {

@@ -411,7 +411,16 @@ fn assess_local_health<A: Address>(cx: &mut Context<'_, A>, probe: &mut Probe) {
     if cx.rules.detects_isolation {
         probe.health_penalty = penalty;
     } else {
-        cx.timing.health.worsen(penalty);
+        worsen_health(cx, penalty);
+    }
+}
+
+pub(super) fn worsen_health<A: Address>(cx: &mut Context<'_, A>, penalty: u8) {
+    let before = cx.timing.health.score();
+    cx.timing.health.worsen(penalty);
+    let after = cx.timing.health.score();
+    if after != before {
+        debug!(cx, "local health score rises to {after}, which lengthens probes");
     }
 }
 

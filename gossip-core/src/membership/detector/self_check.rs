@@ -14,7 +14,7 @@ use core::time::Duration;
 use smallvec::SmallVec;
 
 use super::FailureDetector;
-use super::probe::Probe;
+use super::probe::{Probe, worsen_health};
 use crate::membership::context::Context;
 use crate::membership::timing::probe::ack_timeout;
 use crate::util::log::debug;
@@ -138,7 +138,7 @@ impl FailureDetector {
         for probe in self_check.probes {
             // A refusal shows that this node's network works.
             if probe.connection != ConnectionOutcome::Refused {
-                cx.timing.health.worsen(probe.health_penalty);
+                worsen_health(cx, probe.health_penalty);
             }
             if self.search.is_searching() {
                 cx.stats.detector.accusations_withheld += 1;
