@@ -94,7 +94,7 @@ impl Engine {
         let exporter = Exporter::new(&state.node);
         let engine = Self {
             delivered: state.delivered.clone(),
-            shared: Shared::new(&link, state, move |entry| entry.log(id)),
+            shared: Shared::new(&link, id, state, move |entry| entry.log(id)),
             link,
             connections: Mutex::new(Connections::new(&config.requests, idle_budget.clone())),
             idle_budget,

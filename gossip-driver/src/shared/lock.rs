@@ -3,6 +3,7 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
+use gossip_core::NodeId;
 use parking_lot::{RwLock, RwLockWriteGuard};
 use tracing::warn;
 
@@ -26,12 +27,13 @@ fn with_read_locks<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
 /// nodes. A nested read therefore overtakes queued writers, which may be waiting for the outer closure.
 pub(crate) struct Lock<S> {
     state: RwLock<S>,
+    node: NodeId,
     deadlock_timeout: Duration,
 }
 
 impl<S> Lock<S> {
-    pub(crate) fn new(state: S) -> Self {
-        Self { state: RwLock::new(state), deadlock_timeout: DEADLOCK_TIMEOUT }
+    pub(crate) fn new(node: NodeId, state: S) -> Self {
+        Self { state: RwLock::new(state), node, deadlock_timeout: DEADLOCK_TIMEOUT }
     }
 
     /// Locks the state to change it, and warns if that takes [`DEADLOCK_TIMEOUT`].
@@ -51,6 +53,7 @@ impl<S> Lock<S> {
         assert!(holds_none, "deadlock: closures on two nodes are modifying each other's node");
         // The closure may only be slow, and this thread may be the driver, so it must not panic.
         warn!(
+            node = %self.node,
             "possible deadlock: the node has been locked for {:?}; a `read`, `until` or `watch` closure must not \
              block or take a lock",
             self.deadlock_timeout
@@ -103,7 +106,10 @@ mod tests {
 
     #[test]
     fn writer_warns_of_a_blocked_closure_and_then_proceeds() {
-        let lock = &Lock { deadlock_timeout: Duration::from_millis(1), ..Lock::new(0) };
+        let lock = &Lock {
+            deadlock_timeout: Duration::from_millis(1),
+            ..Lock::new(NodeId::from_u128(1), 0)
+        };
         let (warn, warnings) = mpsc::channel();
         let log = Listener(Level::WARN, move |event: &Event<'_>| {
             warn.send(format!("{event:?}")).unwrap()

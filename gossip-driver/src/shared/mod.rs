@@ -8,7 +8,7 @@ pub(crate) mod publish;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
-use gossip_core::{CommandError, Instant};
+use gossip_core::{CommandError, Instant, NodeId};
 
 use self::link::Link;
 use self::lock::{Lock, Locked};
@@ -66,11 +66,12 @@ impl<S: Protocol> RefUnwindSafe for Shared<S> {}
 impl<S: Protocol> Shared<S> {
     pub(crate) fn new(
         link: &Arc<Link>,
+        node: NodeId,
         state: S,
         write_log: impl Fn(S::LogEntry) + Send + Sync + 'static,
     ) -> Arc<Self> {
         Arc::new(Self {
-            state: Lock::new(state),
+            state: Lock::new(node, state),
             changed: Notifier::default(),
             published: Notifier::default(),
             stopped: Notifier::default(),

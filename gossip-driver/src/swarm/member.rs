@@ -57,7 +57,7 @@ impl Member {
             id,
             name: settings.name,
             is_ending: Arc::clone(&state.ending),
-            shared: Shared::new(link, state, move |update| update.log(id, &name)),
+            shared: Shared::new(link, id, state, move |update| update.log(id, &name)),
             blocked: settings.blocked,
         };
         member.set_seeds(settings.seeds)?;
