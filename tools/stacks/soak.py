@@ -3,6 +3,7 @@
 
 One seed is switched off throughout. Every two seconds, an agent writes a key and publishes a message. An example fails
 if an agent marks it as dead, if it does not report exactly the three as dead, or if an agent misses one of its echoes.
+Finally, all agents overload it with messages, and it must recover.
 
 It needs Linux, root, and the commands ip, nft, unshare and nsenter. `.ci/run stacks` builds and runs all examples."""
 

@@ -1,4 +1,4 @@
-"""Takes one device and its agents through a power loss."""
+"""Takes one device and its agents through a power loss, and then through overload."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -14,6 +14,8 @@ JOIN_SECONDS = 30
 ECHO_SECONDS = 5
 ROUND_SECONDS = 2
 POLL_SECONDS = 0.02
+RECOVERY_SECONDS = 90
+BURST_MESSAGES = 40
 
 
 class Trial:
@@ -38,6 +40,7 @@ class Trial:
         end = monotonic() + seconds
         while monotonic() < end:
             await asyncio.gather(self._echo(), asyncio.sleep(ROUND_SECONDS))
+        await self._overload()
         self._check()
         if sorted(self.device.dead_ips) != sorted(victim.host.ip for victim in self._victims):
             raise Failure(f"the device reported {self.device.dead_ips} as dead, instead of the three without power")
@@ -58,15 +61,29 @@ class Trial:
         await self._subscribe()
 
     async def _subscribe(self) -> None:
-        """Returns once every agent has received a message, which is the only sign that its subscription is active."""
         for agent in self._survivors:
             await agent.watch_echoes()
-        deadline = monotonic() + JOIN_SECONDS
-        while not all(agent.pong for agent in self._survivors):
+        # A message is the only sign that a subscription is active.
+        await self._ping_until_echoed("first", JOIN_SECONDS)
+
+    async def _overload(self) -> None:
+        """Fills the device's buffers from all agents at once. It may lose messages, but must not run out of heap."""
+
+        async def burst(agent: Agent, size: int) -> None:
+            for _ in range(BURST_MESSAGES):
+                await agent.run("publish", "ping", "x" * size)
+
+        for size in (1_000, 20):
+            await asyncio.gather(*(burst(agent, size) for agent in self._survivors))
+        await self._ping_until_echoed("last", RECOVERY_SECONDS)
+
+    async def _ping_until_echoed(self, value: str, seconds: float) -> None:
+        deadline = monotonic() + seconds
+        while not all(agent.pong == value for agent in self._survivors):
             self._check()
             if monotonic() > deadline:
-                raise Failure(f"waited {JOIN_SECONDS} s for all agents to get a first message")
-            await self._survivors[0].run("publish", "ping", "first")
+                raise Failure(f"waited {seconds} s for all agents to get the {value} message")
+            await self._survivors[0].run("publish", "ping", value)
             await asyncio.sleep(ROUND_SECONDS)
 
     async def _echo(self) -> None:

@@ -33,13 +33,11 @@ impl<D: Device> Device for Ethernet<D> {
         D: 'a;
 
     fn receive(&mut self, now: Instant) -> Option<(Received, Sender<'_, D>)> {
-        let packet = loop {
-            self.flush(now)?;
-            let (frame, _) = self.device.receive(now)?;
-            if let Some(packet) = frame.consume(|frame| self.arp.receive(now, frame)) {
-                break packet;
-            }
-        };
+        self.flush(now)?;
+        let (frame, _) = self.device.receive(now)?;
+        // The stack ignores an empty packet. Skipping other frames here would let a storm of them starve the timers.
+        let packet = frame.consume(|frame| self.arp.receive(now, frame)).unwrap_or_default();
+        let _ = self.flush(now); // a busy device gets the ARP reply later
         Some((Received(packet), Sender { ethernet: self, now }))
     }
 

@@ -23,8 +23,8 @@ use semihosting::io::{self, Read};
 pub(crate) use semihosting::process::exit;
 pub(crate) use semihosting::{eprintln, println};
 
-/// Leaves room for overload, which fills the node's buffers, and for fragmentation.
-const HEAP_BYTES: usize = 192 << 10;
+/// Overload from 15 agents takes up to 200 KiB, including fragmentation.
+const HEAP_BYTES: usize = 256 << 10;
 
 #[global_allocator]
 static HEAP: LlffHeap = LlffHeap::empty();
