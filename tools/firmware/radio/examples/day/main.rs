@@ -16,7 +16,8 @@ use radio::{Cluster, MEMBERS, id};
 const MINUTE: Duration = Duration::from_secs(60);
 const MINUTES: u32 = 24 * 60;
 const MAX_HEAP: usize = 80 << 10;
-const MAX_OVERLOAD_HEAP: usize = 256 << 10;
+/// Under overload: the message size, the limit of the heap, and the least number of deliveries per hour.
+const OVERLOADS: [(u32, usize, u32); 2] = [(32, 228 << 10, 10_000), (1_024, 184 << 10, 1)];
 const STATIONS: usize = MEMBERS as usize;
 const KEY: &[u8] = b"total";
 
@@ -24,20 +25,22 @@ fn main() {
     let mut args = std::env::args().skip(1);
     let seed = args.next().map_or(1, |seed| seed.parse().expect("the seed is a number"));
     let hours = args.next().map_or(4, |hours| hours.parse().expect("the hours are a number"));
+    assert!(hours >= 2, "growth shows only after two hours");
     for (name, spacing) in [("in turn", MINUTE / MEMBERS.into()), ("all at once", Duration::ZERO)] {
         let utilisation = Day::new(seed).run(spacing);
         let heap = heap::take_peak();
         println!("publishing {name}: nothing lost, bus {utilisation}% busy, heap {heap} bytes");
         assert!(heap <= MAX_HEAP, "a station takes too much memory");
     }
-    for size in [32, 1_024] {
-        let peaks = overload::hourly_peaks(seed, size, hours);
-        println!("overload with {size} bytes per message: heap {peaks:?} bytes, by hour");
+    for (size, max_heap, min_rate) in OVERLOADS {
+        let (peaks, received) = overload::run(seed, size, hours);
+        println!("overload with {size} bytes: {received} deliveries, heap {peaks:?} bytes by hour");
+        assert!(received >= min_rate * hours, "the cluster has fallen apart");
         let (early, late) = peaks.split_at(peaks.len().div_ceil(2));
         let max = |peaks: &[usize]| peaks.iter().copied().max().unwrap_or(0);
-        assert!(max(&peaks) <= MAX_OVERLOAD_HEAP, "an overloaded station takes too much memory");
-        // The peak of an hour varies by a tenth.
-        assert!(max(late) <= max(early) * 11 / 10, "the heap grows with time");
+        assert!(max(&peaks) <= max_heap, "an overloaded station takes too much memory");
+        // The peak of an hour varies by up to 5%.
+        assert!(max(late) <= max(early) * 105 / 100, "the heap grows with time");
     }
 }
 
