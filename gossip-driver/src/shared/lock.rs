@@ -112,7 +112,7 @@ mod tests {
         };
         let (warn, warnings) = mpsc::channel();
         let log = Listener(Level::WARN, move |event: &Event<'_>| {
-            warn.send(format!("{event:?}")).unwrap()
+            warn.send(format!("{event:?}")).unwrap();
         });
         thread::scope(|scope| {
             lock.view(|_| {
