@@ -11,6 +11,10 @@ use smoltcp::wire::ETHERNET_HEADER_LEN;
 
 use crate::arp::Arp;
 
+/// How often the driver is polled for a frame before the runner yields. embassy-net itself receives until the driver is
+/// empty, so a broadcast storm would starve all other tasks.
+const RECEIVE_BUDGET: u8 = 32;
+
 /// Replaces [`embassy_net::new`]. The address is static, because smoltcp's DHCP client needs the Ethernet medium.
 pub(crate) fn stack<D: Driver, const SOCKETS: usize>(
     driver: D,
@@ -22,12 +26,14 @@ pub(crate) fn stack<D: Driver, const SOCKETS: usize>(
         panic!("not an Ethernet driver");
     };
     let arp = Arp::new(EthernetAddress(mac), config.address, config.gateway);
-    embassy_net::new(Ethernet { driver, arp }, Config::ipv4_static(config), resources, random_seed)
+    let ethernet = Ethernet { driver, arp, budget: RECEIVE_BUDGET };
+    embassy_net::new(ethernet, Config::ipv4_static(config), resources, random_seed)
 }
 
 pub(crate) struct Ethernet<D> {
     driver: D,
     arp: Arp,
+    budget: u8,
 }
 
 impl<D: Driver> Ethernet<D> {
@@ -37,6 +43,17 @@ impl<D: Driver> Ethernet<D> {
             self.driver.transmit(cx)?.consume(frame.len(), |buf| buf.copy_from_slice(frame));
             self.arp.outgoing.pop_front();
         }
+        Some(())
+    }
+
+    /// Returns `None` if the runner must yield. It then resumes after the other tasks, with a new budget.
+    fn spend_budget(&mut self, cx: &Context<'_>) -> Option<()> {
+        if self.budget == 0 {
+            self.budget = RECEIVE_BUDGET;
+            cx.waker().wake_by_ref();
+            return None;
+        }
+        self.budget -= 1;
         Some(())
     }
 
@@ -58,6 +75,7 @@ impl<D: Driver> Driver for Ethernet<D> {
     fn receive(&mut self, cx: &mut Context<'_>) -> Option<(Received, Sender<'_>)> {
         let packet = loop {
             self.flush(cx)?;
+            self.spend_budget(cx)?;
             let (frame, _) = self.driver.receive(cx)?;
             if let Some(packet) = frame.consume(|frame| self.arp.receive(now(), frame)) {
                 break packet;
