@@ -170,6 +170,10 @@ impl<A: Address> Membership<A> {
         &self.detector
     }
 
+    pub(crate) fn is_unreachable(&self) -> bool {
+        self.claim.is_unreachable(&self.state)
+    }
+
     /// Returns whether the last few peers had the same table, and no join, rumour or catch-up is in progress.
     pub(crate) fn is_settled(&self) -> bool {
         self.replication.is_settled(self.state.table.live().len()) && self.seeds.is_idle()

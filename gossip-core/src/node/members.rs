@@ -307,6 +307,22 @@ impl<A: Address> Node<A> {
         self.membership.detector().is_isolated()
     }
 
+    /// Returns whether members respond to this node, but cannot reach its advertised address.
+    ///
+    /// That is the case once it has been [suspected](crate::LocalEvent::Accused), and no ping has arrived for eight
+    /// probe intervals. It ends with the next ping.
+    #[must_use]
+    pub fn is_unreachable(&self) -> bool {
+        self.membership.is_unreachable() && self.live_peer_count() > 0 && !self.is_isolated()
+    }
+
+    /// Returns one of the members that this node monitors, if it currently responds
+    /// [only over a stream](crate::DetectorEvent::DatagramsBlocked).
+    #[must_use]
+    pub fn blocked_member(&self) -> Option<NodeId> {
+        self.membership.detector().blocked_member()
+    }
+
     /// Returns this node's counters.
     #[must_use]
     pub fn stats(&self) -> &Stats {

@@ -73,6 +73,10 @@ impl FlapDamping {
 }
 
 impl<A: Address> OwnClaim<A> {
+    pub(crate) fn is_unreachable(&self, state: &State<A>) -> bool {
+        self.damping.is_unreachable(state)
+    }
+
     /// Records a ping other than a ping-back. It ends a hold-down that was due to being unreachable.
     pub(crate) fn on_reached(&mut self, now: Instant) {
         self.damping.unpinged_since = None;

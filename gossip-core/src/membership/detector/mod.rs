@@ -157,6 +157,13 @@ impl FailureDetector {
         self.search.is_isolated()
     }
 
+    pub(crate) fn blocked_member(&self) -> Option<NodeId> {
+        match &self.schedule {
+            Schedule::Shuffled(_) => None,
+            Schedule::Rings(rings) => rings.blocked_member(),
+        }
+    }
+
     /// Returns a random replacement for the `due` target: for one probe in eight, because a member's monitors may all
     /// be malicious, and for every probe during a search, because the monitored members may all be dead.
     fn random_target<A: Address>(

@@ -241,6 +241,11 @@ impl Rings {
         *acks == BLOCKED_AFTER_PROBES
     }
 
+    /// Returns a monitored member whose last probes were acked only over TCP.
+    pub(super) fn blocked_member(&self) -> Option<NodeId> {
+        self.monitored.iter().find(|member| member.stream_only_acks >= BLOCKED_AFTER_PROBES)?.id
+    }
+
     /// Records a monitor's ping. Returns the time until its next slot.
     pub(super) fn appointment(&mut self, now: Instant, interval: Duration, ring: u8) -> Duration {
         debug_assert!(ring < RINGS, "the caller checks the ring of a received ping");
