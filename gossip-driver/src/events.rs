@@ -13,6 +13,7 @@ pub use gossip_core::{DetectorEvent, KeyEvent, MessageEvent, SealEvent, SendId};
 pub use crate::queues::events::Update;
 pub use crate::types::{Event, JoinEvent, LocalEvent, MemberEvent};
 pub use crate::warnings::Warning;
+pub use crate::warnings::dropped::DropReason;
 
 /// A subscription to a node's events, returned by [`Gossip::events`](crate::Gossip::events).
 ///

@@ -11,7 +11,7 @@ use tracing::{debug, error, info, trace, warn};
 
 use crate::queues::lease_status::LeaseLoss;
 use crate::{
-    Closed, DetectorEvent, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node,
+    Closed, DetectorEvent, DropReason, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node,
     NotReadyCause, Report, SnapshotError, Update, Warning,
 };
 
@@ -39,8 +39,8 @@ pub(crate) enum Entry {
         first: u64,
         last: u64,
     },
-    /// This number of subscribers of a topic begin to miss messages.
-    SubscribersLag(usize),
+    /// Application data was dropped.
+    Dropped(DropReason),
     /// An incoming query was declined because the queue was full.
     QuestionDeclined(Topic),
     /// A seed that does not resolve, and the reason.
@@ -80,9 +80,7 @@ impl Entry {
             Self::Missing { topic, origin, first, last } => {
                 debug!(%node, %topic, %origin, first, last, "missed messages on a topic");
             }
-            Self::SubscribersLag(lagging) => {
-                debug!(%node, lagging, "topic subscriber is lagging");
-            }
+            Self::Dropped(reason) => warning(node, &Warning::Dropped(reason)),
             Self::QuestionDeclined(topic) => {
                 debug!(%node, %topic, "query declined: the handler is lagging");
             }
@@ -128,6 +126,7 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
         Warning::NoSeed { .. }
         | Warning::NoRoom { .. }
         | Warning::MessagesUnsent { .. }
+        | Warning::Dropped(_)
         | Warning::Lease(_)
         | Warning::NotDialed { .. }
         | Warning::TooManyOpenFiles => {

@@ -1,4 +1,4 @@
-//! Finds and logs what a node that is not ready waits for.
+//! Finds out what is wrong with a node: what it waits for if it is not ready, and which warnings still apply.
 
 use std::net::SocketAddr;
 
@@ -6,9 +6,9 @@ use gossip_core::{Instant, NodeId};
 
 use super::State;
 use super::readiness::JoinProgress;
-use crate::NotReadyCause;
 use crate::seeds::live_peers;
 use crate::trace::Entry;
+use crate::{NotReadyCause, Warning};
 
 impl State {
     /// Logs the cause after a failed wait, and while the node stays unready for longer than a join takes. Repeats are
@@ -40,6 +40,18 @@ impl State {
             _ if self.readiness.only_awaits_vote() => Some(NotReadyCause::Vote),
             _ => (!self.readiness.is_ready()).then(|| self.cause()),
         }
+    }
+
+    /// Returns the warnings about the network and dropped data that still apply.
+    pub(crate) fn current_warnings(&self, now: Instant) -> Vec<Warning> {
+        let filter = &self.warning_filter;
+        let mut warnings = filter.recent(now, self.node.config().join.timeout * 3);
+        // The filter also remembers seeds that were removed, or were only used for one join.
+        warnings.extend(self.seeds.unresolved(true).filter_map(|name| filter.lookup_failure(name)));
+        if self.node.live_peer_count() == 0 && self.has_other_seeds() {
+            warnings.extend(filter.join_failures(&Vec::from_iter(self.seeds.addresses())));
+        }
+        warnings
     }
 
     /// Returns the most specific reason why the members or keys have not converged.

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use gossip_core::{Instant, NodeId, Topic, TopicEvent, TopicMessage};
+use gossip_core::{Instant, NodeId, TopicEvent, TopicMessage};
 
 use super::State;
 use crate::queues::lease_status::LeaseLoss;
 use crate::trace::Entry;
 use crate::{
-    DetectorEvent, Event, JoinEvent, LocalEvent, MemberEvent, Message, TopicUpdate, Update,
+    DetectorEvent, DropReason, Event, JoinEvent, LocalEvent, MemberEvent, Message, TopicUpdate,
+    Update,
 };
 
 impl State {
@@ -19,7 +20,7 @@ impl State {
         if let Some(warning) = self.warning_filter.on_unsent(now, unsent, self.node.is_stopped()) {
             self.publish_update(Update::Warning(warning), None);
         }
-        while let Some(event) = self.next_event() {
+        while let Some(event) = self.next_event(now) {
             if self.deliver_to_leases(&event, now) {
                 continue;
             }
@@ -27,8 +28,10 @@ impl State {
             match event {
                 Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
                     self.log.push(Entry::Missing { topic, origin, first, last });
+                    self.count_drops(now, DropReason::Gap, 1);
                     let gap = TopicUpdate::Gap { origin, first, last };
-                    self.deliver(topic, if last == 0 { TopicUpdate::Lagged } else { gap });
+                    self.topic_subscribers
+                        .deliver(topic, &if last == 0 { TopicUpdate::Lagged } else { gap });
                 }
                 Event::Topic(_) => {}
                 Event::Query(event) => self.deliver_query(event, now),
@@ -53,6 +56,8 @@ impl State {
             self.startup_warnings.record(now, &warning);
             self.publish_update(Update::Warning(warning), None);
         }
+        let dropped = std::mem::take(&mut self.subscribers.dropped);
+        self.count_drops(now, DropReason::SlowEventReader, dropped);
     }
 
     /// Passes an update to the subscribers and the log. `name` is the member's name, for events that carry only an id.
@@ -67,18 +72,20 @@ impl State {
     }
 
     /// Delivers all pending topic messages, then returns the next event.
-    fn next_event(&mut self) -> Option<Event> {
+    fn next_event(&mut self, now: Instant) -> Option<Event> {
         while let Some(message) = self.node.poll_message() {
             let TopicMessage { topic, origin, sequence, hops, payload, .. } = message;
-            self.deliver(topic, TopicUpdate::Message(Message { origin, sequence, hops, payload }));
+            let update = TopicUpdate::Message(Message { origin, sequence, hops, payload });
+            let dropped = self.topic_subscribers.deliver(topic, &update);
+            self.count_drops(now, DropReason::SlowSubscriber, dropped);
         }
         self.node.poll_event()
     }
 
-    fn deliver(&mut self, topic: Topic, update: TopicUpdate) {
-        let lagging = self.topic_subscribers.deliver(topic, &update);
-        if lagging > 0 {
-            self.log.push(Entry::SubscribersLag(lagging));
+    /// Counts dropped application data, and logs a warning if one is due.
+    pub(super) fn count_drops(&mut self, now: Instant, reason: DropReason, count: u64) {
+        if self.warning_filter.drops.add(now, reason, count) {
+            self.log.push(Entry::Dropped(reason));
         }
     }
 

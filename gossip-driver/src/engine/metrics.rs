@@ -11,7 +11,7 @@ impl Engine {
             MetricsSnapshot::new(
                 &state.node,
                 state.is_settled(),
-                state.warning_filter.write_failures().count(),
+                &state.warning_filter,
                 &connections,
                 &self.link.sockets,
                 &streams,

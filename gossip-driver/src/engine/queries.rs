@@ -5,6 +5,7 @@ use std::time::Duration;
 use gossip_core::{CommandError, Instant, QueryEvent, QueryId, Targets, Topic};
 
 use super::{Engine, State};
+use crate::DropReason;
 use crate::queues::queries::QueuedQuestion;
 use crate::trace::Entry;
 use crate::wait::backlog::Timeout;
@@ -22,6 +23,7 @@ impl State {
                 let question = QueuedQuestion { id, from, payload, timeout };
                 if let Some(id) = self.queries.asked(topic, question) {
                     self.log.push(Entry::QuestionDeclined(topic));
+                    self.count_drops(now, DropReason::SlowResponder, 1);
                     // The sender may have stopped waiting.
                     let _ = self.node.decline(now, id);
                 }

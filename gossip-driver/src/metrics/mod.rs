@@ -19,6 +19,10 @@
 //! | `gossip_streams_accepted_total` | Incoming streams that delivered a valid datagram |
 //! | `gossip_streams_evicted_total` | Streams closed at the limit of 512 per direction |
 //! | `gossip_streams_datagrams_dropped_total` | Datagrams dropped because a queue was full or they had waited 1 s |
+//! | `gossip_dropped_messages_total` | Topic messages dropped for a slow subscriber, once per subscriber |
+//! | `gossip_dropped_ranges_total` | Ranges of messages that the node could not recover, and reported as gaps |
+//! | `gossip_dropped_queries_total` | Incoming queries declined because their handler was too slow |
+//! | `gossip_dropped_events_total` | Events and direct messages dropped for a slow reader, once per reader |
 //! | `gossip_leases_acquired_total`, `gossip_leases_lost_total` | Leases acquired, and lost before their release |
 //!
 //! # Gauges
@@ -64,6 +68,7 @@ pub use crate::connections::admission::ConnectionStats;
 use crate::connections::streams::stats::StreamStats;
 use crate::queues::lease_status::LeaseStatus;
 use crate::sockets::SocketStats;
+use crate::warnings::filter::WarningFilter;
 
 /// The values of all metrics, copied under the node's lock and formatted after it is released.
 #[derive(Debug)]
@@ -81,7 +86,7 @@ impl MetricsSnapshot {
     pub(crate) fn new(
         node: &Node,
         is_settled: bool,
-        unwritten_files: usize,
+        warnings: &WarningFilter,
         connections: &ConnectionStats,
         sockets: &SocketStats,
         streams: &StreamStats,
@@ -116,7 +121,11 @@ impl MetricsSnapshot {
                 "Number of members whose clock is skewed relative to this node.",
                 node.clock_differences().count(),
             ),
-            ("gossip_files_unwritten", "Number of files whose last write failed.", unwritten_files),
+            (
+                "gossip_files_unwritten",
+                "Number of files whose last write failed.",
+                warnings.write_failures().count(),
+            ),
             (
                 "gossip_streams_outgoing",
                 "Open datagram streams that this node has dialed.",
@@ -153,6 +162,7 @@ impl MetricsSnapshot {
         connections.each(|name, value| counters.push(("connections", name, value)));
         sockets.each(|name, value| counters.push(("sockets", name, value)));
         streams.each(|name, value| counters.push(("streams", name, value)));
+        warnings.drops.each(|name, value| counters.push(("dropped", name, value)));
         counters.push(("leases", "acquired", leases.acquired));
         counters.push(("leases", "lost", leases.lost));
         Self {
@@ -263,7 +273,7 @@ mod tests {
         let snapshot = MetricsSnapshot::new(
             &node,
             true,
-            0,
+            &Default::default(),
             &Default::default(),
             &Default::default(),
             &Default::default(),

@@ -703,6 +703,19 @@ impl Gossip {
         })
     }
 
+    /// Returns the warnings that still apply, for a status page.
+    ///
+    /// A warning about a seed or a file is listed until the problem is resolved. The node cannot observe the end of
+    /// dropped data, rejected packets or failed connections, so it lists the latest of each kind until three times
+    /// `join.timeout` (30 s by default) have passed without another. For leases, see
+    /// [`lease_status`](Self::lease_status).
+    #[must_use]
+    pub fn current_warnings(&self) -> Vec<Warning> {
+        let mut warnings = self.engine().shared.view(|state| state.current_warnings(self.now()));
+        warnings.extend(self.write_failures());
+        warnings
+    }
+
     /// Returns the node's current time, for comparison with the timestamps in a [`Verdict`].
     #[must_use]
     pub fn now(&self) -> Instant {

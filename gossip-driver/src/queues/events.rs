@@ -136,11 +136,13 @@ impl HasPayload for Update {
 pub(crate) struct Subscribers<U = Update> {
     queues: BTreeMap<u64, Queue<U>>,
     next: u64,
+    /// The number of updates that full queues have dropped, until the owner takes it.
+    pub(crate) dropped: u64,
 }
 
 impl<U> Default for Subscribers<U> {
     fn default() -> Self {
-        Self { queues: BTreeMap::new(), next: 0 }
+        Self { queues: BTreeMap::new(), next: 0, dropped: 0 }
     }
 }
 
@@ -176,6 +178,7 @@ impl<U: HasPayload> Subscribers<U> {
                 queue.push(Arc::clone(update), is_reserved);
             } else {
                 queue.lost += 1;
+                self.dropped += 1;
             }
         }
     }

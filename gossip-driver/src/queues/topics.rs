@@ -51,7 +51,7 @@ impl Queue {
         self.may_miss_any || !self.missed.is_empty()
     }
 
-    /// Queues an update, or records it as missed. Returns whether the subscriber has just begun to lag.
+    /// Queues an update, or records it as missed. Returns whether it was missed.
     fn push(&mut self, update: TopicUpdate, due: &mut Notifiers) -> bool {
         if self.updates.is_empty() {
             due.push(self.filled.clone());
@@ -62,7 +62,6 @@ impl Queue {
             self.append(update);
             return false;
         }
-        let begins = !self.lags();
         match update {
             TopicUpdate::Message(Message { origin, sequence, .. }) => {
                 self.miss(origin, sequence, sequence);
@@ -70,7 +69,7 @@ impl Queue {
             TopicUpdate::Gap { origin, first, last } => self.miss(origin, first, last),
             TopicUpdate::Lagged => self.may_miss_any = true,
         }
-        begins
+        true
     }
 
     fn append(&mut self, update: TopicUpdate) {
@@ -137,10 +136,10 @@ impl TopicSubscribers {
         self.queues.range(key_range(key.0)).next().is_none()
     }
 
-    /// Passes an update on to the subscribers of a topic. Returns how many of them begin to miss updates.
-    pub(crate) fn deliver(&mut self, topic: Topic, update: &TopicUpdate) -> usize {
+    /// Passes an update on to the subscribers of a topic. Returns how many of them miss it.
+    pub(crate) fn deliver(&mut self, topic: Topic, update: &TopicUpdate) -> u64 {
         let queues = self.queues.range_mut(key_range(topic));
-        queues.map(|(_, queue)| usize::from(queue.push(update.clone(), &mut self.due))).sum()
+        queues.map(|(_, queue)| u64::from(queue.push(update.clone(), &mut self.due))).sum()
     }
 
     /// Records that the node has lost events.
@@ -252,8 +251,8 @@ mod tests {
             self.subscribe(Topic::new(topic), capacity, Notifier::default())
         }
 
-        /// Delivers a message. Returns how many subscribers begin to miss updates.
-        fn publish(&mut self, origin: u128, sequence: u64, len: usize) -> usize {
+        /// Delivers a message. Returns how many subscribers miss it.
+        fn publish(&mut self, origin: u128, sequence: u64, len: usize) -> u64 {
             let message =
                 Message { origin: id(origin), sequence, hops: 1, payload: vec![7; len].into() };
             self.deliver(Topic::new(DEPLOY), &TopicUpdate::Message(message))
@@ -300,7 +299,7 @@ mod tests {
         let lagging: Vec<_> = [(1, 1), (1, 2), (1, 3), (2, 9), (1, 5)]
             .map(|(origin, sequence)| subscribers.publish(origin, sequence, 10))
             .into();
-        assert_eq!(lagging, [0, 0, 1, 0, 0], "the beginning is told");
+        assert_eq!(lagging, [0, 0, 1, 1, 1]);
         subscribers.deliver(Topic::new(DEPLOY), &gap(2, 4, 6));
         assert!(matches!(subscribers.pop(slow), Some(TopicUpdate::Message(_))));
         subscribers.publish(1, 6, 10);

@@ -21,7 +21,8 @@ use crate::wait::reader::{Queue, Reader, reader_methods};
 /// # Lagging
 ///
 /// Once the buffer is full, new messages are dropped until the subscriber has emptied it. The subscriber then receives
-/// one [`TopicUpdate::Gap`] for each affected publisher. A slow subscriber does not slow down publishers.
+/// one [`TopicUpdate::Gap`] for each affected publisher. A slow subscriber does not slow down publishers. The
+/// node logs a [warning](crate::Warning::Dropped), and counts the dropped messages.
 ///
 /// [`Stream`]: https://docs.rs/futures-core/latest/futures_core/stream/trait.Stream.html
 pub struct Subscription<P = Arc<[u8]>>(Reader<Subscriber<P>, Engine>);

@@ -1,4 +1,4 @@
-//! Deduplicates warnings, so that retries and floods do not repeat them.
+//! Deduplicates warnings, so that retries and floods do not repeat them, and remembers which still apply.
 
 use std::collections::VecDeque;
 use std::mem::{Discriminant, discriminant};
@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
+use super::dropped::Drops;
 use crate::Warning;
 
 /// Maximum number of entries in each of the filter's maps.
@@ -50,8 +51,8 @@ pub(crate) struct WarningFilter {
     refused_dialed: BoundedMap<(IpAddr, String), Instant>,
     /// The same for connections from each host.
     refused_accepted: BoundedMap<(IpAddr, String), Instant>,
-    /// Whether the node has warned that no seed dials it.
-    has_warned_of_no_dial: bool,
+    /// The warning that no seed dials this node, until it has a peer.
+    not_dialed: Option<Warning>,
     /// When the lack of file descriptors was last reported.
     out_of_files: BoundedMap<(), Instant>,
     /// When this node was last suspected, and whether it was marked as dead.
@@ -61,6 +62,9 @@ pub(crate) struct WarningFilter {
     /// The number of unsent messages that were reported, and when the next may be.
     unsent: u64,
     next_unsent_at: Instant,
+    pub(crate) drops: Drops,
+    /// The last occurrence of each kind of warning whose end the node cannot observe, even if it was suppressed.
+    latest: Vec<(Warning, Instant)>,
 }
 
 impl WarningFilter {
@@ -85,7 +89,7 @@ impl WarningFilter {
         self.seeds.0.clear();
         self.full.0.clear();
         self.has_warned_of_full_hubs = false;
-        self.has_warned_of_no_dial = false;
+        self.not_dialed = None;
     }
 
     pub(crate) fn on_hub_full(&mut self, hub: SocketAddr) {
@@ -149,6 +153,7 @@ impl WarningFilter {
             }
             _ => return None,
         };
+        self.remember(now, warning.clone());
         self.foreign.start_interval(now, (from, discriminant(&reject))).then_some(warning)
     }
 
@@ -161,12 +166,14 @@ impl WarningFilter {
         peer: SocketAddr,
         reason: String,
     ) -> Option<Warning> {
+        let source = (peer.ip(), reason.replace(char::is_numeric, ""));
+        let warning = Warning::ConnectionRefused { peer, reason };
+        self.remember(now, warning.clone());
         let refused = match side {
             Side::Dialed => &mut self.refused_dialed,
             Side::Accepted => &mut self.refused_accepted,
         };
-        let source = (peer.ip(), reason.replace(char::is_numeric, ""));
-        refused.start_interval(now, source).then_some(Warning::ConnectionRefused { peer, reason })
+        refused.start_interval(now, source).then_some(warning)
     }
 
     /// Returns the warning about a seed that answers requests but opens no stream, once until the node has a peer.
@@ -175,12 +182,13 @@ impl WarningFilter {
         seed: SocketAddr,
         advertised: SocketAddr,
     ) -> Option<Warning> {
-        (!std::mem::replace(&mut self.has_warned_of_no_dial, true))
-            .then_some(Warning::NotDialed { seed, advertised })
+        let warning = Warning::NotDialed { seed, advertised };
+        self.not_dialed.replace(warning.clone()).is_none().then_some(warning)
     }
 
     /// Records that the process is out of file descriptors. Returns whether that is new.
     pub(crate) fn on_out_of_files(&mut self, now: Instant) -> bool {
+        self.remember(now, Warning::TooManyOpenFiles);
         self.out_of_files.start_interval(now, ())
     }
 
@@ -191,11 +199,17 @@ impl WarningFilter {
         total: u64,
         is_stopped: bool,
     ) -> Option<Warning> {
-        if total == self.unsent || (now < self.next_unsent_at && !is_stopped) {
+        if total == self.unsent {
+            return None;
+        }
+        let warning = Warning::MessagesUnsent { count: total - self.unsent };
+        self.remember(now, warning.clone());
+        if now < self.next_unsent_at && !is_stopped {
             return None;
         }
         self.next_unsent_at = now + UNSENT_INTERVAL;
-        Some(Warning::MessagesUnsent { count: total - std::mem::replace(&mut self.unsent, total) })
+        self.unsent = total;
+        Some(warning)
     }
 
     /// Records that a limit has refused a write. Returns whether that is new.
@@ -219,6 +233,32 @@ impl WarningFilter {
                 true
             }
         }
+    }
+
+    fn remember(&mut self, now: Instant, warning: Warning) {
+        self.latest.retain(|(known, _)| discriminant(known) != discriminant(&warning));
+        self.latest.push((warning, now));
+    }
+
+    /// Returns the warnings without an observable end that have occurred within the last `period`.
+    pub(crate) fn recent(&self, now: Instant, period: Duration) -> Vec<Warning> {
+        let drops = self.drops.last_times().map(|(reason, at)| (Warning::Dropped(reason), at));
+        let all = self.latest.iter().cloned().chain(drops);
+        all.filter(|(_, at)| now < *at + period).map(|(warning, _)| warning).collect()
+    }
+
+    /// Returns why a node without a peer cannot join through these seeds.
+    pub(crate) fn join_failures(&self, wanted: &[SocketAddr]) -> Vec<Warning> {
+        let mut seeds = Vec::from(self.seeds.0.clone());
+        seeds.retain(|(seed, _)| wanted.contains(seed));
+        let no_seed = (!seeds.is_empty()).then_some(Warning::NoSeed { seeds });
+        no_seed.into_iter().chain(self.not_dialed.clone()).collect()
+    }
+
+    /// Returns the warning about a seed, if its last lookup has failed.
+    pub(crate) fn lookup_failure(&self, name: &str) -> Option<Warning> {
+        let (seed, reason) = self.names.0.iter().find(|(seed, _)| seed == name)?.clone();
+        Some(Warning::Unresolved { seed, reason })
     }
 }
 

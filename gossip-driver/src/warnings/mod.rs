@@ -1,5 +1,6 @@
 //! Warnings about a node's environment.
 
+pub(crate) mod dropped;
 pub(crate) mod filter;
 pub(crate) mod startup;
 
@@ -10,13 +11,16 @@ use std::path::PathBuf;
 use gossip_core::lease::LeaseWarning;
 use gossip_core::{JoinError, Reject};
 
+use self::dropped::DropReason;
+
 /// A problem with the node's network, configuration or files that an operator should fix.
 ///
 /// The node keeps running, and also logs the warning at `WARN` level. A warning is not repeated on every retry. It is
 /// emitted again if the reason changes, or if the problem returns after being resolved.
 ///
 /// If you call [`Gossip::events`](crate::Gossip::events) within five seconds of the start, you also receive the first
-/// 64 warnings raised before you subscribed.
+/// 64 warnings raised before you subscribed. [`Gossip::current_warnings`](crate::Gossip::current_warnings) lists those
+/// that still apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Warning {
@@ -104,6 +108,11 @@ pub enum Warning {
         /// The number of messages since the last such warning.
         count: u64,
     },
+    /// The node has dropped application data, which it counts in its [metrics](crate::metrics).
+    ///
+    /// The warning is logged at most once per minute and reason. It is not sent to [`Events`](crate::Events), because
+    /// whoever misses the data is already told, by a gap, a lag or a declined query.
+    Dropped(DropReason),
 }
 
 impl Display for Warning {
@@ -139,6 +148,7 @@ impl Display for Warning {
                  add a public member, or raise `max_leaves` on them"
             ),
             Self::Lease(warning) => Display::fmt(warning, f),
+            Self::Dropped(reason) => Display::fmt(reason, f),
             Self::ConnectionRefused { peer, reason } => {
                 write!(f, "connection with {peer} rejected: {reason}")
             }
