@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use futures_util::StreamExt;
 use gossip_core::Instant;
-use gossip_tokio::{CommandError, KeyChange, Node, Scope};
+use gossip_tokio::{CommandError, KeyChange, Node, NodeId, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -118,13 +118,7 @@ pub(super) async fn get(
         Some("") => Some(gossip.id()),
         Some(owner) => Some(find_live(gossip, owner)?.id()),
     };
-    let value = gossip.read(|node| {
-        let value = match &owner {
-            None => node.keys().get_shared(key.as_bytes()),
-            Some(owner) => node.keys().get(owner, key.as_bytes()),
-        };
-        value.map(|value| with_expiry(node, value.into()))
-    });
+    let value = gossip.read(|node| find(node, owner, key.as_bytes()));
     value.map(|value| Json(describe(&agent, value))).ok_or_else(|| unknown(&key, owner.is_some()))
 }
 
@@ -236,6 +230,14 @@ fn unknown(key: &str, is_own: bool) -> ApiError {
 struct Entry {
     key: gossip_tokio::KeyValue,
     expiry: Option<Instant>,
+}
+
+fn find(node: &Node, owner: Option<NodeId>, key: &[u8]) -> Option<Entry> {
+    let value = match &owner {
+        None => node.keys().get_shared(key),
+        Some(owner) => node.keys().get(owner, key),
+    };
+    value.map(|value| with_expiry(node, value.into()))
 }
 
 fn with_expiry(node: &Node, key: gossip_tokio::KeyValue) -> Entry {
