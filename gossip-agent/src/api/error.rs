@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use gossip_tokio::{CommandError, KeyLimit, Scope, SealError};
+use gossip_tokio::{CommandError, Node, Scope, SealError};
 
 use crate::api_types::Failure;
 use crate::state::Agent;
@@ -38,6 +38,32 @@ impl ApiError {
         }
     }
 
+    /// Explains a refused write of a key, naming the limit that it exceeds.
+    pub(super) fn from_write_error(
+        node: &Node,
+        error: CommandError,
+        scope: Scope,
+        key: &[u8],
+        value: &[u8],
+    ) -> Self {
+        match (error, node.keys().exceeded_limit(scope, key, value)) {
+            (CommandError::StoreFull, Some(limit)) => {
+                let advice = match limit.scope {
+                    Some(Scope::Shared) => {
+                        "remove some keys, raise the limit on all agents, or write this one through another agent"
+                    }
+                    _ => "remove some keys, or raise the limit on all agents",
+                };
+                Self::new(StatusCode::INSUFFICIENT_STORAGE, format!("{limit}: {advice}"))
+            }
+            (CommandError::TooLarge { limit }, _) if limit == node.config().keys.max_value => {
+                let text = format!("the value is {error} (`keys.max_value`)");
+                Self::new(StatusCode::PAYLOAD_TOO_LARGE, text)
+            }
+            _ => error.into(),
+        }
+    }
+
     /// Converts a rejected keyring change, naming the member that blocks it.
     pub(super) fn from_seal_error(agent: &Agent, error: SealError) -> Self {
         let (status, advice) = match error {
@@ -58,18 +84,6 @@ impl IntoResponse for ApiError {
             response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
         response
-    }
-}
-
-impl From<KeyLimit> for ApiError {
-    fn from(limit: KeyLimit) -> Self {
-        let advice = match limit.scope {
-            Some(Scope::Shared) => {
-                "remove some keys, raise the limit on all agents, or write this one through another agent"
-            }
-            _ => "remove some keys, or raise the limit on all agents",
-        };
-        Self::new(StatusCode::INSUFFICIENT_STORAGE, format!("{limit}: {advice}"))
     }
 }
 

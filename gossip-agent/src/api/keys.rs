@@ -11,7 +11,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use futures_util::StreamExt;
 use gossip_core::Instant;
-use gossip_tokio::{CommandError, KeyChange, Node, NodeId, Scope};
+use gossip_tokio::{KeyChange, Node, NodeId, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -150,18 +150,11 @@ pub(super) async fn set(
         Some(ttl) => keys.set_for(write.scope(), &key, &value, Duration::from_millis(ttl)),
         None => keys.set(write.scope(), &key, &value),
     };
-    if written == Err(CommandError::StoreFull)
-        && let Some(limit) = keys.exceeded_limit(write.scope(), &key, &value)
-    {
-        return Err(limit.into());
-    }
-    if let Err(error @ CommandError::TooLarge { limit }) = written
-        && limit == agent.gossip.read(|node| node.config().keys.max_value)
-    {
-        let text = format!("the value is {error} (`keys.max_value`)");
-        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, text));
-    }
-    written?;
+    written.map_err(|error| {
+        agent.gossip.read(|node| {
+            ApiError::from_write_error(node, error, write.scope(), key.as_bytes(), &value)
+        })
+    })?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -237,7 +230,7 @@ fn find(node: &Node, owner: Option<NodeId>, key: &[u8]) -> Option<Entry> {
         None => node.keys().get_shared(key),
         Some(owner) => node.keys().get(owner, key),
     };
-    value.map(|value| with_expiry(node, value.into()))
+    Some(with_expiry(node, value?.into()))
 }
 
 fn with_expiry(node: &Node, key: gossip_tokio::KeyValue) -> Entry {
