@@ -253,7 +253,8 @@ fn describe(agent: &Agent, Entry { key, expiry }: Entry) -> KeyValue {
 fn describe_change(agent: &Agent, change: KeyChange) -> Option<api_types::KeyChange> {
     match change {
         KeyChange::Set(key) => {
-            let key = agent.gossip.read(|node| with_expiry(node, key));
+            // The key is read again with its expiry. If it has just expired, it would otherwise seem to have no TTL.
+            let key = agent.gossip.read(|node| find(node, key.owner, &key.key))?;
             Some(api_types::KeyChange::Set(describe(agent, key)))
         }
         KeyChange::Removed { owner, key } => Some(api_types::KeyChange::Removed {
@@ -263,5 +264,24 @@ fn describe_change(agent: &Agent, change: KeyChange) -> Option<api_types::KeyCha
         }),
         KeyChange::Ready => Some(api_types::KeyChange::Ready),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use super::*;
+    use crate::state::leases::Leases;
+
+    #[tokio::test]
+    async fn watch_does_not_report_a_vanished_key_as_permanent() {
+        let gossip = gossip_tokio::bind("127.0.0.1:0").start().await.unwrap();
+        let agent = Agent::new(gossip, "test".into(), PathBuf::new(), None, Leases::default());
+        let keys = agent.gossip.keys();
+        keys.set_for(Scope::Shared, "a", "1", Duration::from_secs(3_600)).unwrap();
+        let change = KeyChange::Set(keys.get_shared("a").unwrap());
+        keys.remove(Scope::Shared, "a").unwrap();
+        assert!(describe_change(&agent, change).is_none());
     }
 }
