@@ -3,6 +3,7 @@
 mod access;
 mod drain;
 mod error;
+mod import;
 mod input;
 mod keys;
 mod leases;
@@ -61,6 +62,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(keys::list),
         routes!(keys::get, keys::set, keys::remove),
         routes!(keys::watch),
+        routes!(import::import),
         routes!(messages::subscribe, messages::publish),
         routes!(messages::query),
         routes!(leases::holder, leases::acquire, leases::renew, leases::release),

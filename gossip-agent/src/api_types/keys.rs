@@ -1,5 +1,6 @@
 //! The JSON of replicated keys.
 
+use base64ct::{Base64, Encoding};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -46,4 +47,41 @@ pub(crate) enum KeyChange {
     },
     /// All keys that existed when the watch started have been sent.
     Ready,
+}
+
+/// Largest import, in bytes of JSON. It holds any store within the default limits, at up to six bytes per byte.
+pub(crate) const MAX_IMPORT_LEN: usize = 2 << 30;
+
+/// A shared key, as in a file from `gossip kv export`.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct SharedKey {
+    pub(crate) key: Bytes,
+    pub(crate) value: Bytes,
+    /// TTL in milliseconds, at least 1; absent for a key without a TTL.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) ttl_ms: Option<u64>,
+}
+
+/// The progress of an import.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum ImportProgress {
+    /// All keys have passed the check, and this many have been written.
+    Imported(usize),
+    /// All keys have been written.
+    Done,
+    /// Why the import has failed. Keys were written only if `imported` came first.
+    Error(String),
+}
+
+impl Bytes {
+    /// Returns the original bytes.
+    pub(crate) fn decode(self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::Text(text) => Ok(text.into()),
+            Self::Base64(text) => Base64::decode_vec(&text)
+                .map_err(|_| format!("invalid base64 that begins with `{text:.40}`")),
+        }
+    }
 }

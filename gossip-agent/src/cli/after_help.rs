@@ -32,7 +32,9 @@ Examples:
   gossip kv set config/limit 100
   gossip kv set --own --ttl 30s load 0.7
   gossip kv get --own=web-1 load
-  gossip kv watch config/";
+  gossip kv watch config/
+  gossip kv export keys.json
+  gossip kv import keys.json";
 
 pub(super) const PUBLISH: &str = "\
 Examples:

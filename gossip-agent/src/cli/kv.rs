@@ -1,5 +1,6 @@
 //! The options of `gossip kv`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
@@ -32,6 +33,32 @@ pub(crate) enum Kv {
     ///
     /// A change in the owner's status is not reported, nor is a TTL renewal with the same value.
     Watch(Prefix),
+    /// Save the shared keys to a file
+    ///
+    /// The file holds each key's value and remaining TTL. Node-owned keys are not exported. The agent must be ready.
+    Export {
+        /// File to write, or `-` for standard output
+        file: PathBuf,
+        /// Export only keys with this prefix
+        #[arg(long, default_value = "", hide_default_value = true)]
+        prefix: String,
+        #[command(flatten)]
+        common: ClientOptions,
+    },
+    /// Restore shared keys from an export
+    ///
+    /// Nothing is written unless the whole file is valid and fits within the agent's limits. Keys in the file overwrite
+    /// existing ones, and other keys remain. Each key gets the TTL that it had left at the export. The agent must be
+    /// ready.
+    ///
+    /// The command returns once the local agent has stored the keys, and replication continues in the background. It is
+    /// safe to run an interrupted import again.
+    Import {
+        /// File from `gossip kv export`, or `-` for standard input
+        file: PathBuf,
+        #[command(flatten)]
+        common: ClientOptions,
+    },
 }
 
 /// The options of `gossip kv get`.
@@ -82,7 +109,8 @@ pub(crate) struct SetKey {
 #[derive(Args, Debug)]
 pub(crate) struct Prefix {
     /// Show only keys with this prefix
-    pub(crate) prefix: Option<String>,
+    #[arg(default_value = "", hide_default_value = true)]
+    pub(crate) prefix: String,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }

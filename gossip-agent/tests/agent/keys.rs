@@ -1,5 +1,7 @@
 //! Replicated keys: the status of their owners, their TTLs, and conditional writes.
 
+mod backup;
+
 use serde_json::{Value, json};
 
 use crate::running::{Agent, gossip, http, wait_for};

@@ -1,5 +1,8 @@
 //! The key-value commands.
 
+mod backup;
+mod export_file;
+
 use std::io::Write;
 
 use console::{Term, style};
@@ -21,6 +24,8 @@ pub(super) async fn run(command: Kv) -> Result<(), CliError> {
         Kv::Rm(key) => remove(&key).await,
         Kv::Ls(prefix) => list(&prefix).await,
         Kv::Watch(prefix) => watch(&prefix).await,
+        Kv::Export { file, prefix, common } => backup::export(&file, &prefix, &common).await,
+        Kv::Import { file, common } => backup::import(&file, &common).await,
     }
 }
 
@@ -63,7 +68,7 @@ async fn remove(key: &RemoveKey) -> Result<(), CliError> {
 
 async fn list(prefix: &Prefix) -> Result<(), CliError> {
     let keys: Vec<KeyValue> = Client::new(&prefix.common)?
-        .get(&format!("/v1/kv?prefix={}", url_encode(prefix.prefix.as_deref().unwrap_or_default())))
+        .get(&format!("/v1/kv?prefix={}", url_encode(&prefix.prefix)))
         .await?;
     if prefix.common.json {
         return print_json_list("keys", &keys);
@@ -108,8 +113,7 @@ fn departed_status(key: &KeyValue) -> Option<&str> {
 /// Prints the keys, and then their changes.
 async fn watch(prefix: &Prefix) -> Result<(), CliError> {
     let client = Client::new(&prefix.common)?;
-    let path =
-        format!("/v1/kv-watch?prefix={}", url_encode(prefix.prefix.as_deref().unwrap_or_default()));
+    let path = format!("/v1/kv-watch?prefix={}", url_encode(&prefix.prefix));
     let mut changes = client.stream(Method::GET, &path, Body::None).await?;
     while let Some(change) = changes.next::<KeyChange>().await? {
         if prefix.common.json {

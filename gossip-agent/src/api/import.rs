@@ -1,0 +1,93 @@
+//! The import of shared keys: a dry run of all writes, and then the writes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, to_bytes};
+use axum::extract::State;
+use axum::response::Response;
+use gossip_tokio::Scope;
+
+use super::error::{ApiError, ApiResult};
+use super::streams::{permit, serve};
+use crate::api_types::{ImportProgress, MAX_IMPORT_LEN, SharedKey};
+use crate::state::Agent;
+
+/// Import shared keys
+///
+/// Writes nothing unless all keys are valid and fit within this agent's limits. Wait until the agent is ready, because
+/// keys that it has yet to receive are not counted. The body can be up to 2 GiB.
+///
+/// Streams the progress, and ends with `done` or `error`. Invalid JSON is reported there too. The import continues if
+/// the client disconnects.
+#[utoipa::path(
+    post,
+    path = "/v1/kv-import",
+    request_body = [SharedKey],
+    responses((status = 200, body = ImportProgress, content_type = "text/event-stream"))
+)]
+pub(super) async fn import(State(agent): State<Arc<Agent>>, body: Body) -> ApiResult<Response> {
+    let permit = permit(&agent)?;
+    let Ok(json) = to_bytes(body, MAX_IMPORT_LEN).await else {
+        return Err(ApiError::bad_request("the body is incomplete, or larger than 2 GiB"));
+    };
+    let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
+    let report = move |progress| _ = sender.send(progress);
+    // The API has only one thread, which must keep renewing leases.
+    tokio::task::spawn_blocking(move || match check_and_write(&agent, json.into(), &report) {
+        Ok(()) => report(ImportProgress::Done),
+        Err(error) => report(ImportProgress::Error(error)),
+    });
+    Ok(serve(permit, futures_util::stream::poll_fn(move |context| receiver.poll_recv(context))))
+}
+
+fn check_and_write(
+    agent: &Agent,
+    json: Vec<u8>,
+    report: impl Fn(ImportProgress),
+) -> Result<(), String> {
+    let keys: Vec<_> = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
+    drop(json);
+    let mut unique = BTreeMap::new();
+    for SharedKey { key, value, ttl_ms } in keys {
+        let key = key.decode()?;
+        if ttl_ms == Some(0) {
+            return Err("a key has a ttl_ms of 0: omit it for a key without a TTL".into());
+        }
+        if unique.insert(key.clone(), (value.decode()?, ttl_ms)).is_some() {
+            return Err(format!("the key `{}` appears twice", key.escape_ascii()));
+        }
+    }
+    let mut writes = Vec::from_iter(unique);
+
+    // A dry run on a copy of the node applies exactly the store's own rules. The copy is never polled, so it sends
+    // nothing and cannot conflict with the original.
+    let mut copy = agent.gossip.read(Clone::clone);
+    // Values that do not grow go first. After them the usage only rises, so it never exceeds the final usage.
+    writes.sort_by_cached_key(|(key, (value, _))| {
+        copy.keys().get_shared(key).is_none_or(|old| old.value.len() < value.len())
+    });
+    for (key, (value, _)) in &writes {
+        copy.set_key(agent.gossip.now(), Scope::Shared, key, value, None).map_err(|error| {
+            let reason = ApiError::from_write_error(&copy, error, Scope::Shared, key, value).error;
+            format!("nothing was imported: key `{}`: {reason}", key.escape_ascii())
+        })?;
+    }
+    drop(copy);
+
+    // At most ten reports, so that they do not flood a log, and only one for a small import.
+    let step = writes.len().div_ceil(10).max(1_000);
+    let store = agent.gossip.keys();
+    for (done, (key, (value, ttl_ms))) in writes.into_iter().enumerate() {
+        if done % step == 0 {
+            report(ImportProgress::Imported(done));
+        }
+        let written = match ttl_ms {
+            Some(ttl) => store.set_for(Scope::Shared, key, value, Duration::from_millis(ttl)),
+            None => store.set(Scope::Shared, key, value),
+        };
+        written.map_err(|error| format!("the import stopped after {done} keys: {error}"))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,71 @@
+//! The file format of `gossip kv export`.
+//!
+//! It is one JSON object, so a truncated file is invalid wherever it was cut, and line endings do not matter.
+
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+
+use serde::{Deserialize, Serialize};
+
+use crate::api_types::{MAX_IMPORT_LEN, SharedKey};
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Export {
+    /// It comes first, so that a newer format is refused before its keys are parsed.
+    format: Format,
+    keys: Vec<SharedKey>,
+}
+
+/// The versions of the format. Later releases must read all of them, and `tests/stored` has a sample of each.
+#[derive(Serialize, Deserialize)]
+enum Format {
+    #[serde(rename = "gossip-kv/1")]
+    V1,
+}
+
+pub(super) fn write(output: impl Write, keys: Vec<SharedKey>) -> io::Result<()> {
+    let mut output = BufWriter::new(output);
+    serde_json::to_writer_pretty(&mut output, &Export { format: Format::V1, keys })?;
+    writeln!(output)?;
+    output.flush()
+}
+
+pub(super) fn read(input: impl Read) -> io::Result<Vec<SharedKey>> {
+    // The input may be endless.
+    let mut input = BufReader::new(input.take(MAX_IMPORT_LEN as u64));
+    // Some editors and shells write a byte-order mark before a text.
+    if input.fill_buf()?.starts_with(b"\xef\xbb\xbf") {
+        input.consume(3);
+    }
+    let export: Export = serde_json::from_reader(input).map_err(|error| {
+        let cause = if error.is_eof() {
+            "it is truncated, or larger than 2 GiB"
+        } else {
+            "it is not a valid export in UTF-8, or needs a newer release of gossip"
+        };
+        io::Error::other(format!("{cause}: {error}"))
+    })?;
+    Ok(export.keys)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const STORED: &str = include_str!("../../../tests/stored/keys-export-1.json");
+
+    #[test]
+    fn stored_file_is_written_again_unchanged() {
+        let mut written = Vec::new();
+        write(&mut written, read(STORED.as_bytes()).unwrap()).unwrap();
+        assert_eq!(String::from_utf8(written).unwrap(), STORED);
+    }
+
+    #[test]
+    fn truncation_is_detected_at_every_byte() {
+        for len in 0..STORED.trim_end().len() {
+            let error = read(&STORED.as_bytes()[..len]).err().expect("an error");
+            assert!(error.to_string().starts_with("it is truncated"), "{len}: {error}");
+        }
+    }
+}
