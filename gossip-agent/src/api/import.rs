@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::State;
 use axum::response::Response;
 use gossip_tokio::Scope;
@@ -19,8 +19,8 @@ use crate::state::Agent;
 /// Writes nothing unless all keys are valid and fit within this agent's limits. Wait until the agent is ready, because
 /// keys that it has yet to receive are not counted. The body can be up to 2 GiB.
 ///
-/// Streams the progress, and ends with `done` or `error`. Invalid JSON is reported there too. The import continues if
-/// the client disconnects.
+/// Streams the progress, and ends with the number of all keys or with an error, even for invalid JSON. The import
+/// continues if the client disconnects.
 #[utoipa::path(
     post,
     path = "/v1/kv-import",
@@ -29,25 +29,27 @@ use crate::state::Agent;
 )]
 pub(super) async fn import(State(agent): State<Arc<Agent>>, body: Body) -> ApiResult<Response> {
     let permit = permit(&agent)?;
-    let Ok(json) = to_bytes(body, MAX_IMPORT_LEN).await else {
-        return Err(ApiError::bad_request("the body is incomplete, or larger than 2 GiB"));
-    };
+    let json = to_bytes(body, MAX_IMPORT_LEN)
+        .await
+        .or(Err(ApiError::bad_request("the body is incomplete, or larger than 2 GiB")))?;
     let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
     let report = move |progress| _ = sender.send(progress);
     // The API has only one thread, which must keep renewing leases.
-    tokio::task::spawn_blocking(move || match check_and_write(&agent, json.into(), &report) {
-        Ok(()) => report(ImportProgress::Done),
-        Err(error) => report(ImportProgress::Error(error)),
+    tokio::task::spawn_blocking(move || {
+        if let Err(error) = check_and_write(&agent, json, &report) {
+            report(ImportProgress::Error(error));
+        }
     });
     Ok(serve(permit, futures_util::stream::poll_fn(move |context| receiver.poll_recv(context))))
 }
 
 fn check_and_write(
     agent: &Agent,
-    json: Vec<u8>,
+    json: Bytes,
     report: impl Fn(ImportProgress),
 ) -> Result<(), String> {
     let keys: Vec<_> = serde_json::from_slice(&json).map_err(|error| error.to_string())?;
+    // The body can be as large as the store.
     drop(json);
     let mut unique = BTreeMap::new();
     for SharedKey { key, value, ttl_ms } in keys {
@@ -76,8 +78,9 @@ fn check_and_write(
     }
     drop(copy);
 
-    // At most ten reports, so that they do not flood a log, and only one for a small import.
-    let step = writes.len().div_ceil(10).max(1_000);
+    let total = writes.len();
+    // At most one report per tenth, so that they do not flood a log.
+    let step = total.div_ceil(10).max(1_000);
     let store = agent.gossip.keys();
     for (done, (key, (value, ttl_ms))) in writes.into_iter().enumerate() {
         if done % step == 0 {
@@ -89,5 +92,6 @@ fn check_and_write(
         };
         written.map_err(|error| format!("the import stopped after {done} keys: {error}"))?;
     }
+    report(ImportProgress::Imported(total));
     Ok(())
 }

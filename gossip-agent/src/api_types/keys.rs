@@ -69,8 +69,6 @@ pub(crate) struct SharedKey {
 pub(crate) enum ImportProgress {
     /// All keys have passed the check, and this many have been written.
     Imported(usize),
-    /// All keys have been written.
-    Done,
     /// Why the import has failed. Keys were written only if `imported` came first.
     Error(String),
 }

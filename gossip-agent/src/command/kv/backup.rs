@@ -31,7 +31,7 @@ pub(super) async fn export(
             _ => {}
         }
     }
-    if path == Path::new("-") {
+    if path.as_os_str() == "-" {
         return Ok(export_file::write(std::io::stdout(), keys)?);
     }
     let total = keys.len();
@@ -47,8 +47,10 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> Result<(), Cl
     let mut progress = client.stream(Method::POST, "/v1/kv-import", Body::json(&keys)).await?;
     while let Ok(Some(progress)) = progress.next().await {
         match progress {
+            ImportProgress::Imported(keys) if keys == total => {
+                return done(common, &format!("keys imported: {total}"));
+            }
             ImportProgress::Imported(keys) => print_stderr(format!("imported {keys} of {total}")),
-            ImportProgress::Done => return done(common, &format!("keys imported: {total}")),
             ImportProgress::Error(error) => return Err(CliError::Refused(error)),
         }
     }
