@@ -7,8 +7,8 @@ use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{ExitStatus, Stdio};
 
-use rustix::io::Errno;
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
+use rustix::io::{Errno, retry_on_intr};
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait, waitpid};
 use tokio::time::{sleep, timeout};
 
 use super::channel::Channel;
@@ -189,6 +189,17 @@ impl Job {
     /// Leaves the remaining processes running.
     pub(crate) fn detach(self) {
         self.request(&Request::Detach);
+    }
+
+    /// Kills and reaps the watchdog of a job that is gone. An owner that exits first would leave it to process 1, which
+    /// in a container may never reap it.
+    pub(crate) fn reap_watchdog(&self) {
+        debug_assert!(self.is_gone);
+        // If the reaper was first, the id may belong to another process.
+        if let Ok(None) = waitpid(Some(self.watchdog), WaitOptions::NOHANG) {
+            let _ = kill_process(self.watchdog, Signal::KILL);
+            let _ = retry_on_intr(|| waitpid(Some(self.watchdog), WaitOptions::empty()));
+        }
     }
 
     async fn until(&mut self, condition: fn(&Self) -> bool) {

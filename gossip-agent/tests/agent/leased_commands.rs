@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::rc::Rc;
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -73,8 +73,11 @@ impl Job {
 
     /// Kills the process whose id is in a file, and returns whether it was still running.
     fn kill(&self, name: &str) -> bool {
-        let id = Pid::from_raw(self.file(name).trim().parse().unwrap()).unwrap();
-        kill_process(id, Signal::KILL).is_ok()
+        kill_process(self.pid(name), Signal::KILL).is_ok()
+    }
+
+    fn pid(&self, name: &str) -> Pid {
+        Pid::from_raw(self.file(name).trim().parse().unwrap()).unwrap()
     }
 
     fn file(&self, name: &str) -> String {
@@ -137,6 +140,7 @@ fn healthy_lease_leaves_command_alone() {
         spares_daemon_unless_signaled(&agent);
         stops_step_of_interrupted_command(&agent);
         forgets_handled_signal(&agent);
+        reaps_watchdog(&agent);
         inherits_job_but_spares_other_children(&agent);
     }
 }
@@ -228,6 +232,17 @@ fn forgets_handled_signal(agent: &Agent) {
         assert!(job.kill("daemon"));
         assert_eq!(job.file("output"), "1000000\n");
     }
+}
+
+/// The daemon keeps the watchdog from exiting by itself.
+fn reaps_watchdog(agent: &Agent) {
+    let job = Job::new();
+    let mut cli = job.queue(agent, &format!("{DAEMON}; echo $PPID > watchdog"));
+    // Polling would give process 1 the time to reap an orphan.
+    assert!(cli.0.wait().unwrap().success());
+    let has_watchdog = test_kill_process(job.pid("watchdog")).is_ok();
+    assert!(job.kill("daemon"));
+    assert!(!has_watchdog);
 }
 
 fn inherits_job_but_spares_other_children(agent: &Agent) {

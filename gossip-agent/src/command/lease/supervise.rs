@@ -61,6 +61,7 @@ pub(super) async fn run(
     if !run.job.is_gone() {
         return Err(CliError::LeaseOutlived { name: claim.name.clone() });
     }
+    run.job.reap_watchdog();
     if let Some(reason) = run.loss {
         claim.release_lost(&reason).await;
         return Err(CliError::LeaseLost { name: claim.name.clone(), reason });
