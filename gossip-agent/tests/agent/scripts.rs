@@ -184,6 +184,23 @@ fn watchdog_relays_until_background_process_or_agent_exits() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
+fn finished_runs_watchdog_forwards_sigterm_and_can_be_killed_alone() {
+    let mut agent =
+        with_handler("echo $PPID > watchdog; setsid sleep 60 > /dev/null 2>&1 & echo $! > daemon");
+    query(&agent);
+    let watchdog = pid(&agent, "watchdog");
+    kill_process(watchdog, Signal::KILL).unwrap();
+    until_gone(watchdog);
+    kill_process(pid(&agent, "daemon"), Signal::KILL).expect("it is still running");
+
+    query(&agent);
+    kill_process(pid(&agent, "watchdog"), Signal::TERM).unwrap();
+    assert!(agent.wait().success());
+    kill_process(pid(&agent, "daemon"), Signal::KILL).expect("it is still running");
+}
+
+#[test]
 #[cfg(all(target_os = "linux", not(target_feature = "crt-static")))]
 fn handler_runs_if_agent_was_started_through_the_dynamic_loader() {
     let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
