@@ -6,6 +6,7 @@
 mod queue;
 pub(super) mod script;
 mod serf;
+mod throttle;
 mod trigger;
 
 use std::sync::Arc;

@@ -8,6 +8,7 @@ use gossip_tokio::{NodeId, Question, TopicUpdate};
 use super::queue::Queue;
 use super::script::tag_env_name;
 use super::serf;
+use super::throttle::Throttle;
 use crate::api_types;
 use crate::settings::handler::{Handler, SERF_EVENTS};
 use crate::state::Agent;
@@ -51,6 +52,7 @@ pub(super) fn messages(
 ) -> impl Stream<Item = Trigger> + Send + use<> {
     let agent = Arc::clone(agent);
     let name = format!("topic:{topic}");
+    let mut warnings = Throttle::default();
     agent.gossip.topic(topic).subscribe().filter_map(move |update| {
         let trigger = match update {
             TopicUpdate::Message(message) => {
@@ -59,7 +61,9 @@ pub(super) fn messages(
                 Some(Trigger { name: name.clone(), member, input, query: None, event: None })
             }
             _ => {
-                tracing::warn!("the handler for `{name}` missed some messages");
+                if warnings.admit() {
+                    tracing::warn!("the handler for `{name}` missed some messages");
+                }
                 None
             }
         };
