@@ -96,29 +96,86 @@ fn handler_of_serf_reads_what_serf_writes() {
     told(&format!("member-update first b\nfirst\t{}\t\tzone=b\n", host()));
 }
 
+/// Waits until the file `heard`, to which the agent's handlers append, ends with a text.
+fn until_heard(agent: &Agent, text: &str) {
+    wait_for(text, || agent.file("heard").ends_with(text).then_some(()));
+}
+
 #[test]
-fn serf_handler_hears_no_departure_of_a_live_name() {
-    let handler = "serf:*=echo $SERF_EVENT $(cut -f1) >> heard";
+fn serf_handler_hears_one_member_of_a_name_at_a_time() {
+    let handler = "serf:*=echo $SERF_EVENT $(cut -f1,3) >> heard";
     let first = Agent::start("first", &["--handler", handler]);
-    let heard = |text: &str| wait_for(text, || first.file("heard").ends_with(text).then_some(()));
     let [crashed, leaving, last] = [2, 3, 4].map(|members| {
-        let web = Agent::start("web", &["--join", &first.address()]);
+        let role = format!("role={members}");
+        let web = Agent::start("web", &["--tag", &role, "--join", &first.address()]);
         first.until("up", members);
         web
     });
     let crashed_id = crashed.get("/v1/info")["id"].as_str().unwrap().to_owned();
-    crashed.signal(Signal::KILL);
-    first.until("dead", 1);
     leaving.signal(Signal::TERM);
     first.until("left", 1);
+    crashed.signal(Signal::KILL);
+    first.until("dead", 1);
     assert_eq!(first.request("DELETE", &format!("/v1/members/{crashed_id}"), "").status, 204);
     last.request("PATCH", "/v1/tags", r#"{"set":{"a":"b"}}"#);
-    heard("member-update web\n");
+    until_heard(&first, "member-update web 4\n");
     last.signal(Signal::TERM);
-    heard("member-leave web\n");
-    let joins = "member-join web\n".repeat(3);
-    let all = format!("member-join first\n{joins}member-update web\nmember-leave web\n");
-    assert_eq!(first.file("heard"), all);
+    until_heard(&first, "member-leave web 4\n");
+    let all = [
+        "member-join first",
+        "member-join web 2",
+        "member-failed web 2",
+        "member-join web 4",
+        "member-update web 4",
+        "member-leave web 4",
+    ];
+    assert_eq!(Vec::from_iter(first.file("heard").lines()), all);
+}
+
+#[test]
+fn serf_handler_hears_failure_between_joins_of_a_restarted_member() {
+    let first = Agent::start("first", &["--handler", "serf:*=echo $SERF_EVENT >> heard"]);
+    let crashed = Agent::start("web", &["--join", &first.address()]);
+    let address = crashed.address();
+    first.until("up", 2);
+    drop(crashed);
+    let restarted = Agent::start("web", &["--bind", &address, "--join", &first.address()]);
+    first.until("dead", 1);
+    restarted.signal(Signal::TERM);
+    until_heard(&first, "member-leave\n");
+    let all = ["member-join", "member-join", "member-failed", "member-join", "member-leave"];
+    assert_eq!(Vec::from_iter(first.file("heard").lines()), all);
+}
+
+#[test]
+fn slow_departure_delays_only_that_members_return() {
+    let up = "echo up $GOSSIP_MEMBER_NAME >> heard";
+    let left = "mkfifo go; echo leaving >> heard; cat go >> heard";
+    let same_id = ["--data-dir", "data"].as_slice();
+    for (on_up, on_left, identity) in [
+        ("member-up", "member-left", same_id),
+        ("member-up", "member-left", &[]),
+        ("serf:member-join", "serf:member-leave", same_id),
+        ("serf:member-join", "member-left", &[]),
+    ] {
+        let handlers = [format!("--handler={on_up}={up}"), format!("--handler={on_left}={left}")];
+        let first = Agent::start("first", &[&handlers[0], &handlers[1]]);
+        let seed = first.address();
+        let arguments = [&["--join", &seed], identity].concat();
+        let mut web = Agent::start("web", &arguments);
+        until_heard(&first, "up web\n");
+        web.signal(Signal::TERM);
+        web.wait();
+        until_heard(&first, "leaving\n");
+        std::fs::remove_file(web.dir.path().join("manager-of-web")).unwrap();
+        let _restarted = Agent::start_in(Rc::clone(&web.dir), "web", &arguments);
+        first.until("up", 2);
+        let _unrelated = Agent::start("db", &["--join", &seed]);
+        until_heard(&first, "up db\n");
+        std::fs::write(first.dir.path().join("go"), "left\n").unwrap();
+        assert!(first.file("heard").contains("leaving\nup db\n"), "{}", first.file("heard"));
+        until_heard(&first, "up web\nleaving\nup db\nleft\nup web\n");
+    }
 }
 
 #[test]
@@ -126,7 +183,7 @@ fn restarted_member_is_up_after_its_failure_was_handled() {
     let up = "member-up=echo up $GOSSIP_MEMBER_NAME >> heard";
     let failed = "member-failed=mkfifo go; echo failing >> heard; cat go >> heard";
     let first = Agent::start("first", &["--handler", up, "--handler", failed]);
-    let heard = |text: &str| wait_for(text, || first.file("heard").ends_with(text).then_some(()));
+    let heard = |text| until_heard(&first, text);
     let start =
         |name, bind: &str| Agent::start(name, &["--bind", bind, "--join", &first.address()]);
     let any_port = format!("{}:0", host());

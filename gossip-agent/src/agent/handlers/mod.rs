@@ -2,6 +2,8 @@
 //!
 //! Each handler has its own bounded queue. It processes events and messages one at a time to preserve their order, and
 //! up to `MAX_CONCURRENT_QUERIES` queries concurrently. A slow handler never blocks the node.
+//!
+//! Across handlers, a member's events take [turns](crate::state::events::Turn).
 
 mod queue;
 pub(super) mod script;

@@ -1,102 +1,192 @@
-//! The event queue of a handler.
-//!
-//! An agent that restarts without a data directory has a new id, and is up before its old id has failed. In that order,
-//! handlers that track members by name or address would remove it. So its events wait until all handlers have processed
-//! the departure of its *predecessor*: the member with the same name and address.
+//! The event queue of a handler. An event that waits for its [`Turn`] does not block the events of other members.
 
-use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use tokio::sync::broadcast::Receiver;
+use futures_util::{FutureExt, Stream, StreamExt, stream};
+use gossip_tokio::Update;
+use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
+use tokio::task::unconstrained;
 use tokio::time::sleep;
 
-use super::serf;
-use crate::api_types::{Event, Member};
+use super::throttle::Throttle;
+use crate::api_types::Event;
 use crate::settings::handler::Handler;
-use crate::state::Agent;
+use crate::state::events::{Delivery, Events, Subscriber, Turn, Turns};
 
 /// Capacity of the queue. All members of a large cluster may join at the same time.
 const CAPACITY: usize = 16_384;
 
-/// Maximum time to defer an event.
+/// Maximum time that an event waits for other handlers.
 const MAX_DELAY: Duration = Duration::from_secs(60);
 
-/// Interval for checking the deferred events.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Replaces [`MAX_DELAY`] once the node has stopped, to leave time for a run before the handlers are killed.
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(5);
 
-pub(super) struct Queue {
-    agent: Arc<Agent>,
-    handler: Handler,
-    events: Receiver<Arc<Event>>,
-    /// The events that were received and not yet returned, with their arrival times.
-    deferred: VecDeque<(Arc<Event>, Instant)>,
+/// Subscribes to the events that trigger a handler. A full queue drops the oldest.
+pub(super) fn subscribe(
+    events: &Events,
+    handler: &Handler,
+) -> impl Stream<Item = Delivery> + use<> {
+    let (sender, receiver) = broadcast::channel(CAPACITY);
+    let wanted = handler.clone();
+    let is_wanted = Box::new(move |event: &Event| wanted.matches(event));
+    events.subscribe_handler(Subscriber { is_serf: handler.is_serf, is_wanted, sender });
+    let state = (receiver, Throttle::default(), handler.triggers.clone());
+    stream::unfold(state, async |(mut receiver, mut warnings, name)| {
+        loop {
+            match receiver.recv().await {
+                Ok(delivery) => return Some((delivery, (receiver, warnings, name))),
+                Err(RecvError::Lagged(lost)) => {
+                    if warnings.admit() {
+                        tracing::warn!(
+                            "the handler `{name}` is too slow: {}",
+                            Update::Lagged { lost }
+                        );
+                    }
+                }
+                Err(RecvError::Closed) => return None,
+            }
+        }
+    })
 }
 
-impl Queue {
-    /// Subscribes to the events that trigger a handler.
-    pub(super) fn new(agent: &Arc<Agent>, handler: &Handler) -> Self {
-        let wanted = handler.clone();
-        let gossip = agent.gossip.clone();
-        let events = agent.events.subscribe_filtered(CAPACITY, move |event| {
-            wanted.matches(event) && !(wanted.is_serf && serf::is_superseded(&gossip, event))
-        });
-        Self {
-            agent: Arc::clone(agent),
-            handler: handler.clone(),
-            events,
-            deferred: VecDeque::new(),
+/// Yields each event when its turn comes, or when it has waited too long. The caller keeps its turns during the run.
+pub(super) fn in_turn(
+    deliveries: impl Stream<Item = Delivery>,
+    stopped: impl Future<Output = ()>,
+) -> impl Stream<Item = (Arc<Event>, [Turn; 2])> {
+    let shutdown = stopped.then(|()| sleep(SHUTDOWN_DELAY)).shared();
+    // Turns within this handler have no timeout, so even overdue events stay in order.
+    let mut own_turns = Turns::default();
+    let waits = deliveries.map(move |(event, turn)| {
+        let own_turn = own_turns.next(event.subject());
+        let shutdown = shutdown.clone();
+        // Tokio's task budget would postpone an event that need not wait, and let others overtake it.
+        unconstrained(async move {
+            tokio::select! {
+                _ = turn.clone() => {}
+                () = sleep(MAX_DELAY) => {}
+                () = shutdown => {}
+            }
+            own_turn.clone().await;
+            (event, [turn, own_turn])
+        })
+    });
+    waits.buffer_unordered(CAPACITY)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use futures_util::stream::BoxStream;
+    use tokio::time::Instant;
+
+    use super::*;
+    use crate::api_types::Member;
+    use crate::state::events::event;
+
+    type Queue = BoxStream<'static, (Arc<Event>, [Turn; 2])>;
+
+    fn queue(events: &Events, triggers: &str) -> Queue {
+        let handler = format!("{triggers}=true").parse().unwrap();
+        in_turn(subscribe(events, &handler), pending()).boxed()
+    }
+
+    /// Publishes events such as `web up`, with a member and a kind.
+    fn publish(events: &Events, texts: &[impl AsRef<str>]) {
+        for text in texts.iter().map(AsRef::as_ref) {
+            let (name, kind) = text.split_once(' ').unwrap();
+            let member = Member { id: name.into(), name: name.into(), ..Member::default() };
+            let event = event(&format!("member-{kind}"), text.into());
+            events.publish(Event { member: Some(member), ..event });
         }
     }
 
-    /// Returns the next event, which counts as processed once it is dropped.
-    pub(super) async fn next(&mut self) -> Option<Arc<Event>> {
-        loop {
-            if let Some(event) = self.take_due() {
-                return Some(event);
-            }
-            let received = tokio::select! {
-                received = self.events.recv(), if self.deferred.len() < CAPACITY => received,
-                () = sleep(POLL_INTERVAL), if !self.deferred.is_empty() => continue,
-            };
-            match received {
-                Ok(event) => self.deferred.push_back((event, Instant::now())),
-                Err(RecvError::Lagged(lost)) => tracing::warn!(
-                    "the handler `{}` is too slow: {}",
-                    self.handler.triggers,
-                    gossip_tokio::Update::Lagged { lost }
-                ),
-                Err(RecvError::Closed) => return self.deferred.pop_front().map(|(event, _)| event),
-            }
+    /// Asserts that the queue yields these events, and how long that takes.
+    async fn expect(queue: &mut Queue, texts: &[impl AsRef<str>], delay: Duration) {
+        let start = Instant::now();
+        for text in texts {
+            assert_eq!(queue.next().await.unwrap().0.text, text.as_ref());
+        }
+        assert_eq!(start.elapsed(), delay);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn single_handler_gets_all_events_in_order() {
+        let events = Events::new();
+        let mut all = queue(&events, "*");
+        let texts = ["web up", "web failed", "db updated"].repeat(1_000);
+        publish(&events, &texts);
+        expect(&mut all, &texts, Duration::ZERO).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_of_many_members_returns_after_its_own_departure() {
+        let events = Events::new();
+        let [mut up, mut left] = ["member-up", "member-left"].map(|kind| queue(&events, kind));
+        let texts = |kind| Vec::from_iter((0..CAPACITY).map(|number| format!("{number} {kind}")));
+        let (departures, returns) = (texts("left"), texts("up"));
+        publish(&events, &departures);
+        publish(&events, &returns);
+        for (departure, join) in departures.iter().zip(&returns) {
+            assert!(unconstrained(up.next()).now_or_never().is_none());
+            expect(&mut left, &[departure], Duration::ZERO).await;
+            expect(&mut up, &[join], Duration::ZERO).await;
         }
     }
 
-    /// Removes the first event that need not wait. The events of each member stay in order.
-    fn take_due(&mut self) -> Option<Arc<Event>> {
-        let mut waiting = HashSet::new();
-        let index = self.deferred.iter().position(|(event, received)| {
-            let Some(member) = &event.member else { return true };
-            let may_wait = event.kind == "member-up" && received.elapsed() < MAX_DELAY;
-            if may_wait && self.awaits_predecessor(member) {
-                waiting.insert(&member.id);
-            }
-            !waiting.contains(&member.id)
-        })?;
-        self.deferred.remove(index).map(|(event, _)| event)
+    #[tokio::test(start_paused = true)]
+    async fn hanging_handler_delays_one_member_until_the_timeout() {
+        let events = Events::new();
+        let _hanging = queue(&events, "member-left");
+        let mut other = queue(&events, "member-up,member-failed");
+        let flaps = ["web up", "web failed"].repeat(100);
+        publish(&events, &["web left"]);
+        publish(&events, &flaps);
+        publish(&events, &["db up"]);
+        expect(&mut other, &["db up"], Duration::ZERO).await;
+        expect(&mut other, &flaps, MAX_DELAY).await;
     }
 
-    fn awaits_predecessor(&self, member: &Member) -> bool {
-        let events = &self.agent.events;
-        if self.handler.is_serf || !events.are_departures_handled() {
-            return false;
+    #[tokio::test(start_paused = true)]
+    async fn removed_handler_delays_nothing() {
+        let events = Events::new();
+        let [removed, mut up] = ["member-left", "member-up"].map(|kind| queue(&events, kind));
+        publish(&events, &["web left", "web up", "db up"]);
+        expect(&mut up, &["db up"], Duration::ZERO).await;
+        drop(removed);
+        expect(&mut up, &["web up"], Duration::ZERO).await;
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn shutdown_shortens_the_wait() {
+        let events = Events::new();
+        let _hanging = queue(&events, "member-up");
+        let handler = "member-left=true".parse().unwrap();
+        let mut left = in_turn(subscribe(&events, &handler), ready(())).boxed();
+        publish(&events, &["web up", "web left"]);
+        events.end();
+        expect(&mut left, &["web left"], SHUTDOWN_DELAY).await;
+        assert!(left.next().await.is_none());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn overflow_drops_the_oldest_events_and_warns_once() {
+        let log = tempfile::NamedTempFile::new().unwrap();
+        let logger = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
+        let _guard = tracing::subscriber::set_default(logger);
+        let events = Events::new();
+        let mut all = queue(&events, "*");
+        let newest = vec!["web updated"; CAPACITY];
+        for _ in 0..2 {
+            publish(&events, &["web up", "db up"]);
+            publish(&events, &newest);
+            expect(&mut all, &newest, Duration::ZERO).await;
         }
-        let live = self.agent.live_ids(&member.name, &member.address);
-        let is_predecessor = |other: &Member| {
-            other.id != member.id && other.name == member.name && other.address == member.address
-        };
-        // A member that has departed itself never waits, so two members cannot block each other.
-        live.iter().any(|id| id.to_string() == member.id)
-            && (live.len() > 1 || events.is_departure_pending(is_predecessor))
+        let log = std::fs::read_to_string(log.path()).unwrap();
+        assert_eq!(log.matches("the handler `*` is too slow: 2 events lost").count(), 1, "{log}");
     }
 }

@@ -3,27 +3,11 @@
 use std::net::SocketAddr;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use gossip_tokio::{Gossip, Member};
+use gossip_tokio::Member;
 
 use super::script::tag_env_name;
 use crate::api_types;
 use crate::settings::handler::SERF_EVENTS;
-
-/// Returns whether an event is about a departed member whose name another live member has. Serf identifies members by
-/// name, so a script would remove a machine that is up.
-pub(super) fn is_superseded(gossip: &Gossip, event: &api_types::Event) -> bool {
-    let departed = match event.kind.as_str() {
-        "member-failed" | "member-left" => &event.member,
-        _ => &event.forgotten,
-    };
-    let Some(departed) = departed else { return false };
-    let is_successor = |member: &Member| {
-        member.status().is_live()
-            && member.tag("name") == Some(&departed.name)
-            && member.id().to_string() != departed.id
-    };
-    gossip.read(|node| node.members().any(is_successor))
-}
 
 /// Returns the environment variables that Serf sets for a trigger, or none if Serf has no such trigger.
 pub(super) fn env_vars(own: &Member, trigger: &str) -> Vec<(String, String)> {

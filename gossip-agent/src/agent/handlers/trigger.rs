@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt};
 use gossip_tokio::{NodeId, Question, TopicUpdate};
 
-use super::queue::Queue;
+use super::queue;
 use super::script::tag_env_name;
 use super::serf;
 use super::throttle::Throttle;
 use crate::api_types;
 use crate::settings::handler::{Handler, SERF_EVENTS};
 use crate::state::Agent;
+use crate::state::events::Turn;
 
 /// An event, a message or a query for which a handler runs.
 pub(super) struct Trigger {
@@ -23,25 +24,22 @@ pub(super) struct Trigger {
     input: Vec<u8>,
     /// The query that the handler responds to.
     pub(super) query: Option<Question>,
-    /// `None` for a message or a query. Holding the event keeps it pending until the run ends.
-    event: Option<Arc<api_types::Event>>,
+    /// An event's turns, which last until the run ends. `None` for a message or a query.
+    turns: Option<[Turn; 2]>,
 }
 
 /// Returns a stream of the events that trigger a handler.
 pub(super) fn events(
-    agent: &Arc<Agent>,
+    agent: &Agent,
     handler: &Handler,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
-    stream::unfold(Queue::new(agent, handler), async |mut queue| {
-        let event = queue.next().await?;
-        let trigger = Trigger {
-            name: event.kind.clone(),
-            member: event.member.as_ref().or(event.forgotten.as_ref()).cloned(),
-            input: serde_json::to_vec(&*event).unwrap_or_default(),
-            query: None,
-            event: Some(event),
-        };
-        Some((trigger, queue))
+    let deliveries = queue::subscribe(&agent.events, handler);
+    queue::in_turn(deliveries, agent.gossip.stopped()).map(|(event, turns)| Trigger {
+        name: event.kind.clone(),
+        member: event.subject().cloned(),
+        input: serde_json::to_vec(&*event).unwrap_or_default(),
+        query: None,
+        turns: Some(turns),
     })
 }
 
@@ -58,7 +56,7 @@ pub(super) fn messages(
             TopicUpdate::Message(message) => {
                 let member = describe(&agent, &message.origin);
                 let input = message.payload.to_vec();
-                Some(Trigger { name: name.clone(), member, input, query: None, event: None })
+                Some(Trigger { name: name.clone(), member, input, query: None, turns: None })
             }
             _ => {
                 if warnings.admit() {
@@ -83,7 +81,7 @@ pub(super) fn queries(
         member: describe(&agent, &query.from),
         input: std::mem::take(&mut query.payload),
         query: Some(query),
-        event: None,
+        turns: None,
     })
 }
 
@@ -114,7 +112,7 @@ impl Trigger {
         let mut add = |name: &str, value: &str| variables.push((name.into(), value.into()));
         add("GOSSIP_EVENT", &self.name);
         add("GOSSIP_AGENT", &agent.socket.display().to_string());
-        if self.event.is_none() {
+        if self.turns.is_none() {
             // The input alone does not show whether its final newline is part of the payload.
             add("GOSSIP_PAYLOAD_BYTES", &self.input.len().to_string());
         }

@@ -1,11 +1,18 @@
 //! The agent's event history, and the delivery of new events to readers and handlers.
 
+mod dispatcher;
+mod names;
+mod turn;
+
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, Weak};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use tokio::sync::broadcast::{self, Receiver};
 
+use self::dispatcher::Dispatcher;
+pub(crate) use self::dispatcher::{Delivery, Subscriber};
+pub(crate) use self::turn::{Turn, Turns};
 use crate::api_types::{Event, HISTORY_LEN, Member};
 use crate::util::lock;
 
@@ -15,16 +22,18 @@ const READER_QUEUE: usize = 1_024;
 /// The kinds of events after which a member is no longer live.
 const DEPARTURES: [&str; 2] = ["member-failed", "member-left"];
 
+/// Maximum time that the [`Dispatcher`] holds an event back.
+const MAX_HOLD: Duration = Duration::from_secs(60);
+
 /// The events of an agent.
-pub(crate) struct Events(Mutex<State>);
+pub(crate) struct Events(Arc<Mutex<State>>);
 
 struct State {
     past: VecDeque<Arc<Event>>,
     /// The channel to all readers, until the node stops.
     readers: Option<broadcast::Sender<Arc<Event>>>,
     filtered: Vec<FilteredReader>,
-    /// The departures that filtered readers may still hold.
-    departures: Vec<Weak<Event>>,
+    handlers: Dispatcher,
 }
 
 /// The channel to a filtered reader. Events that it does not want use no queue capacity.
@@ -35,12 +44,12 @@ struct FilteredReader {
 
 impl Events {
     pub(crate) fn new() -> Self {
-        Self(Mutex::new(State {
+        Self(Arc::new(Mutex::new(State {
             past: VecDeque::with_capacity(HISTORY_LEN),
             readers: Some(broadcast::Sender::new(READER_QUEUE)),
             filtered: Vec::new(),
-            departures: Vec::new(),
-        }))
+            handlers: Dispatcher::default(),
+        })))
     }
 
     /// Returns the last events, the oldest first, and a subscription to all that follow them.
@@ -70,20 +79,30 @@ impl Events {
         events
     }
 
+    /// Subscribes a handler to future events, including events about this node.
+    pub(crate) fn subscribe_handler(&self, handler: Subscriber) {
+        let mut state = lock(&self.0);
+        if state.readers.is_some() {
+            state.handlers.subscribers.push(handler);
+        }
+    }
+
     /// Publishes an event. Unfiltered readers receive no event about the local node except `member-updated`.
     pub(crate) fn publish(&self, event: Event) {
-        let mut event = Arc::new(event);
+        let event = Arc::new(event);
         let mut state = lock(&self.0);
         state.filtered.retain(|reader| reader.sender.receiver_count() > 0);
         for reader in state.filtered.iter().filter(|it| (it.is_wanted)(&event)) {
             // The reader may have been dropped.
             let _ = reader.sender.send(Arc::clone(&event));
         }
-        if DEPARTURES.contains(&event.kind.as_str()) {
-            state.departures.retain(|departure| departure.strong_count() > 0);
-            state.departures.push(Arc::downgrade(&event));
-            // The history gets a copy, which does not keep the departure pending.
-            event = Arc::new(Event::clone(&event));
+        if state.handlers.push(&event) {
+            let state = Arc::clone(&self.0);
+            let event = Arc::clone(&event);
+            tokio::spawn(async move {
+                tokio::time::sleep(MAX_HOLD).await;
+                lock(&state).handlers.release(&event);
+            });
         }
         if event.is_about_self() && event.kind != "member-updated" {
             return;
@@ -100,24 +119,19 @@ impl Events {
         }
     }
 
-    /// Returns whether any filtered reader wants the departures of other members.
-    pub(crate) fn are_departures_handled(&self) -> bool {
-        let samples = DEPARTURES.map(|kind| event(kind, String::new()));
-        lock(&self.0).filtered.iter().any(|reader| samples.iter().any(&reader.is_wanted))
-    }
-
-    /// Returns whether a filtered reader has yet to receive or drop the departure of a matching member.
-    pub(crate) fn is_departure_pending(&self, matches: impl Fn(&Member) -> bool) -> bool {
-        let state = lock(&self.0);
-        let mut pending = state.departures.iter().filter_map(Weak::upgrade);
-        pending.any(|event| event.member.as_ref().is_some_and(&matches))
-    }
-
     /// Ends the subscriptions after the last event.
     pub(crate) fn end(&self) {
         let mut state = lock(&self.0);
         state.readers = None;
         state.filtered.clear();
+        state.handlers.subscribers.clear();
+    }
+}
+
+impl Event {
+    /// Returns the member that the event is about, even if it is forgotten.
+    pub(crate) fn subject(&self) -> Option<&Member> {
+        self.member.as_ref().or(self.forgotten.as_ref())
     }
 }
 
