@@ -33,6 +33,7 @@
 //! - `test-util`: `Builder::rng_seed` and `Builder::wall_clock`. Of the adapters, only `gossip-tokio` has it.
 //! - `typed`: [`TopicHandle::typed`](TopicHandle#method.typed), for topics that carry serde values.
 //! - `srv`: seeds from DNS SRV records, such as `_gossip._udp.example.org` (not on Windows).
+//! - `mdns`: [`Builder::discover`](Builder#method.discover), which finds seeds on the LAN.
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
 //! - `signed`: signed mode (`Builder::identity`), in which members sign their updates.

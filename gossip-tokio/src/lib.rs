@@ -94,6 +94,7 @@
 //! - `stream`: implements `Stream` for [`Events`] and the other subscriptions.
 //! - `typed`: topics that carry serde values.
 //! - `srv`: seeds from DNS SRV records (not on Windows).
+//! - `mdns`: `Builder::discover`, which finds seeds on the LAN.
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
 //! - `signed`: signed mode, in which members sign their updates and messages.

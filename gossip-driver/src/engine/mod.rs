@@ -6,6 +6,8 @@
 mod cause;
 mod connections;
 mod direct;
+#[cfg(feature = "mdns")]
+mod discovery;
 pub(crate) mod driven;
 mod events;
 mod files;
@@ -172,15 +174,16 @@ impl Engine {
         });
     }
 
-    /// Writes the files, then completes all pending operations. The driver has already closed its sockets.
+    /// Writes the files and ends discovery, then completes all pending operations. The driver has already closed its sockets.
     pub(crate) fn finish(self: &Arc<Self>) {
         self.shared.stop();
-        let has_files = {
+        let may_block = {
             let mut state = self.shared.lock();
             state.shut_down_node();
-            state.snapshot_writer.is_some() || state.keys_writer.is_some()
+            let has_files = state.snapshot_writer.is_some() || state.keys_writer.is_some();
+            has_files || state.seeds.discovery.thread.is_some()
         };
-        if has_files {
+        if may_block {
             self.spawn_file_write(|engine| {
                 let save = || {
                     engine.save_keys();
@@ -188,11 +191,19 @@ impl Engine {
                 };
                 // A log subscriber may panic, which must not leave callers waiting for the shutdown.
                 let _ = catch_unwind(AssertUnwindSafe(save));
+                engine.join_discovery();
                 engine.end();
             });
         } else {
             self.end();
         }
+    }
+
+    /// Waits until the discovery thread has withdrawn the node's announcement.
+    fn join_discovery(&self) {
+        let Some(thread) = self.shared.lock().seeds.discovery.thread.take() else { return };
+        thread.thread().unpark();
+        let _ = thread.join();
     }
 
     fn end(&self) {

@@ -24,13 +24,14 @@ impl State {
             }
         }
         self.log.extend(self.seed_probes.take_failed().map(Entry::NoBackend));
-        self.node.expect_backends(self.seed_probes.awaited_balancer().is_some());
+        self.node.expect_backends(self.may_find_established_member());
         let progress = self.join_progress();
         if !self.readiness.is_ready() || self.node.live_peer_count() == 0 {
             self.node.expect_seeds(self.has_seeds_besides_hints());
         }
         if self.readiness.follows_vote() {
-            let is_awaited = self.leases.is_abstaining(&self.node, now) && self.has_other_seeds();
+            let has_seeds = self.has_other_seeds() || self.seeds.discovery.thread.is_some();
+            let is_awaited = self.leases.is_abstaining(&self.node, now) && has_seeds;
             self.readiness.set_vote(is_awaited, self.leases.machine.votes_from(&self.node));
         }
         let has_barrier = self.readiness.advance(now, &mut self.node, progress, &mut self.log);
@@ -52,7 +53,7 @@ impl State {
                 JoinProgress::Joining
             }
             0 => JoinProgress::Searching,
-            _ if self.is_joining_or_stopped() || self.seed_probes.awaited_balancer().is_some() => {
+            _ if self.is_joining_or_stopped() || self.may_find_established_member() => {
                 JoinProgress::Resolving
             }
             _ => JoinProgress::Joined,
@@ -72,8 +73,13 @@ impl State {
     /// Returns whether any seed, configured or of a join, may be another node.
     fn has_seeds_besides_hints(&self) -> bool {
         self.joins.own_seeds.has_joined_others()
-            || self.seed_probes.awaited_balancer().is_some()
+            || self.may_find_established_member()
             || self.seeds.address_lists().any(|seed| self.is_other(seed))
+    }
+
+    /// Returns whether a load balancer or the LAN may still lead to the cluster, so that newcomers must not found one.
+    fn may_find_established_member(&self) -> bool {
+        self.seed_probes.awaited_balancer().is_some() || self.seeds.discovery.is_awaited(&self.node)
     }
 
     fn is_other(&self, seed: &[SocketAddr]) -> bool {

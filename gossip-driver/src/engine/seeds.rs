@@ -160,7 +160,8 @@ impl State {
         if !fresh.is_empty() {
             self.begin_join(now, fresh);
         }
-        self.node.set_seeds(now, self.seeds.addresses());
+        let discovered = self.seeds.discovery.found.iter().copied();
+        self.node.set_seeds(now, self.seeds.addresses().chain(discovered));
     }
 }
 

@@ -136,7 +136,10 @@ impl State {
 
     /// Returns whether the node has stopped, or still looks for its seeds.
     pub(crate) fn is_joining_or_stopped(&self) -> bool {
-        self.driver == DriverState::Stopped || self.seeds.is_joining() || self.joins.is_resolving()
+        self.driver == DriverState::Stopped
+            || self.seeds.is_joining()
+            || self.joins.is_resolving()
+            || self.seeds.discovery.is_awaited(&self.node)
     }
 
     /// Reseeds the nonce generator, unless system entropy is unavailable.

@@ -59,6 +59,7 @@ impl<S> Builder<S> {
             identity: None,
             config: Config::default(),
             seeds: Vec::new(),
+            discovers: false,
             snapshot: None,
             keys_file: None,
             seat: None,
@@ -268,6 +269,27 @@ impl<S> Builder<S> {
     /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
     pub fn seeds<T: ToString>(mut self, seeds: impl IntoIterator<Item = T>) -> Self {
         self.options.seeds = seeds.into_iter().map(|seed| seed.to_string()).collect();
+        self
+    }
+
+    /// Finds seeds on the LAN with mDNS, in addition to any [`seeds`](Self::seeds).
+    ///
+    /// The node announces its bound address as an instance of `_gossip._udp.local`, and searches for nodes with its
+    /// cluster name. It uses the interface of that address, or all but loopback if the address is a wildcard. If mDNS
+    /// is unavailable, it logs a warning and keeps trying. An [unbound](Self::unbound) node ignores this option.
+    ///
+    /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
+    /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
+    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). It searches again after that, less often the more
+    /// peers it has, so that partitions heal.
+    ///
+    /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
+    /// which take 3 s, and then for its seeds. A node that finds none founds the cluster.
+    ///
+    /// Requires the `mdns` feature.
+    #[cfg(feature = "mdns")]
+    pub fn discover(mut self) -> Self {
+        self.options.discovers = true;
         self
     }
 

@@ -25,6 +25,7 @@ pub struct Options {
     pub(crate) identity: Option<Identity>,
     pub(crate) config: Config,
     pub(crate) seeds: Vec<String>,
+    pub(crate) discovers: bool,
     pub(crate) snapshot: Option<PathBuf>,
     pub(crate) keys_file: Option<PathBuf>,
     pub(crate) seat: Option<(usize, usize)>,

@@ -141,7 +141,8 @@ impl Options {
         let advertise = self.advertise.as_ref().map(|name| resolve_named(name, 0)).transpose()?;
         let is_anywhere =
             |address: &SocketAddr| address.ip().is_unspecified() && address.port() == 0;
-        let is_alone = advertise.is_none() && self.seeds.is_empty() && self.snapshot.is_none();
+        let has_seeds = !self.seeds.is_empty() || self.discovers || self.snapshot.is_some();
+        let is_alone = advertise.is_none() && !has_seeds;
         if let Some(address) = bind.iter().find(|address| is_alone && is_anywhere(address)) {
             // Such a node could neither be found nor find a peer.
             return Err(Error::Address(AddressError::Unspecified(*address)));
@@ -233,7 +234,7 @@ impl Options {
         let stored = before.as_ref().map(|before| before.epoch);
         let wall = clock::epoch_at(self.wall_clock.unwrap_or_else(SystemTime::now));
         let epoch = next_epoch(id, wall, self.epoch, stored);
-        if self.cluster.is_empty() && !seeds.is_empty() {
+        if self.cluster.is_empty() && (!seeds.is_empty() || self.discovers) {
             trace::unnamed_cluster(id);
         }
         let local = Local::new(id, epoch, address).cluster(&*self.cluster).meta(meta);
@@ -274,7 +275,8 @@ impl Options {
                 SnapshotWriter::start(clock.now(), path, restored.clone(), error, may_reuse_epoch)
             })
             .transpose()?;
-        let keys_file = self.keys_file.map(|path| KeysFile::new(path, self.cluster, node.config()));
+        let keys_file =
+            self.keys_file.map(|path| KeysFile::new(path, &*self.cluster, node.config()));
         let keys_writer =
             keys_file.map(|file| KeysWriter::start(&clock, &mut node, file)).transpose()?;
         let mut state =
@@ -284,6 +286,10 @@ impl Options {
         let is_in_memory = !self.is_bound && self.wall_clock.is_some();
         let budget = if is_in_memory { IdleBudget::isolated() } else { IdleBudget::of_process() };
         let engine = Arc::new(Engine::new(clock.pausable(self.is_paused), state, budget));
+        #[cfg(feature = "mdns")]
+        if self.discovers && self.is_bound {
+            engine.discover(self.cluster).map_err(Error::System)?;
+        }
         Ok((Gossip::new(Arc::clone(&engine)), DriverGuard(engine)))
     }
 }

@@ -17,7 +17,7 @@ impl Gossip {
     ///
     /// A node needs a live peer to become ready if it has seeds, has called [`join`](Self::join), or has members in its
     /// snapshot that it [did not see leave](crate::Snapshot::was_last). Otherwise a node with no peers is ready
-    /// immediately.
+    /// immediately, or after the first searches if it [discovers](crate::Builder#method.discover) its seeds.
     ///
     /// A node that has been ready in a cluster is also ready immediately once all its peers have departed or are
     /// presumed dead, unless a `join` is in progress. No peer has confirmed its writes in that case. An

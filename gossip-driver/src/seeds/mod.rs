@@ -3,8 +3,11 @@
 //! See [`Builder::seeds`](crate::Builder::seeds) and [`Gossip::join`](crate::Gossip::join). The members in a snapshot
 //! also act as seeds after a restart, but only as hints: an unresponsive one does not delay a node that has joined.
 
+mod discovery;
 pub(crate) mod family;
 pub(crate) mod joins;
+#[cfg(feature = "mdns")]
+pub(crate) mod mdns;
 mod own;
 pub(crate) mod probes;
 #[cfg(test)]
@@ -18,6 +21,7 @@ use std::time::Duration;
 
 use gossip_core::{Address, Config, Instant};
 
+use self::discovery::Discovery;
 use crate::Node;
 use crate::resolver::parse_literal;
 
@@ -45,6 +49,7 @@ pub(crate) struct Seeds {
     timeout: Duration,
     /// When to look for names to resolve; `None` without names.
     deadline: Option<Instant>,
+    pub(crate) discovery: Discovery,
 }
 
 #[derive(Debug)]
@@ -88,6 +93,7 @@ impl Seeds {
             retention,
             timeout: config.join.timeout,
             deadline: None,
+            discovery: Discovery::default(),
         };
         seeds.replace(now, names);
         seeds
@@ -116,7 +122,7 @@ impl Seeds {
         fresh
     }
 
-    /// Iterates over all known addresses.
+    /// Iterates over all known addresses, except the discovered ones.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
         self.seeds.iter().flat_map(|seed| &seed.addresses).chain(&self.restored).copied()
     }
@@ -136,11 +142,11 @@ impl Seeds {
         &self.restored
     }
 
-    /// Iterates over the members from the snapshot that are no configured seeds.
+    /// Iterates over the members from the snapshot and the discovered seeds that are no configured seeds.
     pub(crate) fn hints(&self) -> impl Iterator<Item = SocketAddr> {
         let is_hint =
             |address: &SocketAddr| !self.address_lists().any(|seed| seed.contains(address));
-        self.restored.iter().copied().filter(is_hint)
+        self.restored.iter().chain(&self.discovery.found).copied().filter(is_hint)
     }
 
     /// Iterates over the names that still wait for their first addresses, and `with_failed` over all that have none.
@@ -148,7 +154,8 @@ impl Seeds {
         let is_awaited = move |seed: &&Seed| {
             seed.joining_until.is_some() || (with_failed && seed.addresses.is_empty())
         };
-        self.seeds.iter().filter(is_awaited).map(|seed| &*seed.name)
+        let names = self.seeds.iter().filter(is_awaited).map(|seed| &*seed.name);
+        names.chain(self.discovery.is_searching().then_some("mDNS"))
     }
 
     /// Returns whether a name still waits for its first addresses. A name that does not resolve

@@ -1,0 +1,89 @@
+//! The thread that searches the LAN for seeds, and passes them to the node.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{io, thread};
+
+use super::Engine;
+use crate::seeds::mdns::Mdns;
+use crate::seeds::without_members;
+
+/// Time between two checks of the daemon's cache, and before a failed daemon is replaced.
+const INTERVAL: Duration = Duration::from_secs(2);
+
+impl Engine {
+    /// Starts the searches, which continue until the node stops.
+    pub(crate) fn discover(self: &Arc<Self>, cluster: String) -> io::Result<()> {
+        let engine = Arc::clone(self);
+        let builder = thread::Builder::new().name("gossip-mdns".into());
+        // Under the lock, so that no step can end before it is counted.
+        self.shared.update(|state, _| {
+            let discovery = &mut state.seeds.discovery;
+            discovery.thread = Some(builder.spawn(move || engine.supervise_mdns(&cluster))?);
+            discovery.steps_left = 3;
+            Ok(())
+        })
+    }
+
+    /// Replaces the daemon after each failure, such as a flood or an interface that is not up yet.
+    fn supervise_mdns(&self, cluster: &str) {
+        let mut last_error = None;
+        while !self.is_ending()
+            && let Err(error) = self.run_mdns(cluster)
+        {
+            if last_error.as_ref() != Some(&error) {
+                tracing::warn!(node = %self.id(), "mDNS discovery is interrupted: {error}");
+            }
+            last_error = Some(error);
+            thread::park_timeout(INTERVAL);
+            // A failure ends a step too, so that it cannot block readiness.
+            self.set_discovered(Vec::new());
+        }
+    }
+
+    /// Searches periodically, until the node stops.
+    fn run_mdns(&self, cluster: &str) -> mdns_sd::Result<()> {
+        let mdns = Mdns::start(cluster, self.id(), self.local_addr())?;
+        let search = || mdns.search(|| self.is_ending());
+        // Nodes that start together find the existing cluster before they can find each other.
+        self.set_discovered(search()?);
+        mdns.announce()?;
+        while !self.is_ending() {
+            self.set_discovered(search()?);
+            self.pause(&mdns, self.config.join.timeout)?;
+            self.set_discovered(Vec::new());
+            // Later searches only heal partitions. All members respond to each, so they share one search per interval.
+            let peers = self.read(|node| node.live_peer_count()) as u32;
+            self.pause(&mdns, self.config.join.reconnect_interval * peers)?;
+        }
+        Ok(())
+    }
+
+    /// Waits for `duration`, or until the node stops.
+    fn pause(&self, mdns: &Mdns, duration: Duration) -> mdns_sd::Result<()> {
+        let start = Instant::now();
+        while !self.is_ending() && start.elapsed() < duration {
+            mdns.check_cache()?;
+            thread::park_timeout(INTERVAL);
+        }
+        Ok(())
+    }
+
+    /// Replaces the discovered seeds.
+    ///
+    /// They get no join of their own, because the core would retry a silent address from a join indefinitely.
+    fn set_discovered(&self, found: Vec<SocketAddr>) {
+        self.shared.command(|state, now| {
+            let found = without_members(&state.node, found);
+            // Once there are peers, untrusted answers have no say in the advertised address.
+            if state.node.live_peer_count() == 0 {
+                state.update_address(now, true, &found);
+            }
+            let discovery = &mut state.seeds.discovery;
+            discovery.found = found;
+            discovery.steps_left = discovery.steps_left.saturating_sub(1);
+            state.apply_seeds(now, Vec::new());
+        });
+    }
+}

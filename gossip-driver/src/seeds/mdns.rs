@@ -1,0 +1,148 @@
+//! Announces a node and finds others with mDNS (RFC 6762) and DNS-SD (RFC 6763).
+
+use std::collections::BTreeMap;
+use std::hash::{BuildHasher, RandomState};
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use gossip_core::NodeId;
+use if_addrs::{IfAddr, Interface, get_if_addrs};
+use ipnet::IpNet;
+use mdns_sd::{
+    Error, IfKind, IfPredicate, RecvTimeoutError, Result, ServiceDaemon, ServiceEvent, ServiceInfo,
+};
+
+/// The duration of a search. It covers two queries, because a responder multicasts a record at most once per second
+/// (RFC 6762, section 6), and so may ignore the first.
+const SEARCH_TIME: Duration = Duration::from_millis(1_500);
+
+/// Time between two checks whether a search is cancelled.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Timeout for the daemon's response to a command.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Maximum number of seeds from one search.
+const MAX_SEEDS: usize = 16;
+
+/// Number of timers at which the daemon counts as flooded. It sets two for each record that it caches.
+const MAX_TIMERS: i64 = 20_000;
+
+/// A running mDNS daemon for one node.
+pub(crate) struct Mdns {
+    daemon: ServiceDaemon,
+    /// The cluster's subtype of the service (RFC 6763, section 7.1), so that other clusters do not respond.
+    subtype: String,
+    /// The name of the instance and its host.
+    name: String,
+    bound: SocketAddr,
+}
+
+impl Mdns {
+    /// Starts the daemon on the interfaces at which the node listens.
+    pub(crate) fn start(cluster: &str, id: NodeId, bound: SocketAddr) -> Result<Self> {
+        // A hash fits in a DNS label, whatever the name is.
+        let subtype = format!("_{:.16}._sub._gossip._udp.local.", NodeId::from_name(cluster));
+        let mdns = Self { daemon: ServiceDaemon::new()?, subtype, name: id.to_string(), bound };
+        let unused = IfPredicate::new(move |interface| !is_used(interface, bound));
+        mdns.daemon.disable_interface(IfKind::Predicate(unused))?;
+        Ok(mdns)
+    }
+
+    /// Announces the node, and responds to queries from now on.
+    pub(crate) fn announce(&self) -> Result<()> {
+        let host = format!("{}.local.", self.name);
+        let mut service =
+            ServiceInfo::new(&self.subtype, &self.name, &host, (), self.bound.port(), None)?;
+        // Ids are unique, so probing for a name conflict would only delay the announcement (RFC 6762, section 8.1).
+        service.set_requires_probe(false);
+        self.daemon.register(service.enable_addr_auto())
+    }
+
+    /// Searches for [`SEARCH_TIME`], unless it is cancelled. Returns a sample of the nodes that responded.
+    ///
+    /// The sample is random, so that forged answers cannot displace the same members each time, and a large cluster
+    /// shares the joins.
+    pub(crate) fn search(&self, is_cancelled: impl Fn() -> bool) -> Result<Vec<SocketAddr>> {
+        let subnets = self.subnets()?;
+        let events = self.daemon.browse(&self.subtype)?;
+        let order = RandomState::new();
+        let mut sample = BTreeMap::new();
+        let start = Instant::now();
+        while start.elapsed() < SEARCH_TIME && !is_cancelled() {
+            let service = match events.recv_timeout(POLL_INTERVAL) {
+                Ok(ServiceEvent::ServiceResolved(service)) => service,
+                // The daemon drops a subscriber that lags behind a flood.
+                Err(RecvTimeoutError::Disconnected) => break,
+                _ => continue,
+            };
+            // A forged answer must not direct traffic beyond the LAN. IPv4 sorts first.
+            let ips = service.addresses.iter().map(|ip| ip.to_ip_addr());
+            let ip = ips.filter(|ip| subnets.iter().any(|subnet| subnet.contains(ip))).min();
+            // The node hears itself, at an address that it may not advertise.
+            if let Some(ip) = ip
+                && !service.fullname.starts_with(&self.name)
+            {
+                sample.insert(order.hash_one(&service.fullname), SocketAddr::new(ip, service.port));
+            }
+            if sample.len() > MAX_SEEDS {
+                sample.pop_last();
+            }
+        }
+        // This also evicts the answers from the cache, so that the next search sees no stale ones.
+        self.daemon.stop_browse(&self.subtype)?;
+        let mut seeds = Vec::from_iter(sample.into_values());
+        seeds.sort();
+        seeds.dedup();
+        Ok(seeds)
+    }
+
+    /// Fails if the daemon must be replaced, because its cache has no limit of its own.
+    pub(crate) fn check_cache(&self) -> Result<()> {
+        let metrics = self.daemon.get_metrics()?.recv_timeout(COMMAND_TIMEOUT);
+        if metrics.is_ok_and(|metrics| metrics.get("timer") <= Some(&MAX_TIMERS)) {
+            return Ok(());
+        }
+        Err(Error::Msg("too many answers".into()))
+    }
+
+    /// Returns the subnets of the interfaces in use, or fails if there are none.
+    fn subnets(&self) -> Result<Vec<IpNet>> {
+        let mut subnets = Vec::new();
+        for interface in get_if_addrs().unwrap_or_default() {
+            let prefix = match &interface.addr {
+                IfAddr::V4(address) => address.prefixlen,
+                IfAddr::V6(address) => address.prefixlen,
+            };
+            if is_used(&interface, self.bound) {
+                subnets.extend(IpNet::new(interface.ip(), prefix));
+            }
+        }
+        if subnets.is_empty() {
+            return Err(Error::Msg(format!("no LAN interface is up for {}", self.bound)));
+        }
+        Ok(subnets)
+    }
+}
+
+impl Drop for Mdns {
+    /// Waits until the daemon has sent its goodbye (RFC 6762, section 10.1), because the process may be about to exit.
+    fn drop(&mut self) {
+        if let Ok(stopped) = self.daemon.shutdown() {
+            let _ = stopped.recv_timeout(COMMAND_TIMEOUT);
+        }
+    }
+}
+
+/// Returns whether a node that is bound to `bound` uses an interface's address for mDNS.
+fn is_used(interface: &Interface, bound: SocketAddr) -> bool {
+    let ip = interface.ip();
+    let is_bound = if bound.ip().is_unspecified() {
+        // Only `[::]` has both IP versions. A node cannot advertise a link-local IPv6 address.
+        !ip.is_loopback() && (ip.is_ipv4() || (bound.is_ipv6() && !interface.is_link_local()))
+    } else {
+        ip == bound.ip()
+    };
+    // The daemon skips tunnels.
+    is_bound && interface.is_oper_up() && !interface.is_p2p()
+}
