@@ -30,6 +30,9 @@ pub(super) async fn start(
     loop {
         let builder = gossip_tokio::bind(&settings.bind).tags(tags.iter());
         let mut builder = configure(builder, settings).seeds(&seeds);
+        if settings.discover {
+            builder = builder.discover();
+        }
         if let Some(Transport { behind_proxy, .. }) = settings.transport {
             builder = match certificates {
                 Some(certificates) => certificates.install(builder, behind_proxy),
@@ -86,7 +89,7 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
     result.map(drop).map_err(|error| attribute_to_setting(settings, error))
 }
 
-/// Sets all options but the tags, the seeds, the streams and the files of the node.
+/// Sets all options but the tags, the seeds, discovery, the streams and the files of the node.
 fn configure(builder: Builder, settings: &Settings) -> Builder {
     let mut builder = builder.cluster(&settings.cluster).config(settings.config());
     if let Some(address) = &settings.advertise {

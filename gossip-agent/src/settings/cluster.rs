@@ -20,8 +20,8 @@ use super::Settings;
 use super::options::{AgentOptions, Udp};
 use crate::util::net::resolve;
 
-/// The default port of a seed.
-const PORT: u16 = 7946;
+/// The default port of a node.
+pub(super) const PORT: u16 = 7946;
 
 /// Timeout for probing the seeds with one cluster name.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);

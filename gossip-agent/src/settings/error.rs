@@ -22,6 +22,12 @@ pub(crate) enum SettingsError {
     Duration { setting: &'static str, time: Duration, bounds: String },
     #[error("invalid `{setting}`: {value} is out of range; expected {min} to {max}")]
     Limit { setting: &'static str, value: usize, min: u64, max: u64 },
+    #[error("invalid `interface`: no address matches the name or subnet `{0}`; this host has {1}")]
+    NoInterface(String, String),
+    #[error("invalid `interface`: it matches {0}; choose one by a subnet, such as ADDRESS/32")]
+    SeveralAddresses(String),
+    #[error("`interface` conflicts with the host in `{0}`: for a port, use --bind 0.0.0.0:PORT")]
+    InterfaceConflict(&'static str),
     #[error("invalid `health`")]
     Check(#[from] ParseCheckError),
     #[error("invalid `health`: the tag `{0}` has two checks; combine them in one exec: check")]

@@ -8,6 +8,7 @@ mod file;
 pub(crate) mod handler;
 pub(crate) mod health;
 pub(crate) mod health_check;
+mod interface;
 mod limits;
 pub(crate) mod options;
 mod table;
@@ -44,9 +45,12 @@ const ISOLATION_TIMEOUT: RangeInclusive<Duration> =
 pub(crate) struct Settings {
     /// The path of the config file.
     pub(crate) config: Option<PathBuf>,
+    /// With `interface`, this is the address that it selects.
     pub(crate) bind: String,
     pub(crate) advertise: Option<String>,
+    pub(crate) interface: Option<String>,
     pub(crate) join: Vec<String>,
+    pub(crate) discover: bool,
     pub(crate) cluster: String,
     /// The tags, with the node's name as `name`.
     pub(crate) tags: BTreeMap<String, String>,
@@ -110,11 +114,22 @@ impl Settings {
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
         let data_dir = options.data_dir.or(file.data_dir).map(expand_tilde);
+        let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
+        let advertise = address([options.advertise, file.advertise]);
+        let interface = address([options.interface, file.interface]);
+        if let Some(interface) = &interface {
+            if advertise.is_some() {
+                return Err(SettingsError::InterfaceConflict("advertise"));
+            }
+            bind = interface::bind_address(interface, &bind)?.to_string();
+        }
         Ok(Self {
             config,
-            bind: address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into()),
-            advertise: address([options.advertise, file.advertise]),
+            bind,
+            advertise,
+            interface,
             join: if join.is_empty() { addresses(file.join) } else { join },
+            discover: options.discover.or(file.discover).unwrap_or(false),
             cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
             ambiguous_tags,

@@ -49,7 +49,9 @@ impl Settings {
             ("health-timeout", Reload, text(format_duration(health.timeout))),
             ("bind", Restart, text(&self.bind)),
             ("advertise", Restart, optional(self.advertise.as_ref())),
+            ("interface", Restart, optional(self.interface.as_ref())),
             ("join", Reload, Text(self.join.join(", "))),
+            ("discover", Restart, yes_or_no(self.discover)),
             ("profile", Restart, choice(&self.profile)),
             ("max-pause", Restart, optional(self.max_pause.map(format_duration))),
             ("key-file", RestartToUnset, self.key_file.as_deref().map_or(Unset, Path)),
@@ -156,6 +158,7 @@ mod tests {
     fn examples(name: &str) -> [&'static str; 2] {
         match name {
             "tags" => ["{a='1'}", "{a='2'}"],
+            "interface" => ["'127.0.0.1/32'", "'127.0.0.0/31'"],
             "join" => ["['a']", "['b']"],
             "health" => ["['a=exec:true']", "['a=tcp:a:1']"],
             "handlers" => ["['isolated=true']", "['warning=true']"],
@@ -166,7 +169,7 @@ mod tests {
             "seat" => ["'0/3'", "'1/3'"],
             "log-format" => ["'json'", "'text'"],
             "log-level" => ["'warn'", "'debug'"],
-            "tcp" | "learn-keys" | "behind-proxy" => ["true", "false"],
+            "tcp" | "discover" | "learn-keys" | "behind-proxy" => ["true", "false"],
             "connection-evidence" => ["false", "true"],
             _ if name == "datagram-budget" || name.starts_with("keys-") => ["2000", "3000"],
             _ => ["'7s'", "'8s'"],

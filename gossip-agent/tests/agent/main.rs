@@ -5,6 +5,8 @@ mod api;
 mod commands;
 mod demo;
 #[cfg(target_os = "linux")]
+mod discovery;
+#[cfg(target_os = "linux")]
 mod disk;
 mod dns;
 mod handlers;

@@ -50,6 +50,12 @@ pub(crate) struct AgentOptions {
     /// By default, the agent detects its address and follows changes to it.
     #[arg(long, env = "GOSSIP_ADVERTISE", value_name = "HOST:PORT")]
     pub(crate) advertise: Option<String>,
+    /// Network interface whose address to bind and advertise: a name such as eth1, or a subnet such as 10.0.0.0/24
+    ///
+    /// Exactly one address must match at startup. A name selects IPv4 if the interface has such an address. The port
+    /// comes from --bind, which must be a wildcard such as 0.0.0.0:7946. Cannot be combined with --advertise.
+    #[arg(long, env = "GOSSIP_INTERFACE", value_name = "NAME|SUBNET")]
+    pub(crate) interface: Option<String>,
     /// Seed to join through: an address or DNS name. Can be repeated or comma-separated
     ///
     /// Seeds are retried indefinitely, so agents can start in any order. The default port is 7946, and a DNS name can
@@ -69,6 +75,12 @@ pub(crate) struct AgentOptions {
         value_delimiter = ','
     )]
     pub(crate) join: Vec<String>,
+    /// Find seeds with the same --cluster on the LAN, by mDNS
+    ///
+    /// Anyone on the LAN can then find this agent, so set --key-file or TLS too. mDNS uses UDP port 5353, on the
+    /// interfaces that --bind or --interface selects. An agent that finds no seed within 3s founds the cluster.
+    #[arg(long, env = "GOSSIP_DISCOVER")]
+    pub(crate) discover: Option<bool>,
     /// Cluster name, empty by default. Nodes ignore traffic from other clusters
     #[arg(long, env = "GOSSIP_CLUSTER")]
     pub(crate) cluster: Option<String>,

@@ -1,0 +1,44 @@
+//! The `interface` setting, which selects the address to bind and advertise.
+
+use std::net::SocketAddr;
+
+use if_addrs::Interface;
+use ipnet::IpNet;
+
+use super::cluster::PORT;
+use super::error::SettingsError;
+
+/// Replaces the wildcard in `bind` with the only address that an interface name or a subnet selects.
+pub(super) fn bind_address(interface: &str, bind: &str) -> Result<SocketAddr, SettingsError> {
+    let port = wildcard_port(bind).ok_or(SettingsError::InterfaceConflict("bind"))?;
+    let subnet = interface.parse::<IpNet>();
+    let mut host = if_addrs::get_if_addrs().unwrap_or_default();
+    // A link-local IPv6 address cannot be advertised.
+    host.retain(|it| it.ip().is_ipv4() || !it.is_link_local());
+    let mut found = host.clone();
+    found.retain(|it| {
+        it.name == interface || subnet.as_ref().is_ok_and(|net| net.contains(&it.ip()))
+    });
+    // A name selects IPv4 if it can, like the default `bind`.
+    if found.iter().any(|it| it.ip().is_ipv4()) {
+        found.retain(|it| it.ip().is_ipv4());
+    }
+    match &found[..] {
+        [only] => Ok(SocketAddr::new(only.ip(), port)),
+        [] => Err(SettingsError::NoInterface(interface.into(), list(&host))),
+        _ => Err(SettingsError::SeveralAddresses(list(&found))),
+    }
+}
+
+/// Returns the port of an address such as `0.0.0.0:7000` or `[::]`.
+fn wildcard_port(bind: &str) -> Option<u16> {
+    if ["0.0.0.0", "::", "[::]"].contains(&bind) {
+        return Some(PORT);
+    }
+    let bind: SocketAddr = bind.parse().ok()?;
+    bind.ip().is_unspecified().then_some(bind.port())
+}
+
+fn list(interfaces: &[Interface]) -> String {
+    Vec::from_iter(interfaces.iter().map(|it| format!("{} ({})", it.ip(), it.name))).join(", ")
+}

@@ -1,0 +1,267 @@
+//! `--discover` and `--interface`, on hosts in network namespaces. The tests are skipped without root.
+
+mod lan;
+mod stranger;
+
+use std::net::{SocketAddrV4, UdpSocket};
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+use tokio::runtime::Runtime;
+
+use crate::running::{Agent, TIMEOUT, outcome, wait_for, write_settings};
+use lan::{Host, Lan};
+use stranger::Stranger;
+
+fn is_ready(agent: &Agent) -> bool {
+    agent.get("/v1/info")["ready"] == true
+}
+
+fn until_ready(agent: &Agent) {
+    wait_for("readiness", || is_ready(agent).then_some(()));
+}
+
+fn members(agent: &Agent) -> usize {
+    agent.get("/v1/members").as_array().unwrap().len()
+}
+
+/// Opens a socket at the address that a forged answer will name.
+fn victim(host: &Host, address: SocketAddrV4) -> UdpSocket {
+    let socket = host.enter(|| UdpSocket::bind(address).unwrap());
+    socket.set_nonblocking(true).unwrap();
+    socket
+}
+
+#[test]
+fn hosts_that_start_together_form_one_cluster_per_name() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = Vec::from_iter((1..=7).map(|number| lan.host(number)));
+    // Neither this name nor the empty one fits in a DNS label.
+    let name = format!("--cluster={}", "Zürich. ".repeat(40).trim());
+    let five = Vec::from_iter(hosts[..5].iter().map(|host| host.agent(&[&name])));
+    let two = Vec::from_iter(hosts[5..].iter().map(|host| host.agent(&[])));
+    for cluster in [&five, &two] {
+        for agent in cluster {
+            until_ready(agent);
+            agent.until("up", cluster.len() as u64);
+            assert_eq!(members(agent), cluster.len());
+            assert!(!agent.log().contains("another cluster"), "{}", agent.log());
+        }
+    }
+    assert_eq!(five[2].address(), "10.0.0.3:7946");
+}
+
+#[test]
+fn newcomers_are_ready_only_with_the_keys_of_the_existing_cluster() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = Vec::from_iter((1..=5).map(|number| lan.host(number)));
+    let founder = hosts[0].agent(&[]);
+    until_ready(&founder);
+    assert_eq!(founder.run(&["kv", "set", "color", "blue"]).0, 0);
+    let newcomers = Vec::from_iter(hosts[1..].iter().map(|host| host.agent(&[])));
+    wait_for("readiness", || {
+        let ready = Vec::from_iter(newcomers.iter().filter(|agent| is_ready(agent)));
+        for agent in &ready {
+            assert_eq!(agent.request("GET", "/v1/kv/color", "").status, 200);
+        }
+        (ready.len() == newcomers.len()).then_some(())
+    });
+}
+
+#[test]
+fn voter_that_discovers_its_cluster_is_ready_only_once_it_votes() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2)];
+    let founder = hosts[0].agent(&[]);
+    until_ready(&founder);
+    let start = Instant::now();
+    until_ready(&hosts[1].agent(&["--seat=0/3", "--lease-duration=4s"]));
+    assert!(start.elapsed() >= Duration::from_secs(4));
+}
+
+#[test]
+fn agents_with_different_keys_stay_apart_and_one_without_warns() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2), lan.host(3)];
+    let dir = tempfile::tempdir().unwrap();
+    let with_key = |host: &Host, letter: &str| {
+        let file = dir.path().join(letter);
+        std::fs::write(&file, format!("{}A=", letter.repeat(42))).unwrap();
+        host.agent(&["--key-file", file.to_str().unwrap()])
+    };
+    let agents = [with_key(&hosts[0], "B"), with_key(&hosts[1], "C"), hosts[2].agent(&[])];
+    agents.iter().for_each(until_ready);
+    assert_eq!(agents.each_ref().map(members), [1, 1, 1]);
+    let warns = agents.each_ref().map(|agent| agent.log().contains("with `discover`, anyone"));
+    assert_eq!(warns, [false, false, true]);
+}
+
+#[test]
+fn forged_answers_cause_bounded_traffic_for_a_bounded_time() {
+    let Some(lan) = Lan::new(0) else { return };
+    let [host, other] = [lan.host(1), lan.host(2)];
+    let stranger = Stranger::new(&other, "eth0");
+    let near = Vec::from_iter((1..=40).map(|port| SocketAddrV4::new([10, 0, 0, 2].into(), port)));
+    let victims = Vec::from_iter(near.iter().map(|address| victim(&other, *address)));
+    let agent = host.agent(&[]);
+    // The third query belongs to the search whose results readiness waits for.
+    let query = [(); 3].map(|()| stranger.next_query());
+    for (instance, address) in (0..).zip(near) {
+        stranger.answer(&query[2], instance, address);
+    }
+    let contacted = || Vec::from_iter(victims.iter().filter(|it| it.peek(&mut [0]).is_ok()));
+    wait_for("the joins", || contacted().pop());
+    assert!(!is_ready(&agent));
+    until_ready(&agent);
+    assert_eq!(contacted().len(), 16);
+
+    // A lone node retries its seeds several times between two searches.
+    let drain = || victims.iter().filter(|it| it.recv(&mut [0]).is_ok()).count();
+    let _ = [(); 3].map(|()| stranger.next_query());
+    while drain() > 0 {}
+    let _ = [(); 2].map(|()| stranger.next_query());
+    assert_eq!(drain(), 0);
+}
+
+#[test]
+fn answer_from_beyond_the_subnet_is_ignored() {
+    let Some(lan) = Lan::new(0) else { return };
+    let [host, router] = [lan.host(1), lan.host(2)];
+    host.run("ip route add default via 10.0.0.2");
+    router.run("ip address add 192.0.2.1/32 dev lo");
+    let stranger = Stranger::new(&router, "eth0");
+    let addresses = ["10.0.0.2:1", "192.0.2.1:1"].map(|text| text.parse().unwrap());
+    let [near, far] = addresses.map(|address| victim(&router, address));
+    let agent = host.agent(&[]);
+    let query = stranger.next_query();
+    stranger.answer(&query, 0, addresses[0]);
+    stranger.answer(&query, 1, addresses[1]);
+    until_ready(&agent);
+    assert!(near.peek(&mut [0]).is_ok() && far.peek(&mut [0]).is_err());
+}
+
+#[test]
+fn flooded_daemon_is_replaced() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2), lan.host(3)];
+    let stranger = Stranger::new(&hosts[2], "eth0");
+    let first = hosts[0].agent(&[]);
+    let mut round = 0;
+    wait_for("the warning", || {
+        round += 1;
+        stranger.flood(round);
+        first.log().contains("mDNS discovery is interrupted: too many answers").then_some(())
+    });
+    let _second = hosts[1].agent(&[]);
+    first.until("up", 2);
+}
+
+#[test]
+fn agent_without_a_lan_is_ready_and_joins_once_it_has_one() {
+    let Some(lan) = Lan::new(0) else { return };
+    let [early, other] = [Host::unconnected(), lan.host(2)];
+    let [first, _second] = [early.agent(&[]), other.agent(&[])];
+    until_ready(&first);
+    assert_eq!(first.log().matches("no LAN interface is up for 0.0.0.0:7946").count(), 1);
+    lan.attach(&early, 1);
+    first.until("up", 2);
+}
+
+#[test]
+fn clusters_that_formed_apart_merge_despite_a_reload_of_the_seeds() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2)];
+    lan.plug(2, false);
+    let dir = tempfile::tempdir().unwrap();
+    let file = write_settings(dir.path(), "join = [\"10.0.0.9\"]");
+    // Two agents on each side, so that no node is alone.
+    let start = |host: &Host, bind: &str| {
+        let mut command = host.command(&["--discover", "--config", &file, "--bind", bind]);
+        Agent::spawn(tempfile::tempdir().unwrap().into(), "a", &mut command)
+    };
+    let sides = hosts.each_ref().map(|host| ["0.0.0.0:1", "0.0.0.0:2"].map(|it| start(host, it)));
+    write_settings(dir.path(), "");
+    for agent in sides.as_flattened() {
+        agent.until("up", 2);
+        assert!(agent.reload().contains("seeds set to"));
+    }
+    sides.as_flattened().iter().for_each(until_ready);
+    lan.plug(2, true);
+    sides[0][0].until("up", 4);
+}
+
+#[test]
+fn agent_says_goodbye_and_rejoins_from_a_new_address() {
+    let Some(lan) = Lan::new(0) else { return };
+    let hosts = [lan.host(1), lan.host(2), lan.host(3), lan.host(4)];
+    let stranger = Stranger::new(&hosts[3], "eth0");
+    let dir = tempfile::tempdir().unwrap();
+    let data = ["--data-dir", dir.path().to_str().unwrap()];
+    let mut first = hosts[0].agent(&data);
+    assert!(stranger.next_ttl() > 0);
+    first.signal(Signal::TERM);
+    assert!(first.wait().success());
+    while stranger.next_ttl() > 0 {}
+    let [moved, other] = [hosts[1].agent(&data), hosts[2].agent(&[])];
+    other.until("up", 2);
+    assert_eq!(moved.address(), "10.0.0.2:7946");
+}
+
+#[test]
+fn daemon_ends_with_its_node() {
+    let Some(lan) = Lan::new(0) else { return };
+    let host = lan.host(1);
+    let has_socket = || host.run("ss --udp --all --numeric").contains(":5353");
+    host.enter(|| {
+        Runtime::new().unwrap().block_on(async {
+            let node = gossip_tokio::bind("0.0.0.0:0").discover().start().await.unwrap();
+            node.ready(TIMEOUT).await.unwrap();
+            assert!(has_socket());
+            node.shutdown().await;
+        });
+    });
+    wait_for("the daemon's end", || (!has_socket()).then_some(()));
+}
+
+#[test]
+fn interface_selects_the_address_and_confines_mdns() {
+    let (Some(public), Some(private)) = (Lan::new(0), Lan::new(1)) else { return };
+    let hosts = [public.host(1), public.host(2), public.host(3)];
+    let stranger = Stranger::new(&hosts[2], "eth0");
+    for (number, host) in (1..).zip(&hosts[..2]) {
+        private.attach(host, number);
+        host.run("ip route add default via 10.0.0.3");
+    }
+    let agents =
+        [hosts[0].agent(&["--interface=eth1"]), hosts[1].agent(&["--interface=10.1.0.0/16"])];
+    for (agent, address) in agents.iter().zip(["10.1.0.1:7946", "10.1.0.2:7946"]) {
+        agent.until("up", 2);
+        until_ready(agent);
+        assert_eq!(agent.get("/v1/info")["bind"], address);
+        assert_eq!(agent.address(), address);
+    }
+    assert!(stranger.has_heard_nothing());
+}
+
+#[test]
+fn interface_must_select_exactly_one_address() {
+    let Some(lan) = Lan::new(0) else { return };
+    let host = lan.host(1);
+    host.run("ip address add 10.0.1.1/24 dev eth0");
+    host.run("ip address add fd00::1/64 dev eth0 nodad");
+    let subnet = "--interface=10.0.1.0/24";
+    for (options, status, text) in [
+        (&[subnet, "--bind=[::]:7000"][..], 0, "bind       10.0.1.1:7000\n"),
+        (&["--interface=lo", "--bind=0.0.0.0"], 0, "bind       127.0.0.1:7946\n"),
+        (&["--interface=fd00::/8"], 0, "bind       [fd00::1]:7946\n"),
+        (&["--interface=eth0"], 2, "it matches 10.0.0.1 (eth0), 10.0.1.1 (eth0); choose one"),
+        (&["--interface=eth7"], 2, "`eth7`; this host has 127.0.0.1 (lo), 10.0.0.1 (eth0)"),
+        (&["--interface=10.2.0.0/16"], 2, "no address matches the name or subnet `10.2.0.0/16`"),
+        (&["--interface=fe80::/10"], 2, "no address matches"),
+        (&[subnet, "--bind=10.0.1.1:7000"], 2, "conflicts with the host in `bind`"),
+        (&[subnet, "--advertise=10.0.1.1"], 2, "conflicts with the host in `advertise`"),
+    ] {
+        let (code, output) = outcome(host.command(options).arg("--check"));
+        assert!(code == status && output.contains(text), "{options:?}: {output}");
+    }
+}
