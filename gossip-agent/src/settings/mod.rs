@@ -113,7 +113,8 @@ impl Settings {
         }
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
-        let data_dir = options.data_dir.or(file.data_dir).map(expand_tilde);
+        // An empty path would put the files in the working directory.
+        let data_dir = options.data_dir.or(file.data_dir).filter(|dir| dir != Path::new(""));
         let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
         let advertise = address([options.advertise, file.advertise]);
         let interface = address([options.interface, file.interface]);
@@ -153,7 +154,7 @@ impl Settings {
             learn_keys,
             seal,
             transport,
-            data_dir,
+            data_dir: data_dir.map(expand_tilde),
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options
@@ -442,6 +443,11 @@ mod tests {
         let settings = read(&["--join", " ,", "--token", ""], file).unwrap();
         assert_eq!((&*settings.bind, &*settings.join), ("0.0.0.0:7946", &["a".to_owned()][..]));
         assert_eq!((settings.http, settings.token.as_deref()), (None, Some("secret")));
+    }
+
+    #[test]
+    fn empty_data_dir_is_unset() {
+        assert_eq!(read(&[], "data-dir = \"\"").unwrap().data_dir, None);
     }
 
     #[test]
