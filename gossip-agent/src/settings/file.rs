@@ -64,6 +64,9 @@ fn explain_toml_error(text: &str, line: usize, error: &toml::de::Error) -> Strin
         message += "; use a list, as in join = [\"10.0.0.1\"]";
     } else if message.ends_with("integer, expected a string") {
         message += "; put the value in quotes";
+    } else if message.contains("invalid float") {
+        // The parser reads a bare word such as `no` as a misspelled `nan`.
+        message = format!("{field}: expected true, false, a number or a quoted string");
     } else if let Some(found) = message.strip_suffix("usize") {
         message = format!("{found}a positive integer, without quotes");
     }
@@ -141,6 +144,14 @@ mod tests {
         assert_eq!(
             mode,
             "line 1: `seal`: the encryption mode must be `plain`, `prefer` or `require`"
+        );
+    }
+
+    #[test]
+    fn bare_word_is_not_called_a_float() {
+        assert_eq!(
+            fault("connection-evidence = no"),
+            "line 1: `connection-evidence`: expected true, false, a number or a quoted string"
         );
     }
 
