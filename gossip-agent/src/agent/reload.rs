@@ -18,6 +18,7 @@ use crate::settings::transport::TlsSettings;
 use crate::settings::{Settings, cluster};
 use crate::state::Agent;
 use crate::state::reload_requests::ReloadResult;
+use crate::util::text::sanitize;
 
 /// The parts of an agent that a reload can change.
 pub(super) struct Reloader {
@@ -56,10 +57,11 @@ impl Reloader {
                 Err(reason) => reloaded.not_applied.push(reason),
             }
         }
+        let summary = sanitize(&reloaded.to_string());
         if reloaded.not_applied.is_empty() {
-            tracing::info!("{reloaded}");
+            tracing::info!("{summary}");
         } else {
-            tracing::warn!("{reloaded}");
+            tracing::warn!("{summary}");
         }
         Ok(reloaded)
     }

@@ -328,3 +328,17 @@ fn reload_tries_again_what_was_refused() {
         assert!(outcome.contains(&format!("`{setting}` needs a restart")), "{outcome}");
     }
 }
+
+#[test]
+fn check_and_the_reload_log_escape_tags() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = write_settings(dir.path(), "");
+    let agent = Agent::start("a", &["--config", &file]);
+    write_settings(dir.path(), "[tags]\nzone = \"a\\nb\\u202ec\"\n");
+    let escaped = r"a\nb\u{202e}c";
+    let (_, table) = outcome(&mut gossip(&["agent", "--check", "--config", &file]));
+    assert!(table.contains(escaped), "{table}");
+    agent.reload();
+    let line = agent.until_logged("tag zone set to");
+    assert!(line.contains(escaped), "{line}");
+}
