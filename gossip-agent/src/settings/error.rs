@@ -26,8 +26,10 @@ pub(crate) enum SettingsError {
     NoInterface(String, String),
     #[error("invalid `interface`: it matches {0}; choose one by a subnet, such as ADDRESS/32")]
     SeveralAddresses(String),
-    #[error("`interface` conflicts with the host in `{0}`: for a port, use --bind 0.0.0.0:PORT")]
-    InterfaceConflict(&'static str),
+    #[error(
+        "`interface` conflicts with `advertise` and with a host in `bind`: for a port, use --bind 0.0.0.0:PORT"
+    )]
+    InterfaceConflict,
     #[error("invalid `health`")]
     Check(#[from] ParseCheckError),
     #[error("invalid `health`: the tag `{0}` has two checks; combine them in one exec: check")]

@@ -10,7 +10,7 @@ use super::error::SettingsError;
 
 /// Replaces the wildcard in `bind` with the only address that an interface name or a subnet selects.
 pub(super) fn bind_address(interface: &str, bind: &str) -> Result<SocketAddr, SettingsError> {
-    let port = wildcard_port(bind).ok_or(SettingsError::InterfaceConflict("bind"))?;
+    let port = wildcard_port(bind).ok_or(SettingsError::InterfaceConflict)?;
     let subnet = interface.parse::<IpNet>();
     let mut host = if_addrs::get_if_addrs().unwrap_or_default();
     // A link-local IPv6 address cannot be advertised.

@@ -120,7 +120,7 @@ impl Settings {
         let interface = address([options.interface, file.interface]);
         if let Some(interface) = &interface {
             if advertise.is_some() {
-                return Err(SettingsError::InterfaceConflict("advertise"));
+                return Err(SettingsError::InterfaceConflict);
             }
             bind = interface::bind_address(interface, &bind)?.to_string();
         }

@@ -37,7 +37,6 @@ impl Settings {
         let has_no_keys = self.keys.is_none();
         let is_exposed = has_no_keys && !is_loopback(&self.bind);
         let udp_beside_tls = self.transport.as_ref().filter(|it| it.tls.is_some()).map(|it| it.udp);
-        let requires_key = !has_no_keys && self.seal == SealMode::Require;
         let rules = [
             (is_empty, "the config file is empty"),
             (
@@ -61,7 +60,9 @@ impl Settings {
                 "until `udp` is `off`, anyone on the network can join and forge traffic, despite TLS",
             ),
             (
-                self.discover && !requires_key && udp_beside_tls != Some(Udp::Off),
+                self.discover
+                    && (has_no_keys || self.seal != SealMode::Require)
+                    && udp_beside_tls != Some(Udp::Off),
                 "with `discover`, anyone on the LAN can find and join the cluster until encryption is required",
             ),
             (

@@ -258,8 +258,8 @@ fn interface_must_select_exactly_one_address() {
         (&["--interface=eth7"], 2, "`eth7`; this host has 127.0.0.1 (lo), 10.0.0.1 (eth0)"),
         (&["--interface=10.2.0.0/16"], 2, "no address matches the name or subnet `10.2.0.0/16`"),
         (&["--interface=fe80::/10"], 2, "no address matches"),
-        (&[subnet, "--bind=10.0.1.1:7000"], 2, "conflicts with the host in `bind`"),
-        (&[subnet, "--advertise=10.0.1.1"], 2, "conflicts with the host in `advertise`"),
+        (&[subnet, "--bind=10.0.1.1:7000"], 2, "with a host in `bind`"),
+        (&[subnet, "--advertise=10.0.1.1"], 2, "conflicts with `advertise`"),
     ] {
         let (code, output) = outcome(host.command(options).arg("--check"));
         assert!(code == status && output.contains(text), "{options:?}: {output}");

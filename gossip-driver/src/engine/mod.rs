@@ -180,8 +180,9 @@ impl Engine {
         let may_block = {
             let mut state = self.shared.lock();
             state.shut_down_node();
-            let has_files = state.snapshot_writer.is_some() || state.keys_writer.is_some();
-            has_files || state.seeds.discovery.thread.is_some()
+            state.snapshot_writer.is_some()
+                || state.keys_writer.is_some()
+                || state.seeds.discovery.thread.is_some()
         };
         if may_block {
             self.spawn_file_write(|engine| {

@@ -141,8 +141,10 @@ impl Options {
         let advertise = self.advertise.as_ref().map(|name| resolve_named(name, 0)).transpose()?;
         let is_anywhere =
             |address: &SocketAddr| address.ip().is_unspecified() && address.port() == 0;
-        let has_seeds = !self.seeds.is_empty() || self.discovers || self.snapshot.is_some();
-        let is_alone = advertise.is_none() && !has_seeds;
+        let is_alone = advertise.is_none()
+            && self.seeds.is_empty()
+            && self.snapshot.is_none()
+            && !self.discovers;
         if let Some(address) = bind.iter().find(|address| is_alone && is_anywhere(address)) {
             // Such a node could neither be found nor find a peer.
             return Err(Error::Address(AddressError::Unspecified(*address)));

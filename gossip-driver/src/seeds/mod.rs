@@ -87,13 +87,11 @@ impl Seeds {
         let retention = config.members.retention;
         let restored_until = (!restored.is_empty()).then(|| now + retention);
         let mut seeds = Self {
-            seeds: Vec::new(),
             restored,
             restored_until,
             retention,
             timeout: config.join.timeout,
-            deadline: None,
-            discovery: Discovery::default(),
+            ..Self::default()
         };
         seeds.replace(now, names);
         seeds
