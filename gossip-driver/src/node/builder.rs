@@ -284,7 +284,7 @@ impl<S> Builder<S> {
     /// peers it has, so that partitions heal.
     ///
     /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
-    /// which take 3 s, and then for its seeds. A node that finds none founds the cluster.
+    /// which take 2.5 s, and then for its seeds. A node that finds none founds the cluster.
     ///
     /// Requires the `mdns` feature.
     #[cfg(feature = "mdns")]

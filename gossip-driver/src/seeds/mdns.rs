@@ -14,7 +14,7 @@ use mdns_sd::{
 
 /// The duration of a search. It covers two queries, because a responder multicasts a record at most once per second
 /// (RFC 6762, section 6), and so may ignore the first.
-const SEARCH_TIME: Duration = Duration::from_millis(1_500);
+const SEARCH_TIME: Duration = Duration::from_millis(1_250);
 
 /// Time between two checks whether a search is cancelled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);

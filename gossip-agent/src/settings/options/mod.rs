@@ -78,7 +78,7 @@ pub(crate) struct AgentOptions {
     /// Find seeds with the same --cluster on the LAN, by mDNS
     ///
     /// Anyone on the LAN can then find this agent, so set --key-file or TLS too. mDNS uses UDP port 5353, on the
-    /// interfaces that --bind or --interface selects. An agent that finds no seed within 3s founds the cluster.
+    /// interfaces that --bind or --interface selects. An agent that finds no seed within 2.5s founds the cluster.
     #[arg(long, env = "GOSSIP_DISCOVER")]
     pub(crate) discover: Option<bool>,
     /// Cluster name, empty by default. Nodes ignore traffic from other clusters
