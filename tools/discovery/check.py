@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Checks service discovery with real agents and their real clients, and fails if a figure misses its target.
 
-It needs Linux, root, and the commands ip, nsenter, openssl, curl, haproxy, prometheus and openapi-spec-validator.
+It needs Linux, root, and the commands ip, nsenter, unshare, openssl, curl, haproxy, prometheus, avahi-daemon,
+avahi-browse, dbus-daemon and openapi-spec-validator.
 `.ci/run discovery` builds the agents and runs all rows. The logs of failed rows are kept."""
 
 import os
@@ -12,12 +13,13 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "streams"))
 
 from scenarios.haproxy import haproxy
 from scenarios.idle import idle
+from scenarios.mdns import mdns
 from scenarios.openapi import openapi
 from scenarios.prometheus import prometheus
 from testbed.run import new_parser, run_rows
 
 # Fastest rows first.
-ROWS = openapi, prometheus, haproxy, idle
+ROWS = openapi, mdns, prometheus, haproxy, idle
 
 
 def main() -> None:
