@@ -114,7 +114,8 @@ impl Settings {
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
         // An empty path would put the files in the working directory.
-        let data_dir = options.data_dir.or(file.data_dir).filter(|dir| dir != Path::new(""));
+        let data_dir =
+            options.data_dir.or(file.data_dir).filter(|dir| dir != Path::new("")).map(expand_tilde);
         let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
         let advertise = address([options.advertise, file.advertise]);
         let interface = address([options.interface, file.interface]);
@@ -154,7 +155,7 @@ impl Settings {
             learn_keys,
             seal,
             transport,
-            data_dir: data_dir.map(expand_tilde),
+            data_dir,
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options

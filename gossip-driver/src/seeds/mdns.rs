@@ -99,11 +99,11 @@ impl Mdns {
 
     /// Fails if the daemon must be replaced, because its cache has no limit of its own.
     pub(crate) fn check_cache(&self) -> Result<()> {
-        let metrics = self.daemon.get_metrics()?.recv_timeout(COMMAND_TIMEOUT);
-        if metrics.is_ok_and(|metrics| metrics.get("timer") <= Some(&MAX_TIMERS)) {
-            return Ok(());
+        match self.daemon.get_metrics()?.recv_timeout(COMMAND_TIMEOUT) {
+            Ok(metrics) if metrics.get("timer") <= Some(&MAX_TIMERS) => Ok(()),
+            // A flood can also keep the daemon from responding.
+            _ => Err(Error::Msg("too many answers".into())),
         }
-        Err(Error::Msg("too many answers".into()))
     }
 
     /// Returns the subnets of the interfaces in use, or fails if there are none.
