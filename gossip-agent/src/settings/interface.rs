@@ -2,7 +2,7 @@
 
 use std::net::SocketAddr;
 
-use if_addrs::{Interface, get_if_addrs};
+use if_addrs::Interface;
 use ipnet::IpNet;
 
 use super::cluster::PORT;
@@ -12,7 +12,7 @@ use super::error::SettingsError;
 pub(super) fn bind_address(interface: &str, bind: &str) -> Result<SocketAddr, SettingsError> {
     let port = wildcard_port(bind).ok_or(SettingsError::InterfaceConflict)?;
     let subnet = interface.parse::<IpNet>();
-    let mut host = get_if_addrs().unwrap_or_default();
+    let mut host = if_addrs::get_if_addrs().unwrap_or_default();
     // A link-local IPv6 address cannot be advertised.
     host.retain(|it| it.ip().is_ipv4() || !it.is_link_local());
     let mut found = host.clone();

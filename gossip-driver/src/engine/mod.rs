@@ -174,7 +174,8 @@ impl Engine {
         });
     }
 
-    /// Writes the files and ends discovery, then completes all pending operations. The driver has already closed its sockets.
+    /// Writes the files and ends discovery, then completes all pending operations. The driver has already closed its
+    /// sockets.
     pub(crate) fn finish(self: &Arc<Self>) {
         self.shared.stop();
         let may_block = {

@@ -30,8 +30,8 @@ impl State {
             self.node.expect_seeds(self.has_seeds_besides_hints());
         }
         if self.readiness.follows_vote() {
-            let has_seeds = self.has_other_seeds() || self.seeds.discovery.thread.is_some();
-            let is_awaited = self.leases.is_abstaining(&self.node, now) && has_seeds;
+            let is_awaited = self.leases.is_abstaining(&self.node, now)
+                && (self.has_other_seeds() || self.seeds.discovery.thread.is_some());
             self.readiness.set_vote(is_awaited, self.leases.machine.votes_from(&self.node));
         }
         let has_barrier = self.readiness.advance(now, &mut self.node, progress, &mut self.log);

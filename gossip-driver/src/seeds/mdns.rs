@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use gossip_core::NodeId;
-use if_addrs::{IfAddr, Interface, get_if_addrs};
+use if_addrs::{IfAddr, Interface};
 use ipnet::IpNet;
 use mdns_sd::{
     Error, IfKind, IfPredicate, RecvTimeoutError, Result, ServiceDaemon, ServiceEvent, ServiceInfo,
@@ -109,7 +109,7 @@ impl Mdns {
     /// Returns the subnets of the interfaces in use, or fails if there are none.
     fn subnets(&self) -> Result<Vec<IpNet>> {
         let mut subnets = Vec::new();
-        for interface in get_if_addrs().unwrap_or_default() {
+        for interface in if_addrs::get_if_addrs().unwrap_or_default() {
             let prefix = match &interface.addr {
                 IfAddr::V4(address) => address.prefixlen,
                 IfAddr::V6(address) => address.prefixlen,

@@ -21,7 +21,6 @@ use std::time::Duration;
 
 use gossip_core::{Address, Config, Instant};
 
-use self::discovery::Discovery;
 use crate::Node;
 use crate::resolver::parse_literal;
 
@@ -49,7 +48,7 @@ pub(crate) struct Seeds {
     timeout: Duration,
     /// When to look for names to resolve; `None` without names.
     deadline: Option<Instant>,
-    pub(crate) discovery: Discovery,
+    pub(crate) discovery: discovery::Discovery,
 }
 
 #[derive(Debug)]
