@@ -104,10 +104,11 @@ fn forged_answers_cause_bounded_traffic_for_a_bounded_time() {
     let near = Vec::from_iter((1..=40).map(|port| SocketAddrV4::new([10, 0, 0, 2].into(), port)));
     let victims = Vec::from_iter(near.iter().map(|address| victim(&other, *address)));
     let agent = host.agent(&[]);
-    // The third query belongs to the search whose results readiness waits for.
-    let query = [(); 3].map(|()| stranger.next_query());
+    // Readiness waits for the results of the search that follows the announcement.
+    stranger.next_ttl();
+    let query = stranger.next_query();
     for (instance, address) in (0..).zip(near) {
-        stranger.answer(&query[2], instance, address);
+        stranger.answer(&query, instance, address);
     }
     let contacted = || Vec::from_iter(victims.iter().filter(|it| it.peek(&mut [0]).is_ok()));
     wait_for("the joins", || contacted().pop());
