@@ -6,7 +6,6 @@ use super::error::AgentError;
 use super::tls::Certificates;
 use super::{listeners, node};
 use crate::settings::Settings;
-use crate::util::text::sanitize;
 
 /// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
@@ -20,7 +19,7 @@ pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
     }
     let mut output = io::stdout();
     for (name, _, value) in settings.table() {
-        writeln!(output, "{name:<10} {}", sanitize(&value.to_string()))?;
+        writeln!(output, "{name:<10} {value}")?;
     }
     let expiry = certificates.as_mut().and_then(Certificates::take_expiry_warning);
     for warning in settings.warnings().into_iter().chain(expiry) {

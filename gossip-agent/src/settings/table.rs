@@ -8,6 +8,7 @@ use clap::ValueEnum;
 use humantime::format_duration;
 
 use super::Settings;
+use crate::util::text::sanitize;
 
 /// What a running agent needs to apply a changed setting.
 pub(crate) enum Needs {
@@ -36,13 +37,13 @@ impl Settings {
         use Value::*;
 
         let Self { health, limits, .. } = self;
-        let tags = self.tags.iter().map(|(key, value)| format!("{key}={value}"));
+        let tags = self.tags.iter().map(|(key, value)| sanitize(&format!("{key}={value}")));
         let checks = health.probes.iter().map(|(tag, probe)| format!("{tag} ({})", probe.kind()));
         let streams = self.transport.as_ref();
         let tls = self.tls();
         vec![
             ("cluster", Restart, text(&self.cluster)),
-            ("name", Reload, optional(self.tags.get("name"))),
+            ("name", Reload, Text(sanitize(&self.tags["name"]))),
             ("tags", Reload, list(tags)),
             ("health", Reload, list(checks)),
             ("health-interval", Reload, text(format_duration(health.interval))),
