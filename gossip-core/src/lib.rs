@@ -181,7 +181,7 @@ pub use events::Event;
 pub use id::{Address, Epoch, Incarnation, NodeId, ParseNodeIdError};
 pub use journal::topic::{Order, Topic};
 pub use keys::store::Scope;
-pub use keys::store::limit::KeyLimit;
+pub use keys::store::limit::{KeyLimit, RefusedWrite};
 pub use keys::sync::Barrier;
 pub use member::tags::Tags;
 pub use member::{Changes, Member, Status};

@@ -29,12 +29,7 @@ impl ReplicatedKeys {
         ttl: Option<Duration>,
     ) -> Result<(), CommandError> {
         base.ensure_running()?;
-        ensure_key(key)?;
-        let limit = max_own_len(base, key.len()).ok_or(CommandError::KeyLength)?;
-        let limit = limit.min(base.state.config.keys.max_value);
-        if value.len() > limit {
-            return Err(CommandError::TooLarge { limit });
-        }
+        ensure_writable(base, key, value)?;
         let ttl = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1));
         if key.starts_with(HOLDER_PREFIX) {
             self.store.peers_have_headroom =
@@ -187,6 +182,21 @@ pub(crate) fn ensure_key(key: &[u8]) -> Result<(), CommandError> {
         1..=MAX_KEY => Ok(()),
         _ => Err(CommandError::KeyLength),
     }
+}
+
+/// Checks the name of a key and the size of its value.
+pub(crate) fn ensure_writable<A: Address>(
+    base: &Membership<A>,
+    key: &[u8],
+    value: &[u8],
+) -> Result<(), CommandError> {
+    ensure_key(key)?;
+    let limit = max_own_len(base, key.len()).ok_or(CommandError::KeyLength)?;
+    let limit = limit.min(base.state.config.keys.max_value);
+    if value.len() > limit {
+        return Err(CommandError::TooLarge { limit });
+    }
+    Ok(())
 }
 
 /// Returns the length of the largest value that this node may write, or `None` if the key is too long.

@@ -5,8 +5,8 @@ use core::time::Duration;
 
 use super::Node;
 use crate::keys::ReplicatedKeys;
-use crate::keys::command::ensure_key;
-use crate::keys::store::limit::KeyLimit;
+use crate::keys::command::{ensure_key, ensure_writable};
+use crate::keys::store::limit::{KeyLimit, RefusedWrite};
 use crate::keys::store::{Scope, Store, StoredKey, WriterId};
 use crate::keys::sync::Barrier;
 use crate::membership::Membership;
@@ -116,6 +116,30 @@ impl<'a, A: Address> Keys<'a, A> {
     pub fn exceeded_limit(self, scope: Scope, key: &[u8], value: &[u8]) -> Option<KeyLimit> {
         ensure_key(key).ok()?;
         self.store()?.exceeded_limit(scope, key, value.len())
+    }
+
+    /// Checks the sizes and limits for a series of writes to distinct shared keys, without making them.
+    ///
+    /// The order matters, because a smaller value makes room only for later writes.
+    ///
+    /// # Errors
+    ///
+    /// Returns the first write that [`Node::set_key`] would refuse, if the store does not change meanwhile.
+    pub fn check_shared<'w>(
+        self,
+        writes: impl IntoIterator<Item = (&'w [u8], &'w [u8])>,
+    ) -> Result<(), RefusedWrite<'w>> {
+        let mut dry_run = self.store().map(|store| (store, store.dry_run()));
+        for (key, value) in writes {
+            let refused = |error, limit| RefusedWrite { key, error, limit };
+            let (store, run) = dry_run.as_mut().ok_or(refused(CommandError::NotAttached, None))?;
+            ensure_writable(&self.0.membership, key, value)
+                .map_err(|error| refused(error, None))?;
+            if let Some(limit) = store.try_shared(run, key, value.len()) {
+                return Err(refused(CommandError::StoreFull, Some(limit)));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the name of a setting, such as `keys.max`, that made the last [`Node::restore_shared_keys`] skip keys,

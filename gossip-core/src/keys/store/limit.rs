@@ -4,6 +4,7 @@ use core::fmt::{self, Display};
 
 use super::usage::{Limits, Usage};
 use super::{Scope, Store};
+use crate::CommandError;
 
 /// The [`KeysConfig`](crate::KeysConfig) limit that a write would exceed.
 ///
@@ -41,6 +42,18 @@ impl Display for KeyLimit {
 
 impl core::error::Error for KeyLimit {}
 
+/// The first write that [`Keys::check_shared`](crate::Keys::check_shared) finds would fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RefusedWrite<'a> {
+    /// The key.
+    pub key: &'a [u8],
+    /// The error that [`Node::set_key`](crate::Node::set_key) would return.
+    pub error: CommandError,
+    /// The exceeded limit, if the error is [`CommandError::StoreFull`].
+    pub limit: Option<KeyLimit>,
+}
+
 /// A number with thousands separators.
 struct Thousands(usize);
 
@@ -53,12 +66,59 @@ impl Display for Thousands {
     }
 }
 
+/// The usage that earlier writes of a dry run would have led to.
+#[derive(Clone, Copy)]
+pub(crate) struct DryRun {
+    /// The usage of the whole store.
+    total: Usage,
+    /// The usage of the shared keys that this member has created.
+    created: Usage,
+}
+
 impl Store {
     /// Returns the limit for which [`set`](Self::set) refuses a key with a value of this length.
     pub(crate) fn exceeded_limit(&self, scope: Scope, key: &[u8], len: usize) -> Option<KeyLimit> {
         let slot = self.find(self.writer_id(scope), key);
+        let after = Usage { keys: 1, bytes: key.len() + len };
+        self.limit_at(
+            self.usage,
+            self.quota_usage(scope, slot),
+            scope,
+            key,
+            self.usage_at(slot),
+            after,
+        )
+    }
+
+    pub(crate) fn dry_run(&self) -> DryRun {
+        DryRun { total: self.usage, created: self.created }
+    }
+
+    /// Adds a shared key that the dry run has not written yet. Returns the limit that would refuse it.
+    pub(crate) fn try_shared(&self, run: &mut DryRun, key: &[u8], len: usize) -> Option<KeyLimit> {
+        let slot = self.find(self.writer_id(Scope::Shared), key);
         let before = self.usage_at(slot);
         let after = Usage { keys: 1, bytes: key.len() + len };
+        let created = self.quota_usage(Scope::Shared, slot).and(Some(run.created));
+        let limit = self.limit_at(run.total, created, Scope::Shared, key, before, after);
+        run.total = run.total - before + after;
+        if created.is_some() {
+            run.created = run.created - before + after;
+        }
+        limit
+    }
+
+    /// Returns the limit that a key exceeds by growing from `before` to `after`, given the usage of the store and of
+    /// the quota that it counts towards.
+    fn limit_at(
+        &self,
+        total: Usage,
+        of_member: Option<Usage>,
+        scope: Scope,
+        key: &[u8],
+        before: Usage,
+        after: Usage,
+    ) -> Option<KeyLimit> {
         if after.fits(before) {
             return None;
         }
@@ -70,11 +130,69 @@ impl Store {
             (!used.fits(limit)).then_some(KeyLimit { setting, value, scope, counts_bytes })
         };
         let Limits { store, owner } = self.limits;
-        if let Some(limit) = check(self.usage, store, store, None, ["keys.max", "keys.max_bytes"]) {
+        if let Some(limit) = check(total, store, store, None, ["keys.max", "keys.max_bytes"]) {
             return Some(limit);
         }
-        let used = self.quota_usage(scope, slot)?;
         let settings = ["keys.max_per_member", "keys.max_bytes_per_member"];
-        check(used, self.quota(scope, key), owner, Some(scope), settings)
+        check(of_member?, self.quota(scope, key), owner, Some(scope), settings)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use alloc::vec;
+    use alloc::vec::Vec;
+
+    use crate::util::rng::Rng;
+    use crate::{Config, Epoch, Instant, Local, Node, NodeId, Scope};
+
+    fn node(id: u32, config: &Config) -> Node<u32> {
+        let local = Local::new(NodeId::from_u128(u128::from(id) << 96), Epoch::default(), id);
+        Node::new(Instant::ORIGIN, local, config.clone(), [id as u8; 32]).unwrap()
+    }
+
+    /// Returns writes of distinct keys from a small set, so that series overlap.
+    fn random_writes(rng: &mut Rng) -> Vec<([u8; 1], Vec<u8>)> {
+        let first = rng.below(12);
+        (0..rng.below(10)).map(|n| ([(first + n) as u8 % 12], vec![0; rng.below(42)])).collect()
+    }
+
+    #[test]
+    fn dry_run_predicts_the_first_refused_write() {
+        let now = Instant::ORIGIN;
+        let mut config = Config::lan();
+        config.keys.max = 9;
+        config.keys.max_bytes = 200;
+        config.keys.max_per_member = 6;
+        config.keys.max_bytes_per_member = 130;
+        config.keys.max_value = 40;
+        let mut settings = Vec::new();
+        for seed in 0..=255 {
+            let mut rng = Rng::new(&[seed; 32], "writes");
+            // The store holds another member's keys, own keys and tombstones.
+            let mut other = node(2, &config);
+            let mut node = node(1, &config);
+            for (key, value) in random_writes(&mut rng) {
+                _ = other.set_key(now, Scope::Shared, &key, &value, None);
+            }
+            let mut saved = Vec::new();
+            other.export_shared_keys(now, &mut saved);
+            node.restore_shared_keys(now, &saved, Default::default()).unwrap();
+            for _ in 0..4 {
+                _ = node.remove_key(now, Scope::Shared, &[rng.below(12) as u8]);
+                let writes = random_writes(&mut rng);
+                let series = writes.iter().map(|(key, value)| (&key[..], &value[..]));
+                let predicted = node.keys().check_shared(series.clone()).err();
+                let refused = series.clone().find_map(|(key, value)| {
+                    let error = node.set_key(now, Scope::Shared, key, value, None).err()?;
+                    Some((key, error))
+                });
+                assert_eq!(predicted.map(|it| (it.key, it.error)), refused, "seed {seed}");
+                settings.extend(predicted.and_then(|it| Some(it.limit?.setting)));
+            }
+        }
+        settings.sort_unstable();
+        settings.dedup();
+        assert_eq!(settings.len(), 4, "each limit must occur: {settings:?}");
     }
 }
