@@ -33,6 +33,14 @@ impl<A: Address> Node<A> {
         self.command(now, |base, _| base.set_seeds(seeds.into_iter().map(A::canonical).collect()));
     }
 
+    /// Stops retrying an address that did not respond to an earlier [`join`](Self::join).
+    ///
+    /// A join that is still in progress continues until its timeout. The list from [`set_seeds`](Self::set_seeds) is not
+    /// affected.
+    pub fn forget_seed(&mut self, seed: A) {
+        self.membership.seeds.forget(&seed.canonical());
+    }
+
     /// Replaces the list of seeds that are only hints, such as the peers of an earlier run.
     ///
     /// The node contacts a hint like any other seed, but waits for it only after a [`join`](Self::join) through it.

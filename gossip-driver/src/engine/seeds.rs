@@ -170,7 +170,14 @@ impl Engine {
     pub(crate) fn set_seeds(&self, seeds: Vec<String>) -> Result<(), Error> {
         let seeds = parse_seeds(seeds)?;
         self.shared.command(|state, now| {
+            let before = Vec::from_iter(state.seeds.addresses());
             let fresh = state.seeds.replace(now, seeds);
+            // The core would keep retrying a removed seed whose join had failed.
+            for removed in
+                before.into_iter().filter(|seed| !state.seeds.addresses().any(|it| it == *seed))
+            {
+                state.node.forget_seed(removed);
+            }
             state.apply_seeds(now, fresh);
         });
         Ok(())

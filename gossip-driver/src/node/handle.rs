@@ -177,7 +177,7 @@ impl Gossip {
     /// Replaces the seeds set by [`Builder::seeds`](crate::Builder::seeds).
     ///
     /// The node joins through the new seeds in the background. Seeds that were already in the list are not contacted
-    /// again.
+    /// again, and removed ones are no longer retried.
     ///
     /// # Errors
     ///

@@ -93,6 +93,8 @@ struct Seed<A> {
     admitted_by: Option<NodeId>,
     /// The outcome unless the seed admits this node. A refusal is retried, because a greater claim may succeed.
     error: JoinError,
+    /// Whether to stop contacting the seed when the join ends.
+    is_forgotten: bool,
 }
 
 impl<A> Seed<A> {
@@ -141,6 +143,14 @@ impl<A: Address> Seeds<A> {
         for seed in self.configured.iter().filter(is_new) {
             cx.push(join_effect(seed, self.nonce));
             self.next_reconnect = self.next_reconnect.min(cx.now + retry_interval(cx));
+        }
+    }
+
+    /// Stops retrying an address that did not respond to a join.
+    pub(crate) fn forget(&mut self, address: &A) {
+        self.silent.retain(|seed| seed != address);
+        for seed in self.joins.iter_mut().flat_map(|join| &mut join.seeds) {
+            seed.is_forgotten |= seed.address == *address;
         }
     }
 
@@ -245,7 +255,13 @@ impl<A: Address> Seeds<A> {
         let rng = &mut self.rng;
         let seeds = addresses.into_iter().map(|address| {
             let admitted_by = (address == own.claim.address).then_some(own.id);
-            Seed { address, nonce: rng.next_u32(), admitted_by, error: JoinError::NoAnswer }
+            Seed {
+                address,
+                nonce: rng.next_u32(),
+                admitted_by,
+                error: JoinError::NoAnswer,
+                is_forgotten: false,
+            }
         });
         let seeds = seeds.collect();
         self.join_count += 1;
@@ -336,7 +352,8 @@ impl<A: Address> Seeds<A> {
         for Join { id, seeds, .. } in self.joins.extract_if(.., |join| is_over(join)) {
             for seed in &seeds {
                 // This includes an address in another cluster, which a member of this cluster may take over.
-                if seed.outcome().is_err_and(|error| error != JoinError::Refused) {
+                let is_silent = seed.outcome().is_err_and(|error| error != JoinError::Refused);
+                if is_silent && !seed.is_forgotten {
                     remember_seed(&mut self.silent, &seed.address);
                 }
             }

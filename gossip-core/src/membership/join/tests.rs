@@ -192,6 +192,18 @@ fn silent_seeds_of_joins_are_contacted_later() {
 }
 
 #[test]
+fn forgotten_seeds_are_not_contacted_later() {
+    let mut world = World::new(Config::lan(), 0);
+    let mut seeds = seeds(&world);
+    seeds.join(&mut world.cx(), [7, 8, 9].into());
+    seeds.forget(&7);
+    world.now = world.now + world.config.join.timeout;
+    seeds.on_timeout(&mut world);
+    seeds.forget(&8);
+    assert_eq!(seeds.silent, [9]);
+}
+
+#[test]
 fn lone_node_contacts_new_seeds_at_once() {
     let mut world = World::new(Config::lan(), 0);
     let mut seeds = seeds(&world);
