@@ -56,6 +56,8 @@ impl State {
             self.startup_warnings.record(now, &warning);
             self.publish_update(Update::Warning(warning), None);
         }
+        let expired = std::mem::take(&mut self.queries.expired);
+        self.count_drops(now, DropReason::SlowResponder, expired);
         let dropped = std::mem::take(&mut self.subscribers.dropped);
         self.count_drops(now, DropReason::SlowEventReader, dropped);
     }

@@ -21,7 +21,7 @@
 //! | `gossip_streams_datagrams_dropped_total` | Datagrams dropped because a queue was full or they had waited 1 s |
 //! | `gossip_dropped_messages_total` | Topic messages dropped for a slow subscriber, once per subscriber |
 //! | `gossip_dropped_ranges_total` | Ranges of messages that the node could not recover, and reported as gaps |
-//! | `gossip_dropped_queries_total` | Incoming queries declined because their handler was too slow |
+//! | `gossip_dropped_queries_total` | Incoming queries that expired or were declined because their handler was too slow |
 //! | `gossip_dropped_events_total` | Events and direct messages dropped for a slow reader, once per reader |
 //! | `gossip_leases_acquired_total`, `gossip_leases_lost_total` | Leases acquired, and lost before their release |
 //!

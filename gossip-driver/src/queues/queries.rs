@@ -77,6 +77,8 @@ struct Questions {
 pub(crate) struct QueryQueues {
     answers: BTreeMap<QueryId, Answers>,
     questions: BTreeMap<Topic, Questions>,
+    /// The number of incoming queries that ended before they were read, until the engine takes it.
+    pub(crate) expired: u64,
 }
 
 impl QueryQueues {
@@ -174,7 +176,9 @@ impl QueryQueues {
     pub(crate) fn drop_ended(&mut self, topic: Topic, is_open: impl Fn(&QuestionId) -> bool) {
         let Some(questions) = self.questions.get_mut(&topic) else { return };
         if questions.new_bytes > MAX_BYTES || questions.waiting.len() >= MAX_QUESTIONS {
+            let before = questions.waiting.len();
             questions.waiting.retain(|question| is_open(&question.id));
+            self.expired += (before - questions.waiting.len()) as u64;
             questions.new_bytes = 0;
         }
     }
@@ -212,6 +216,7 @@ impl QueryQueues {
             }
             // An early cancellation is no sign of overload.
             if question.timeout.is_half_used(now) {
+                self.expired += 1;
                 *last_timeout = Some(now);
             }
         }

@@ -17,8 +17,8 @@ pub enum DropReason {
     /// The node reported a [gap](crate::TopicUpdate::Gap) on a topic that it subscribes to.
     #[error("messages on a topic may be lost, because they could not be recovered in time")]
     Gap,
-    /// Too many queries were waiting in [`Questions`](crate::Questions), so the oldest was declined.
-    #[error("declined queries because their handler is too slow")]
+    /// A query expired in [`Questions`](crate::Questions), or was declined because too many were waiting there.
+    #[error("dropped queries because their handler is too slow")]
     SlowResponder,
     /// The buffer of [`Events`](crate::Events) was full. It also holds direct messages.
     #[error("dropped events because their reader is too slow")]
