@@ -101,6 +101,7 @@ impl Reloader {
     pub(super) fn poll_certificates(&mut self) {
         let Some(certificates) = &mut self.certificates else { return };
         certificates.poll();
+        certificates.report(&mut self.agent.observed());
         if let Some(transport) = &mut *self.agent.transport() {
             transport.certificate_expiry = Some(certificates.expiry());
         }

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use gossip_tokio::{CommandError, Node, Scope, SealError};
+use gossip_tokio::{CommandError, KeyLimit, Scope, SealError};
 
 use crate::api_types::Failure;
 use crate::state::Agent;
@@ -40,13 +40,12 @@ impl ApiError {
 
     /// Explains a refused write of a key, naming the limit that it exceeds.
     pub(super) fn from_write_error(
-        node: &Node,
+        agent: &Agent,
         error: CommandError,
-        scope: Scope,
-        key: &[u8],
-        value: &[u8],
+        limit: Option<KeyLimit>,
     ) -> Self {
-        match (error, node.keys().exceeded_limit(scope, key, value)) {
+        let max_value = agent.gossip.read(|node| node.config().keys.max_value);
+        match (error, limit) {
             (CommandError::StoreFull, Some(limit)) => {
                 let advice = match limit.scope {
                     Some(Scope::Shared) => {
@@ -56,7 +55,7 @@ impl ApiError {
                 };
                 Self::new(StatusCode::INSUFFICIENT_STORAGE, format!("{limit}: {advice}"))
             }
-            (CommandError::TooLarge { limit }, _) if limit == node.config().keys.max_value => {
+            (CommandError::TooLarge { limit }, _) if limit == max_value => {
                 let text = format!("the value is {error} (`keys.max_value`)");
                 Self::new(StatusCode::PAYLOAD_TOO_LARGE, text)
             }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::State;
 use axum::response::Response;
+use gossip_core::RefusedWrite;
 use gossip_tokio::Scope;
 
 use super::error::{ApiError, ApiResult};
@@ -55,7 +56,10 @@ fn check_and_write(
     for SharedKey { key, value, ttl_ms } in keys {
         let key = key.decode()?;
         if ttl_ms == Some(0) {
-            return Err("a key has a ttl_ms of 0: omit it for a key without a TTL".into());
+            return Err(format!(
+                "the key `{}` has a ttl_ms of 0: omit it for no TTL",
+                key.escape_ascii()
+            ));
         }
         if unique.insert(key.clone(), (value.decode()?, ttl_ms)).is_some() {
             return Err(format!("the key `{}` appears twice", key.escape_ascii()));
@@ -63,20 +67,17 @@ fn check_and_write(
     }
     let mut writes = Vec::from_iter(unique);
 
-    // A dry run on a copy of the node applies exactly the store's own rules. The copy is never polled, so it sends
-    // nothing and cannot conflict with the original.
-    let mut copy = agent.gossip.read(Clone::clone);
-    // Values that do not grow go first. After them the usage only rises, so it never exceeds the final usage.
-    writes.sort_by_cached_key(|(key, (value, _))| {
-        copy.keys().get_shared(key).is_none_or(|old| old.value.len() < value.len())
+    let checked = agent.gossip.read(|node| {
+        // Values that do not grow go first. After them the usage only rises, so it never exceeds the final usage.
+        writes.sort_by_cached_key(|(key, (value, _))| {
+            node.keys().get_shared(key).is_none_or(|old| old.value.len() < value.len())
+        });
+        node.keys().check_shared(writes.iter().map(|(key, (value, _))| (&key[..], &value[..])))
     });
-    for (key, (value, _)) in &writes {
-        copy.set_key(agent.gossip.now(), Scope::Shared, key, value, None).map_err(|error| {
-            let reason = ApiError::from_write_error(&copy, error, Scope::Shared, key, value).error;
-            format!("nothing was imported: key `{}`: {reason}", key.escape_ascii())
-        })?;
+    if let Err(RefusedWrite { key, error, limit, .. }) = checked {
+        let reason = ApiError::from_write_error(agent, error, limit).error;
+        return Err(format!("nothing was imported: key `{}`: {reason}", key.escape_ascii()));
     }
-    drop(copy);
 
     let total = writes.len();
     // At most one report per tenth, so that they do not flood a log.

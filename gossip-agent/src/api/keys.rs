@@ -151,9 +151,7 @@ pub(super) async fn set(
         None => keys.set(write.scope(), &key, &value),
     };
     written.map_err(|error| {
-        agent.gossip.read(|node| {
-            ApiError::from_write_error(node, error, write.scope(), key.as_bytes(), &value)
-        })
+        ApiError::from_write_error(&agent, error, keys.exceeded_limit(write.scope(), &key, &value))
     })?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,5 +1,6 @@
 //! Leases.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -7,14 +8,19 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use gossip_core::lease::{LeaseError, Leases};
+use gossip_tokio::KeyValue;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::{Name, Options};
-use crate::api_types::lease::{Grant, Holder, MAX_WAIT};
+use crate::api_types::lease::{Grant, Holder, LeaseList, MAX_WAIT};
 use crate::state::Agent;
 use crate::state::leases::Refusal;
+use crate::state::leases::voters::Voters;
+
+/// The prefix of the node-owned keys in which members announce the leases that they hold.
+const HOLDER_PREFIX: &str = "gossip/lease/";
 
 /// A lease.
 #[derive(Deserialize, IntoParams)]
@@ -53,6 +59,34 @@ pub(super) struct Release {
     lost: Option<String>,
 }
 
+/// List the leases and their voters
+///
+/// The holders are hints and can be stale.
+#[utoipa::path(get, path = "/v1/leases", responses((status = 200, body = LeaseList)))]
+pub(super) async fn list_leases(State(agent): State<Arc<Agent>>) -> Json<LeaseList> {
+    let keys = agent.gossip.keys().with_prefix(HOLDER_PREFIX);
+    let mut holders = Vec::from_iter(keys.iter().filter_map(|key| announced_holder(&agent, key)));
+    // A former holder's key may still be there, so the highest term must come last.
+    holders.sort_by_key(|(_, holder)| holder.term);
+    let voters = Voters::of(&agent);
+    Json(LeaseList {
+        holders: BTreeMap::from_iter(holders),
+        voters: voters.describe(),
+        seats: voters.seats().unwrap_or(0),
+        quorum: voters.quorum().unwrap_or(0),
+        fault: voters.fault(),
+    })
+}
+
+/// Returns the lease that a key announces, and its holder, unless that member has departed.
+fn announced_holder(agent: &Agent, key: &KeyValue) -> Option<(String, Holder)> {
+    let lease = str::from_utf8(&key.key).ok()?.strip_prefix(HOLDER_PREFIX)?;
+    let term = str::from_utf8(&key.value).ok()?.parse().ok()?;
+    let id = key.owner?;
+    let holder = Holder { member: id.to_string(), name: agent.name(&id), term };
+    key.owner_status?.is_live().then(|| (lease.into(), holder))
+}
+
 /// Show the holder of a lease
 ///
 /// The result is a hint and can be stale. Returns 404 if no live member announces that it holds the lease.
@@ -67,40 +101,14 @@ pub(super) async fn holder(
     Name(Lease { name }): Name<Lease>,
 ) -> ApiResult<Json<Holder>> {
     let (id, term) = agent.gossip.read(|node| Leases::holder(node, &name)).ok_or_else(|| {
-        let reason = quorum_fault(&agent).map(|fault| format!(": {fault}")).unwrap_or_default();
+        let reason =
+            Voters::of(&agent).fault().map(|fault| format!(": {fault}")).unwrap_or_default();
         ApiError::new(
             StatusCode::NOT_FOUND,
             format!("no live member holds the lease {name:?}{reason}"),
         )
     })?;
     Ok(Json(Holder { member: id.to_string(), name: agent.name(&id), term }))
-}
-
-/// Returns why the voters cannot grant leases, as far as their seat keys and their last responses show.
-fn quorum_fault(agent: &Agent) -> Option<String> {
-    let seats = agent.gossip.read(Leases::seats);
-    for (index, (member, seat)) in seats.iter().enumerate() {
-        if let Some((rival, other)) = seats[..index].iter().find(|it| it.1.conflicts_with(*seat)) {
-            let member = agent.name(member);
-            let rival = agent.name(rival);
-            return Some(format!("seat {seat} of {member} conflicts with seat {other} of {rival}"));
-        }
-    }
-    let Some(count) = seats.iter().map(|(_, seat)| seat.count()).min() else {
-        return Some(
-            "no member is a voter; start three agents with --seat 0/3, 1/3 and 2/3".into(),
-        );
-    };
-    let needed = count / 2 + 1;
-    let shortfall = if seats.len() < needed {
-        format!("live voters: {}", seats.len())
-    } else {
-        let missing = agent.gossip.lease_status().missing_voters?;
-        format!(
-            "seats {missing:?} are unreachable, have just started, or have a shorter lease-duration"
-        )
-    };
-    Some(format!("a quorum needs {needed} of {count} voters ({shortfall})"))
 }
 
 /// Acquire a lease
@@ -129,7 +137,8 @@ pub(super) async fn acquire(
     }
     let grant = agent.leases.acquire(&agent.gossip, &name, wait).await?;
     grant.map(Json).ok_or_else(|| {
-        let reason = quorum_fault(&agent)
+        let reason = Voters::of(&agent)
+            .fault()
             .unwrap_or("the lease is taken, or the wait was too short: try again".into());
         ApiError::new(StatusCode::CONFLICT, reason)
     })

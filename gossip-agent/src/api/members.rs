@@ -13,10 +13,10 @@ use utoipa::IntoParams;
 use super::error::{ApiError, ApiResult};
 use super::input::{Input, Name};
 use crate::api_types::{
-    self, Info, Join, Joined, MIN_ID_PREFIX, Reach, RoundTrip, Spread, TagChange, Tags, Why,
+    Info, Join, Joined, MIN_ID_PREFIX, Reach, RoundTrip, Spread, TagChange, Tags, Why,
 };
 use crate::diagnostics::{self, propagation};
-use crate::state::{Agent, name_of};
+use crate::state::{Agent, name_of, problems};
 
 /// A member.
 #[derive(Deserialize, IntoParams)]
@@ -35,12 +35,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
     for member in gossip.members() {
         *members.entry(member.status().to_string()).or_default() += 1;
     }
-    let (isolated, health, clocks): (_, _, Vec<_>) =
-        gossip.read(|node| (node.is_isolated(), node.health(), node.clock_differences().collect()));
-    let clocks = clocks.into_iter().map(|(id, ahead)| api_types::Clock {
-        name: agent.name(&id),
-        ahead_s: ahead as f64 / 1_000.0,
-    });
+    let (isolated, health) = gossip.read(|node| (node.is_isolated(), node.health()));
     let checks = agent.own_tags().checks();
     Json(Info {
         version: env!("CARGO_PKG_VERSION").into(),
@@ -62,9 +57,10 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         key: gossip.seal().keys().first().map(|key| key.key.id().to_string()),
         transport: agent.transport().clone(),
         seat: agent.leases.seat.map(|seat| seat.to_string()),
-        clocks: clocks.collect(),
+        clocks: agent.clocks(),
         file_errors: gossip.write_failures().iter().map(ToString::to_string).collect(),
         checks,
+        problems: Some(problems::current(&agent)),
     })
 }
 

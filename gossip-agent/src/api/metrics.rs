@@ -9,8 +9,8 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use gossip_tokio::metrics::{Kind, Metric, Sample};
 
-use crate::api_types::CheckStatus;
-use crate::state::{Agent, name_of};
+use crate::api_types::{CheckStatus, Problem};
+use crate::state::{Agent, name_of, problems};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -57,7 +57,7 @@ fn prefers_open_metrics(accept: &str) -> bool {
 }
 
 /// Returns what the agent knows and the node does not.
-fn agent_metrics(agent: &Agent) -> [Metric; 5] {
+fn agent_metrics(agent: &Agent) -> [Metric; 7] {
     let mut node =
         Metric::new(Kind::Info, "gossip_node", "Identity and version of this agent.", 1.0);
     node.samples[0].labels = vec![
@@ -69,8 +69,22 @@ fn agent_metrics(agent: &Agent) -> [Metric; 5] {
     let uptime = agent.started.elapsed().as_secs_f64();
     let checks = agent.own_tags().checks();
     let failing = checks.iter().filter(|check| check.status == CheckStatus::Failing).count() as f64;
+    let problem = |problem: Problem| Sample { labels: vec![("code", problem.code)], value: 1.0 };
+    let dropped_events = agent.observed().dropped_events as f64;
     [
         node,
+        Metric {
+            kind: Kind::Gauge,
+            name: "gossip_problem".into(),
+            help: "1 for each current problem, which `gossip info` explains.".into(),
+            samples: problems::current(agent).into_iter().map(problem).collect(),
+        },
+        Metric::new(
+            Kind::Counter,
+            "gossip_client_events_dropped",
+            "Events that slow handlers and API clients have missed.",
+            dropped_events,
+        ),
         Metric::new(Kind::Gauge, "gossip_uptime_seconds", "Time since the agent started.", uptime),
         Metric::new(
             Kind::Gauge,

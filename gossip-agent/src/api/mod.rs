@@ -65,6 +65,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
         routes!(import::import),
         routes!(messages::subscribe, messages::publish),
         routes!(messages::query),
+        routes!(leases::list_leases),
         routes!(leases::holder, leases::acquire, leases::renew, leases::release),
         routes!(seal::show),
         routes!(seal::add),

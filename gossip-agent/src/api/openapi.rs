@@ -31,7 +31,8 @@ it fails with 401. Without a token, the agent listens only on a loopback address
 request or a `Host` header that does not name the local machine. The Unix socket needs no token.
 
 **Requests.** Bodies are limited to 1 MiB, and JSON bodies need no `Content-Type`. Unknown JSON fields are rejected \
-with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready` and routes that have no parameters.
+with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready` and routes that have no parameters. \
+`/v1/kv-import` has its own size limit, and reports invalid JSON in its stream.
 
 **Errors.** An error response is a JSON object whose `error` field describes the problem. A request fails with 503 if \
 its response has not started within 60 seconds.

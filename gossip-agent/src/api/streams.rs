@@ -57,16 +57,17 @@ pub(super) async fn events(
     }
     let permit = permit(&agent)?;
     let (past, next) = agent.events.subscribe(last);
-    let next = stream::unfold(next, |mut events| async {
+    let next = stream::unfold((next, agent), |(mut events, agent)| async {
         let event = match events.recv().await {
             Ok(event) => event,
-            Err(RecvError::Lagged(lost)) => Arc::new(event(
-                "lagged",
-                format!("{}: fetch the member list again", gossip_tokio::Update::Lagged { lost }),
-            )),
+            Err(RecvError::Lagged(lost)) => {
+                agent.observed().on_events_dropped("a client of `/v1/events`", lost);
+                let lag = gossip_tokio::Update::Lagged { lost };
+                Arc::new(event("lagged", format!("{lag}: fetch the member list again")))
+            }
             Err(RecvError::Closed) => return None,
         };
-        Some((event, events))
+        Some((event, (events, agent)))
     });
     Ok(serve(permit, stream::iter(past).chain(next)))
 }

@@ -1,7 +1,18 @@
-//! The JSON of health checks.
+//! The JSON of problems and health checks.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+/// Something that is currently wrong with the agent.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub(crate) struct Problem {
+    /// A stable identifier, such as `no-quorum`. Later versions may add codes.
+    pub(crate) code: String,
+    /// What the agent has observed. The wording may change.
+    pub(crate) cause: String,
+    /// What to do next. The wording may change.
+    pub(crate) action: String,
+}
 
 /// A health check of the agent.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]

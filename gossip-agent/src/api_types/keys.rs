@@ -1,6 +1,5 @@
 //! The JSON of replicated keys.
 
-use base64ct::{Base64, Encoding};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -71,15 +70,4 @@ pub(crate) enum ImportProgress {
     Imported(usize),
     /// Why the import has failed. Keys were written only if `imported` came first.
     Error(String),
-}
-
-impl Bytes {
-    /// Returns the original bytes.
-    pub(crate) fn decode(self) -> Result<Vec<u8>, String> {
-        match self {
-            Self::Text(text) => Ok(text.into()),
-            Self::Base64(text) => Base64::decode_vec(&text)
-                .map_err(|_| format!("invalid base64 that begins with `{text:.40}`")),
-        }
-    }
 }

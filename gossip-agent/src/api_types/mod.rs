@@ -21,12 +21,13 @@ use utoipa::openapi::schema::{Object, ObjectBuilder, SchemaType};
 use utoipa::{ToResponse, ToSchema};
 
 pub(crate) use self::diagnostics::*;
-pub(crate) use self::health::{CheckStatus, HealthCheck};
+pub(crate) use self::health::{CheckStatus, HealthCheck, Problem};
 pub(crate) use self::keys::*;
 pub(crate) use self::lifecycle::{Ready, Reloaded};
 pub(crate) use self::messages::*;
 pub(crate) use self::seal::*;
 pub(crate) use self::transport::{Encryption, Transport};
+use crate::util::prose::count;
 
 /// How long a write to a TCP client may block before the agent closes the connection.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -125,18 +126,20 @@ pub(crate) struct Info {
     /// The agent's health checks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) checks: Vec<HealthCheck>,
+    /// Everything that is currently wrong, at most once per code. Empty if the agent is healthy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) problems: Option<Vec<Problem>>,
 }
 
 impl Info {
-    /// Describes the backoff, if there is any.
-    pub(crate) fn backoff(&self) -> Option<String> {
-        let level = self.backoff_level;
-        let factor = 2_u32.saturating_pow(level.into());
-        (level > 0).then(|| {
-            format!(
-                "level {level}: timeouts are {factor} times as long, so crashes are detected later"
-            )
-        })
+    /// Summarises the problems. An agent of an older version does not list them.
+    pub(crate) fn summary(&self) -> String {
+        match self.problems.as_deref() {
+            None => "unknown (older agent)".into(),
+            Some([]) => "good".into(),
+            Some(problems) => count(problems.len() as u64, "problem"),
+        }
     }
 
     /// Returns whether traffic is encrypted, counting both encryption keys and TLS.
@@ -314,6 +317,15 @@ pub(crate) enum Bytes {
 impl Bytes {
     /// Largest value or message that the API accepts, in bytes.
     pub(crate) const MAX_LEN: usize = 1 << 20;
+
+    /// Returns the original bytes.
+    pub(crate) fn decode(self) -> Result<Vec<u8>, String> {
+        match self {
+            Self::Text(text) => Ok(text.into()),
+            Self::Base64(text) => Base64::decode_vec(&text)
+                .map_err(|_| format!("invalid base64 that begins with `{text:.40}`")),
+        }
+    }
 }
 
 impl From<&[u8]> for Bytes {

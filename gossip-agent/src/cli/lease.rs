@@ -11,11 +11,11 @@ use super::{ClientOptions, read};
 /// A lease, and the command to run under it.
 #[derive(Args, Debug)]
 pub(crate) struct Lease {
-    /// Lease name, 1 to 128 bytes
+    /// Lease name, 1 to 128 bytes. Without it, all leases and their voters are listed
     #[arg(value_parser = name)]
-    pub(crate) name: String,
+    pub(crate) name: Option<String>,
     /// Command to run while holding the lease, without a shell
-    #[arg(last = true, conflicts_with = "json")]
+    #[arg(last = true, conflicts_with = "json", requires = "name")]
     pub(crate) command: Vec<OsString>,
     /// Maximum time to wait for the lease, such as 1s [default: no limit]
     ///

@@ -67,9 +67,8 @@ pub(crate) enum Command {
     /// Show the status of this agent
     ///
     /// The output covers the agent's identity and addresses, member counts, convergence (`settled` in JSON), readiness,
-    /// isolation, health, backoff, encryption and health checks. It also lists files that the agent cannot write, and
-    /// members whose clocks differ from the local clock by more than a minute. Clock skew matters because the later
-    /// write of a shared key wins.
+    /// encryption and health checks. It ends with the agent's current problems, each with a stable code, its cause and
+    /// the next step. They do not affect the exit status.
     Info(ClientOptions),
     /// Explain why a member is suspect or dead
     ///
@@ -103,15 +102,16 @@ pub(crate) enum Command {
     /// An agent stays ready while members and keys change, and when it is isolated or loses its last peer. It stops
     /// being ready when it leaves. Health checks do not affect readiness.
     ///
-    /// An agent with no seeds other than itself is ready immediately. Peers saved in the data directory count as seeds
-    /// until an established member admits the agent, unless it saw them all leave. An unreachable seed delays readiness
+    /// An agent with no seeds other than itself is ready immediately, or after a search of 2.5s with --discover. Peers
+    /// saved in the data directory count as seeds until an established member admits the agent, unless it saw them all leave. An unreachable seed delays readiness
     /// by the join timeout (10s in the lan profile). If the seeds name several machines, the first agent is not ready
     /// until a second one runs, because it cannot tell a new cluster from a partition.
     ///
     /// An agent whose only seed is down is not ready. A seed that is itself still joining delays readiness by at most
     /// the join timeout, after which the agent can be ready without the cluster's keys.
     ///
-    /// On timeout, the exit status is 1 if the agent is not ready, and 3 if it is unreachable.
+    /// On timeout, the exit status is 1 if the agent is not ready, and 3 if it is unreachable. The agent's current
+    /// problems are printed on standard error, even if it is ready.
     #[command(after_long_help = after_help::WAIT)]
     Wait(Wait),
     /// Reload the agent's configuration
@@ -231,7 +231,7 @@ pub(crate) enum Command {
     /// waiting for 5s, the CLI prints the reason.
     ///
     /// Without a command, it prints the current holder and term, or exits with status 1 if there is no holder. This
-    /// information can be stale.
+    /// information can be stale. Without a name either, it lists all holders, the voters and the quorum.
     ///
     /// The command runs in its own process group, without a shell. GOSSIP_LEASE_NAME holds the lease name, and
     /// GOSSIP_LEASE_TERM holds a fencing token that increases with each holder. The CLI forwards SIGTERM to all of the

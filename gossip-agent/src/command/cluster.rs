@@ -1,17 +1,14 @@
 //! Commands that show or change the agent, its cluster or one member.
 
-use std::time::SystemTime;
-
 use hyper::Method;
 
 use super::input::pairs;
 use super::members::retain_named;
 use super::output::{
-    Table, age, cluster_name, done, print_json, print_json_list, print_line, status,
+    self, Table, age, cluster_name, done, print_json, print_json_list, print_line, status,
 };
 use crate::api_types::{
-    CheckStatus, Clock, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES,
-    TagChange, Why,
+    CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES, TagChange, Why,
 };
 use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
 use crate::client::{Body, CliError, Client, url_encode};
@@ -25,22 +22,15 @@ pub(super) async fn info(common: &ClientOptions) -> Result<(), CliError> {
     }
     let count = |status| info.members.get(status).map(|count| format!("{count} {status}"));
     let counts: Vec<_> = STATUSES.into_iter().filter_map(count).collect();
-    let health = match info.health {
-        0 if !info.file_errors.is_empty() => "cannot write to the data directory".to_owned(),
-        0 if info.checks.iter().any(|it| it.reason.is_some()) => {
-            "a health check is failing".to_owned()
-        }
-        0 => "good".to_owned(),
-        score => format!("degraded (score {score}): this node is slow or is losing packets"),
-    };
+    let health = info.summary();
     let encryption = match &info.key {
         Some(key) => format!("{}, mode {}, primary key {key}", info.encryption(), info.seal),
         None => info.encryption().to_string(),
     };
-    let clocks = info.clocks.iter().map(clock).collect::<Vec<_>>().join(", ");
     let state = state(&info);
-    let backoff = info.backoff().unwrap_or_default();
     let network = info.transport.as_ref().map(ToString::to_string).unwrap_or_default();
+    let certificate =
+        |expiry: String| format!("the certificate is valid until {}", sanitize(&expiry));
     let expiry = info.transport.and_then(|transport| transport.certificate_expiry);
     let lines = [
         ("name", sanitize(&info.name)),
@@ -48,7 +38,7 @@ pub(super) async fn info(common: &ClientOptions) -> Result<(), CliError> {
         ("cluster", cluster_name(&info.cluster)),
         ("address", format!("{}, bound to {}", info.address, info.bind)),
         ("network", sanitize(&network)),
-        ("tls", expiry.as_deref().map(certificate).unwrap_or_default()),
+        ("tls", expiry.map(certificate).unwrap_or_default()),
         ("members", counts.join(", ")),
         ("state", state.to_owned()),
         (
@@ -56,19 +46,19 @@ pub(super) async fn info(common: &ClientOptions) -> Result<(), CliError> {
             info.ready.map(|ready| if ready { "yes" } else { "no" }).unwrap_or_default().into(),
         ),
         ("health", health),
-        ("backoff", backoff),
-        ("clocks", clocks),
         ("encryption", encryption),
         ("seat", sanitize(&info.seat.unwrap_or_default())),
         ("epoch", info.epoch.to_string()),
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];
-    let files = info.file_errors.iter().map(|error| ("disk", sanitize(error)));
     let checks = info.checks.iter().map(|it| ("check", check(it)));
-    for (name, value) in lines.into_iter().chain(files).chain(checks) {
+    for (name, value) in lines.into_iter().chain(checks) {
         if !value.is_empty() {
             print_line(format_args!("{name:<10} {value}"))?;
         }
+    }
+    for problem in info.problems.iter().flatten() {
+        print_line(format_args!("\n{}", output::problem(problem)))?;
     }
     Ok(())
 }
@@ -85,33 +75,18 @@ fn check(check: &HealthCheck) -> String {
     })
 }
 
-/// Describes a certificate by its expiry.
-fn certificate(expiry: &str) -> String {
-    let has_expired =
-        humantime::parse_rfc3339(expiry).is_ok_and(|expiry| expiry < SystemTime::now());
-    let state =
-        if has_expired { "is rejected by other members: it expired at" } else { "is valid until" };
-    format!("the certificate {state} {}", sanitize(expiry))
-}
-
 /// Describes whether the agent has peers, and whether it has converged with them.
 fn state(info: &Info) -> &'static str {
     let live: usize = LIVE_STATUSES.iter().filter_map(|status| info.members.get(*status)).sum();
     if info.isolated {
         "isolated: no other member responds"
     } else if live == 1 {
-        "alone: if you expected other members, see the agent's log for join errors"
+        "alone: there is no other live member"
     } else if info.settled {
         "converged"
     } else {
         "converging"
     }
-}
-
-/// Describes a member's clock skew.
-fn clock(clock: &Clock) -> String {
-    let side = if clock.ahead_s < 0.0 { "behind" } else { "ahead" };
-    format!("{} is {} {side}", sanitize(&clock.name), age(clock.ahead_s.abs()))
 }
 
 /// Prints why a member is suspect or dead.

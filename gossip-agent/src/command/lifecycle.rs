@@ -5,8 +5,8 @@ use std::time::Duration;
 use hyper::{Method, StatusCode};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::output::{done, print_json, print_line};
-use crate::api_types::{Ready, Reloaded};
+use super::output::{done, print_json, print_line, problem};
+use crate::api_types::{Info, Ready, Reloaded};
 use crate::cli::{ClientOptions, Wait};
 use crate::client::{Body, CliError, Client};
 use crate::util::prose::count;
@@ -37,6 +37,10 @@ pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
             ));
             answer = Ok(Ok(ready));
         }
+        // An agent that does not respond has no problems to show.
+        if matches!(answer, Ok(Ok(_))) || (is_last && answer.is_ok()) {
+            print_problems(&client).await;
+        }
         let error = match answer {
             Ok(Ok(ready)) if options.common.json => return print_json(&ready),
             Ok(Ok(_)) => return print_line("the agent is ready"),
@@ -54,6 +58,31 @@ pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
             return Err(error);
         }
         sleep(POLL_INTERVAL.min(remaining())).await;
+    }
+}
+
+/// Prints the agent's problems on standard error. A ready agent can have some too.
+async fn print_problems(client: &Client) {
+    if let Ok(Ok(Info { problems: Some(problems), .. })) =
+        timeout(MIN_REQUEST_TIMEOUT, client.get("/v1/info")).await
+    {
+        // The outcome of the wait already says that.
+        let others = problems.iter().filter(|it| it.code != "not-ready");
+        others.map(problem).for_each(print_stderr);
+    }
+}
+
+/// Warns if the agent is not ready, so that its data may differ from the cluster's. The command that follows reports
+/// any error.
+pub(super) async fn warn_unless_ready(common: &ClientOptions) {
+    // Data does not depend on a voter's vote.
+    if let Ok(client) = Client::new(common)
+        && let Ok(Err(reason)) = probe(&client, "/v1/ready?voting=false", Duration::ZERO).await
+    {
+        print_stderr(format!(
+            "warning: the agent is not ready, so data may be missing or may not reach the cluster: {}",
+            sanitize(&reason)
+        ));
     }
 }
 

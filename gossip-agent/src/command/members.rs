@@ -15,6 +15,9 @@ use crate::cli::{Members, RoundTrips};
 use crate::client::{Body, CliError, Client};
 use crate::util::text::{print_stderr, sanitize};
 
+/// The codes of the problems that keep the member list from being current.
+const STALE_LIST: [&str; 2] = ["isolated", "congested"];
+
 /// The JSON of `gossip members`.
 #[derive(Serialize)]
 struct MemberList<'a> {
@@ -63,15 +66,8 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
 
 /// Returns the reasons why the list may be out of date.
 fn notes(info: &Info) -> Vec<String> {
-    let mut notes = Vec::new();
-    if info.isolated {
-        let advice = "check its network, and `gossip forget` any listed member that is gone";
-        notes.push(format!("note: this agent is isolated until a peer responds: {advice}"));
-    }
-    if let Some(backoff) = info.backoff() {
-        notes.push(format!("note: this agent is at backoff {backoff}"));
-    }
-    notes
+    let problems = info.problems.iter().flatten().filter(|it| STALE_LIST.contains(&&*it.code));
+    problems.map(|it| sanitize(&format!("note: {}; {}", it.cause, it.action))).collect()
 }
 
 /// Returns the fields of a member whose changes `--watch` reprints.
@@ -181,16 +177,4 @@ pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
         table.row([sanitize(&trip.name), rtt]);
     }
     table.print()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn backoff_is_noted_above_level_zero() {
-        assert!(notes(&Info::default()).is_empty());
-        let notes = notes(&Info { backoff_level: 3, ..Info::default() });
-        assert!(notes[0].contains("backoff level 3: timeouts are 8 times as long"), "{notes:?}");
-    }
 }

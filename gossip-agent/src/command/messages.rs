@@ -6,6 +6,7 @@ use console::style;
 use hyper::Method;
 
 use super::input::{argument, pairs};
+use super::lifecycle::warn_unless_ready;
 use super::output::{member, millis, payload, print_json, print_line};
 use crate::api_types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
@@ -39,6 +40,7 @@ pub(super) async fn events(options: &Events) -> Result<(), CliError> {
 }
 
 pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
+    warn_unless_ready(&publish.common).await;
     let path = format!("/v1/topics/{}", url_encode(&publish.topic));
     let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
     let published: Published =
@@ -51,6 +53,7 @@ pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
 
 /// Prints the messages on a topic as they come.
 pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
+    warn_unless_ready(&subscribe.common).await;
     let client = Client::new(&subscribe.common)?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
     let mut messages = client.stream(Method::GET, &path, Body::None).await?;
@@ -93,6 +96,7 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
 
 /// Prints responses as they arrive, and the summary on standard error.
 pub(super) async fn query(query: Query) -> Result<(), CliError> {
+    warn_unless_ready(&query.common).await;
     let client = Client::new(&query.common)?;
     let payload = argument(query.payload.unwrap_or_default())?;
     let payload = String::from_utf8(payload)

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io::Write;
 
-use base64ct::{Base64, Encoding};
 use console::{Alignment, Term, measure_text_width, pad_str, style, truncate_str};
 use serde::Serialize;
 
-use crate::api_types::{Bytes, Member};
+use crate::api_types::{Bytes, Member, Problem};
 use crate::cli::ClientOptions;
 use crate::client::CliError;
 use crate::util::text::sanitize;
@@ -77,15 +76,6 @@ pub(crate) fn payload(bytes: &Bytes) -> String {
     }
 }
 
-/// Returns the original bytes.
-pub(crate) fn raw(bytes: Bytes) -> Result<Vec<u8>, CliError> {
-    match bytes {
-        Bytes::Text(text) => Ok(text.into_bytes()),
-        Bytes::Base64(text) => Base64::decode_vec(&text)
-            .map_err(|_| CliError::Refused("the agent sent invalid base64".to_owned())),
-    }
-}
-
 /// Returns tags in a line, without the name of the node, which has a column of its own.
 pub(crate) fn tags(tags: &BTreeMap<String, String>) -> String {
     let tags = tags.iter().filter(|(key, _)| *key != "name");
@@ -109,6 +99,12 @@ pub(crate) fn millis(ms: f64) -> String {
         ms if ms < 100.0 => format!("{ms:.1} ms"),
         ms => format!("{ms:.0} ms"),
     }
+}
+
+/// Returns two lines: a problem's code and cause, and the next step.
+pub(crate) fn problem(Problem { code, cause, action }: &Problem) -> String {
+    let [code, cause, action] = [code, cause, action].map(|text| sanitize(text));
+    format!("problem    {code}: {cause}\nnext step  {action}")
 }
 
 /// Returns a status in its colour, if the output has colours.

@@ -1,5 +1,7 @@
 // Requests to the agent that serves this page.
 
+import { sentence } from "./dom.js";
+
 const IDLE_TIMEOUT = 45_000; // the agent sends keep-alives more often than this
 const TOKEN_KEY = "gossip-token";
 let token = loadToken();
@@ -40,8 +42,6 @@ async function request(path, signal) {
   const body = await reply.json().catch(() => ({}));
   throw new Failure(sentence(body.error ?? `the agent returned status ${reply.status}`), reply.status);
 }
-
-const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
 
 function unanswered() {
   throw new Failure("The agent is not responding.");

@@ -32,6 +32,13 @@ export function facts(pairs) {
   return shown.map(([name, value, title]) => el("div", { title }, el("dt", {}, name), el("dd", {}, value)));
 }
 
+/** Returns a table. Each cell is a list of children, and the first cell of a row is its header. */
+export function table(titles, rows) {
+  const head = el("tr", {}, ...titles.map((title) => el("th", { scope: "col" }, title)));
+  const line = ([first, ...rest]) => el("tr", {}, el("th", { scope: "row" }, ...first), ...rest.map((cell) => el("td", {}, ...cell)));
+  return el("table", {}, el("thead", {}, head), el("tbody", {}, ...rows.map(line)));
+}
+
 export const sleep = (time) => new Promise((resume) => setTimeout(resume, time));
 
 /** Waits until the tab is visible. */
@@ -59,6 +66,9 @@ setInterval(() => {
 }, 1000);
 
 export const count = (number, one, many = `${one}s`) => `${number} ${number === 1 ? one : many}`;
+
+/** Turns a message of the agent into a sentence. */
+export const sentence = (words) => `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
 
 /** Returns names as a part of a sentence: `anna, ben and carol`. */
 export function list(names) {

@@ -1,7 +1,7 @@
 // The first replicated keys.
 
 import { getJson } from "./api.js";
-import { brief, command, duration, el, fill, find, text } from "./dom.js";
+import { brief, command, duration, el, fill, find, table, text } from "./dom.js";
 
 const SHOWN = 12;
 /** Longest part of a key or value that a line shows. */
@@ -14,7 +14,7 @@ export async function refreshKeys(cluster) {
   fill(find("keys"), rows, () => {
     if (!rows.length) return ["No keys yet. Try: ", command("kv set", "greeting", "hello")];
     const more = rows.length > SHOWN ? [el("p", {}, "To see all keys: ", command("kv ls"))] : [];
-    return [table(rows.slice(0, SHOWN)), ...more];
+    return [table(["Key", "Value"], rows.slice(0, SHOWN).map(cells)), ...more];
   });
   return keys.some((entry) => entry.ttl_ms);
 }
@@ -26,10 +26,4 @@ function note(cluster, { owner, owner_status: status = "up", ttl_ms: ttl }) {
   return [owned, ttl && `expires in ${duration(ttl / 1000)}`].filter(Boolean).join("; ") || undefined;
 }
 
-function table(rows) {
-  const titles = ["Key", "Value"].map((title) => el("th", { scope: "col" }, title));
-  const lines = rows.map(([key, value, remark]) => el("tr", {},
-    el("th", { scope: "row" }, brief(key, LONGEST), remark && el("p", { class: "note" }, remark)),
-    el("td", {}, brief(value, LONGEST))));
-  return el("table", {}, el("thead", {}, el("tr", {}, ...titles)), el("tbody", {}, ...lines));
-}
+const cells = ([key, value, remark]) => [[brief(key, LONGEST), remark && el("p", { class: "note" }, remark)], [brief(value, LONGEST)]];

@@ -24,6 +24,8 @@ const FILES: &[(&str, &str, &str)] = &[
     ("health.js", JS, include_str!("health.js")),
     ("map.js", JS, include_str!("map.js")),
     ("keys.js", JS, include_str!("keys.js")),
+    ("leases.js", JS, include_str!("leases.js")),
+    ("problems.js", JS, include_str!("problems.js")),
     ("reachability.js", JS, include_str!("reachability.js")),
     ("seal.js", JS, include_str!("seal.js")),
     ("summary.js", JS, include_str!("summary.js")),

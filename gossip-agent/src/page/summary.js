@@ -2,6 +2,7 @@
 
 import { getJson } from "./api.js";
 import { count, duration, find, list, setText, sleep } from "./dom.js";
+import { showProblems } from "./problems.js";
 
 /** Minimum milliseconds between polls while the cluster converges. It grows to a tenth of the elapsed time. */
 const POLL_INTERVAL = 150;
@@ -74,11 +75,12 @@ export class Summary {
     setText(find("agreement"), this.#agreement());
     setText(find("place"), `${info.cluster || "unnamed cluster"}, seen by ${info.name}`);
     const { suspect = 0, dead = 0 } = info.members;
-    document.title = `${suspect + dead ? "(!) " : ""}${info.cluster || "gossip"}`;
+    const { problems } = info;
+    document.title = `${suspect + dead + problems.length ? "(!) " : ""}${info.cluster || "gossip"}`;
     const rtts = this.#cluster.inState("up").flatMap(({ rtt_ms: rtt }) => (rtt === undefined ? [] : [rtt]));
     const median = rtts.sort((a, b) => a - b)[Math.floor(rtts.length / 2)];
-    setText(find("health"), health(info));
-    setText(find("backoff"), backoff(info));
+    setText(find("health"), problems.length ? count(problems.length, "problem") : "good");
+    showProblems(problems);
     setText(find("round-trip"), median === undefined ? "–" : `${median.toFixed(1)} ms`);
     setText(find("uptime"), duration(info.uptime_s));
     setText(find("address"), info.address);
@@ -100,20 +102,13 @@ export class Summary {
   }
 
   #agreement() {
-    const [clock] = this.#info.clocks ?? [];
-    if (clock) {
-      const side = clock.ahead_s < 0 ? "behind" : "ahead of";
-      return `The clock of ${clock.name} is ${duration(Math.abs(clock.ahead_s))} ${side} that of ${this.#info.name}.`;
-    }
-    if (this.#info.isolated) {
-      return "The fault may be local, so it can only presume members dead. Check its network, or forget the members that are gone.";
-    }
+    if (this.#info.problems.length) return `This agent has ${count(this.#info.problems.length, "problem")}.`;
     if (this.#cluster.inState("suspect").length) {
       return "A suspect member is marked as dead unless it refutes the suspicion in time.";
     }
     if (!this.#info.settled) return "The cluster is still converging.";
     const others = this.#cluster.inState("up", "leaving").length - 1;
-    if (others < 1) return "If you expected other members, check the agent's log.";
+    if (others < 1) return "Other agents appear here once they join.";
     return `The cluster has converged, as seen by this agent. ${this.#propagation()}`;
   }
 
@@ -126,16 +121,6 @@ export class Summary {
     const time = took < 1000 ? `${Math.max(1, Math.round(took))} ms` : `${(took / 1000).toFixed(1)} s`;
     return `An update about ${member.name} reached ${others} within ${time}.`;
   }
-}
-
-function health({ health: score, file_errors: files = [], checks = [] }) {
-  if (score) return `degraded (score ${score})`;
-  if (files.length) return "cannot write to the data directory";
-  return checks.some(({ status }) => status === "failing") ? "a health check is failing" : "good";
-}
-
-function backoff({ backoff_level: level }) {
-  return level ? `Backoff level ${level}: timeouts are ${2 ** level} times as long.` : "";
 }
 
 /** Keeps a short name in one piece: hyphens break lines. */

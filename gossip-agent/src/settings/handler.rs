@@ -59,9 +59,7 @@ impl Handler {
     pub(crate) fn matches(&self, event: &Event) -> bool {
         let is_kind =
             |when: &TriggerKind| matches!(when, TriggerKind::Event(kind) if *kind == event.kind);
-        // Serf reports only that a member has left, not that it is leaving.
-        let is_leaving = event.member.as_ref().is_some_and(|member| member.status == "leaving");
-        let is_relevant = if self.is_serf { !is_leaving } else { !event.is_about_self() };
+        let is_relevant = self.is_serf || !event.is_about_self();
         is_relevant && self.when.iter().any(is_kind)
     }
 }

@@ -45,11 +45,6 @@ impl MemberCache {
         self.members.keys()
     }
 
-    /// Returns the live members with a name.
-    pub(crate) fn live(&self, name: &str) -> impl Iterator<Item = &Member> {
-        self.names.get(name).into_iter().flatten().filter_map(|id| Some(&self.get(id)?.member))
-    }
-
     /// Returns a member's name, even if the member was recently forgotten.
     pub(crate) fn name(&self, id: &NodeId) -> Option<String> {
         if let Some(cached) = self.get(id) {

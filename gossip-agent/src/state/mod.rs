@@ -4,6 +4,7 @@ pub(crate) mod cache;
 pub(crate) mod events;
 pub(crate) mod health;
 pub(crate) mod leases;
+pub(crate) mod problems;
 pub(crate) mod reload_requests;
 mod tags;
 mod update;
@@ -21,6 +22,7 @@ use tokio::sync::{Notify, Semaphore};
 use self::cache::{MemberCache, fingerprint};
 use self::events::{Events, event};
 use self::leases::Leases;
+use self::problems::observed::Observed;
 use self::reload_requests::ReloadRequests;
 use self::tags::OwnTags;
 use crate::api_types;
@@ -51,6 +53,7 @@ pub(crate) struct Agent {
     pub(crate) measuring: tokio::sync::Mutex<()>,
     tags: Mutex<OwnTags>,
     cache: Mutex<MemberCache>,
+    observed: Mutex<Observed>,
     /// Whether a shutdown was requested.
     is_stopping: AtomicBool,
     /// Notified when a client lists the members.
@@ -84,6 +87,7 @@ impl Agent {
             measuring: tokio::sync::Mutex::default(),
             tags,
             cache: Mutex::default(),
+            observed: Mutex::default(),
             is_stopping: AtomicBool::new(false),
             listed: Notify::new(),
         })
@@ -276,13 +280,6 @@ impl Agent {
         }
     }
 
-    /// Returns the members that the agent last saw alive with this name and address.
-    pub(crate) fn live_ids(&self, name: &str, address: &str) -> Vec<NodeId> {
-        let cache = self.cache();
-        let members = cache.live(name).filter(|member| member.address().to_string() == address);
-        members.map(Member::id).collect()
-    }
-
     /// Returns a member as the agent last saw it.
     fn last_seen(&self, id: &NodeId) -> Option<Member> {
         self.cache().get(id).map(|cached| cached.member.clone())
@@ -314,6 +311,20 @@ impl Agent {
     /// Returns the description of the transport, if the node uses streams.
     pub(crate) fn transport(&self) -> MutexGuard<'_, Option<api_types::Transport>> {
         lock(&self.transport)
+    }
+
+    /// Returns the members whose clocks differ from the local clock.
+    pub(crate) fn clocks(&self) -> Vec<api_types::Clock> {
+        let differences: Vec<_> = self.gossip.read(|node| node.clock_differences().collect());
+        let clock = |(id, ahead)| api_types::Clock {
+            name: self.name(&id),
+            ahead_s: ahead as f64 / 1_000.0,
+        };
+        differences.into_iter().map(clock).collect()
+    }
+
+    pub(crate) fn observed(&self) -> MutexGuard<'_, Observed> {
+        lock(&self.observed)
     }
 
     fn cache(&self) -> MutexGuard<'_, MemberCache> {

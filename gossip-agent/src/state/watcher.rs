@@ -108,6 +108,9 @@ fn describe(agent: &Agent, update: &Update) -> api_types::Event {
             if let Some(id) = owner {
                 replace_last_id(agent, &mut api_event.text, id);
             }
+            if matches!(event, KeyEvent::Refused { .. } | KeyEvent::StoreFull) {
+                agent.observed().key_refusal.clone_from(&api_event.text);
+            }
         }
         _ => {}
     }

@@ -1,6 +1,7 @@
 //! Helpers that the agent and the CLI share.
 
 pub(crate) mod env;
+pub(crate) mod file;
 pub(crate) mod net;
 pub(crate) mod prose;
 pub(crate) mod service;

@@ -134,6 +134,7 @@ fn keys_and_messages_reach_other_agents() {
     let bob = Agent::start("bob", &["--join", &alice.address()]);
     bob.wait_for_members(2);
     alice.wait_for_members(2);
+    bob.text(&["wait"]);
     let mut changes = bob.stream(&["kv", "watch", "service/"]);
     changes.until(|change| change["change"] == "ready");
     let mut set = alice.command(&["kv", "set", "service/web", "-"]);

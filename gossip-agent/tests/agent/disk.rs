@@ -68,10 +68,8 @@ impl Drop for Disk {
     }
 }
 
-fn unwritten_files(agent: &Agent) -> u8 {
-    let metrics = agent.request("GET", "/metrics", "").body;
-    let gauge = metrics.lines().find_map(|line| line.strip_prefix("gossip_files_unwritten "));
-    gauge.expect("the gauge").parse().unwrap()
+fn unwritten_files(agent: &Agent) -> u64 {
+    agent.metric("gossip_files_unwritten")
 }
 
 fn until_written(agent: &Agent) {
@@ -102,12 +100,9 @@ fn running_agent_reports_full_disk_until_there_is_room() {
     agent.request("PUT", "/v1/kv/a", "1");
     until_warned(&agent, 1);
     assert_eq!(unwritten_files(&agent), 1);
-    let info = agent.run(&["info"]).1;
-    assert!(
-        info.contains("health     cannot write to the data directory\n") && info.contains(FULL),
-        "{info}"
-    );
+    agent.until_problem("file-unwritable", FULL);
     disk.free();
+    agent.until_healthy();
     until_written(&agent);
     assert!(agent.get("/v1/info")["file_errors"].is_null());
     agent.until_logged("the file is writable again");

@@ -30,10 +30,12 @@ fn presumed_deaths_are_explained_and_undone() {
     assert!(survivor.run(&["why", "a"]).1.contains("presumed dead"));
     assert!(survivor.run(&["info"]).1.contains("\nstate      isolated"));
     assert_eq!(survivor.get("/v1/ready")["ready"], true);
+    survivor.until_problem("isolated", "no other member responds");
 
     peers.iter().for_each(|peer| peer.signal(Signal::CONT));
     survivor.until("up", 3);
     until_logged_changes(&survivor, "up", 4);
+    survivor.until_healthy();
 }
 
 #[test]

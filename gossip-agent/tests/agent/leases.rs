@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::running::{Agent, LEASE_DURATION, http, wait_for};
 
@@ -79,4 +79,39 @@ fn missing_holder_is_explained_by_the_seats() {
     assert!(reason(&first).contains("needs 2 of 3 voters"));
     let _second = Agent::start("second", &["--seat", "0/3", "--join", &first.address()]);
     wait_for("the conflict", || reason(&first).contains("conflicts with seat 0/3").then_some(()));
+    first.until_problem("seat-conflict", "seat 0/3 of second");
+}
+
+#[test]
+fn holders_voters_and_the_quorum_are_listed() {
+    let first = Agent::start("first", &["--seat", "0/3", "--lease-duration", LEASE_DURATION]);
+    let voter = |name, seat| {
+        let options = ["--seat", seat, "--lease-duration", LEASE_DURATION];
+        Agent::start(name, &[&options[..], &["--join", &first.address()]].concat())
+    };
+    let second = voter("second", "1/3");
+    let term = second.request("POST", "/v1/leases/jobs/a%0A", "").json()["term"].take();
+    let list =
+        wait_for("the holder", || Some(first.run(&["lease"]).1).filter(|it| it.contains("TERM")));
+    let holders = format!("LEASE     HOLDER  TERM\njobs/a\\n  second  {term}\n");
+    let voters = "SEAT  VOTER   STATUS\n0/3   first   up\n1/3   second  up\n";
+    assert_eq!(list, format!("{holders}\n{voters}\na quorum of 2 of 3 voters is live\n"));
+    first.until_healthy();
+
+    drop(second);
+    first.until_problem("no-quorum", "needs 2 of 3 voters (live voters: 1)");
+    let list = first.get("/v1/leases");
+    assert_eq!((&list["holders"], &list["voters"][1]["status"]), (&json!({}), &json!("dead")));
+    assert!(first.run(&["lease"]).1.ends_with("(live voters: 1)\n"));
+    let _third = voter("third", "2/3");
+    first.until_healthy();
+}
+
+#[test]
+fn missing_name_is_an_error_before_a_command() {
+    let agent = Agent::start("first", &[]);
+    assert_eq!(agent.run(&["lease", "--", "true"]).0, 2);
+    assert_eq!(agent.run(&["lease", "--"]).0, 2);
+    let (status, text) = agent.run(&["lease"]);
+    assert!(status == 0 && text.starts_with("no lease is held\n\nno member is a voter"), "{text}");
 }

@@ -20,6 +20,7 @@ mod lifecycle;
 #[cfg(feature = "tls")]
 mod openssl;
 mod packaging;
+mod problems;
 mod reachability;
 mod running;
 mod scripts;

@@ -1,6 +1,6 @@
 //! `gossip reachability` and `gossip rtt`, over links that lose datagrams and with members that are no agents.
 
-mod network;
+pub(crate) mod network;
 
 use gossip_tokio::Gossip;
 use serde_json::{Value, json};

@@ -209,6 +209,39 @@ impl Agent {
         wait_for("the change of members", || (members() == Some(count)).then_some(()));
     }
 
+    /// Waits for a problem whose cause contains a text, until the API, the CLI and the metrics all show it.
+    pub(crate) fn until_problem(&self, code: &str, cause: &str) {
+        wait_for(&format!("the problem {code} with {cause:?}"), || {
+            let problems = self.get("/v1/info")["problems"].take();
+            let problem = problems.as_array()?.iter().find(|problem| problem["code"] == code)?;
+            problem["cause"].as_str().filter(|text| text.contains(cause))?;
+            let next_step = format!("\nnext step  {}\n", problem["action"].as_str()?);
+            let (_, info) = self.run(&["info"]);
+            let metrics = self.request("GET", "/metrics", "").body;
+            let is_shown = info.contains(&format!("\nproblem    {code}: "))
+                && info.contains(&next_step)
+                && !info.contains("health     good")
+                && metrics.contains(&format!("\ngossip_problem{{code=\"{code}\"}} 1\n"));
+            is_shown.then_some(())
+        });
+    }
+
+    /// Waits until the agent has no problem.
+    pub(crate) fn until_healthy(&self) {
+        wait_for("the end of all problems", || {
+            let is_healthy = self.run(&["info"]).1.contains("\nhealth     good\n")
+                && !self.request("GET", "/metrics", "").body.contains("\ngossip_problem{");
+            is_healthy.then_some(())
+        });
+    }
+
+    /// Returns the value of a metric without labels.
+    pub(crate) fn metric(&self, name: &str) -> u64 {
+        let metrics = self.request("GET", "/metrics", "").body;
+        let value = metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+        value.expect("the metric").parse().unwrap()
+    }
+
     /// Waits for a line of the log that contains a text, and returns it.
     pub(crate) fn until_logged(&self, text: &str) -> String {
         wait_for(text, || self.log().lines().find(|line| line.contains(text)).map(Into::into))

@@ -161,6 +161,12 @@ fn near_expiry_gets_a_warning() {
     assert!(agent.until_logged("expires at").contains("WARN"));
     let (status, text) = check();
     assert!(status == 0 && text.contains("expires at"), "{text}");
+    agent.until_problem("certificate-expiring", "a.pem");
+
+    pki.write("a.pem", "half a file");
+    agent.until_problem("tls-files-invalid", "keeping the previous TLS files");
+    pki.sign("a", "ca", "-extensions member");
+    agent.until_healthy();
 }
 
 #[test]

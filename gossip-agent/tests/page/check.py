@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Checks the web UI in Chromium: five members, a failure, its reason and the return; then scenes on a stage.
+"""Checks the web UI in Chromium: five members, a failure, its reason and the return; then scenes on a stage,
+and a problem of real agents.
 
     tests/page/check.py GOSSIP [PICTURES]
 
@@ -11,6 +12,7 @@ import subprocess
 import sys
 
 from browser import Browser
+from problems import check_problems
 from scenes import check_scenes
 
 TILES = "document.querySelectorAll('#zones button[data-state=%s]').length"
@@ -68,6 +70,7 @@ def main():
             folder = pictures[0] if pictures else None
             check(browser, address, folder)
             check_scenes(browser, folder)
+            check_problems(browser, program, folder)
             fail_on_errors(browser)
     finally:
         demo.terminate()

@@ -121,13 +121,14 @@ def check_isolation(browser):
     members = [member(1, "anna"), member(2, "ben", "suspect"), member(3, "carol", "suspect")]
     stage = Stage(members, [past("member-updated", members[0]) | {"text": "anna removed tag api"}])
     stage.isolated = True
+    stage.problems = [{"code": "isolated", "cause": "<b>nobody responds", "action": "check <i>it"}]
     silent = {"answered": False, "probing": "no-report",
               "links": {"working": 0, "unprobed": 1, "missing": [], "small_only": []}}
     own = {"name": "anna", "answered": True, "probing": "done",
            "links": silent["links"] | {"unprobed": 0, "missing": ["ben", "carol"]}}
     stage.reachability = [own, silent | {"name": "ben"}, silent | {"name": "carol"}]
     browser.open(stage.address)
-    expect(browser, f"{text('#agreement')}?.startsWith('The fault may be local')", "the page explains the isolation")
+    expect(browser, f"/<b>nobody responds.*check <i>it/s.test({text('#problems')})", "the page explains the isolation")
     expect(browser, f"{text('#events li')}?.endsWith('anna removed tag api')", "an update says what changed")
     if "/v1/reachability" in stage.asked:
         raise AssertionError("the page probes without a click")
@@ -137,12 +138,10 @@ def check_isolation(browser):
         expect(browser, f"{text('#reachability')}.includes('{line}')", line)
 
 
-def check_backoff_and_presumed_death(browser):
+def check_presumed_death(browser):
     stage = Stage([member(1, "anna"), member(2, "ben", "dead")])
-    stage.backoff_level = 2
     stage.evidence = {"presumed": True, "connection": "refused", "accusers": []}
     browser.open(stage.address)
-    expect(browser, f"{text('#backoff')} === 'Backoff level 2: timeouts are 4 times as long.'", "the page shows the backoff")
     reason = "Presumed dead while this agent was isolated. Its host refused a connection."
     expect(browser, f"{text('#verdicts .why')} === '{reason}'", "the card gives the evidence")
 
@@ -170,6 +169,6 @@ def check_scenes(browser, pictures):
     browser.look(1440, 900, "light")
     check_trouble(browser, pictures)
     check_isolation(browser)
-    check_backoff_and_presumed_death(browser)
+    check_presumed_death(browser)
     check_refusals(browser)
     print("the scenes are right")

@@ -29,7 +29,7 @@ class Stage(ThreadingHTTPServer):
         self.seal = {"mode": "plain", "keys": []}
         self.refusal = None
         self.isolated, self.reachability = False, []
-        self.backoff_level, self.evidence = 0, {}
+        self.problems, self.evidence = [], {}
         self.streams = []
         self.asked = []
         Thread(target=self.serve_forever, daemon=True).start()
@@ -51,6 +51,8 @@ class Stage(ThreadingHTTPServer):
             return self.members
         if path == "/v1/kv":
             return self.keys
+        if path == "/v1/leases":
+            return {"holders": {}, "voters": [], "seats": 0, "quorum": 0}
         if path == "/v1/seal":
             return self.seal
         if path == "/v1/reachability":
@@ -59,7 +61,7 @@ class Stage(ThreadingHTTPServer):
             states = [member["status"] for member in self.members]
             return {"cluster": "orders", "name": self.members[0]["name"], "address": self.members[0]["address"],
                     "members": {state: states.count(state) for state in states}, "settled": True, "isolated": self.isolated,
-                    "health": 0, "backoff_level": self.backoff_level, "uptime_s": 4000.0, "seal": self.seal["mode"]}
+                    "problems": self.problems, "uptime_s": 4000.0, "seal": self.seal["mode"]}
         if path.endswith("/why"):
             member = next(member for member in self.members if member["id"] in path)
             return {"member": member, "text": f"{member['name']} answered none of 4 pings", "suspected_s": 3.0,

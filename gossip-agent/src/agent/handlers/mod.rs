@@ -8,7 +8,6 @@
 mod queue;
 pub(super) mod script;
 mod serf;
-mod throttle;
 mod trigger;
 
 use std::sync::Arc;

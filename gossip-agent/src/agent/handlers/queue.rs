@@ -4,13 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{FutureExt, Stream, StreamExt, stream};
-use gossip_tokio::Update;
 use tokio::sync::broadcast;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::unconstrained;
 use tokio::time::sleep;
 
-use super::throttle::Throttle;
 use crate::api_types::Event;
 use crate::settings::handler::Handler;
 use crate::state::events::{Delivery, Events, Subscriber, Turn, Turns};
@@ -24,28 +22,21 @@ const MAX_DELAY: Duration = Duration::from_secs(60);
 /// Replaces [`MAX_DELAY`] once the node has stopped, to leave time for a run before the handlers are killed.
 const SHUTDOWN_DELAY: Duration = Duration::from_secs(5);
 
-/// Subscribes to the events that trigger a handler. A full queue drops the oldest.
-pub(super) fn subscribe(
+/// Subscribes to the events that trigger a handler. A full queue drops the oldest, and passes their number to `on_lag`.
+pub(super) fn subscribe<F: Fn(u64)>(
     events: &Events,
     handler: &Handler,
-) -> impl Stream<Item = Delivery> + use<> {
+    on_lag: F,
+) -> impl Stream<Item = Delivery> + use<F> {
     let (sender, receiver) = broadcast::channel(CAPACITY);
     let wanted = handler.clone();
     let is_wanted = Box::new(move |event: &Event| wanted.matches(event));
     events.subscribe_handler(Subscriber { is_serf: handler.is_serf, is_wanted, sender });
-    let state = (receiver, Throttle::default(), handler.triggers.clone());
-    stream::unfold(state, async |(mut receiver, mut warnings, name)| {
+    stream::unfold((receiver, on_lag), |(mut receiver, on_lag)| async {
         loop {
             match receiver.recv().await {
-                Ok(delivery) => return Some((delivery, (receiver, warnings, name))),
-                Err(RecvError::Lagged(lost)) => {
-                    if warnings.admit() {
-                        tracing::warn!(
-                            "the handler `{name}` is too slow: {}",
-                            Update::Lagged { lost }
-                        );
-                    }
-                }
+                Ok(delivery) => return Some((delivery, (receiver, on_lag))),
+                Err(RecvError::Lagged(lost)) => on_lag(lost),
                 Err(RecvError::Closed) => return None,
             }
         }
@@ -92,7 +83,7 @@ mod tests {
 
     fn queue(events: &Events, triggers: &str) -> Queue {
         let handler = format!("{triggers}=true").parse().unwrap();
-        in_turn(subscribe(events, &handler), pending()).boxed()
+        in_turn(subscribe(events, &handler, drop), pending()).boxed()
     }
 
     /// Publishes events such as `web up`, with a member and a kind.
@@ -166,7 +157,7 @@ mod tests {
         let events = Events::new();
         let _hanging = queue(&events, "member-up");
         let handler = "member-left=true".parse().unwrap();
-        let mut left = in_turn(subscribe(&events, &handler), ready(())).boxed();
+        let mut left = in_turn(subscribe(&events, &handler, drop), ready(())).boxed();
         publish(&events, &["web up", "web left"]);
         events.end();
         expect(&mut left, &["web left"], SHUTDOWN_DELAY).await;
@@ -174,19 +165,16 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn overflow_drops_the_oldest_events_and_warns_once() {
-        let log = tempfile::NamedTempFile::new().unwrap();
-        let logger = tracing_subscriber::fmt().with_writer(log.reopen().unwrap()).finish();
-        let _guard = tracing::subscriber::set_default(logger);
+    async fn overflow_drops_and_reports_the_oldest_events() {
         let events = Events::new();
-        let mut all = queue(&events, "*");
+        let (sender, mut lags) = tokio::sync::mpsc::unbounded_channel();
+        let on_lag = move |lost| sender.send(lost).unwrap();
+        let deliveries = subscribe(&events, &"*=true".parse().unwrap(), on_lag);
+        let mut all = in_turn(deliveries, pending()).boxed();
         let newest = vec!["web updated"; CAPACITY];
-        for _ in 0..2 {
-            publish(&events, &["web up", "db up"]);
-            publish(&events, &newest);
-            expect(&mut all, &newest, Duration::ZERO).await;
-        }
-        let log = std::fs::read_to_string(log.path()).unwrap();
-        assert_eq!(log.matches("the handler `*` is too slow: 2 events lost").count(), 1, "{log}");
+        publish(&events, &["web up", "db up"]);
+        publish(&events, &newest);
+        expect(&mut all, &newest, Duration::ZERO).await;
+        assert_eq!(lags.try_recv(), Ok(2));
     }
 }

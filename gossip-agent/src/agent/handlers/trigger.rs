@@ -8,7 +8,6 @@ use gossip_tokio::{NodeId, Question, TopicUpdate};
 use super::queue;
 use super::script::tag_env_name;
 use super::serf;
-use super::throttle::Throttle;
 use crate::api_types;
 use crate::settings::handler::{Handler, SERF_EVENTS};
 use crate::state::Agent;
@@ -30,17 +29,22 @@ pub(super) struct Trigger {
 
 /// Returns a stream of the events that trigger a handler.
 pub(super) fn events(
-    agent: &Agent,
+    agent: &Arc<Agent>,
     handler: &Handler,
 ) -> impl Stream<Item = Trigger> + Send + use<> {
-    let deliveries = queue::subscribe(&agent.events, handler);
-    queue::in_turn(deliveries, agent.gossip.stopped()).map(|(event, turns)| Trigger {
-        name: event.kind.clone(),
-        member: event.subject().cloned(),
-        input: serde_json::to_vec(&*event).unwrap_or_default(),
-        query: None,
-        turns: Some(turns),
-    })
+    let stopped = agent.gossip.stopped();
+    let name = format!("the handler `{}`", handler.triggers);
+    let observer = Arc::clone(agent);
+    let on_lag = move |lost| observer.observed().on_events_dropped(&name, lost);
+    queue::in_turn(queue::subscribe(&agent.events, handler, on_lag), stopped).map(
+        |(event, turns)| Trigger {
+            name: event.kind.clone(),
+            member: event.subject().cloned(),
+            input: serde_json::to_vec(&*event).unwrap_or_default(),
+            query: None,
+            turns: Some(turns),
+        },
+    )
 }
 
 /// Returns a stream of the messages on a topic.
@@ -50,7 +54,6 @@ pub(super) fn messages(
 ) -> impl Stream<Item = Trigger> + Send + use<> {
     let agent = Arc::clone(agent);
     let name = format!("topic:{topic}");
-    let mut warnings = Throttle::default();
     agent.gossip.topic(topic).subscribe().filter_map(move |update| {
         let trigger = match update {
             TopicUpdate::Message(message) => {
@@ -59,9 +62,7 @@ pub(super) fn messages(
                 Some(Trigger { name: name.clone(), member, input, query: None, turns: None })
             }
             _ => {
-                if warnings.admit() {
-                    tracing::warn!("the handler for `{name}` missed some messages");
-                }
+                tracing::warn!("the handler for `{name}` missed some messages");
                 None
             }
         };

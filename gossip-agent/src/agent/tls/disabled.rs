@@ -3,6 +3,7 @@
 use gossip_tokio::Builder;
 
 use crate::settings::transport::TlsSettings;
+use crate::state::problems::observed::Observed;
 
 /// The error for any TLS settings.
 #[derive(Debug, thiserror::Error)]
@@ -36,6 +37,10 @@ impl Certificates {
     }
 
     pub(super) fn take_expiry_warning(&mut self) -> Option<String> {
+        match *self {}
+    }
+
+    pub(super) fn report(&self, _: &mut Observed) {
         match *self {}
     }
 

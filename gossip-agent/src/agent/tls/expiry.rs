@@ -16,6 +16,8 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(86_400);
 /// The expiry of a certificate or one of its intermediates, whichever is first.
 pub(super) struct Expiry {
     pub(super) time: SystemTime,
+    /// When the expiry becomes a problem.
+    pub(super) near_from: SystemTime,
     warn_after: SystemTime,
 }
 
@@ -28,7 +30,8 @@ impl Expiry {
         // A fixed notice would always warn about short-lived certificates.
         let notice = Duration::from_secs((end - start) / 10).min(MAX_NOTICE);
         let time = SystemTime::UNIX_EPOCH + Duration::from_secs(end);
-        Self { time, warn_after: time - notice }
+        let near_from = time - notice;
+        Self { time, near_from, warn_after: near_from }
     }
 
     /// Returns whether a warning is due, and if so schedules the next: in a day, or at the expiry if that is sooner.

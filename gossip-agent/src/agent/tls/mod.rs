@@ -15,6 +15,7 @@ use self::configs::{Configs, Files};
 pub(super) use self::error::TlsError;
 use self::expiry::Expiry;
 use crate::settings::transport::TlsSettings;
+use crate::state::problems::observed::Observed;
 
 /// The certificates that the node uses for new connections.
 pub(super) struct Certificates {
@@ -86,16 +87,26 @@ impl Certificates {
     /// Returns the warning about a near or past expiry, if one is due.
     pub(super) fn take_expiry_warning(&mut self) -> Option<String> {
         let now = SystemTime::now();
-        if !self.expiry.should_warn(now) {
-            return None;
-        }
+        self.expiry.should_warn(now).then(|| self.expiry_warning(now))
+    }
+
+    /// Records the current problems with the certificate and its files.
+    pub(super) fn report(&self, observed: &mut Observed) {
+        let now = SystemTime::now();
+        let is_near = now > self.expiry.near_from;
+        observed.certificate_warning = is_near.then(|| self.expiry_warning(now));
+        let failure = self.failure.as_ref().filter(|failure| failure.is_reported);
+        observed.tls_failure = failure.map(|failure| failure.message.clone());
+    }
+
+    fn expiry_warning(&self, now: SystemTime) -> String {
         let state = if now > self.expiry.time {
             format!("expired at {}, so members refuse new connections", self.expiry())
         } else {
             format!("or an intermediate expires at {}", self.expiry())
         };
         let file = self.settings.cert.display();
-        Some(format!("the TLS certificate in use {state}: renew `tls-cert` {file}"))
+        format!("the TLS certificate in use {state}: renew `tls-cert` {file}")
     }
 
     /// Waits for a second poll before it warns: the first may fall between the writes of a key and its certificate.

@@ -5,11 +5,12 @@ use std::path::Path;
 use hyper::Method;
 
 use super::export_file;
-use crate::api_types::{ImportProgress, KeyChange, KeyValue, SharedKey};
+use crate::api_types::{ImportProgress, Info, KeyChange, KeyValue, SharedKey};
 use crate::cli::ClientOptions;
 use crate::client::{Body, CliError, Client, url_encode};
 use crate::command::input::{open, unreadable};
-use crate::command::output::done;
+use crate::command::output::{done, print_line};
+use crate::util::file::replace_file;
 use crate::util::text::print_stderr;
 
 pub(super) async fn export(
@@ -31,12 +32,12 @@ pub(super) async fn export(
             _ => {}
         }
     }
-    if path.as_os_str() == "-" {
-        return Ok(export_file::write(std::io::stdout(), keys)?);
-    }
     let total = keys.len();
-    // The file is opened only now, so that a failing agent does not cost the previous export.
-    export_file::write(std::fs::File::create(path)?, keys)?;
+    let json = export_file::write(keys);
+    if path.as_os_str() == "-" {
+        return print_line(json);
+    }
+    replace_file(path, &json)?;
     done(common, &format!("keys exported: {total}"))
 }
 
@@ -58,14 +59,22 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> Result<(), Cl
     Err(client.closed_error())
 }
 
-/// Returns a client of an agent that is ready. Any other may lack keys, which an export would omit, and an import would
-/// not count towards the limits.
+/// Returns a client of an agent that has all keys. Otherwise an export would omit some, and an import would not count
+/// them towards the limits.
 async fn connect(common: &ClientOptions) -> Result<Client, CliError> {
     let client = Client::new(common)?;
-    match client.text("/v1/ready?voting=false").await {
-        Err(CliError::Refused(reason)) => Err(CliError::Refused(format!(
+    let refusal = |reason| {
+        CliError::Refused(format!(
             "cannot confirm that the agent is ready and has all keys: {reason}"
-        ))),
-        ready => ready.and(Ok(client)),
+        ))
+    };
+    if let Err(CliError::Refused(reason)) = client.text("/v1/ready?voting=false").await {
+        return Err(refusal(reason));
+    }
+    let info: Info = client.get("/v1/info").await?;
+    // An agent stays ready when it begins to refuse keys.
+    match info.problems.into_iter().flatten().find(|problem| problem.code == "keys-refused") {
+        Some(problem) => Err(refusal(problem.cause)),
+        None => Ok(client),
     }
 }

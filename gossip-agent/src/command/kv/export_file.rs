@@ -2,7 +2,7 @@
 //!
 //! It is one JSON object, so a truncated file is invalid wherever it was cut, and line endings do not matter.
 
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufRead, BufReader, Read};
 
 use serde::{Deserialize, Serialize};
 
@@ -23,11 +23,8 @@ enum Format {
     V1,
 }
 
-pub(super) fn write(output: impl Write, keys: Vec<SharedKey>) -> io::Result<()> {
-    let mut output = BufWriter::new(output);
-    serde_json::to_writer_pretty(&mut output, &Export { format: Format::V1, keys })?;
-    writeln!(output)?;
-    output.flush()
+pub(super) fn write(keys: Vec<SharedKey>) -> String {
+    serde_json::to_string_pretty(&Export { format: Format::V1, keys }).expect("keys are JSON")
 }
 
 pub(super) fn read(input: impl Read) -> io::Result<Vec<SharedKey>> {
@@ -56,9 +53,7 @@ mod tests {
 
     #[test]
     fn stored_file_is_written_again_unchanged() {
-        let mut written = Vec::new();
-        write(&mut written, read(STORED.as_bytes()).unwrap()).unwrap();
-        assert_eq!(String::from_utf8(written).unwrap(), STORED);
+        assert_eq!(write(read(STORED.as_bytes()).unwrap()), STORED.trim_end());
     }
 
     #[test]

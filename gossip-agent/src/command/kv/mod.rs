@@ -9,8 +9,9 @@ use console::{Term, style};
 use hyper::Method;
 
 use super::input::argument;
+use super::lifecycle::warn_unless_ready;
 use super::output::{
-    self, Table, age, done, member, payload, print_json, print_json_list, print_line, raw,
+    self, Table, age, done, member, payload, print_json, print_json_list, print_line,
 };
 use crate::api_types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
@@ -18,6 +19,14 @@ use crate::client::{Body, CliError, Client, url_encode};
 use crate::util::text::print_stderr;
 
 pub(super) async fn run(command: Kv) -> Result<(), CliError> {
+    if let Kv::Get(KeyName { common, .. })
+    | Kv::Set(SetKey { common, .. })
+    | Kv::Rm(RemoveKey { common, .. })
+    | Kv::Ls(Prefix { common, .. })
+    | Kv::Watch(Prefix { common, .. }) = &command
+    {
+        warn_unless_ready(common).await;
+    }
     match command {
         Kv::Get(name) => get(&name).await,
         Kv::Set(key) => set(key).await,
@@ -43,7 +52,7 @@ async fn get(name: &KeyName) -> Result<(), CliError> {
         return print_json(&value);
     }
     let mut output = std::io::stdout().lock();
-    output.write_all(&raw(value.value)?)?;
+    output.write_all(&value.value.decode().map_err(CliError::Refused)?)?;
     if Term::stdout().is_term() {
         output.write_all(b"\n")?;
     }

@@ -7,6 +7,7 @@ mod claim;
 mod deadline;
 mod diagnosis;
 mod duplicates;
+mod show;
 mod supervise;
 
 use std::convert::Infallible;
@@ -18,8 +19,6 @@ use rustix::process::{Signal, getpid};
 use tokio::time::sleep;
 
 use self::claim::Claim;
-use super::output::{print_json, print_line, short};
-use crate::api_types::lease::Holder;
 use crate::cli::Lease;
 use crate::client::{CliError, Client};
 use crate::supervisor::{self, Signals};
@@ -29,19 +28,24 @@ const QUIET_WAIT: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
     let client = Client::new(&options.common)?;
+    // Otherwise a script with an empty variable would succeed whenever another member holds the lease.
+    if options.command.is_empty()
+        && std::env::args_os().next_back().is_some_and(|last| last == "--")
+    {
+        return Err(CliError::Usage("`--` must be followed by a command".into()));
+    }
+    let Some(name) = &options.name else {
+        return show::list(&client, options.common.json).await.map(|()| ExitCode::SUCCESS);
+    };
     if options.command.is_empty() {
-        // Otherwise a script with an empty variable would succeed whenever another member holds the lease.
-        if std::env::args_os().next_back().is_some_and(|last| last == "--") {
-            return Err(CliError::Usage("`--` must be followed by a command".into()));
-        }
-        return print_holder(&client, options).await.map(|()| ExitCode::SUCCESS);
+        return show::holder(&client, name, options.common.json).await.map(|()| ExitCode::SUCCESS);
     }
     supervisor::spawn_reaper().map_err(CliError::Supervisor)?;
     // The first process of a container gets only the signals that it handles.
     let mut terminate = Signals::terminate().map_err(CliError::Supervisor)?;
     let (claim, deadline) = tokio::select! {
-        acquired = Claim::acquire(client.clone(), &options.name, options.timeout) => acquired?,
-        never = explain_wait(&client, &options.name) => match never {},
+        acquired = Claim::acquire(client.clone(), name, options.timeout) => acquired?,
+        never = explain_wait(&client, name) => match never {},
         _ = terminate.recv() => return Ok(signal_code(Signal::TERM.as_raw())),
     };
     supervise::run(&claim, deadline, &options.command, terminate).await.map(exit_like)
@@ -58,15 +62,6 @@ async fn explain_wait(client: &Client, name: &str) -> Infallible {
             printed = reason;
         }
     }
-}
-
-async fn print_holder(client: &Client, options: &Lease) -> Result<(), CliError> {
-    let holder: Holder = client.get(&claim::path(&options.name)).await?;
-    if options.common.json {
-        return print_json(&holder);
-    }
-    print_line(format_args!("holder {} ({})", sanitize(&holder.name), short(&holder.member)))?;
-    print_line(format_args!("term   {}", holder.term))
 }
 
 /// Converts the command's exit status into this process's exit code.

@@ -9,7 +9,7 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Clear, Paragraph, Row, Table, Widget, Wrap};
 
 use super::state::{Focus, State};
-use crate::api_types::{Encryption, Event, Info, Member, STATUSES};
+use crate::api_types::{Encryption, Event, Info, Member, Problem, STATUSES};
 use crate::command::output::{age, cluster_name, millis, tags};
 use crate::util::text::sanitize;
 
@@ -31,14 +31,17 @@ SINCE: time in this status. RTT: latency.";
 
 pub(super) fn draw(state: &State, area: Rect, buffer: &mut Buffer) {
     let events = (area.height / 4).clamp(4, 16);
+    let problems = problem_lines(state, area.width);
     let rows = [
         Constraint::Length(2),
+        Constraint::Length((problems.len() as u16).min(area.height / 3)),
         Constraint::Length(events),
         Constraint::Fill(1),
         Constraint::Length(1),
     ];
-    let [head, events, members, foot] = Layout::vertical(rows).areas(area);
+    let [head, problem_area, events, members, foot] = Layout::vertical(rows).areas(area);
     draw_header(state, head, buffer);
+    Paragraph::new(problems).render(problem_area, buffer);
     draw_events(state, events, buffer);
     draw_members(state, members, buffer);
     draw_footer(state, foot, buffer);
@@ -67,10 +70,7 @@ fn draw_header(state: &State, area: Rect, buffer: &mut Buffer) {
     let names = format!(" {} on {} ", cluster_name(&info.cluster), sanitize(&info.name));
     let names = truncate_str(&names, usize::from(area.width / 2), "… ").into_owned();
     let first = std::iter::once(names.bold()).chain(counts).chain([settled(info)]);
-    let health = match info.health {
-        0 => "   health good".into(),
-        score => format!("   health degraded ({score})").yellow(),
-    };
+    let health = format!("   health {}", info.summary()).into();
     let rate = state.rate;
     let traffic = format!(
         "   sends {:.0}/s {}   receives {:.0}/s {}",
@@ -83,12 +83,22 @@ fn draw_header(state: &State, area: Rect, buffer: &mut Buffer) {
     Paragraph::new(vec![Line::from_iter(first), Line::from_iter(second)]).render(area, buffer);
 }
 
+/// Returns a line for the cause of each problem, and one for its next step.
+fn problem_lines(state: &State, width: u16) -> Vec<Line<'static>> {
+    let problems = state.snapshot.iter().flat_map(|it| it.info.problems.iter().flatten());
+    let line = |text: String| Line::from(fit(&sanitize(&text), width));
+    let lines = |Problem { code, cause, action }: &Problem| {
+        [line(format!(" {code}: {cause}")).yellow().bold(), line(format!("   {action}"))]
+    };
+    problems.flat_map(lines).collect()
+}
+
 fn settled(info: &Info) -> Span<'static> {
     let has_suspects = info.members.get("suspect").is_some_and(|count| *count > 0);
     match (info.isolated, info.settled && !has_suspects) {
         (true, _) => " isolated".red().bold(),
-        (false, true) => " converged".into(),
-        (false, false) => " converging".into(),
+        (false, true) if info.ready != Some(false) => " converged".into(),
+        (false, _) => " converging".into(),
     }
 }
 

@@ -323,8 +323,8 @@ pub(crate) struct AgentOptions {
     ///
     /// Prefix WHEN with `serf:` to run a Serf handler unchanged, with Serf's event names, variables and input, as in
     /// `serf:member-join,user:deploy=./handler.sh`. `serf:*` matches all member events, but user events and queries
-    /// must be named. The script runs once per member, and is not told about the departure of a name that another live
-    /// member uses. Its response to a query is its standard output and standard error, and empty output declines the
+    /// must be named. The script runs once per member, and a name's joins and departures alternate.
+    /// Its response to a query is its standard output and standard error, and empty output declines the
     /// query. SERF_TAG_* holds this agent's own tags. SERF_USER_LTIME and SERF_QUERY_LTIME are Unix times in
     /// milliseconds, so they differ between members.
     #[arg(long = "handler", value_name = "WHEN=COMMAND", value_parser = HandlerParser)]

@@ -10,9 +10,9 @@ use std::sync::Arc;
 
 use tokio::sync::broadcast::Sender;
 
-use super::DEPARTURES;
 use super::names::Names;
 use super::turn::{Turn, Turns};
+use super::{DEPARTURES, event};
 use crate::api_types::Event;
 
 /// An event for a handler, which keeps the turn until it has processed the event.
@@ -44,7 +44,10 @@ impl Dispatcher {
         let mut held = self.held.remove(&member.name).unwrap_or_default();
         let is_own = |held: &Arc<Event>| held.subject().is_some_and(|it| it.id == member.id);
         let may_wait = event.kind == "member-up" || held.iter().any(is_own);
-        if may_wait && let Some(other) = self.names.at_same_address(member) {
+        if may_wait
+            && let Some(other) = self.names.at_same_address(member)
+            && self.are_departures_handled()
+        {
             held.push(Arc::clone(event));
             // The old id may also be discovered second. Reporting its departure would then remove the live member.
             if DEPARTURES.contains(&event.kind.as_str()) && member.epoch < other.epoch {
@@ -71,6 +74,12 @@ impl Dispatcher {
                 self.dispatch(event);
             }
         }
+    }
+
+    /// Without a handler for departures, nothing could remove a restarted member, so its events need not wait.
+    fn are_departures_handled(&self) -> bool {
+        let samples = DEPARTURES.map(|kind| event(kind, String::new()));
+        self.subscribers.iter().any(|handler| samples.iter().any(&handler.is_wanted))
     }
 
     fn dispatch(&mut self, event: &Arc<Event>) {
@@ -102,7 +111,7 @@ mod tests {
     use tokio::sync::broadcast::{self, Receiver};
     use tokio::time::Instant;
 
-    use super::super::{Events, MAX_HOLD, event};
+    use super::super::{Events, MAX_HOLD};
     use super::*;
     use crate::api_types::Member;
 
@@ -145,9 +154,20 @@ mod tests {
         assert_eq!(dispatched(&["up 2", "up 1", "failed 1", "left 2"]), ["up 2", "left 2"]);
     }
 
+    #[tokio::test]
+    async fn join_does_not_wait_for_a_departure_that_nobody_handles() {
+        let events = Events::new();
+        let (sender, joins) = broadcast::channel(16);
+        let is_wanted = Box::new(|event: &Event| event.kind == "member-up");
+        events.subscribe_handler(Subscriber { is_serf: false, is_wanted, sender });
+        publish(&events, &["up 1", "up 2"]);
+        assert_eq!(joins.len(), 2);
+    }
+
     #[tokio::test(start_paused = true)]
     async fn each_wait_for_a_predecessor_has_its_own_timeout() {
         let events = Events::new();
+        let _earlier = subscribe(&events);
         publish(&events, &["up 1", "up 2", "failed 1"]);
         tokio::time::advance(MAX_HOLD / 2).await;
         let mut queue = subscribe(&events);

@@ -4,6 +4,7 @@
 //! The agent gives up a lease only when the client releases it or the last promise has expired.
 
 mod parked;
+pub(crate) mod voters;
 
 use std::collections::HashMap;
 use std::sync::Arc;

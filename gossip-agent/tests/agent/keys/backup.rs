@@ -216,13 +216,14 @@ fn run_against_mock(command: &str, status: &'static str, body: &'static str) -> 
     let [socket, file] = ["socket", "export.json"].map(|name| dir.path().join(name));
     std::fs::write(&file, STORED).unwrap();
     let listener = UnixListener::bind(&socket).unwrap();
+    let info = Agent::start("real", &[]).get("/v1/info").to_string();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = BufReader::new(stream.unwrap());
             let mut request = String::new();
             stream.read_line(&mut request).unwrap();
-            let is_probe = request.contains("/v1/ready");
-            let (status, body) = if is_probe { ("200 OK", "{}") } else { (status, body) };
+            let is_probe = request.contains("/v1/ready") || request.contains("/v1/info");
+            let (status, body) = if is_probe { ("200 OK", &*info) } else { (status, body) };
             let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n", body.len());
             stream.get_mut().write_all((head + body).as_bytes()).unwrap();
             // Closing with unread bytes could discard the response.

@@ -11,14 +11,14 @@ use tokio::runtime::Runtime;
 use crate::running::{Agent, host};
 
 /// A datagram between two agents.
-pub(super) struct Datagram {
-    pub(super) from: &'static str,
-    pub(super) to: &'static str,
-    pub(super) len: usize,
+pub(crate) struct Datagram {
+    pub(crate) from: &'static str,
+    pub(crate) to: &'static str,
+    pub(crate) len: usize,
 }
 
 impl Datagram {
-    pub(super) fn is_between(&self, one: &str, other: &str) -> bool {
+    pub(crate) fn is_between(&self, one: &str, other: &str) -> bool {
         [(one, other), (other, one)].contains(&(self.from, self.to))
     }
 }
@@ -26,7 +26,7 @@ impl Datagram {
 type Rule = Arc<Mutex<Box<dyn FnMut(&Datagram) -> bool + Send>>>;
 
 /// The proxies. Dropping it ends them.
-pub(super) struct Network {
+pub(crate) struct Network {
     rule: Rule,
     _runtime: Runtime,
 }
@@ -42,7 +42,7 @@ struct Host {
 
 impl Network {
     /// Starts agents with these names and options, and waits until they know each other.
-    pub(super) fn start<const N: usize>(
+    pub(crate) fn start<const N: usize>(
         agents: [(&'static str, &[&str]); N],
     ) -> (Self, [Agent; N]) {
         let (runtime, mut hosts) = (Runtime::new().unwrap(), Vec::new());
@@ -68,7 +68,7 @@ impl Network {
     }
 
     /// Drops the datagrams that meet a condition from now on.
-    pub(super) fn drop_if(&self, rule: impl FnMut(&Datagram) -> bool + Send + 'static) {
+    pub(crate) fn drop_if(&self, rule: impl FnMut(&Datagram) -> bool + Send + 'static) {
         *self.rule.lock().unwrap() = Box::new(rule);
     }
 }

@@ -59,6 +59,7 @@ fn state(members: usize) -> State {
         clocks: Vec::new(),
         file_errors: Vec::new(),
         checks: Vec::new(),
+        problems: Some(Vec::new()),
     };
     let members = (0..members).map(member).collect();
     let traffic = Traffic::default();

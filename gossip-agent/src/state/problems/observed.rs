@@ -1,0 +1,41 @@
+//! What the agent's own tasks have observed, and the node's state does not show.
+
+use std::time::{Duration, Instant};
+
+/// Minimum time between two warnings about dropped events.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Default)]
+pub(crate) struct Observed {
+    /// The last event about refused keys, which names the limit.
+    pub(crate) key_refusal: String,
+    /// Set while the TLS certificate is about to expire, or has expired.
+    pub(crate) certificate_warning: Option<String>,
+    /// Why the TLS files on disk cannot be used.
+    pub(crate) tls_failure: Option<String>,
+    /// The number of events that handlers and API clients have missed.
+    pub(crate) dropped_events: u64,
+    last_drop: Option<(String, Instant)>,
+    logged_at: Option<Instant>,
+}
+
+impl Observed {
+    /// Counts the events that a slow reader has missed, and logs a warning if one is due.
+    pub(crate) fn on_events_dropped(&mut self, reader: &str, count: u64) {
+        let now = Instant::now();
+        let text =
+            format!("{reader} is too slow: {}", gossip_tokio::Update::Lagged { lost: count });
+        if self.logged_at.is_none_or(|at| now - at >= LOG_INTERVAL) {
+            self.logged_at = Some(now);
+            tracing::warn!("{text}");
+        }
+        self.dropped_events += count;
+        self.last_drop = Some((text, now));
+    }
+
+    /// Describes the last drop, if it is no older than `period`.
+    pub(super) fn recent_drop(&self, period: Duration) -> Option<String> {
+        let (text, at) = self.last_drop.clone()?;
+        (at.elapsed() < period).then_some(text)
+    }
+}

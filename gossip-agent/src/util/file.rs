@@ -1,0 +1,40 @@
+//! Atomic writes of text files.
+
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+
+/// Replaces a file with a text and a newline. After an error or a crash, it holds either the old or the new content.
+/// Only its owner may read it.
+pub(crate) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
+    // A rename must not replace a symlink, a device or a pipe.
+    let path = path.canonicalize().unwrap_or_else(|_| path.into());
+    if path.exists() && !path.is_file() {
+        return writeln!(File::create(path)?, "{text}");
+    }
+    let new = path.with_extension(format!("{:08x}.new", rand::random::<u32>()));
+    let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
+    let written = writeln!(file, "{text}").and_then(|()| file.sync_all());
+    written.and_then(|()| fs::rename(&new, path)).inspect_err(|_| drop(fs::remove_file(&new)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn symlink_and_device_stay_in_place() {
+        let dir = tempfile::tempdir().unwrap();
+        let [file, link, device] = ["file", "link", "device"].map(|name| dir.path().join(name));
+        replace_file(&file, "old").unwrap();
+        std::os::unix::fs::symlink(&file, &link).unwrap();
+        replace_file(&link, "new").unwrap();
+        assert!(link.is_symlink());
+        assert_eq!(fs::read_to_string(file).unwrap(), "new\n");
+
+        let _socket = std::os::unix::net::UnixListener::bind(&device).unwrap();
+        assert!(replace_file(&device, "text").is_err());
+        assert_eq!(fs::read_dir(&dir).unwrap().count(), 3, "no temporary file remains");
+    }
+}
