@@ -150,7 +150,8 @@ async fn serve(
     let mut health = Health::default();
     health.start(&agent, &settings.health);
     // The node has started without the tags that have checks.
-    agent.update_tags(|tags| tags.all = settings.tags.iter().collect());
+    agent.update_tags(|tags| tags.all = settings.initial_tags().iter().collect());
+    agent.tags_file().clone_from(&settings.tags_file);
     let options = options.clone();
     let reloader = Reloader { agent, options, settings, level, handlers, health, certificates };
     let result = until_stopped(reloader).await;

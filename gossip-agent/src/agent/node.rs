@@ -53,10 +53,11 @@ pub(super) async fn start(
 /// Returns the tags that need no health check. The others count towards the limit as well.
 fn first_tags(settings: &Settings) -> Result<Tags, AgentError> {
     let limit = settings.config().max_meta();
-    if Tags::from_iter(&settings.tags).to_meta().len() > limit {
+    let tags = settings.initial_tags();
+    if Tags::from_iter(&tags).to_meta().len() > limit {
         return Err(attribute_to_setting(settings, ConfigError::Meta { limit }.into()));
     }
-    Ok(settings.tags.iter().filter(|(key, _)| !settings.health.probes.contains_key(*key)).collect())
+    Ok(tags.iter().filter(|(key, _)| !settings.health.probes.contains_key(*key)).collect())
 }
 
 /// Removes an invalid seed, unless it is the only one.
@@ -76,7 +77,7 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
         None => |options| Box::pin(async { Ok(options.prepare().await?.handle) }),
     };
     let prepare_at = |address: &str| {
-        let builder = Builder::new(address, prepare).tags(&settings.tags);
+        let builder = Builder::new(address, prepare).tags(settings.initial_tags());
         configure(builder, settings).seeds(&settings.join).start()
     };
     let result = match prepare_at(&settings.bind).await {

@@ -156,7 +156,11 @@ impl Reloader {
         }
         let gone = gone.into_iter().map(|key| Ok(format!("tag {key} removed")));
         let set = set.into_iter().map(|(key, value)| Ok(format!("tag {key} set to {value}")));
-        let outcomes = gone.chain(set).collect();
+        let mut outcomes: Vec<_> = gone.chain(set).collect();
+        if let Some(file) = &mut *self.agent.tags_file() {
+            file.configured = new.clone();
+        }
+        outcomes.extend(self.agent.save_tags().err().map(Err));
         self.settings.tags = new;
         outcomes
     }

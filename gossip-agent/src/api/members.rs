@@ -176,8 +176,9 @@ pub(super) async fn tags(State(agent): State<Arc<Agent>>) -> Json<Tags> {
 
 /// Change this node's tags
 ///
-/// Applies all changes atomically, and returns the resulting tags. Changes last until the agent restarts. Returns 413
-/// if the tags would exceed their size limit, which is 512 bytes by default.
+/// Applies all changes atomically, and returns the resulting tags. Changes last until the agent restarts, unless
+/// it has a `tags-file`. Returns 413 if the tags would exceed their size limit, which is 512 bytes by default, and 507 if
+/// they have changed but cannot be saved.
 #[utoipa::path(
     patch,
     path = "/v1/tags",
@@ -195,6 +196,11 @@ pub(super) async fn change_tags(
         return Err(ApiError::bad_request(text));
     }
     agent.change_tags(&remove, &set)?;
+    // The API has only one thread, which must keep renewing leases.
+    let saver = Arc::clone(&agent);
+    if let Ok(Err(reason)) = tokio::task::spawn_blocking(move || saver.save_tags()).await {
+        return Err(ApiError::new(StatusCode::INSUFFICIENT_STORAGE, reason));
+    }
     Ok(tags(State(agent)).await)
 }
 

@@ -142,7 +142,8 @@ pub(crate) enum Command {
     /// Show or change this agent's tags
     ///
     /// Prints all tags after applying any changes, including tags that a failing health check has withdrawn. An agent's
-    /// tags are limited to 512 bytes in total, withdrawn tags included.
+    /// tags are limited to 512 bytes in total, withdrawn tags included. Changes last until the agent restarts, unless
+    /// it has a --tags-file.
     #[command(after_long_help = after_help::TAGS)]
     Tags(Tags),
     /// Read and write the replicated key-value store

@@ -14,6 +14,8 @@ pub(crate) enum SettingsError {
     Unreadable { file: PathBuf, source: std::io::Error },
     #[error("{}, line {line}: {message}", file.display())]
     File { file: PathBuf, line: usize, message: String },
+    #[error("invalid `tags-file` {}: expected a JSON object of strings", file.display())]
+    TagsFile { file: PathBuf, source: serde_json::Error },
     #[error("invalid tag `{0}`: expected KEY=VALUE")]
     Tag(String),
     #[error("invalid `datagram-budget`: {bytes} is out of range; expected 256 to 65,000 bytes")]

@@ -12,6 +12,7 @@ mod interface;
 mod limits;
 pub(crate) mod options;
 mod table;
+pub(crate) mod tags_file;
 pub(crate) mod transport;
 mod warnings;
 
@@ -29,6 +30,7 @@ use self::file::read_text;
 use self::handler::Handler;
 use self::health::HealthSettings;
 use self::options::{AgentOptions, LogFormat, Profile};
+use self::tags_file::TagsFile;
 use self::transport::{TlsSettings, Transport};
 use crate::util::env::expand_tilde;
 use crate::util::socket_path;
@@ -54,6 +56,7 @@ pub(crate) struct Settings {
     pub(crate) cluster: String,
     /// The tags, with the node's name as `name`.
     pub(crate) tags: BTreeMap<String, String>,
+    pub(crate) tags_file: Option<TagsFile>,
     /// The keys of tags in the file that are named like a setting.
     pub(crate) ambiguous_tags: Vec<String>,
     pub(crate) health: HealthSettings,
@@ -97,6 +100,8 @@ impl Settings {
         let ambiguous_tags = file::ambiguous_tags(&file);
         let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
         let tags = read_tags(&options.tags, file_tags.collect(), options.name, file.name)?;
+        let tags_file = options.tags_file.or(file.tags_file).filter(|path| path != Path::new(""));
+        let tags_file = tags_file.map(|path| TagsFile::read(expand_tilde(path), tags.clone()));
         let join = addresses(options.join);
         let mode = options.seal.or(file.seal);
         let key_file = options.key_file.or(file.key_file).map(expand_tilde);
@@ -113,9 +118,9 @@ impl Settings {
         }
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
-        // An empty path would put the files in the working directory.
-        let data_dir =
-            options.data_dir.or(file.data_dir).filter(|dir| dir != Path::new("")).map(expand_tilde);
+        // An empty path means the working directory only if an earlier release has put its files there.
+        let is_set = |dir: &PathBuf| dir != Path::new("") || Path::new("snapshot").is_file();
+        let data_dir = options.data_dir.or(file.data_dir).filter(is_set).map(expand_tilde);
         let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
         let advertise = address([options.advertise, file.advertise]);
         let interface = address([options.interface, file.interface]);
@@ -134,6 +139,7 @@ impl Settings {
             discover: options.discover.or(file.discover).unwrap_or(false),
             cluster: first_non_empty([options.cluster, file.cluster]).unwrap_or_default(),
             tags,
+            tags_file: tags_file.transpose()?,
             ambiguous_tags,
             health,
             profile,
@@ -170,6 +176,11 @@ impl Settings {
             log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
             log_level,
         })
+    }
+
+    /// Returns the tags with which an agent starts.
+    pub(crate) fn initial_tags(&self) -> BTreeMap<String, String> {
+        self.tags_file.as_ref().map_or_else(|| self.tags.clone(), TagsFile::tags)
     }
 
     /// Returns the TLS settings, if the agent uses TLS.

@@ -37,7 +37,8 @@ impl Settings {
         use Value::*;
 
         let Self { health, limits, .. } = self;
-        let tags = self.tags.iter().map(|(key, value)| sanitize(&format!("{key}={value}")));
+        let tags =
+            self.initial_tags().into_iter().map(|(key, value)| sanitize(&format!("{key}={value}")));
         let checks = health.probes.iter().map(|(tag, probe)| format!("{tag} ({})", probe.kind()));
         let streams = self.transport.as_ref();
         let tls = self.tls();
@@ -45,6 +46,7 @@ impl Settings {
             ("cluster", Restart, text(&self.cluster)),
             ("name", Reload, Text(sanitize(&self.tags["name"]))),
             ("tags", Reload, list(tags)),
+            ("tags-file", Restart, self.tags_file.as_ref().map_or(Unset, |file| Path(&file.path))),
             ("health", Reload, list(checks)),
             ("health-interval", Reload, text(format_duration(health.interval))),
             ("health-timeout", Reload, text(format_duration(health.timeout))),

@@ -26,6 +26,7 @@ use self::problems::observed::Observed;
 use self::reload_requests::ReloadRequests;
 use self::tags::OwnTags;
 use crate::api_types;
+use crate::settings::tags_file::TagsFile;
 use crate::util::lock;
 
 /// The target appears in the log, where operators may match on it.
@@ -52,6 +53,7 @@ pub(crate) struct Agent {
     /// Held while the agent measures the propagation time of an update.
     pub(crate) measuring: tokio::sync::Mutex<()>,
     tags: Mutex<OwnTags>,
+    tags_file: Mutex<Option<TagsFile>>,
     cache: Mutex<MemberCache>,
     observed: Mutex<Observed>,
     /// Whether a shutdown was requested.
@@ -86,6 +88,7 @@ impl Agent {
             streams: Arc::new(Semaphore::new(MAX_STREAMS)),
             measuring: tokio::sync::Mutex::default(),
             tags,
+            tags_file: Mutex::default(),
             cache: Mutex::default(),
             observed: Mutex::default(),
             is_stopping: AtomicBool::new(false),
@@ -155,6 +158,20 @@ impl Agent {
         }
         self.update_tags(|own| own.all = tags);
         Ok(())
+    }
+
+    /// Saves the tags, including the withheld ones, if the agent has a `tags-file`. It blocks until the disk has them.
+    pub(crate) fn save_tags(&self) -> Result<(), String> {
+        let Some(file) = &mut *self.tags_file() else { return Ok(()) };
+        // They are read under the file's lock, so that the last save has the last change.
+        let tags = self.own_tags().all.clone();
+        let result = file.save(&tags);
+        self.observed().unsaved_tags = result.clone().err();
+        result
+    }
+
+    pub(crate) fn tags_file(&self) -> MutexGuard<'_, Option<TagsFile>> {
+        lock(&self.tags_file)
     }
 
     /// Changes the agent's tags or their checks, and notifies the members if that changes what they should see.

@@ -26,6 +26,7 @@ mod running;
 mod scripts;
 mod settings;
 mod signals;
+mod tags_file;
 #[cfg(feature = "tls")]
 mod tls;
 #[cfg(feature = "tls")]

@@ -132,6 +132,7 @@ impl Found {
         self.add(KEYS_REFUSED, is_refusing.then(|| observed.key_refusal.clone()));
         let period = agent.gossip.read(|node| node.config().join.timeout) * 3;
         self.add(DATA_DROPPED, observed.recent_drop(period));
+        self.add(FILE_UNWRITABLE, observed.unsaved_tags);
         self.add(CERTIFICATE_EXPIRING, observed.certificate_warning);
         self.add(TLS_FILES_INVALID, observed.tls_failure);
         let checks = agent.own_tags().checks();

@@ -13,6 +13,8 @@ pub(crate) struct Observed {
     pub(crate) certificate_warning: Option<String>,
     /// Why the TLS files on disk cannot be used.
     pub(crate) tls_failure: Option<String>,
+    /// Why the last change of tags is not in the `tags-file`.
+    pub(crate) unsaved_tags: Option<String>,
     /// The number of events that handlers and API clients have missed.
     pub(crate) dropped_events: u64,
     last_drop: Option<(String, Instant)>,

@@ -1,0 +1,75 @@
+//! The `tags-file`, which keeps changes to the configured tags across restarts.
+//!
+//! It is a JSON object like Serf's, in which `null` also removes a tag. It holds only the differences from the
+//! settings, so that an edit of any other tag there still takes effect.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use gossip_tokio::Tags;
+
+use super::error::SettingsError;
+use super::file::read_text;
+use crate::util::file::replace_file;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct TagsFile {
+    pub(crate) path: PathBuf,
+    /// The tags from the settings.
+    pub(crate) configured: BTreeMap<String, String>,
+    /// The content of the file.
+    changes: BTreeMap<String, Option<String>>,
+}
+
+impl TagsFile {
+    /// Reads the file, which need not exist yet.
+    pub(super) fn read(
+        path: PathBuf,
+        configured: BTreeMap<String, String>,
+    ) -> Result<Self, SettingsError> {
+        let mut file = Self { path, configured, changes: BTreeMap::new() };
+        // An inaccessible file must not count as missing, which would bring back a drained member.
+        if let Ok(false) = file.path.try_exists() {
+            return Ok(file);
+        }
+        let text = read_text(&file.path)?;
+        if !text.trim().is_empty() {
+            file.changes = serde_json::from_str(&text)
+                .map_err(|source| SettingsError::TagsFile { file: file.path.clone(), source })?;
+        }
+        // For Serf, this is an ordinary tag, which must not rename the member.
+        file.changes.remove("name");
+        Ok(file)
+    }
+
+    /// Returns the configured tags with the saved changes.
+    pub(super) fn tags(&self) -> BTreeMap<String, String> {
+        let mut tags = self.configured.clone();
+        for (key, value) in self.changes.clone() {
+            match value {
+                Some(value) => tags.insert(key, value),
+                None => tags.remove(&key),
+            };
+        }
+        tags
+    }
+
+    /// Saves how these tags differ from the configured ones, unless the file already says so.
+    pub(crate) fn save(&mut self, tags: &Tags) -> Result<(), String> {
+        let mut changes = BTreeMap::new();
+        for key in tags.iter().map(|(key, _)| key).chain(self.configured.keys().map(|key| &**key)) {
+            let value = tags.get(key).map(String::from);
+            if key != "name" && value.as_ref() != self.configured.get(key) {
+                changes.insert(key.into(), value);
+            }
+        }
+        if changes != self.changes {
+            replace_file(&self.path, &format!("{:#}", serde_json::json!(changes))).map_err(|error| {
+                let file = self.path.display();
+                format!("the tags have changed, but cannot be saved to {file}: {error}; `gossip tags` tries again")
+            })?;
+            self.changes = changes;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,114 @@
+//! Tag changes that outlast a restart.
+
+use std::fs;
+use std::rc::Rc;
+
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
+
+const SETTINGS: &str = "tags-file = 'tags.json'\n[tags]\napi = '80'\nzone = 'a'\n";
+
+fn start(file: Option<&str>, arguments: &[&str]) -> Agent {
+    let dir = Rc::new(tempfile::tempdir().unwrap());
+    write_settings(dir.path(), SETTINGS);
+    if let Some(text) = file {
+        fs::write(dir.path().join("tags.json"), text).unwrap();
+    }
+    Agent::start_in(dir, "first", &[&["--config=gossip.toml"], arguments].concat())
+}
+
+fn crash_and_restart(mut agent: Agent, name: &str, arguments: &[&str]) -> Agent {
+    agent.signal(Signal::KILL);
+    agent.wait();
+    Agent::start_in(Rc::clone(&agent.dir), name, &[&["--config=gossip.toml"], arguments].concat())
+}
+
+fn advertised(agent: &Agent) -> Value {
+    agent.get("/v1/members")[0]["tags"].take()
+}
+
+#[test]
+fn drained_member_is_never_advertised_after_a_restart() {
+    let agent = start(None, &[]);
+    assert_eq!(agent.run(&["tags", "zone=b", "--remove", "api"]).0, 0);
+    assert_eq!(agent.file("tags.json"), include_str!("../stored/tags.json"));
+
+    let peer = Agent::start("peer", &[]);
+    let mut events = peer.follow("GET", "/v1/events", "");
+    write_settings(agent.dir.path(), &format!("{SETTINGS}rack = '7'"));
+    let agent = crash_and_restart(agent, "second", &["--join", &peer.address()]);
+    let expected = json!({"name": "second", "rack": "7", "zone": "b"});
+    assert_eq!(events.next().unwrap()["member"]["tags"], expected, "in its first record");
+    assert_eq!(advertised(&agent), expected);
+
+    assert_eq!(agent.run(&["tags", "api=80"]).0, 0);
+    assert_eq!(agent.file("tags.json"), "{\n  \"zone\": \"b\"\n}\n");
+}
+
+#[test]
+fn reload_replaces_only_the_entries_of_changed_tags() {
+    let agent = start(Some(include_str!("../stored/tags.json")), &[]);
+    write_settings(agent.dir.path(), &SETTINGS.replace("'a'", "'c'"));
+    assert_eq!(agent.run(&["reload"]), (0, "applied: tag zone set to c\n".into()));
+    let agent = crash_and_restart(agent, "second", &[]);
+    assert_eq!(advertised(&agent), json!({"name": "second", "zone": "c"}));
+}
+
+#[test]
+fn file_of_serf_is_read_however_it_was_saved() {
+    let serf = include_str!("../stored/tags-of-serf.json");
+    let from_windows = format!("\u{feff}{}\r\n", serf.replace('\n', "\r\n"));
+    let with_name = serf.replace('{', "{\"name\": \"other\",");
+    for text in [serf, &from_windows, &with_name] {
+        let tags = advertised(&start(Some(text), &[]));
+        let note = "a<b, \"ü\"";
+        assert_eq!(
+            tags,
+            json!({"api": "80", "name": "first", "note": note, "role": "web", "zone": "a"})
+        );
+    }
+    assert_eq!(advertised(&start(Some("\n"), &[]))["api"], "80");
+}
+
+#[test]
+fn withdrawal_by_a_health_check_is_not_saved() {
+    let agent = start(None, &["--health=api=exec:false"]);
+    agent.until_problem("check-failing", "`api`");
+    assert_eq!(agent.run(&["tags", "zone=b"]).0, 0);
+    let agent = crash_and_restart(agent, "second", &["--health=api=exec:true"]);
+    let expected = json!({"api": "80", "name": "second", "zone": "b"});
+    wait_for("the tag", || (advertised(&agent) == expected).then_some(()));
+}
+
+#[test]
+fn unsaved_change_applies_and_is_a_problem_until_it_is_saved() {
+    let agent = start(None, &["--tags-file=missing/tags.json"]);
+    let (status, text) = agent.run(&["tags", "--remove", "api"]);
+    assert!(status == 1 && text.contains("cannot be saved to missing/tags.json"), "{text}");
+    assert_eq!(advertised(&agent)["api"], Value::Null);
+    agent.until_problem("file-unwritable", "missing/tags.json");
+
+    fs::create_dir(agent.dir.path().join("missing")).unwrap();
+    assert_eq!(agent.run(&["tags"]).0, 0);
+    assert!(agent.file("missing/tags.json").contains("null"));
+    agent.until_healthy();
+}
+
+#[test]
+fn invalid_file_prevents_the_start_and_is_kept() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let too_large = json!({"a": "x".repeat(600)}).to_string();
+    for (text, error) in [
+        ("{\"api\": nu", "invalid `tags-file`"),
+        ("{\"api\": 80}", "expected a JSON object of strings"),
+        (&too_large, "invalid `tags`"),
+    ] {
+        fs::write(&file, text).unwrap();
+        let mut check = gossip(&["agent", "--check", "--bind=127.0.0.1:0", "--tags-file"]);
+        let (status, printed) = outcome(check.arg(file.path()));
+        assert!(status == 2 && printed.contains(error), "{printed}");
+        assert_eq!(fs::read_to_string(&file).unwrap(), text);
+    }
+}
