@@ -12,6 +12,9 @@ function card({ code, cause, action }) {
   return el("article", { "data-state": "suspect", "data-code": code },
     el("span", { class: "glyph", "aria-hidden": "true" }, "!"),
     el("h2", {}, code),
-    el("p", { class: "why" }, sentence(cause)),
-    el("p", { class: "why" }, el("strong", {}, "Next step: "), `${action}.`));
+    el("p", { class: "why" }, ...withCode(sentence(cause))),
+    el("p", { class: "why" }, el("strong", {}, "Next step: "), ...withCode(`${action}.`)));
 }
+
+/** Turns the parts between backticks into code. */
+const withCode = (text) => text.split("`").map((part, index) => (index % 2 ? el("code", {}, part) : part));

@@ -33,10 +33,6 @@ impl<'a> Voters<'a> {
         Self { agent, all }
     }
 
-    pub(crate) fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
-
     /// Returns the number of seats, or `None` without a voter. The counts differ while the voters are reconfigured.
     pub(crate) fn seats(&self) -> Option<usize> {
         let count = |voter: &Voter| voter.seat.count();

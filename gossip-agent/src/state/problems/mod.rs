@@ -3,153 +3,186 @@
 //! The list is computed from the present state on each request, so a problem disappears with its cause, and an idle
 //! agent does no work for it.
 
-mod kinds;
+mod kind;
 pub(crate) mod observed;
 
-use gossip_tokio::error::NotReadyCause;
-use gossip_tokio::{JoinError, Status, Warning};
-use indexmap::IndexMap;
+use std::collections::BTreeMap;
 
-use self::kinds::*;
+use gossip_tokio::error::NotReadyCause;
+use gossip_tokio::{JoinError, Node, Status, Warning};
+
+use self::kind::Kind;
 use super::Agent;
 use super::leases::voters::Voters;
-use crate::api_types::Problem;
+use crate::api_types::{Clock, HealthCheck, Problem};
 
 /// Number of causes that a problem names. All members of a large cluster may have the same one.
 const MAX_CAUSES: usize = 3;
 
-/// Returns one problem per code. Those that can explain others come first.
+/// Returns one problem per code.
 pub(crate) fn current(agent: &Agent) -> Vec<Problem> {
-    let mut found = Found::default();
-    found.check_warnings(agent);
-    found.check_network(agent);
-    found.check_leases(agent);
-    found.check_services(agent);
-    found.add(NOT_READY, agent.why_not_ready());
-    found.0.into_iter().map(|(kind, causes)| describe(kind, causes)).collect()
+    let mut causes = Causes::default();
+    for warning in agent.gossip.current_warnings() {
+        causes.add(kind_of(&warning), warning);
+    }
+    causes.check_network(agent);
+    causes.check_leases(agent);
+    causes.check_services(agent);
+    causes.0.into_iter().map(describe).collect()
 }
 
-fn describe(kind: Kind, mut causes: Vec<String>) -> Problem {
+fn describe((kind, mut causes): (Kind, Vec<String>)) -> Problem {
     let count = causes.len();
     if count > MAX_CAUSES {
         causes.truncate(MAX_CAUSES);
         causes.push(format!("and {} more", count - MAX_CAUSES));
     }
-    Problem { code: kind.code.into(), cause: causes.join("; "), action: kind.action.into() }
+    let (code, action) = kind.describe();
+    Problem { code: code.into(), cause: causes.join("; "), action: action.into() }
+}
+
+fn kind_of(warning: &Warning) -> Kind {
+    match warning {
+        Warning::NoSeed { seeds } if seeds.iter().any(|seed| seed.1 == JoinError::OtherCluster) => {
+            Kind::WrongCluster
+        }
+        Warning::NoSeed { .. } | Warning::Unresolved { .. } => Kind::SeedFailed,
+        Warning::NotDialed { .. } => Kind::UnreachableAddress,
+        Warning::ConnectionRefused { .. } => Kind::ConnectionRejected,
+        Warning::TooManyOpenFiles => Kind::OutOfFiles,
+        Warning::FileNotWritten { .. } => Kind::FileUnwritable,
+        Warning::Dropped(_) | Warning::MessagesUnsent { .. } => Kind::DataDropped,
+        // The rest are packets of another cluster or version, or with an unknown encryption key.
+        _ => Kind::PacketsRejected,
+    }
 }
 
 /// The causes that were found for each kind of problem.
 #[derive(Default)]
-struct Found(IndexMap<Kind, Vec<String>>);
+struct Causes(BTreeMap<Kind, Vec<String>>);
 
-impl Found {
-    fn add(&mut self, kind: Kind, cause: Option<String>) {
-        if let Some(cause) = cause {
-            self.0.entry(kind).or_default().push(cause);
-        }
+impl Causes {
+    fn add(&mut self, kind: Kind, cause: impl ToString) {
+        self.0.entry(kind).or_default().push(cause.to_string());
     }
 
-    fn check_warnings(&mut self, agent: &Agent) {
-        for warning in agent.gossip.current_warnings() {
-            let kind = match &warning {
-                Warning::NoSeed { seeds } => {
-                    let is_foreign = seeds.iter().any(|seed| seed.1 == JoinError::OtherCluster);
-                    if is_foreign { WRONG_CLUSTER } else { SEED_FAILED }
-                }
-                Warning::Unresolved { .. } => SEED_FAILED,
-                Warning::NotDialed { .. } => UNREACHABLE_ADDRESS,
-                Warning::ConnectionRefused { .. } => CONNECTION_REJECTED,
-                Warning::TooManyOpenFiles => OUT_OF_FILES,
-                Warning::FileNotWritten { .. } => FILE_UNWRITABLE,
-                Warning::Dropped(_) | Warning::MessagesUnsent { .. } => DATA_DROPPED,
-                // The rest are packets of another cluster or version, or with an unknown encryption key.
-                _ => PACKETS_REJECTED,
-            };
-            self.add(kind, Some(warning.to_string()));
+    fn add_any(&mut self, kind: Kind, cause: Option<String>) {
+        if let Some(cause) = cause {
+            self.add(kind, cause);
         }
     }
 
     fn check_network(&mut self, agent: &Agent) {
         let gossip = &agent.gossip;
-        let udp_blocked = |peer| format!("{peer} responds over TCP, but not to datagrams");
+        self.add_any(Kind::NotReady, agent.why_not_ready());
         match gossip.why_not_ready() {
             Some(NotReadyCause::UdpBlocked(seed)) => {
-                self.add(UDP_BLOCKED, Some(udp_blocked(format!("the seed {seed}"))));
+                self.add(
+                    Kind::UdpBlocked,
+                    format!("the seed {seed} responds over TCP, but not to datagrams"),
+                );
             }
             Some(NotReadyCause::SharedAddress(address)) => {
-                let cause = format!("another member also advertises {address}");
-                self.add(UNREACHABLE_ADDRESS, Some(cause));
+                self.add(
+                    Kind::UnreachableAddress,
+                    format!("another member also advertises {address}"),
+                );
             }
             _ => {}
         }
-        let blocked = gossip.read(|node| node.blocked_member());
-        self.add(UDP_BLOCKED, blocked.map(|id| udp_blocked(agent.name(&id))));
+        // A name must not be looked up under the node's lock.
+        if let Some(id) = gossip.read(Node::blocked_member) {
+            self.add(
+                Kind::UdpBlocked,
+                format!("{} responds over TCP, but not to datagrams", agent.name(&id)),
+            );
+        }
+        for Clock { name, ahead_s } in agent.clocks() {
+            let side = if ahead_s < 0.0 { "behind" } else { "ahead" };
+            self.add(
+                Kind::ClockSkew,
+                format!("the clock of {name} is {:.0} s {side}", ahead_s.abs()),
+            );
+        }
+        gossip.read(|node| self.check_detector(node));
+    }
 
-        let address = *gossip.local().address();
-        let cause =
-            format!("other members cannot reach {address}, so they mark this agent as dead");
-        self.add(UNREACHABLE_ADDRESS, gossip.read(|node| node.is_unreachable()).then_some(cause));
-
-        let is_isolated = gossip.read(|node| {
-            // A node with one peer marks it as dead instead of becoming isolated.
-            let has_lost_peer = || node.members().any(|member| member.status() == Status::Dead);
-            node.is_isolated() || (node.live_peer_count() == 0 && has_lost_peer())
-        });
-        let cause = "this agent is isolated: no other member responds";
-        self.add(ISOLATED, is_isolated.then(|| cause.into()));
-
-        let score = gossip.read(|node| node.health());
-        let cause = format!("this agent is slow or is losing packets (local health score {score})");
-        self.add(DEGRADED, (score > 0).then_some(cause));
-
-        let level = gossip.read(|node| node.backoff_level());
-        let cause = format!(
-            "this agent is at backoff level {level}: timeouts are {} times as long, so crashes are detected later",
-            1 << level
-        );
-        self.add(CONGESTED, (level > 0).then_some(cause));
-
-        for clock in agent.clocks() {
-            let side = if clock.ahead_s < 0.0 { "behind" } else { "ahead" };
-            let cause =
-                format!("the clock of {} is {:.0} s {side}", clock.name, clock.ahead_s.abs());
-            self.add(CLOCK_SKEW, Some(cause));
+    fn check_detector(&mut self, node: &Node) {
+        if node.is_unreachable() {
+            let address = node.local().address();
+            self.add(
+                Kind::UnreachableAddress,
+                format!("other members cannot reach {address}, so they mark this agent as dead"),
+            );
+        }
+        // A node with one peer marks it as dead instead of becoming isolated.
+        let has_lost_last_peer =
+            node.live_peer_count() == 0 && node.members().any(|it| it.status() == Status::Dead);
+        if node.is_isolated() || has_lost_last_peer {
+            self.add(Kind::Isolated, "this agent is isolated: no other member responds");
+        }
+        if let score @ 1.. = node.health() {
+            self.add(
+                Kind::Degraded,
+                format!("this agent is slow or is losing packets (local health score {score})"),
+            );
+        }
+        if let level @ 1.. = node.backoff_level() {
+            let cause = format!(
+                "this agent is at backoff level {level}: timeouts are {} times as long, so crashes are detected later",
+                1 << level
+            );
+            self.add(Kind::Congested, cause);
         }
     }
 
     fn check_leases(&mut self, agent: &Agent) {
         let voters = Voters::of(agent);
-        self.add(SEAT_CONFLICT, voters.conflict());
+        self.add_any(Kind::SeatConflict, voters.conflict());
         // A cluster that uses no leases needs no voter.
-        if !voters.is_empty() || agent.gossip.lease_status().missing_voters.is_some() {
-            self.add(NO_QUORUM, voters.shortfall());
+        if voters.seats().is_some() || agent.gossip.lease_status().missing_voters.is_some() {
+            self.add_any(Kind::NoQuorum, voters.shortfall());
         }
     }
 
     fn check_services(&mut self, agent: &Agent) {
         let observed = agent.observed().clone();
-        let is_refusing = agent.gossip.read(|node| node.keys().is_refusing());
-        self.add(KEYS_REFUSED, is_refusing.then(|| observed.key_refusal.clone()));
         let period = agent.gossip.read(|node| node.config().join.timeout) * 3;
-        self.add(DATA_DROPPED, observed.recent_drop(period));
-        self.add(FILE_UNWRITABLE, observed.unsaved_tags);
-        self.add(CERTIFICATE_EXPIRING, observed.certificate_warning);
-        self.add(TLS_FILES_INVALID, observed.tls_failure);
-        let checks = agent.own_tags().checks();
-        for check in checks {
-            let describe = |reason| format!("the health check of `{}` fails: {reason}", check.tag);
-            self.add(CHECK_FAILING, check.reason.map(describe));
+        self.add_any(Kind::DataDropped, observed.recent_drop(period));
+        if agent.gossip.read(|node| node.keys().is_refusing()) {
+            self.add(Kind::KeysRefused, observed.key_refusal);
+        }
+        self.add_any(Kind::FileUnwritable, observed.unsaved_tags);
+        self.add_any(Kind::CertificateExpiring, observed.certificate_warning);
+        self.add_any(Kind::TlsFilesInvalid, observed.tls_failure);
+        for HealthCheck { tag, reason, .. } in agent.own_tags().checks() {
+            let describe = |reason| format!("the health check of `{tag}` fails: {reason}");
+            self.add_any(Kind::CheckFailing, reason.map(describe));
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     #[test]
+    fn manual_explains_exactly_the_codes() {
+        let source = include_str!("kind.rs").split('"').skip(1).step_by(4);
+        let manual = include_str!("../../../../docs/agent/troubleshooting.md");
+        let (_, table) = manual.split_once("| Code | Meaning |").unwrap();
+        let (table, _) = table.split_once("\n\n").unwrap();
+        let cells = table.lines().filter_map(|row| row.split('|').nth(1));
+        let documented = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
+        assert_eq!(BTreeSet::from_iter(documented), BTreeSet::from_iter(source));
+    }
+
+    #[test]
     fn problem_names_at_most_three_causes() {
-        let cause = |count| describe(CLOCK_SKEW, (1..=count).map(|n: u8| n.to_string()).collect());
+        let cause =
+            |count| describe((Kind::ClockSkew, (1..=count).map(|n: u8| n.to_string()).collect()));
         assert_eq!(cause(3).cause, "1; 2; 3");
         assert_eq!(cause(200).cause, "1; 2; 3; and 197 more");
     }

@@ -114,6 +114,32 @@ fn tls_counts_as_encryption_once_udp_is_off() {
 }
 
 #[test]
+fn problems_appear_above_the_events_and_leave_room_for_the_members() {
+    let with_problems = |count| {
+        let mut state = state(5);
+        let problem = |_| Problem {
+            code: "no-quorum".into(),
+            cause: "two\x1b[2J are down".into(),
+            action: "start them".into(),
+        };
+        let info = &mut state.snapshot.as_mut().unwrap().info;
+        info.problems = Some((0..count).map(problem).collect());
+        info.ready = Some(false);
+        drawn(&state, SIZES[0])
+    };
+    let lines = with_problems(1);
+    assert!(
+        lines[0].contains("converging") && lines[1].contains("health 1 problem "),
+        "{lines:#?}"
+    );
+    assert_eq!(
+        [lines[2].trim(), lines[3].trim()],
+        [r"no-quorum: two\u{1b}[2J are down", "start them"]
+    );
+    assert!(with_problems(20).concat().contains("node-003"));
+}
+
+#[test]
 fn update_says_what_changed() {
     let text = "node-001 removed tag zone".to_owned();
     let kind = "member-updated".to_owned();
