@@ -17,9 +17,12 @@ use crate::api_types::Failure;
 static DESCRIPTION: LazyLock<String> = LazyLock::new(|| {
     let description = add_common_parts(super::routes().into_openapi());
     let mut description = serde_json::to_value(description).unwrap_or_default();
-    name_variants(&mut description);
+    tighten_schemas(&mut description);
     description.to_string()
 });
+
+/// The schemas whose optional fields are described as nullable.
+const NULLABLE: [&str; 2] = ["SharedKey", "Transport"];
 
 /// The introduction of the OpenAPI document, in Markdown.
 const OVERVIEW: &str = "\
@@ -92,15 +95,29 @@ fn describe_binary(body: &mut RequestBody) {
     }
 }
 
-/// Turns each single-value enum into a constant, which lets clients distinguish the variants of a type.
-fn name_variants(part: &mut Value) {
+/// Makes the derived schemas more precise.
+fn tighten_schemas(part: &mut Value) {
+    match part {
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                if !NULLABLE.contains(&name.as_str()) {
+                    tighten_schemas(field);
+                }
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(tighten_schemas),
+        _ => {}
+    }
+    // A constant in place of a single-value enum lets clients distinguish the variants of a type.
     if let Some([word]) = part["enum"].as_array().map(Vec::as_slice) {
         *part = json!({ "const": word });
     }
-    match part {
-        Value::Object(fields) => fields.values_mut().for_each(name_variants),
-        Value::Array(items) => items.iter_mut().for_each(name_variants),
-        _ => {}
+    // An `Option` is omitted, and never null. The derive adds null as a second type, or as an alternative to a `$ref`.
+    if part["type"][1] == "null" {
+        part["type"] = part["type"][0].take();
+    }
+    if part["oneOf"][1]["type"] == "null" {
+        *part = part["oneOf"][0].take();
     }
 }
 

@@ -19,7 +19,6 @@ pub(crate) struct Reach {
     pub(crate) probing: Probing,
     /// Absent if the agent that served the request is too old to probe.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) links: Option<Links>,
 }
 
@@ -74,7 +73,6 @@ pub(crate) struct RoundTrip {
     pub(crate) name: String,
     /// The RTT in milliseconds. Absent if the member did not respond.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) rtt_ms: Option<f64>,
     /// Whether the member was built without topics, and so cannot be probed.
     #[serde(default)]

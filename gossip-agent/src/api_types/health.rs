@@ -24,7 +24,6 @@ pub(crate) struct HealthCheck {
     pub(crate) since_s: f64,
     /// The latest failure reason, if the check is failing.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) reason: Option<String>,
 }
 

@@ -12,11 +12,9 @@ pub(crate) struct KeyValue {
     pub(crate) value: Bytes,
     /// The owner's id; absent for a shared key.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) owner: Option<String>,
     /// The owner's name. Absent for a shared key.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) owner_name: Option<String>,
     /// The owner's status. The keys of a dead owner remain until the member is forgotten.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -24,7 +22,6 @@ pub(crate) struct KeyValue {
     pub(crate) owner_status: Option<String>,
     /// Milliseconds until the key expires, at least 1; absent for a key without a TTL.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) ttl_ms: Option<u64>,
 }
 
@@ -38,10 +35,8 @@ pub(crate) enum KeyChange {
     Removed {
         key: Bytes,
         #[serde(skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
         owner: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
         owner_name: Option<String>,
     },
     /// All keys that existed when the watch started have been sent.

@@ -49,7 +49,6 @@ pub(crate) struct LeaseList {
     pub(crate) quorum: usize,
     /// Why the voters may be unable to grant leases. Absent if no reason is known. The wording may change.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) fault: Option<String>,
 }
 

@@ -16,7 +16,6 @@ pub(crate) enum TopicMessage {
         origin: String,
         /// The publisher's name.
         #[serde(skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
         name: Option<String>,
         sequence: Sequence,
         payload: Bytes,
@@ -26,7 +25,6 @@ pub(crate) enum TopicMessage {
         origin: String,
         /// The publisher's name.
         #[serde(skip_serializing_if = "Option::is_none")]
-        #[schema(nullable = false)]
         name: Option<String>,
         messages: u64,
     },
@@ -57,7 +55,6 @@ pub(crate) struct Question {
     pub(crate) payload: String,
     /// Maximum time to wait in milliseconds, 1 to 600000. The default is 5000.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) timeout_ms: Option<u64>,
     /// The names or ids of the members to query. Empty means all live members.
     #[serde(default)]

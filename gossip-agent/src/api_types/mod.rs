@@ -94,7 +94,6 @@ pub(crate) struct Info {
     pub(crate) settled: bool,
     /// Whether `/v1/ready` succeeds.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) ready: Option<bool>,
     /// Whether no other member responds. An isolated node can only presume members dead, in its own member list.
     pub(crate) isolated: bool,
@@ -107,15 +106,12 @@ pub(crate) struct Info {
     pub(crate) seal: String,
     /// The id of the primary encryption key.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) key: Option<String>,
     /// The stream transport. Absent if the agent uses only UDP, which is the default.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) transport: Option<Transport>,
     /// The agent's seat as a lease voter, such as `0/3`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) seat: Option<String>,
     /// The members whose clocks differ from the local clock by more than a minute.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -128,7 +124,6 @@ pub(crate) struct Info {
     pub(crate) checks: Vec<HealthCheck>,
     /// Everything that is currently wrong, at most once per code. Empty if the agent is healthy.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) problems: Option<Vec<Problem>>,
 }
 
@@ -184,7 +179,6 @@ pub(crate) struct Member {
     pub(crate) since_s: f64,
     /// The smoothed RTT in milliseconds, if the agent has measured it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) rtt_ms: Option<f64>,
 }
 
@@ -200,7 +194,6 @@ pub(crate) struct Why {
     pub(crate) suspected_s: f64,
     /// Seconds since the member was marked as dead. Absent while it is only suspect.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) declared_s: Option<f64>,
     /// Whether only this agent presumes the member dead, having lost it while isolated.
     #[serde(default)]
@@ -209,7 +202,6 @@ pub(crate) struct Why {
     /// process is gone), `closed` (by a proxy or another process) or `unanswered` (power loss or a partition). Absent
     /// if no probe by this agent has failed, or `connection-evidence` is off.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) connection: Option<String>,
 }
 
@@ -225,7 +217,6 @@ pub(crate) struct Spread {
     /// Milliseconds between the first and the last member receiving the update, accurate to one RTT. Members that
     /// joined later are excluded. Absent if fewer than two members remain.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) took_ms: Option<f64>,
 }
 
@@ -240,23 +231,18 @@ pub(crate) struct Event {
     pub(crate) text: String,
     /// The member that the event is about.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) member: Option<Member>,
     /// The id of the removed member, in a `member-forgotten` event.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) id: Option<String>,
     /// The last known state of the removed member, in a `member-forgotten` event.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) forgotten: Option<Member>,
     /// The key that changed, in a `key` event.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) key: Option<Bytes>,
     /// The id of the key's owner. Absent for a shared key.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) owner: Option<String>,
 }
 
@@ -282,11 +268,9 @@ pub(crate) struct Joined {
     pub(crate) seed: String,
     /// The seed's node id, if the join succeeded.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) id: Option<String>,
     /// Why the join failed, if it did.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) error: Option<String>,
 }
 

@@ -18,7 +18,6 @@ pub(crate) struct SealKey {
     pub(crate) shareable: bool,
     /// Seconds since the agent last received traffic encrypted with this key. Absent if it never has.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
     pub(crate) last_used_s: Option<f64>,
     /// The names of the live members that have not advertised this key.
     pub(crate) missing: Vec<String>,
