@@ -41,14 +41,14 @@ impl Messages {
         }
     }
 
-    /// Returns the next message, or `None` at the end of the stream.
-    pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> Result<Option<T>, CliError> {
+    /// Returns the next message. The end of the stream is an error, because the caller expected more.
+    pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> Result<T, CliError> {
         loop {
             while let Some(len) = self.buffer[self.read..].iter().position(|byte| *byte == b'\n') {
                 let line = &self.buffer[self.read..self.read + len];
                 self.read += len + 1;
                 if let Some(json) = message(line) {
-                    return self.client.parse(json).map(Some);
+                    return self.client.parse(json);
                 }
             }
             self.buffer.drain(..self.read);
@@ -64,8 +64,7 @@ impl Messages {
             match frame.map_err(|_| self.client.timeout_error())? {
                 Some(Ok(frame)) => self.buffer.extend(frame.into_data().unwrap_or_default()),
                 Some(Err(_)) if self.was_slow => return Err(CliError::Slow),
-                Some(Err(_)) => return Err(self.client.closed_error()),
-                None => return Ok(None),
+                Some(Err(_)) | None => return Err(self.client.closed_error()),
             }
             if self.buffer.len() > MAX_RESPONSE_LEN {
                 return Err(self.client.invalid_response("a line of the stream is too long"));
@@ -123,7 +122,7 @@ mod tests {
 
         let (response, agent) = answer(&client).await;
         let mut messages = Messages::new(client, response);
-        assert!(messages.next::<serde_json::Value>().await.unwrap().is_some());
+        assert!(messages.next::<serde_json::Value>().await.is_ok());
         agent.await.unwrap();
         assert!(matches!(messages.next::<serde_json::Value>().await, Err(CliError::Slow)));
     }

@@ -58,9 +58,7 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
         }
         shown = outline;
         let Some(events) = &mut events else { return Ok(()) };
-        if events.next::<Event>().await?.is_none() {
-            return Err(client.closed_error());
-        }
+        events.next::<Event>().await?;
     }
 }
 

@@ -20,7 +20,8 @@ pub(super) async fn events(options: &Events) -> Result<(), CliError> {
     let last = options.last.map(|last| format!("?last={last}")).unwrap_or_default();
     let path = format!("/v1/events{last}");
     let mut events = client.stream(Method::GET, &path, Body::None).await?;
-    while let Some(event) = events.next::<Event>().await? {
+    loop {
+        let event: Event = events.next().await?;
         if options.common.json {
             print_json(&event)?;
             continue;
@@ -36,7 +37,6 @@ pub(super) async fn events(options: &Events) -> Result<(), CliError> {
         };
         print_line(format_args!("{time} {kind} {}", sanitize(&event.text)))?;
     }
-    Err(client.closed_error())
 }
 
 pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
@@ -57,7 +57,8 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
     let client = Client::new(&subscribe.common)?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
     let mut messages = client.stream(Method::GET, &path, Body::None).await?;
-    while let Some(message) = messages.next::<TopicMessage>().await? {
+    loop {
+        let message: TopicMessage = messages.next().await?;
         if subscribe.common.json {
             print_json(&message)?;
             continue;
@@ -91,7 +92,6 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
             }
         }
     }
-    Err(client.closed_error())
 }
 
 /// Prints responses as they arrive, and the summary on standard error.
@@ -109,7 +109,8 @@ pub(super) async fn query(query: Query) -> Result<(), CliError> {
         tags: pairs(&query.tags)?,
     };
     let mut answers = client.stream(Method::POST, "/v1/query", Body::json(&question)).await?;
-    while let Some(answer) = answers.next::<Answer>().await? {
+    loop {
+        let answer: Answer = answers.next().await?;
         if query.common.json {
             print_json(&answer)?;
         }
@@ -131,7 +132,6 @@ pub(super) async fn query(query: Query) -> Result<(), CliError> {
             }
         }
     }
-    Err(client.closed_error())
 }
 
 /// Returns advice for a query that got no response.

@@ -24,7 +24,7 @@ pub(super) async fn export(
     let mut changes = client.stream(Method::GET, &watch, Body::None).await?;
     let mut keys = Vec::new();
     loop {
-        match changes.next().await?.ok_or_else(|| client.closed_error())? {
+        match changes.next().await? {
             KeyChange::Set(KeyValue { key, value, ttl_ms, owner: None, .. }) => {
                 keys.push(SharedKey { key, value, ttl_ms });
             }
@@ -46,7 +46,7 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> Result<(), Cl
     let total = keys.len();
     let client = connect(common).await?;
     let mut progress = client.stream(Method::POST, "/v1/kv-import", Body::json(&keys)).await?;
-    while let Ok(Some(progress)) = progress.next().await {
+    while let Ok(progress) = progress.next().await {
         match progress {
             ImportProgress::Imported(keys) if keys == total => {
                 return done(common, &format!("keys imported: {total}"));

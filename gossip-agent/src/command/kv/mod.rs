@@ -124,7 +124,8 @@ async fn watch(prefix: &Prefix) -> Result<(), CliError> {
     let client = Client::new(&prefix.common)?;
     let path = format!("/v1/kv-watch?prefix={}", url_encode(&prefix.prefix));
     let mut changes = client.stream(Method::GET, &path, Body::None).await?;
-    while let Some(change) = changes.next::<KeyChange>().await? {
+    loop {
+        let change: KeyChange = changes.next().await?;
         if prefix.common.json {
             print_json(&change)?;
             continue;
@@ -145,5 +146,4 @@ async fn watch(prefix: &Prefix) -> Result<(), CliError> {
             owner.map(|id| format!(" of {}", member(name.as_deref(), &id))).unwrap_or_default();
         print_line(format_args!("{}{owner} {change}", payload(&key)))?;
     }
-    Err(client.closed_error())
 }

@@ -143,7 +143,7 @@ async fn follow(client: Client, sender: Sender<Update>) {
     let path = "/v1/events?last=100";
     loop {
         if let Ok(mut events) = client.stream(hyper::Method::GET, path, Body::None).await {
-            while let Ok(Some(event)) = events.next().await {
+            while let Ok(event) = events.next().await {
                 if sender.send(Update::Event(event)).await.is_err() {
                     return;
                 }
