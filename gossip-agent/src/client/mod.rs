@@ -126,8 +126,7 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<T, CliError> {
-        let response = self.request(method, path, body).await?;
-        self.parse(&self.read(response).await?)
+        self.parse(&self.request(method, path, body).await?)
     }
 
     /// Sends a request without a body. If the status is one of `expected`, the inner error holds the agent's reason.
@@ -148,21 +147,20 @@ impl Client {
         self.parse(&bytes).map(Ok)
     }
 
-    /// Sends a request and ignores the response body.
-    pub(crate) async fn request_unit(
+    /// Sends a request and returns the response body.
+    pub(crate) async fn request(
         &self,
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<(), CliError> {
-        let response = self.request(method, path, body).await?;
-        self.read(response).await.map(drop)
+    ) -> Result<Vec<u8>, CliError> {
+        let response = self.send(method, path, body).await?;
+        self.read(self.successful(response).await?).await
     }
 
-    /// Sends a GET request and returns the response as text.
-    pub(crate) async fn text(&self, path: &str) -> Result<String, CliError> {
-        let response = self.request(Method::GET, path, Body::None).await?;
-        Ok(String::from_utf8_lossy(&self.read(response).await?).into_owned())
+    /// Opens a stream of messages with a GET request.
+    pub(crate) async fn get_stream(&self, path: &str) -> Result<Messages, CliError> {
+        self.stream(Method::GET, path, Body::None).await
     }
 
     /// Opens a stream of messages.
@@ -172,7 +170,8 @@ impl Client {
         path: &str,
         body: Body,
     ) -> Result<Messages, CliError> {
-        Ok(Messages::new(self.clone(), self.request(method, path, body).await?))
+        let response = self.send(method, path, body).await?;
+        Ok(Messages::new(self.clone(), self.successful(response).await?))
     }
 
     fn parse<T: DeserializeOwned>(&self, json: &[u8]) -> Result<T, CliError> {
@@ -193,16 +192,6 @@ impl Client {
             }
         }
         Ok(bytes)
-    }
-
-    /// Sends a request, and returns the response if its status is a success.
-    async fn request(
-        &self,
-        method: Method,
-        path: &str,
-        body: Body,
-    ) -> Result<Response<Incoming>, CliError> {
-        self.successful(self.send(method, path, body).await?).await
     }
 
     async fn send(

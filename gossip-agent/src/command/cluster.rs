@@ -158,7 +158,7 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
 pub(super) async fn forget(options: &OneMember) -> Result<(), CliError> {
     let path = format!("/v1/members/{}", url_encode(&options.member));
     let client = Client::new(&options.common)?;
-    client.request_unit(Method::DELETE, &path, Body::None).await?;
+    client.request(Method::DELETE, &path, Body::None).await?;
     done(&options.common, &format!("removed {} from the cluster", sanitize(&options.member)))?;
     note_isolation(&client, &options.common, "other members may still list it").await
 }

@@ -123,6 +123,6 @@ pub(super) async fn reload(common: &ClientOptions) -> Result<(), CliError> {
 
 /// Makes the agent leave the cluster and stop.
 pub(super) async fn leave(common: &ClientOptions) -> Result<(), CliError> {
-    Client::new(common)?.request_unit(Method::POST, "/v1/leave", Body::None).await?;
+    Client::new(common)?.request(Method::POST, "/v1/leave", Body::None).await?;
     done(common, "the agent has left the cluster and is stopping")
 }

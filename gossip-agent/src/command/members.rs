@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hyper::Method;
 use serde::Serialize;
 
 use super::input::tag_filters;
@@ -12,7 +11,7 @@ use super::output::{
 };
 use crate::api_types::{Event, Info, LIVE_STATUSES, MIN_ID_PREFIX, Member, RoundTrip, STATUSES};
 use crate::cli::{Members, RoundTrips};
-use crate::client::{Body, CliError, Client};
+use crate::client::{CliError, Client};
 use crate::util::text::{print_stderr, sanitize};
 
 /// The codes of the problems that keep the member list from being current.
@@ -31,11 +30,8 @@ pub(super) async fn list(options: Members) -> Result<(), CliError> {
     let filter = Filter::new(&options)?;
     let client = Client::new(&options.common)?;
     // Subscribe before fetching the list, so that no change is missed.
-    let mut events = if options.watch {
-        Some(client.stream(Method::GET, "/v1/events", Body::None).await?)
-    } else {
-        None
-    };
+    let mut events =
+        if options.watch { Some(client.get_stream("/v1/events").await?) } else { None };
     let mut shown = None;
     loop {
         let mut members: Vec<Member> = client.get("/v1/members").await?;

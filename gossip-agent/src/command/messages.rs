@@ -19,7 +19,7 @@ pub(super) async fn events(options: &Events) -> Result<(), CliError> {
     let client = Client::new(&options.common)?;
     let last = options.last.map(|last| format!("?last={last}")).unwrap_or_default();
     let path = format!("/v1/events{last}");
-    let mut events = client.stream(Method::GET, &path, Body::None).await?;
+    let mut events = client.get_stream(&path).await?;
     loop {
         let event: Event = events.next().await?;
         if options.common.json {
@@ -56,7 +56,7 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
     warn_unless_ready(&subscribe.common).await;
     let client = Client::new(&subscribe.common)?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
-    let mut messages = client.stream(Method::GET, &path, Body::None).await?;
+    let mut messages = client.get_stream(&path).await?;
     loop {
         let message: TopicMessage = messages.next().await?;
         if subscribe.common.json {

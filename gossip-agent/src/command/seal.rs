@@ -27,7 +27,7 @@ pub(super) async fn run(command: Seal) -> Result<(), CliError> {
         Seal::Mode { mode, force, common } => {
             let text = format!("encryption mode set to {mode}");
             let body = Body::json(&SealMode { mode, force });
-            Client::new(&common)?.request_unit(Method::PUT, "/v1/seal/mode", body).await?;
+            Client::new(&common)?.request(Method::PUT, "/v1/seal/mode", body).await?;
             done(&common, &text)
         }
     }
@@ -80,7 +80,7 @@ async fn add(file: PathBuf, shareable: bool, common: &ClientOptions) -> Result<(
     let key: SealKey =
         line.parse().map_err(|error| CliError::Usage(format!("{}: {error}", file.display())))?;
     let body = Body::json(&NewSealKey { key: key.reveal().to_string(), shareable });
-    Client::new(common)?.request_unit(Method::POST, "/v1/seal/keys", body).await?;
+    Client::new(common)?.request(Method::POST, "/v1/seal/keys", body).await?;
     let text = format!(
         "added key {}: `gossip seal list` shows which members are missing it. Also add it to the \
          key file, or it is lost when the agent restarts",
@@ -97,6 +97,6 @@ async fn change(
 ) -> Result<(), CliError> {
     let force = if choice.force { "?force=true" } else { "" };
     let path = format!("/v1/seal/keys/{}{action}{force}", url_encode(&choice.id));
-    Client::new(&choice.common)?.request_unit(method, &path, Body::None).await?;
+    Client::new(&choice.common)?.request(method, &path, Body::None).await?;
     done(&choice.common, text)
 }

@@ -21,7 +21,7 @@ pub(super) async fn export(
     let client = connect(common).await?;
     // Unlike the list of keys, a watch has no size limit, and the agent need not copy its whole store.
     let watch = format!("/v1/kv-watch?prefix={}", url_encode(prefix));
-    let mut changes = client.stream(Method::GET, &watch, Body::None).await?;
+    let mut changes = client.get_stream(&watch).await?;
     let mut keys = Vec::new();
     loop {
         match changes.next().await? {
@@ -68,7 +68,8 @@ async fn connect(common: &ClientOptions) -> Result<Client, CliError> {
             "cannot confirm that the agent is ready and has all keys: {reason}"
         ))
     };
-    if let Err(CliError::Refused(reason)) = client.text("/v1/ready?voting=false").await {
+    let ready = client.request(Method::GET, "/v1/ready?voting=false", Body::None).await;
+    if let Err(CliError::Refused(reason)) = ready {
         return Err(refusal(reason));
     }
     let info: Info = client.get("/v1/info").await?;

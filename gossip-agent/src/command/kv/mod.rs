@@ -65,13 +65,13 @@ async fn set(key: SetKey) -> Result<(), CliError> {
         path += &format!("&ttl_ms={}", ttl.as_millis());
     }
     let value = Body::Raw(argument(key.value)?);
-    Client::new(&key.common)?.request_unit(Method::PUT, &path, value).await?;
+    Client::new(&key.common)?.request(Method::PUT, &path, value).await?;
     done(&key.common, "set")
 }
 
 async fn remove(key: &RemoveKey) -> Result<(), CliError> {
     let path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
-    Client::new(&key.common)?.request_unit(Method::DELETE, &path, Body::None).await?;
+    Client::new(&key.common)?.request(Method::DELETE, &path, Body::None).await?;
     done(&key.common, "removed")
 }
 
@@ -123,7 +123,7 @@ fn departed_status(key: &KeyValue) -> Option<&str> {
 async fn watch(prefix: &Prefix) -> Result<(), CliError> {
     let client = Client::new(&prefix.common)?;
     let path = format!("/v1/kv-watch?prefix={}", url_encode(&prefix.prefix));
-    let mut changes = client.stream(Method::GET, &path, Body::None).await?;
+    let mut changes = client.get_stream(&path).await?;
     loop {
         let change: KeyChange = changes.next().await?;
         if prefix.common.json {

@@ -92,14 +92,14 @@ impl Claim {
 
     /// Releases the lease. If that fails, it expires.
     pub(super) async fn release(&self) {
-        let release = self.client.request_unit(Method::DELETE, &self.path, Body::None);
+        let release = self.client.request(Method::DELETE, &self.path, Body::None);
         let _ = timeout(RESPONSE_TIMEOUT, release).await;
     }
 
     /// Releases the lease, and tells the agent why the command was stopped.
     pub(super) async fn release_lost(&self, reason: &str) {
         let path = format!("{}&lost={}", self.path, url_encode(reason));
-        let release = self.client.request_unit(Method::DELETE, &path, Body::None);
+        let release = self.client.request(Method::DELETE, &path, Body::None);
         // An older agent refuses the parameter.
         if let Ok(Err(CliError::Refused(_))) = timeout(RESPONSE_TIMEOUT, release).await {
             self.release().await;

@@ -17,7 +17,7 @@ use self::state::{Effect, State};
 use super::output::print_json;
 use crate::api_types::{Event, Why};
 use crate::cli::ClientOptions;
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{CliError, Client, url_encode};
 use crate::util::text::sanitize;
 
 /// Time between two polls of the agent, and between two attempts to reach it again.
@@ -142,7 +142,7 @@ async fn poll_agent(client: Client, sender: Sender<Update>) {
 async fn follow(client: Client, sender: Sender<Update>) {
     let path = "/v1/events?last=100";
     loop {
-        if let Ok(mut events) = client.stream(hyper::Method::GET, path, Body::None).await {
+        if let Ok(mut events) = client.get_stream(path).await {
             while let Ok(event) = events.next().await {
                 if sender.send(Update::Event(event)).await.is_err() {
                     return;

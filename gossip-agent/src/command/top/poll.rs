@@ -2,10 +2,11 @@
 
 use std::time::Instant;
 
+use hyper::Method;
 use serde::Serialize;
 
 use crate::api_types::{Info, Member};
-use crate::client::{CliError, Client};
+use crate::client::{Body, CliError, Client};
 
 /// The agent and its members at one moment.
 #[derive(Debug, Serialize)]
@@ -29,7 +30,8 @@ pub(super) struct Traffic {
 pub(super) async fn poll(client: &Client) -> Result<Snapshot, CliError> {
     let info = client.get("/v1/info").await?;
     let members = client.get("/v1/members").await?;
-    let traffic = Traffic::read(&client.text("/metrics").await?);
+    let metrics = client.request(Method::GET, "/metrics", Body::None).await?;
+    let traffic = Traffic::read(&String::from_utf8_lossy(&metrics));
     Ok(Snapshot { info, members, traffic, taken: Instant::now() })
 }
 
