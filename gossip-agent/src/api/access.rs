@@ -5,10 +5,10 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use subtle::ConstantTimeEq;
 
-use super::error::ApiError;
+use super::error::{ApiError, ApiResult};
 use super::input::header;
 use crate::util::net::is_loopback;
 
@@ -23,26 +23,18 @@ pub(crate) enum Access {
     Token(Arc<str>),
 }
 
-impl Access {
-    fn admits(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        match self {
-            Self::Socket => Ok(()),
-            Self::Loopback => check_origin(headers),
-            Self::Token(token) => check_token(headers, token),
-        }
-    }
-}
-
 /// Forwards a request if it is authorised.
-pub(super) async fn check(access: Access, request: Request, next: Next) -> Response {
-    match access.admits(request.headers()) {
-        Ok(()) => next.run(request).await,
-        Err(refusal) => refusal.into_response(),
+pub(super) async fn check(access: Access, request: Request, next: Next) -> ApiResult<Response> {
+    match access {
+        Access::Socket => {}
+        Access::Loopback => check_origin(request.headers())?,
+        Access::Token(token) => check_token(request.headers(), &token)?,
     }
+    Ok(next.run(request).await)
 }
 
 /// Rejects requests from other sites in a local browser, whether by DNS rebinding or by a cross-site form.
-fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
+fn check_origin(headers: &HeaderMap) -> ApiResult<()> {
     let host = header(headers, "host").unwrap_or_default();
     if !is_loopback(host) {
         let text = "the Host header must name this machine, as in http://127.0.0.1:7980";
@@ -57,7 +49,7 @@ fn check_origin(headers: &HeaderMap) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn check_token(headers: &HeaderMap, token: &str) -> Result<(), ApiError> {
+fn check_token(headers: &HeaderMap, token: &str) -> ApiResult<()> {
     let given = header(headers, "authorization").and_then(|text| text.split_once(' '));
     let given = given.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("bearer"));
     let text = match given {

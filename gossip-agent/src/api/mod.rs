@@ -26,13 +26,13 @@ use std::time::Duration;
 use axum::extract::{DefaultBodyLimit, Request};
 use axum::http::StatusCode;
 use axum::middleware::{self, Next};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::{Router, http::Uri};
 use utoipa::OpenApi;
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 
-use self::error::ApiError;
+use self::error::{ApiError, ApiResult};
 use crate::page;
 use crate::state::Agent;
 pub(crate) use access::Access;
@@ -101,10 +101,10 @@ async fn wrong_method(uri: Uri) -> ApiError {
     ApiError::new(StatusCode::METHOD_NOT_ALLOWED, text)
 }
 
-async fn with_timeout(request: Request, next: Next) -> Response {
+async fn with_timeout(request: Request, next: Next) -> ApiResult<Response> {
     let answer = tokio::time::timeout(TIMEOUT, next.run(request)).await;
-    answer.unwrap_or_else(|_| {
+    answer.map_err(|_| {
         let text = "the request timed out: try again";
-        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text).into_response()
+        ApiError::new(StatusCode::SERVICE_UNAVAILABLE, text)
     })
 }
