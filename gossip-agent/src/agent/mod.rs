@@ -23,9 +23,9 @@ use std::time::{Duration, Instant};
 
 use axum::serve::ListenerExt;
 use gossip_tokio::Report;
+use rustix::process::Signal;
 use sd_notify::NotifyState;
 use tokio::runtime;
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -44,6 +44,7 @@ use crate::settings::{Settings, cluster};
 use crate::state::leases::Leases;
 use crate::state::reload_requests::ReloadResult;
 use crate::state::{Agent, watcher};
+use crate::supervisor::Signals;
 use crate::util::text::print_stderr;
 
 /// Time within which two signals count as one: some programs send it to a process and to its group.
@@ -187,9 +188,8 @@ fn lock_data_dir(path: &Path) -> Result<Vec<File>, AgentError> {
 /// Waits until the node has stopped. The first signal starts a graceful leave, and the second stops it immediately.
 async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     let agent = Arc::clone(&reloader.agent);
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut hang_up = signal(SignalKind::hangup())?;
+    let mut stop_signals = Signals::new(&[Signal::TERM, Signal::INT])?;
+    let mut hang_up = Signals::new(&[Signal::HUP])?;
     let mut reloads = agent.reloads.listen();
     let mut stopped = agent.gossip.stopped();
     let mut tls_poll = interval(TLS_POLL_INTERVAL);
@@ -213,8 +213,7 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
                 reloader.poll_certificates();
                 continue;
             }
-            _ = terminate.recv() => {}
-            _ = interrupt.recv() => {}
+            _ = stop_signals.recv() => {}
         }
         if first_signal.is_some_and(|signal| signal.elapsed() < SIGNAL_DEBOUNCE) {
             continue;
@@ -231,7 +230,7 @@ async fn until_stopped(mut reloader: Reloader) -> Result<(), AgentError> {
     }
     drop(reloads);
     agent.gossip.shutdown().await;
-    reloader.handlers.finish([&mut terminate, &mut interrupt]).await;
+    reloader.handlers.finish(&mut stop_signals).await;
     if agent.is_stopping() { Ok(()) } else { Err(AgentError::Stopped) }
 }
 

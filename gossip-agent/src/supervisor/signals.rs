@@ -1,4 +1,4 @@
-//! The signals that are forwarded between a job and its owner.
+//! Sets of handled signals, such as those that are forwarded between a job and its owner.
 
 use std::io;
 
@@ -10,14 +10,19 @@ use tokio::signal::unix::{self, SignalKind};
 pub(crate) struct Signals(Vec<(Signal, unix::Signal)>);
 
 impl Signals {
-    /// Handles only SIGTERM.
-    pub(crate) fn terminate() -> io::Result<Self> {
-        Ok(Self(vec![(Signal::TERM, unix::signal(SignalKind::terminate())?)]))
+    /// Handles the given signals.
+    pub(crate) fn new(signals: &[Signal]) -> io::Result<Self> {
+        Self(Vec::new()).and(signals)
     }
 
-    /// Handles the other forwarded signals too. Children started after this do not inherit `SIG_IGN` from `nohup`.
-    pub(crate) fn and_others(mut self) -> io::Result<Self> {
-        for signal in [Signal::INT, Signal::QUIT, Signal::HUP, Signal::USR1, Signal::USR2] {
+    /// Adds the signals that are forwarded besides SIGTERM. Children started after this do not inherit `SIG_IGN` from
+    /// `nohup`.
+    pub(crate) fn and_others(self) -> io::Result<Self> {
+        self.and(&[Signal::INT, Signal::QUIT, Signal::HUP, Signal::USR1, Signal::USR2])
+    }
+
+    fn and(mut self, signals: &[Signal]) -> io::Result<Self> {
+        for &signal in signals {
             self.0.push((signal, unix::signal(SignalKind::from_raw(signal.as_raw()))?));
         }
         Ok(self)

@@ -80,7 +80,7 @@ async fn serve(owner: Pid) -> io::Result<()> {
 
 /// Starts the command in a new process group. The signal handlers are in place before it runs.
 fn spawn(start: &Start, stdio: [OwnedFd; 3]) -> io::Result<(Pid, Signals)> {
-    let signals = Signals::terminate()?;
+    let signals = Signals::new(&[Signal::TERM])?;
     if start.deadline.is_some() {
         let leader = launcher::spawn(&start.command, stdio)?;
         return Ok((leader, signals.and_others()?));

@@ -13,11 +13,9 @@ mod trigger;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::select_all;
 use futures_util::stream::SelectAll;
 use futures_util::{Stream, StreamExt};
 use gossip_tokio::Report;
-use tokio::signal::unix::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -25,6 +23,7 @@ use self::script::Script;
 use self::trigger::Trigger;
 use crate::settings::handler::{Handler, TriggerKind};
 use crate::state::Agent;
+use crate::supervisor::Signals;
 
 /// Timeout for one run.
 const RUN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -89,7 +88,7 @@ impl Handlers {
     }
 
     /// Waits for the handlers to drain their queues. Kills them after `SHUTDOWN_TIMEOUT`, or on another signal.
-    pub(super) async fn finish(&mut self, signals: [&mut Signal; 2]) {
+    pub(super) async fn finish(&mut self, signals: &mut Signals) {
         let tasks = &mut self.tasks;
         let mut all = Box::pin(async { while tasks.join_next().await.is_some() {} });
         if tokio::time::timeout(QUIET_SHUTDOWN_WAIT, &mut all).await.is_ok() {
@@ -99,7 +98,7 @@ impl Handlers {
         tokio::select! {
             () = all => return,
             () = tokio::time::sleep(SHUTDOWN_TIMEOUT) => {}
-            _ = select_all(signals.map(|signal| Box::pin(signal.recv()))) => {}
+            _ = signals.recv() => {}
         }
         for handler in self.running.iter().filter(|running| !running.is_closed()) {
             tracing::warn!(

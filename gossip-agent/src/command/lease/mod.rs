@@ -42,7 +42,7 @@ pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
     }
     supervisor::spawn_reaper().map_err(CliError::Supervisor)?;
     // The first process of a container gets only the signals that it handles.
-    let mut terminate = Signals::terminate().map_err(CliError::Supervisor)?;
+    let mut terminate = Signals::new(&[Signal::TERM]).map_err(CliError::Supervisor)?;
     let (claim, deadline) = tokio::select! {
         acquired = Claim::acquire(client.clone(), name, options.timeout) => acquired?,
         never = explain_wait(&client, name) => match never {},

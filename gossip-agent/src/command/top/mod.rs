@@ -8,7 +8,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use ratatui::crossterm::event::{self, KeyEventKind};
-use tokio::signal::unix::{SignalKind, signal};
+use rustix::process::Signal;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
@@ -18,6 +18,7 @@ use super::output::print_json;
 use crate::api_types::{Event, Why};
 use crate::cli::ClientOptions;
 use crate::client::{CliError, Client, url_encode};
+use crate::supervisor::Signals;
 use crate::util::text::sanitize;
 
 /// Time between two polls of the agent, and between two attempts to reach it again.
@@ -106,14 +107,7 @@ async fn show(
 
 /// Waits for a termination signal, so that the terminal can be restored.
 async fn shutdown_signal() -> std::io::Result<()> {
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hang_up = signal(SignalKind::hangup())?;
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = hang_up.recv() => {}
-        _ = interrupt.recv() => {}
-    }
+    Signals::new(&[Signal::TERM, Signal::HUP, Signal::INT])?.recv().await;
     Ok(())
 }
 
