@@ -1,7 +1,6 @@
 //! Handlers: programs that run for events, messages and queries.
 
 use std::collections::BTreeSet;
-use std::fmt::{self, Display};
 use std::str::FromStr;
 
 use crate::api_types::{Event, KINDS};
@@ -61,12 +60,6 @@ impl Handler {
             |when: &TriggerKind| matches!(when, TriggerKind::Event(kind) if *kind == event.kind);
         let is_relevant = self.is_serf || !event.is_about_self();
         is_relevant && self.when.iter().any(is_kind)
-    }
-}
-
-impl Display for Handler {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.triggers, self.command)
     }
 }
 
@@ -199,7 +192,8 @@ mod tests {
             "query:up=uptime",
             "serf:member-join,user:deploy=run",
         ] {
-            assert_eq!(handler(text).to_string(), text);
+            let Handler { triggers, command, .. } = handler(text);
+            assert_eq!(format!("{triggers}={command}"), text);
         }
         let matches = |text, kind| handler(text).matches(&event(kind, String::new()));
         assert!(matches("*=cat", "member-up") && !matches("*=cat", "key"));
