@@ -50,7 +50,7 @@ impl Server {
     ///
     /// Fails if no address can be bound, or if the cluster name is not a valid DNS name.
     pub(crate) async fn open(addresses: &[SocketAddr], cluster: &str) -> io::Result<Self> {
-        let zone = zone(cluster)?;
+        let zone = Zone::new(cluster)?;
         let (udp, tcp) = bind(addresses).await?;
         Ok(Self { udp, tcp, zone: Arc::new(Mutex::new(zone)) })
     }
@@ -73,13 +73,7 @@ impl Server {
 
 /// Checks that the members of a cluster can have DNS names.
 pub(crate) fn check(cluster: &str) -> io::Result<()> {
-    zone(cluster).map(drop)
-}
-
-/// Returns the empty zone of a cluster, unless its name is too long or has an empty part.
-fn zone(cluster: &str) -> io::Result<Zone> {
-    let error = "the cluster name is not a valid DNS name";
-    Zone::new(cluster).map_err(|_| io::Error::other(error))
+    Zone::new(cluster).map(drop)
 }
 
 /// Binds UDP and TCP to one port. With port 0, UDP may get a port that is taken in TCP; then it tries another.

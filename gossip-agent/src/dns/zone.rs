@@ -1,11 +1,11 @@
 //! The records of a cluster, indexed by name and type.
 
 use std::collections::HashMap;
+use std::io;
 use std::iter::successors;
 
 use domain::base::Name;
 use domain::base::iana::Rtype;
-use domain::base::name::FromStrError;
 use gossip_tokio::{Event, Member, MemberEvent, NodeId, Tags, Update};
 use indexmap::IndexMap;
 use rand::seq::index;
@@ -44,10 +44,11 @@ impl Zone {
     /// # Errors
     ///
     /// The name of the cluster is too long for the DNS, or has an empty part.
-    pub(super) fn new(cluster: &str) -> Result<Self, FromStrError> {
+    pub(super) fn new(cluster: &str) -> io::Result<Self> {
         let origin = format!("{}.gossip", normalize(cluster));
+        let invalid = |_| io::Error::other("the cluster name is not a valid DNS name");
         let mut zone = Self {
-            origin: Name::vec_from_str(origin.trim_start_matches('.'))?,
+            origin: Name::vec_from_str(origin.trim_start_matches('.')).map_err(invalid)?,
             stage: Stage::Joining,
             rrsets: HashMap::new(),
             names: HashMap::new(),
