@@ -24,7 +24,6 @@ use crate::state::Agent;
 
 /// The path parameter that names a key.
 #[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
 pub(super) struct Key {
     /// The key, which may contain slashes.
     key: String,

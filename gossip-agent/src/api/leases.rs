@@ -24,7 +24,6 @@ const HOLDER_PREFIX: &str = "gossip/lease/";
 
 /// A lease.
 #[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
 pub(super) struct Lease {
     /// The lease name: 1 to 128 bytes, which may contain slashes.
     name: String,

@@ -20,7 +20,6 @@ use crate::state::{Agent, name_of, problems};
 
 /// A member.
 #[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
 pub(super) struct Named {
     /// Member name, id, or id prefix of at least four digits. An ambiguous value returns 409.
     member: String,

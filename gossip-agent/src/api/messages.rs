@@ -24,7 +24,6 @@ const MAX_TIMEOUT_MS: u64 = 600_000;
 
 /// A topic.
 #[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
 pub(super) struct Topic {
     /// The topic name.
     topic: String,

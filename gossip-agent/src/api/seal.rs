@@ -15,7 +15,6 @@ use crate::state::Agent;
 
 /// The path parameter that names an encryption key.
 #[derive(Deserialize, IntoParams)]
-#[into_params(parameter_in = Path)]
 pub(super) struct KeyId {
     /// The key id.
     id: String,
