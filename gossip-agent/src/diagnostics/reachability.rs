@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
+use futures_util::StreamExt;
 use gossip_tokio::{CommandError, Member, NodeId, Query, QueryEnd, Status};
 
 use super::query::start_query;
@@ -77,10 +78,7 @@ struct Responses {
 impl Responses {
     async fn collect(query: Query) -> Result<Self, CommandError> {
         let (mut stream, _) = start_query(query.within(TIMEOUT)).await?;
-        let mut answers = HashMap::new();
-        while let Some((id, answer)) = stream.next().await {
-            answers.insert(id, answer);
-        }
+        let answers = stream.by_ref().collect().await;
         match stream.end() {
             Some(QueryEnd::Finished { silent, missed, .. }) => {
                 Ok(Self { answers, silent: silent.into_iter().chain(missed).collect() })

@@ -50,7 +50,7 @@ pub(super) fn write_lost(agent: &Agent) -> Vec<u8> {
 }
 
 pub(super) fn read_lost(answer: &[u8]) -> impl Iterator<Item = NodeId> {
-    answer.chunks_exact(16).filter_map(|id| id.try_into().ok().map(NodeId))
+    answer.as_chunks().0.iter().copied().map(NodeId)
 }
 
 /// Probes the other members on request, until the node stops. Requests that arrive during a run share its report.
