@@ -21,9 +21,6 @@ static DESCRIPTION: LazyLock<String> = LazyLock::new(|| {
     description.to_string()
 });
 
-/// The schemas whose optional fields are described as nullable.
-const NULLABLE: [&str; 2] = ["SharedKey", "Transport"];
-
 /// The introduction of the OpenAPI document, in Markdown.
 const OVERVIEW: &str = "\
 The agent serves this API on its Unix control socket, and over TCP if `--http` is set. There is no TLS. See \
@@ -98,13 +95,7 @@ fn describe_binary(body: &mut RequestBody) {
 /// Makes the derived schemas more precise.
 fn tighten_schemas(part: &mut Value) {
     match part {
-        Value::Object(fields) => {
-            for (name, field) in fields {
-                if !NULLABLE.contains(&name.as_str()) {
-                    tighten_schemas(field);
-                }
-            }
-        }
+        Value::Object(fields) => fields.values_mut().for_each(tighten_schemas),
         Value::Array(items) => items.iter_mut().for_each(tighten_schemas),
         _ => {}
     }

@@ -27,7 +27,6 @@ pub(crate) use self::lifecycle::{Ready, Reloaded};
 pub(crate) use self::messages::*;
 pub(crate) use self::seal::*;
 pub(crate) use self::transport::{Encryption, Transport};
-use crate::util::prose::count;
 
 /// How long a write to a TCP client may block before the agent closes the connection.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -128,15 +127,6 @@ pub(crate) struct Info {
 }
 
 impl Info {
-    /// Summarises the problems. An agent of an older version does not list them.
-    pub(crate) fn summary(&self) -> String {
-        match self.problems.as_deref() {
-            None => "unknown (older agent)".into(),
-            Some([]) => "good".into(),
-            Some(problems) => count(problems.len() as u64, "problem"),
-        }
-    }
-
     /// Returns whether traffic is encrypted, counting both encryption keys and TLS.
     pub(crate) fn encryption(&self) -> Encryption {
         let tls = self.transport.as_ref().filter(|transport| transport.protocol == "tls");

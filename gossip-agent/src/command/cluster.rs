@@ -22,7 +22,7 @@ pub(super) async fn info(common: &ClientOptions) -> Result<(), CliError> {
     }
     let count = |status| info.members.get(status).map(|count| format!("{count} {status}"));
     let counts: Vec<_> = STATUSES.into_iter().filter_map(count).collect();
-    let health = info.summary();
+    let health = output::health(&info);
     let encryption = match &info.key {
         Some(key) => format!("{}, mode {}, primary key {key}", info.encryption(), info.seal),
         None => info.encryption().to_string(),

@@ -7,9 +7,10 @@ use std::io::Write;
 use console::{Alignment, Term, measure_text_width, pad_str, style, truncate_str};
 use serde::Serialize;
 
-use crate::api_types::{Bytes, Member, Problem};
+use crate::api_types::{Bytes, Info, Member, Problem};
 use crate::cli::ClientOptions;
 use crate::client::CliError;
+use crate::util::prose::count;
 use crate::util::text::sanitize;
 
 /// The gap between table columns.
@@ -98,6 +99,15 @@ pub(crate) fn millis(ms: f64) -> String {
         ms if ms < 10.0 => format!("{ms:.2} ms"),
         ms if ms < 100.0 => format!("{ms:.1} ms"),
         ms => format!("{ms:.0} ms"),
+    }
+}
+
+/// Summarises the problems. An agent of an older version does not list them.
+pub(crate) fn health(info: &Info) -> String {
+    match info.problems.as_deref() {
+        None => "unknown (older agent)".into(),
+        Some([]) => "good".into(),
+        Some(problems) => count(problems.len() as u64, "problem"),
     }
 }
 

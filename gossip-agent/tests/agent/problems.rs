@@ -199,14 +199,13 @@ fn rolling_restart_leaves_no_problem() {
     let seed = agents[0].address();
     agents.extend([1, 2].map(|ordinal| start(new_dir(), ordinal, 0, &["--join", &seed])));
     agents.iter().for_each(Agent::until_healthy);
-    for ordinal in 0..3 {
-        assert_eq!(agents[ordinal].run(&["publish", "news", "restarting"]).0, 0);
-        let bind = agents[ordinal].address();
-        agents[ordinal].signal(Signal::TERM);
-        agents[ordinal].wait();
-        let dir = Rc::clone(&agents[ordinal].dir);
-        agents[ordinal] = start(dir, ordinal, 1, &["--join", &seed, "--bind", &bind]);
-        assert_eq!(agents[ordinal].run(&["wait"]).0, 0);
+    for (ordinal, agent) in agents.iter_mut().enumerate() {
+        assert_eq!(agent.run(&["publish", "news", "restarting"]).0, 0);
+        let bind = agent.address();
+        agent.signal(Signal::TERM);
+        agent.wait();
+        *agent = start(Rc::clone(&agent.dir), ordinal, 1, &["--join", &seed, "--bind", &bind]);
+        assert_eq!(agent.run(&["wait"]).0, 0);
     }
     for agent in &agents {
         // A busy machine may raise the local health score. No other problem may appear, even briefly.

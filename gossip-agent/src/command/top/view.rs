@@ -10,7 +10,7 @@ use ratatui::widgets::{Block, Clear, Paragraph, Row, Table, Widget, Wrap};
 
 use super::state::{Focus, State};
 use crate::api_types::{Encryption, Event, Info, Member, Problem, STATUSES};
-use crate::command::output::{age, cluster_name, millis, tags};
+use crate::command::output::{age, cluster_name, health, millis, tags};
 use crate::util::text::sanitize;
 
 /// Width from which the addresses of all members are shown. Below it the selected member shows its own.
@@ -70,7 +70,7 @@ fn draw_header(state: &State, area: Rect, buffer: &mut Buffer) {
     let names = format!(" {} on {} ", cluster_name(&info.cluster), sanitize(&info.name));
     let names = truncate_str(&names, usize::from(area.width / 2), "… ").into_owned();
     let first = std::iter::once(names.bold()).chain(counts).chain([settled(info)]);
-    let health = format!("   health {}", info.summary()).into();
+    let health = format!("   health {}", health(info)).into();
     let rate = state.rate;
     let traffic = format!(
         "   sends {:.0}/s {}   receives {:.0}/s {}",
