@@ -4,6 +4,8 @@ use std::io;
 
 use super::Address;
 
+pub(crate) type CliResult<T = ()> = Result<T, CliError>;
+
 /// The error of a CLI command. Its message says what to do next.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CliError {

@@ -11,7 +11,7 @@ use tokio::io::Interest;
 use tokio::net::unix::pipe;
 use tokio::time::{Instant, timeout};
 
-use super::{COMMAND_TIMEOUT, CliError, Client, MAX_RESPONSE_LEN};
+use super::{COMMAND_TIMEOUT, CliError, CliResult, Client, MAX_RESPONSE_LEN};
 use crate::api_types::WRITE_TIMEOUT;
 
 /// The messages of a stream of server-sent events.
@@ -42,7 +42,7 @@ impl Messages {
     }
 
     /// Returns the next message. The end of the stream is an error, because the caller expected more.
-    pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> Result<T, CliError> {
+    pub(crate) async fn next<T: DeserializeOwned>(&mut self) -> CliResult<T> {
         loop {
             while let Some(len) = self.buffer[self.read..].iter().position(|byte| *byte == b'\n') {
                 let line = &self.buffer[self.read..self.read + len];

@@ -22,7 +22,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
-pub(crate) use self::error::CliError;
+pub(crate) use self::error::{CliError, CliResult};
 use self::messages::Messages;
 use crate::api_types::Failure;
 use crate::cli::ClientOptions;
@@ -59,7 +59,7 @@ impl Display for Address {
 
 impl Address {
     /// Reads the option `--agent`: a path, or an address with or without `http://`.
-    fn read(text: &str) -> Result<Self, CliError> {
+    fn read(text: &str) -> CliResult<Self> {
         if text.starts_with("https://") {
             let advice =
                 "the agent does not serve HTTPS: use http://, or forward its socket with `ssh -L`";
@@ -104,7 +104,7 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    pub(crate) fn new(common: &ClientOptions) -> Result<Self, CliError> {
+    pub(crate) fn new(common: &ClientOptions) -> CliResult<Self> {
         let address = match &common.agent {
             Some(text) => Address::read(text)?,
             None => Address::Socket(socket_path::find()),
@@ -115,7 +115,7 @@ impl Client {
     }
 
     /// Sends a GET request and parses the JSON response.
-    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CliError> {
+    pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> CliResult<T> {
         self.request_json(Method::GET, path, Body::None).await
     }
 
@@ -125,7 +125,7 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<T, CliError> {
+    ) -> CliResult<T> {
         self.parse(&self.request(method, path, body).await?)
     }
 
@@ -135,7 +135,7 @@ impl Client {
         expected: &[StatusCode],
         method: Method,
         path: &str,
-    ) -> Result<Result<T, String>, CliError> {
+    ) -> CliResult<Result<T, String>> {
         let response = self.send(method, path, Body::None).await?;
         let status = response.status();
         if expected.contains(&status) {
@@ -153,13 +153,13 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<Vec<u8>, CliError> {
+    ) -> CliResult<Vec<u8>> {
         let response = self.send(method, path, body).await?;
         self.read(self.successful(response).await?).await
     }
 
     /// Opens a stream of messages with a GET request.
-    pub(crate) async fn get_stream(&self, path: &str) -> Result<Messages, CliError> {
+    pub(crate) async fn get_stream(&self, path: &str) -> CliResult<Messages> {
         self.stream(Method::GET, path, Body::None).await
     }
 
@@ -169,17 +169,17 @@ impl Client {
         method: Method,
         path: &str,
         body: Body,
-    ) -> Result<Messages, CliError> {
+    ) -> CliResult<Messages> {
         let response = self.send(method, path, body).await?;
         Ok(Messages::new(self.clone(), self.successful(response).await?))
     }
 
-    fn parse<T: DeserializeOwned>(&self, json: &[u8]) -> Result<T, CliError> {
+    fn parse<T: DeserializeOwned>(&self, json: &[u8]) -> CliResult<T> {
         serde_json::from_slice(json).map_err(|error| self.invalid_response(error))
     }
 
     /// Reads a response body.
-    async fn read(&self, response: Response<Incoming>) -> Result<Vec<u8>, CliError> {
+    async fn read(&self, response: Response<Incoming>) -> CliResult<Vec<u8>> {
         let mut body = response.into_body();
         let mut bytes = Vec::new();
         while let Some(frame) =
@@ -194,12 +194,7 @@ impl Client {
         Ok(bytes)
     }
 
-    async fn send(
-        &self,
-        method: Method,
-        path: &str,
-        body: Body,
-    ) -> Result<Response<Incoming>, CliError> {
+    async fn send(&self, method: Method, path: &str, body: Body) -> CliResult<Response<Incoming>> {
         let request = self.prepare(method, path, body)?;
         match &self.address {
             Address::Http(host) => self.exchange(TcpStream::connect(host), request).await,
@@ -208,10 +203,7 @@ impl Client {
     }
 
     /// Converts an error response into a [`CliError`].
-    async fn successful(
-        &self,
-        response: Response<Incoming>,
-    ) -> Result<Response<Incoming>, CliError> {
+    async fn successful(&self, response: Response<Incoming>) -> CliResult<Response<Incoming>> {
         if response.status().is_success() {
             return Ok(response);
         }
@@ -261,7 +253,7 @@ impl Client {
         &self,
         connecting: impl Future<Output = io::Result<S>>,
         request: Request<Full<Bytes>>,
-    ) -> Result<Response<Incoming>, CliError> {
+    ) -> CliResult<Response<Incoming>> {
         let address = || self.address.clone();
         let stream = match timeout(CONNECT_TIMEOUT, connecting).await {
             Ok(Ok(stream)) => stream,

@@ -11,11 +11,11 @@ use crate::api_types::{
     CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES, TagChange, Why,
 };
 use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the agent's status.
-pub(super) async fn info(common: &ClientOptions) -> Result<(), CliError> {
+pub(super) async fn info(common: &ClientOptions) -> CliResult {
     let info: Info = Client::new(common)?.get("/v1/info").await?;
     if common.json {
         return print_json(&info);
@@ -90,7 +90,7 @@ fn state(info: &Info) -> &'static str {
 }
 
 /// Prints why a member is suspect or dead.
-pub(super) async fn why(options: &OneMember) -> Result<(), CliError> {
+pub(super) async fn why(options: &OneMember) -> CliResult {
     let client = Client::new(&options.common)?;
     let path = format!("/v1/members/{}/why", url_encode(&options.member));
     let why: Why = match client.get(&path).await {
@@ -105,11 +105,7 @@ pub(super) async fn why(options: &OneMember) -> Result<(), CliError> {
 }
 
 /// Prints that no member suspects a member, which counts as success. Returns the error unless that member is up.
-async fn print_unsuspected(
-    client: &Client,
-    options: &OneMember,
-    text: String,
-) -> Result<(), CliError> {
+async fn print_unsuspected(client: &Client, options: &OneMember, text: String) -> CliResult {
     let mut members: Vec<Member> = client.get("/v1/members").await?;
     retain_named(&mut members, &options.member, |member| [&member.name, &member.id]);
     match &members[..] {
@@ -127,7 +123,7 @@ async fn print_unsuspected(
 }
 
 /// Joins through seeds. Fails if none of them responds.
-pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
+pub(super) async fn join(seeds: Seeds) -> CliResult {
     let client = Client::new(&seeds.common)?;
     if !seeds.common.json {
         let asked = sanitize(&seeds.seeds.join(", "));
@@ -155,7 +151,7 @@ pub(super) async fn join(seeds: Seeds) -> Result<(), CliError> {
 }
 
 /// Makes all members forget a dead one, or an isolated agent forget any peer.
-pub(super) async fn forget(options: &OneMember) -> Result<(), CliError> {
+pub(super) async fn forget(options: &OneMember) -> CliResult {
     let path = format!("/v1/members/{}", url_encode(&options.member));
     let client = Client::new(&options.common)?;
     client.request(Method::DELETE, &path, Body::None).await?;
@@ -164,11 +160,7 @@ pub(super) async fn forget(options: &OneMember) -> Result<(), CliError> {
 }
 
 /// Adds a note if the result of a command holds only for an isolated agent.
-async fn note_isolation(
-    client: &Client,
-    common: &ClientOptions,
-    consequence: &str,
-) -> Result<(), CliError> {
+async fn note_isolation(client: &Client, common: &ClientOptions, consequence: &str) -> CliResult {
     if !common.json && client.get::<Info>("/v1/info").await.is_ok_and(|info| info.isolated) {
         print_line(format!("note: this agent is isolated, so {consequence}"))?;
     }
@@ -176,7 +168,7 @@ async fn note_isolation(
 }
 
 /// Changes the tags of the agent's node, and prints all.
-pub(super) async fn tags(tags: Tags) -> Result<(), CliError> {
+pub(super) async fn tags(tags: Tags) -> CliResult {
     let change = TagChange { set: pairs(&tags.set)?, remove: tags.remove };
     let client = Client::new(&tags.common)?;
     let all: std::collections::BTreeMap<String, String> =

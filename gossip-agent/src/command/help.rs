@@ -7,16 +7,16 @@ use clap_complete::Shell;
 use clap_mangen::Man;
 
 use crate::cli::Cli;
-use crate::client::CliError;
+use crate::client::CliResult;
 
-pub(super) fn completions(shell: Shell) -> Result<(), CliError> {
+pub(super) fn completions(shell: Shell) -> CliResult {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "gossip", &mut script);
     Ok(std::io::stdout().write_all(&script)?)
 }
 
 /// Prints one page with all commands and their options.
-pub(super) fn manual() -> Result<(), CliError> {
+pub(super) fn manual() -> CliResult {
     Ok(std::io::stdout().write_all(&page()?)?)
 }
 

@@ -6,16 +6,16 @@ use std::io::Read;
 use std::path::Path;
 
 use crate::api_types::Bytes;
-use crate::client::CliError;
+use crate::client::{CliError, CliResult};
 use crate::util::text::into_text;
 
 /// Reads an argument that may be `-`, for the standard input.
-pub(crate) fn argument(text: String) -> Result<Vec<u8>, CliError> {
+pub(crate) fn argument(text: String) -> CliResult<Vec<u8>> {
     if text == "-" { read(Path::new("-")) } else { Ok(text.into_bytes()) }
 }
 
 /// Opens a file, or the standard input for `-`.
-pub(crate) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
+pub(crate) fn open(path: &Path) -> CliResult<Box<dyn Read>> {
     if path == Path::new("-") {
         return Ok(Box::new(std::io::stdin()));
     }
@@ -23,7 +23,7 @@ pub(crate) fn open(path: &Path) -> Result<Box<dyn Read>, CliError> {
 }
 
 /// Reads a file, or the standard input for `-`. Stops one byte after the limit, since the input may be endless.
-fn read(path: &Path) -> Result<Vec<u8>, CliError> {
+fn read(path: &Path) -> CliResult<Vec<u8>> {
     let mut bytes = Vec::new();
     let limit = Bytes::MAX_LEN;
     let mut input = open(path)?.take(limit as u64 + 1);
@@ -37,7 +37,7 @@ fn read(path: &Path) -> Result<Vec<u8>, CliError> {
 }
 
 /// Reads a text from a file, or from the standard input for `-`.
-pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
+pub(crate) fn read_text(path: &Path) -> CliResult<String> {
     // A file of this size is the wrong argument, not a value that the agent would refuse.
     let bytes = read(path).map_err(|error| CliError::Usage(error.to_string()))?;
     into_text(bytes).map_err(|error| unreadable(path, &error))
@@ -48,7 +48,7 @@ pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> CliError {
 }
 
 /// Reads `KEY=VALUE` pairs.
-pub(crate) fn pairs(texts: &[String]) -> Result<BTreeMap<String, String>, CliError> {
+pub(crate) fn pairs(texts: &[String]) -> CliResult<BTreeMap<String, String>> {
     let pair = |text: &String| match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
         _ => {

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::output::{done, print_json, print_line, problem};
 use crate::api_types::{Info, Ready, Reloaded};
 use crate::cli::{ClientOptions, Wait};
-use crate::client::{Body, CliError, Client};
+use crate::client::{Body, CliError, CliResult, Client};
 use crate::util::prose::count;
 use crate::util::text::{print_stderr, sanitize};
 
@@ -19,7 +19,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const MIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Waits until the agent is ready. It need not have started yet.
-pub(super) async fn wait(options: &Wait) -> Result<(), CliError> {
+pub(super) async fn wait(options: &Wait) -> CliResult {
     let started = Instant::now();
     let remaining = || options.timeout.saturating_sub(started.elapsed());
     loop {
@@ -87,18 +87,14 @@ pub(super) async fn warn_unless_ready(common: &ClientOptions) {
 }
 
 /// Asks whether the agent is ready. The inner error is its reason why not.
-async fn probe(
-    client: &Client,
-    path: &str,
-    limit: Duration,
-) -> Result<Result<Ready, String>, CliError> {
+async fn probe(client: &Client, path: &str, limit: Duration) -> CliResult<Result<Ready, String>> {
     let request = client.request_unless(&[StatusCode::SERVICE_UNAVAILABLE], Method::GET, path);
     let answer = timeout(limit.max(MIN_REQUEST_TIMEOUT), request).await;
     answer.unwrap_or_else(|_| Err(client.timeout_error()))
 }
 
 /// Makes the agent reload its settings. The command fails unless all changes are applied.
-pub(super) async fn reload(common: &ClientOptions) -> Result<(), CliError> {
+pub(super) async fn reload(common: &ClientOptions) -> CliResult {
     let client = Client::new(common)?;
     let outcome: Reloaded = client.request_json(Method::POST, "/v1/reload", Body::None).await?;
     let Reloaded { applied, not_applied, warnings } = &outcome;
@@ -122,7 +118,7 @@ pub(super) async fn reload(common: &ClientOptions) -> Result<(), CliError> {
 }
 
 /// Makes the agent leave the cluster and stop.
-pub(super) async fn leave(common: &ClientOptions) -> Result<(), CliError> {
+pub(super) async fn leave(common: &ClientOptions) -> CliResult {
     Client::new(common)?.request(Method::POST, "/v1/leave", Body::None).await?;
     done(common, "the agent has left the cluster and is stopping")
 }

@@ -11,7 +11,7 @@ use super::output::{
 };
 use crate::api_types::{Event, Info, LIVE_STATUSES, MIN_ID_PREFIX, Member, RoundTrip, STATUSES};
 use crate::cli::{Members, RoundTrips};
-use crate::client::{CliError, Client};
+use crate::client::{CliError, CliResult, Client};
 use crate::util::text::{print_stderr, sanitize};
 
 /// The codes of the problems that keep the member list from being current.
@@ -26,7 +26,7 @@ struct MemberList<'a> {
 }
 
 /// Prints the members, and again after each change if wanted.
-pub(super) async fn list(options: Members) -> Result<(), CliError> {
+pub(super) async fn list(options: Members) -> CliResult {
     let filter = Filter::new(&options)?;
     let client = Client::new(&options.common)?;
     // Subscribe before fetching the list, so that no change is missed.
@@ -69,10 +69,7 @@ fn outline(member: &Member) -> ([String; 3], BTreeMap<String, String>) {
     ([&member.id, &member.status, &member.address].map(Clone::clone), member.tags.clone())
 }
 
-pub(super) fn print(
-    members: &[Member],
-    duplicate_names: &BTreeSet<String>,
-) -> Result<(), CliError> {
+pub(super) fn print(members: &[Member], duplicate_names: &BTreeSet<String>) -> CliResult {
     if members.is_empty() {
         return print_line("no members match");
     }
@@ -112,7 +109,7 @@ struct Filter {
 }
 
 impl Filter {
-    fn new(options: &Members) -> Result<Self, CliError> {
+    fn new(options: &Members) -> CliResult<Self> {
         let statuses: Vec<_> = options.status.iter().flat_map(|word| statuses_of(word)).collect();
         if let Some(unknown) = statuses.iter().find(|status| !STATUSES.contains(status)) {
             let known = STATUSES.join(", ");
@@ -146,7 +143,7 @@ fn statuses_of(word: &str) -> Vec<&str> {
 }
 
 /// Probes all live members and prints their RTTs, lowest first and unresponsive members last.
-pub(super) async fn round_trips(options: &RoundTrips) -> Result<(), CliError> {
+pub(super) async fn round_trips(options: &RoundTrips) -> CliResult {
     let RoundTrips { member, common, .. } = options;
     let mut trips: Vec<RoundTrip> = Client::new(common)?.get("/v1/rtt").await?;
     if let Some(member) = member {

@@ -10,12 +10,12 @@ use super::lifecycle::warn_unless_ready;
 use super::output::{member, millis, payload, print_json, print_line};
 use crate::api_types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::util::prose::count;
 use crate::util::text::{print_stderr, quoted, sanitize};
 
 /// Prints events as they come.
-pub(super) async fn events(options: &Events) -> Result<(), CliError> {
+pub(super) async fn events(options: &Events) -> CliResult {
     let client = Client::new(&options.common)?;
     let last = options.last.map(|last| format!("?last={last}")).unwrap_or_default();
     let path = format!("/v1/events{last}");
@@ -39,7 +39,7 @@ pub(super) async fn events(options: &Events) -> Result<(), CliError> {
     }
 }
 
-pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
+pub(super) async fn publish(publish: Publish) -> CliResult {
     warn_unless_ready(&publish.common).await;
     let path = format!("/v1/topics/{}", url_encode(&publish.topic));
     let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
@@ -52,7 +52,7 @@ pub(super) async fn publish(publish: Publish) -> Result<(), CliError> {
 }
 
 /// Prints the messages on a topic as they come.
-pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
+pub(super) async fn subscribe(subscribe: &Subscribe) -> CliResult {
     warn_unless_ready(&subscribe.common).await;
     let client = Client::new(&subscribe.common)?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
@@ -95,7 +95,7 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> Result<(), CliError> {
 }
 
 /// Prints responses as they arrive, and the summary on standard error.
-pub(super) async fn query(query: Query) -> Result<(), CliError> {
+pub(super) async fn query(query: Query) -> CliResult {
     warn_unless_ready(&query.common).await;
     let client = Client::new(&query.common)?;
     let payload = argument(query.payload.unwrap_or_default())?;

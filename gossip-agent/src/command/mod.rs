@@ -18,7 +18,7 @@ mod top;
 use std::process::ExitCode;
 
 use crate::cli::{Command, RoundTrips};
-use crate::client::CliError;
+use crate::client::{CliError, CliResult};
 use crate::util::text::print_error;
 
 /// Runs a command, and reports its error on the standard error.
@@ -36,7 +36,7 @@ pub(crate) fn run(command: Command) -> ExitCode {
     }
 }
 
-async fn execute(command: Command) -> Result<ExitCode, CliError> {
+async fn execute(command: Command) -> CliResult<ExitCode> {
     let result = match command {
         Command::Lease(options) => return lease::run(&options).await,
         Command::Members(options) => members::list(options).await,

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use crate::api_types::{Bytes, Info, Member, Problem};
 use crate::cli::ClientOptions;
-use crate::client::CliError;
+use crate::client::CliResult;
 use crate::util::prose::count;
 use crate::util::text::sanitize;
 
@@ -19,7 +19,7 @@ const COLUMN_GAP: usize = 2;
 /// Smallest width to which a table reduces a column.
 const MIN_COLUMN_WIDTH: usize = 6;
 
-pub(crate) fn print_line(line: impl Display) -> Result<(), CliError> {
+pub(crate) fn print_line(line: impl Display) -> CliResult {
     Ok(writeln!(std::io::stdout(), "{line}")?)
 }
 
@@ -40,17 +40,17 @@ pub(crate) fn name(member: &Member, duplicate_names: &BTreeSet<String>) -> Strin
 }
 
 /// Prints a value as a line of JSON.
-pub(crate) fn print_json(value: &impl Serialize) -> Result<(), CliError> {
+pub(crate) fn print_json(value: &impl Serialize) -> CliResult {
     print_line(serde_json::to_string(value).expect("the types of the API are JSON"))
 }
 
 /// Reports a success that has no other result.
-pub(super) fn done(common: &ClientOptions, text: &str) -> Result<(), CliError> {
+pub(super) fn done(common: &ClientOptions, text: &str) -> CliResult {
     if common.json { print_json(&serde_json::json!({ "done": true })) } else { print_line(text) }
 }
 
 /// Prints a list as the only field of a JSON object, so that fields can be added later.
-pub(crate) fn print_json_list(name: &str, list: &[impl Serialize]) -> Result<(), CliError> {
+pub(crate) fn print_json_list(name: &str, list: &[impl Serialize]) -> CliResult {
     print_json(&BTreeMap::from([(name, list)]))
 }
 
@@ -144,7 +144,7 @@ impl Table {
         self.rows.push(cells.into());
     }
 
-    pub(crate) fn print(&self) -> Result<(), CliError> {
+    pub(crate) fn print(&self) -> CliResult {
         let width = Term::stdout().size_checked().map(|(_, width)| width.into());
         print_line(self.lines(width.unwrap_or(usize::MAX)).join("\n"))
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::output::{print_json_list, print_line};
 use crate::api_types::{Info, Links, Probing, Reach};
 use crate::cli::ClientOptions;
-use crate::client::{CliError, Client};
+use crate::client::{CliError, CliResult, Client};
 use crate::util::prose::{agree, list};
 use crate::util::text::sanitize;
 
@@ -13,7 +13,7 @@ use crate::util::text::sanitize;
 const MAX_NAMES: usize = 8;
 
 /// Prints which members cannot reach others, and fails if there are any.
-pub(super) async fn run(common: &ClientOptions) -> Result<(), CliError> {
+pub(super) async fn run(common: &ClientOptions) -> CliResult {
     let client = Client::new(common)?;
     let reaches: Vec<Reach> = client.get("/v1/reachability").await?;
     let totals = Totals::new(&reaches);

@@ -9,10 +9,10 @@ use super::input::read_text;
 use super::output::{Table, age, done, print_json, print_line};
 use crate::api_types::{self, NewSealKey, SealMode};
 use crate::cli::{ClientOptions, KeyChoice, Seal};
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::util::text::sanitize;
 
-pub(super) async fn run(command: Seal) -> Result<(), CliError> {
+pub(super) async fn run(command: Seal) -> CliResult {
     match command {
         Seal::Generate { aes } => generate(aes),
         Seal::List(common) => list(&common).await,
@@ -33,12 +33,12 @@ pub(super) async fn run(command: Seal) -> Result<(), CliError> {
     }
 }
 
-fn generate(aes: bool) -> Result<(), CliError> {
+fn generate(aes: bool) -> CliResult {
     let suite = if aes { Suite::Aes256GcmSiv } else { Suite::default() };
     print_line(generate_key(suite)?.reveal())
 }
 
-async fn list(common: &ClientOptions) -> Result<(), CliError> {
+async fn list(common: &ClientOptions) -> CliResult {
     let seal: api_types::Seal = Client::new(common)?.get("/v1/seal").await?;
     if common.json {
         return print_json(&seal);
@@ -70,7 +70,7 @@ async fn list(common: &ClientOptions) -> Result<(), CliError> {
 }
 
 /// Adds a key from a file. The key is validated locally, so the contents of a wrong file never leave the machine.
-async fn add(file: PathBuf, shareable: bool, common: &ClientOptions) -> Result<(), CliError> {
+async fn add(file: PathBuf, shareable: bool, common: &ClientOptions) -> CliResult {
     let text = read_text(&file)?;
     let mut lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -89,12 +89,7 @@ async fn add(file: PathBuf, shareable: bool, common: &ClientOptions) -> Result<(
     done(common, &text)
 }
 
-async fn change(
-    choice: &KeyChoice,
-    method: Method,
-    action: &str,
-    text: &str,
-) -> Result<(), CliError> {
+async fn change(choice: &KeyChoice, method: Method, action: &str, text: &str) -> CliResult {
     let force = if choice.force { "?force=true" } else { "" };
     let path = format!("/v1/seal/keys/{}{action}{force}", url_encode(&choice.id));
     Client::new(&choice.common)?.request(method, &path, Body::None).await?;

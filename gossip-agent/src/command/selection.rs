@@ -5,11 +5,11 @@ use super::members::{print, retain_named};
 use super::output::{duplicate_names, millis, print_json, print_json_list, print_line};
 use crate::api_types::Member;
 use crate::cli::{ClientOptions, Nearest, Owners};
-use crate::client::{CliError, Client, url_encode};
+use crate::client::{CliError, CliResult, Client, url_encode};
 use crate::util::text::{print_stderr, sanitize};
 
 /// Prints the owners of a shard key, primary owner first.
-pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
+pub(super) async fn owners(options: &Owners) -> CliResult {
     let Owners { key, count, tags, apart, weight, common } = options;
     let options = [
         ("owners", Some(key.clone())),
@@ -37,7 +37,7 @@ pub(super) async fn owners(options: &Owners) -> Result<(), CliError> {
 }
 
 /// Prints the members that are up, the nearest first.
-pub(super) async fn nearest(options: &Nearest) -> Result<(), CliError> {
+pub(super) async fn nearest(options: &Nearest) -> CliResult {
     let Nearest { tags, count, common } = options;
     let count = count.map(|count| count.to_string());
     list(&[("nearest", Some("true".into())), ("count", count)], tags, common).await?;
@@ -49,7 +49,7 @@ async fn list(
     options: &[(&str, Option<String>)],
     tags: &[String],
     common: &ClientOptions,
-) -> Result<Vec<Member>, CliError> {
+) -> CliResult<Vec<Member>> {
     let mut query = Vec::new();
     for (name, value) in options {
         if let Some(value) = value {
@@ -74,11 +74,7 @@ async fn list(
 }
 
 /// Prints the estimated RTT between two members.
-pub(super) async fn distance(
-    one: &str,
-    other: &str,
-    common: &ClientOptions,
-) -> Result<(), CliError> {
+pub(super) async fn distance(one: &str, other: &str, common: &ClientOptions) -> CliResult {
     let path = format!("/v1/members?from={}", url_encode(one));
     let mut members: Vec<Member> = Client::new(common)?.get(&path).await?;
     members.retain(|member| !["dead", "left"].contains(&member.status.as_str()));

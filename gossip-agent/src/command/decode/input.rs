@@ -4,7 +4,7 @@ use std::io::{Cursor, Read};
 use std::path::Path;
 
 use super::capture::{Format, payload};
-use crate::client::CliError;
+use crate::client::{CliError, CliResult};
 use crate::command::input::{open, unreadable};
 use crate::util::text::BYTE_ORDER_MARK;
 
@@ -16,7 +16,7 @@ pub(super) enum Input {
 }
 
 impl Input {
-    pub(super) fn read(path: &Path) -> Result<Self, CliError> {
+    pub(super) fn read(path: &Path) -> CliResult<Self> {
         let mut file = open(path)?;
         let mut start = Vec::new();
         file.by_ref().take(4).read_to_end(&mut start).map_err(|error| unreadable(path, &error))?;
@@ -29,7 +29,7 @@ impl Input {
 }
 
 /// Returns the bytes in a file, which may be hex-encoded with spaces, colons, commas and `#` comments.
-pub(super) fn bytes(file: Vec<u8>) -> Result<Vec<u8>, CliError> {
+pub(super) fn bytes(file: Vec<u8>) -> CliResult<Vec<u8>> {
     let is_text = file.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
     // A datagram begins with a control character, and so does a frame.
     if !is_text && file.first().is_some_and(|first| *first < 0x20) {
@@ -80,7 +80,7 @@ fn parse_dump_line(line: &str) -> Option<(usize, String)> {
 }
 
 /// Decodes hexadecimal digits.
-fn hexadecimal(digits: impl Iterator<Item = char>) -> Result<Vec<u8>, CliError> {
+fn hexadecimal(digits: impl Iterator<Item = char>) -> CliResult<Vec<u8>> {
     let digits: Option<Vec<u8>> = digits.map(|c| c.to_digit(16).map(|digit| digit as u8)).collect();
     let digits = digits.filter(|digits| !digits.is_empty()).ok_or_else(no_digits)?;
     let (pairs, rest) = digits.as_chunks::<2>();

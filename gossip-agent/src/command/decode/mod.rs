@@ -12,7 +12,7 @@ use self::input::Input;
 use super::input::read_text;
 use super::output::{print_json, print_line};
 use crate::cli::Decode;
-use crate::client::CliError;
+use crate::client::{CliError, CliResult};
 use crate::util::env::expand_tilde;
 use crate::util::text::sanitize;
 
@@ -34,7 +34,7 @@ struct Explanation {
 }
 
 /// Explains the bytes in a file.
-pub(super) fn run(options: &Decode) -> Result<(), CliError> {
+pub(super) fn run(options: &Decode) -> CliResult {
     let ring = match &options.key_file {
         Some(file) => {
             let wrong = |error| CliError::Usage(format!("{}: {error}", file.display()));
@@ -104,7 +104,7 @@ impl Explanation {
         Self { form: "frame", length: bytes.len(), fault, ..Self::default() }
     }
 
-    fn print(&self) -> Result<(), CliError> {
+    fn print(&self) -> CliResult {
         print_line(format_args!("{} of {} bytes", self.form, self.length))?;
         self.around.iter().try_for_each(print_field)?;
         for Message { kind, name, length, fields } in &self.messages {
@@ -116,7 +116,7 @@ impl Explanation {
 }
 
 /// Prints a line: the bytes, or the first of many, then the name and the value.
-fn print_field(Field { name, bytes, value }: &Field) -> Result<(), CliError> {
+fn print_field(Field { name, bytes, value }: &Field) -> CliResult {
     let mut shown: String =
         bytes.iter().take(BYTES_PER_LINE).map(|byte| format!("{byte:02x} ")).collect();
     if bytes.len() > BYTES_PER_LINE {

@@ -7,17 +7,13 @@ use hyper::Method;
 use super::export_file;
 use crate::api_types::{ImportProgress, Info, KeyChange, KeyValue, SharedKey};
 use crate::cli::ClientOptions;
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::command::input::{open, unreadable};
 use crate::command::output::{done, print_line};
 use crate::util::file::replace_file;
 use crate::util::text::print_stderr;
 
-pub(super) async fn export(
-    path: &Path,
-    prefix: &str,
-    common: &ClientOptions,
-) -> Result<(), CliError> {
+pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) -> CliResult {
     let client = connect(common).await?;
     // Unlike the list of keys, a watch has no size limit, and the agent need not copy its whole store.
     let watch = format!("/v1/kv-watch?prefix={}", url_encode(prefix));
@@ -41,7 +37,7 @@ pub(super) async fn export(
     done(common, &format!("keys exported: {total}"))
 }
 
-pub(super) async fn import(path: &Path, common: &ClientOptions) -> Result<(), CliError> {
+pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
     let keys = export_file::read(open(path)?).map_err(|error| unreadable(path, &error))?;
     let total = keys.len();
     let client = connect(common).await?;
@@ -61,7 +57,7 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> Result<(), Cl
 
 /// Returns a client of an agent that has all keys. Otherwise an export would omit some, and an import would not count
 /// them towards the limits.
-async fn connect(common: &ClientOptions) -> Result<Client, CliError> {
+async fn connect(common: &ClientOptions) -> CliResult<Client> {
     let client = Client::new(common)?;
     let refusal = |reason| {
         CliError::Refused(format!(

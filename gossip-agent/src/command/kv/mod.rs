@@ -15,10 +15,10 @@ use super::output::{
 };
 use crate::api_types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::util::text::print_stderr;
 
-pub(super) async fn run(command: Kv) -> Result<(), CliError> {
+pub(super) async fn run(command: Kv) -> CliResult {
     if let Kv::Get(KeyName { common, .. })
     | Kv::Set(SetKey { common, .. })
     | Kv::Rm(RemoveKey { common, .. })
@@ -39,7 +39,7 @@ pub(super) async fn run(command: Kv) -> Result<(), CliError> {
 }
 
 /// Prints a value unchanged, followed by a newline on a terminal.
-async fn get(name: &KeyName) -> Result<(), CliError> {
+async fn get(name: &KeyName) -> CliResult {
     let owner = name.own.as_ref().map(|owner| format!("?owner={}", url_encode(owner)));
     let path = format!("/v1/kv/{}{}", url_encode(&name.key), owner.unwrap_or_default());
     let value: KeyValue = Client::new(&name.common)?.get(&path).await?;
@@ -59,7 +59,7 @@ async fn get(name: &KeyName) -> Result<(), CliError> {
     Ok(output.flush()?)
 }
 
-async fn set(key: SetKey) -> Result<(), CliError> {
+async fn set(key: SetKey) -> CliResult {
     let mut path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
     if let Some(ttl) = key.ttl {
         path += &format!("&ttl_ms={}", ttl.as_millis());
@@ -69,13 +69,13 @@ async fn set(key: SetKey) -> Result<(), CliError> {
     done(&key.common, "set")
 }
 
-async fn remove(key: &RemoveKey) -> Result<(), CliError> {
+async fn remove(key: &RemoveKey) -> CliResult {
     let path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
     Client::new(&key.common)?.request(Method::DELETE, &path, Body::None).await?;
     done(&key.common, "removed")
 }
 
-async fn list(prefix: &Prefix) -> Result<(), CliError> {
+async fn list(prefix: &Prefix) -> CliResult {
     let keys: Vec<KeyValue> = Client::new(&prefix.common)?
         .get(&format!("/v1/kv?prefix={}", url_encode(&prefix.prefix)))
         .await?;
@@ -120,7 +120,7 @@ fn departed_status(key: &KeyValue) -> Option<&str> {
 }
 
 /// Prints the keys, and then their changes.
-async fn watch(prefix: &Prefix) -> Result<(), CliError> {
+async fn watch(prefix: &Prefix) -> CliResult {
     let client = Client::new(&prefix.common)?;
     let path = format!("/v1/kv-watch?prefix={}", url_encode(&prefix.prefix));
     let mut changes = client.get_stream(&path).await?;

@@ -7,7 +7,7 @@ use tokio::time::{sleep, timeout};
 
 use super::deadline::Deadline;
 use crate::api_types::lease::{Grant, Holder, MAX_WAIT};
-use crate::client::{Body, CliError, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, Client, url_encode};
 use crate::supervisor::Moment;
 
 /// Longest pause between renewals. An agent that leaves waits for the next one, and then for the command.
@@ -55,7 +55,7 @@ impl Claim {
         client: Client,
         name: &str,
         limit: Option<Duration>,
-    ) -> Result<(Self, Deadline), CliError> {
+    ) -> CliResult<(Self, Deadline)> {
         let limit = limit.unwrap_or(Duration::MAX);
         let mut has_responded = is_agent_present(&client, name).await;
         let started = Instant::now();
@@ -110,7 +110,7 @@ impl Claim {
         client: &Client,
         name: &str,
         wait: Duration,
-    ) -> Result<Option<(Self, Deadline)>, CliError> {
+    ) -> CliResult<Option<(Self, Deadline)>> {
         let request = format!("{}?wait_ms={}", path(name), wait.as_millis().max(1));
         // The wait has expired, or the agent is leaving.
         let retryable = [StatusCode::CONFLICT, StatusCode::SERVICE_UNAVAILABLE];
@@ -136,7 +136,7 @@ impl Claim {
         }
     }
 
-    async fn renew(&self) -> Result<Deadline, CliError> {
+    async fn renew(&self) -> CliResult<Deadline> {
         let sent_at = Moment::now();
         let grant =
             self.client.request_unless(&[StatusCode::CONFLICT], Method::PUT, &self.path).await?;

@@ -20,13 +20,13 @@ use tokio::time::sleep;
 
 use self::claim::Claim;
 use crate::cli::Lease;
-use crate::client::{CliError, Client};
+use crate::client::{CliError, CliResult, Client};
 use crate::supervisor::{self, Signals};
 use crate::util::text::{print_stderr, sanitize};
 
 const QUIET_WAIT: Duration = Duration::from_secs(5);
 
-pub(super) async fn run(options: &Lease) -> Result<ExitCode, CliError> {
+pub(super) async fn run(options: &Lease) -> CliResult<ExitCode> {
     let client = Client::new(&options.common)?;
     // Otherwise a script with an empty variable would succeed whenever another member holds the lease.
     if options.command.is_empty()

@@ -2,11 +2,11 @@
 
 use super::claim;
 use crate::api_types::lease::{Holder, LeaseList};
-use crate::client::{CliError, Client};
+use crate::client::{CliResult, Client};
 use crate::command::output::{Table, print_json, print_line, short, status};
 use crate::util::text::sanitize;
 
-pub(super) async fn holder(client: &Client, lease: &str, is_json: bool) -> Result<(), CliError> {
+pub(super) async fn holder(client: &Client, lease: &str, is_json: bool) -> CliResult {
     let holder: Holder = client.get(&claim::path(lease)).await?;
     if is_json {
         return print_json(&holder);
@@ -16,7 +16,7 @@ pub(super) async fn holder(client: &Client, lease: &str, is_json: bool) -> Resul
 }
 
 /// Prints the holders, the voters and the quorum.
-pub(super) async fn list(client: &Client, is_json: bool) -> Result<(), CliError> {
+pub(super) async fn list(client: &Client, is_json: bool) -> CliResult {
     let list: LeaseList = client.get("/v1/leases").await?;
     if is_json {
         return print_json(&list);

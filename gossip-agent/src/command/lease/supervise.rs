@@ -14,7 +14,7 @@ use super::claim::Claim;
 use super::deadline::Deadline;
 use super::diagnosis::Diagnosis;
 use super::duplicates::{Duplicates, Recipient};
-use crate::client::CliError;
+use crate::client::{CliError, CliResult};
 use crate::supervisor::{Event, Job, Moment, Options, Signals, Terminal};
 use crate::util::text::{print_stderr, sanitize};
 
@@ -49,7 +49,7 @@ pub(super) async fn run(
     deadline: Deadline,
     command: &[OsString],
     terminate: Signals,
-) -> Result<ExitStatus, CliError> {
+) -> CliResult<ExitStatus> {
     let mut run = match Run::start(claim, deadline, command, terminate).await {
         Ok(run) => run,
         Err(error) => {

@@ -17,7 +17,7 @@ use self::state::{Effect, State};
 use super::output::print_json;
 use crate::api_types::{Event, Why};
 use crate::cli::ClientOptions;
-use crate::client::{CliError, Client, url_encode};
+use crate::client::{CliError, CliResult, Client, url_encode};
 use crate::supervisor::Signals;
 use crate::util::text::sanitize;
 
@@ -30,13 +30,13 @@ const UPDATE_QUEUE: usize = 64;
 /// An update for the view.
 enum Update {
     Terminal(event::Event),
-    Snapshot(Result<Snapshot, CliError>),
+    Snapshot(CliResult<Snapshot>),
     Event(Event),
-    Why(Result<Why, CliError>),
+    Why(CliResult<Why>),
 }
 
 /// Shows the cluster until the user quits. Without a terminal it prints JSON alone.
-pub(crate) async fn run(common: &ClientOptions) -> Result<(), CliError> {
+pub(crate) async fn run(common: &ClientOptions) -> CliResult {
     let client = Client::new(common)?;
     let first = poll(&client).await?;
     if common.json {
@@ -74,7 +74,7 @@ async fn show(
     mut updates: Receiver<Update>,
     client: &Client,
     sender: &Sender<Update>,
-) -> Result<(), CliError> {
+) -> CliResult {
     loop {
         terminal.draw(|frame| {
             view::draw(&state, frame.area(), frame.buffer_mut());
@@ -154,7 +154,7 @@ async fn why(client: Client, id: String, sender: Sender<Update>) {
 }
 
 /// Prints a line of JSON each second.
-async fn print(client: &Client, mut snapshot: Snapshot) -> Result<(), CliError> {
+async fn print(client: &Client, mut snapshot: Snapshot) -> CliResult {
     loop {
         print_json(&snapshot)?;
         sleep(POLL_INTERVAL).await;

@@ -6,7 +6,7 @@ use hyper::Method;
 use serde::Serialize;
 
 use crate::api_types::{Info, Member};
-use crate::client::{Body, CliError, Client};
+use crate::client::{Body, CliResult, Client};
 
 /// The agent and its members at one moment.
 #[derive(Debug, Serialize)]
@@ -27,7 +27,7 @@ pub(super) struct Traffic {
     pub(super) bytes_received: f64,
 }
 
-pub(super) async fn poll(client: &Client) -> Result<Snapshot, CliError> {
+pub(super) async fn poll(client: &Client) -> CliResult<Snapshot> {
     let info = client.get("/v1/info").await?;
     let members = client.get("/v1/members").await?;
     let metrics = client.request(Method::GET, "/metrics", Body::None).await?;

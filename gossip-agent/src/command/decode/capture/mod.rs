@@ -14,7 +14,7 @@ use serde::Serialize;
 
 use self::packet::{Datagram, Skipped, datagram};
 use super::{Explanation, Inspector};
-use crate::client::CliError;
+use crate::client::{CliError, CliResult};
 use crate::command::output::{print_json, print_line};
 use crate::util::text::print_stderr;
 
@@ -77,7 +77,7 @@ pub(super) fn run(
     input: impl Read,
     inspector: &Inspector,
     json: bool,
-) -> Result<(), CliError> {
+) -> CliResult {
     let mut summary = Summary::default();
     let end = read(format, input, |packet| match captured(&packet, inspector) {
         Ok(captured) => {
@@ -107,8 +107,8 @@ pub(super) fn run(
 fn read(
     format: Format,
     input: impl Read,
-    mut on_packet: impl FnMut(Packet<'_>) -> Result<(), CliError>,
-) -> Result<(), CliError> {
+    mut on_packet: impl FnMut(Packet<'_>) -> CliResult,
+) -> CliResult {
     match format {
         Format::Pcap => {
             let mut reader = PcapReader::new(input).map_err(damaged)?;
@@ -176,7 +176,7 @@ fn captured<'a>(packet: &Packet<'a>, inspector: &Inspector) -> Result<Captured<'
 }
 
 impl Captured<'_> {
-    fn print(&self) -> Result<(), CliError> {
+    fn print(&self) -> CliResult {
         let Datagram { from, to, .. } = self.datagram;
         print_line(format_args!("{}  {from} > {to}", self.time))?;
         self.explanation.print()?;
