@@ -15,7 +15,7 @@ pub(crate) const CLUSTER: &str = "test";
 
 /// A network that gives each node a new address.
 pub(crate) struct Net {
-    network: Network,
+    pub(crate) network: Network,
     hosts: Cell<u8>,
 }
 

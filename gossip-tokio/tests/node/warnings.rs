@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conformance::Log;
 use gossip_core::{CommandError, JoinError, Scope};
-use gossip_driver::Warning;
+use gossip_driver::{DropReason, Gossip, TopicUpdate, Warning};
 use tracing::Level;
 
 use crate::net::{Net, base_config, own_id};
@@ -87,4 +87,57 @@ async fn key_limit_is_named_and_logged_once() {
     assert_eq!(keys.exceeded_limit(Scope::Shared, "c", "1"), None);
     done(node.shutdown()).await;
     log.has_once(Level::WARN, "key limit reached: this member owns 2 keys (`keys.max_per_member`)");
+}
+
+fn counter(node: &Gossip, name: &str) -> u64 {
+    let text: String = node.metrics().iter().map(ToString::to_string).collect();
+    let value = text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
+    value.expect("the counter")
+}
+
+#[tokio::test(start_paused = true)]
+async fn dropped_events_warn_and_count() {
+    let net = Net::new();
+    let id = own_id();
+    let log = Log::of(id);
+    let node = net.node(1).id(id).start().await.unwrap();
+    // The snapshot fills the buffer.
+    let _slow = node.events_with_capacity(1);
+    let mut quick = node.events();
+    for key in ["a", "b", "c"] {
+        node.keys().set(Scope::Shared, key, "1").unwrap();
+    }
+    assert_eq!(counter(&node, "gossip_dropped_events_total"), 3);
+    assert_eq!(node.current_warnings(), [Warning::Dropped(DropReason::SlowEventReader)]);
+    log.has_once(Level::WARN, "dropped events");
+    assert_eq!(std::iter::from_fn(|| quick.try_next()).count(), 4, "no warning is among them");
+
+    tokio::time::advance(base_config().join.timeout * 3).await;
+    assert_eq!(node.current_warnings(), []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn gap_warns_and_counts() {
+    let net = Net::new();
+    let id = own_id();
+    let log = Log::of(id);
+    let config = base_config().with(|config| config.broadcast.window = Duration::from_secs(2));
+    let mut nodes = net.cluster_with(2, config.clone()).await;
+    nodes.push(net.node(3).id(id).config(config).start().await.unwrap());
+    let [publisher, _, subscriber] = &nodes[..] else { unreachable!() };
+    joins(subscriber, publisher).await;
+    let mut updates = subscriber.topic("news").subscribe();
+    done(publisher.topic("news").publish("first")).await.unwrap();
+    assert!(matches!(done(updates.next()).await, Some(TopicUpdate::Message(_))));
+
+    net.network.partition([subscriber.local_addr()]);
+    done(publisher.topic("news").publish("lost")).await.unwrap();
+    // This outlasts the retention of the message.
+    tokio::time::sleep(Duration::from_secs(10)).await;
+    net.network.heal();
+    done(publisher.topic("news").publish("last")).await.unwrap();
+    assert!(matches!(done(updates.next()).await, Some(TopicUpdate::Gap { .. })));
+    assert_eq!(counter(subscriber, "gossip_dropped_ranges_total"), 1);
+    assert!(subscriber.current_warnings().contains(&Warning::Dropped(DropReason::Gap)));
+    log.has_once(Level::WARN, "could not be recovered in time");
 }

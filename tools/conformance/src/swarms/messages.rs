@@ -1,8 +1,10 @@
 //! Publishers, readers and judges.
 
 use gossip_driver::swarm::{Config, Event, PublishError, Update, Verdict};
+use tracing::Level;
 
 use super::{Start, first, joined, member, text};
+use crate::Log;
 use crate::wait::done;
 
 /// Messages wait for the first peer in the order of the calls, unless they are withdrawn.
@@ -36,12 +38,14 @@ pub fn slow_reader_learns_its_lag(start: Start) {
     let swarm = joined(member(start).backlog(2), &seed);
     drop(swarm.events());
     let (mut slow, mut quick) = (swarm.events(), swarm.events());
+    let log = Log::of(swarm.id());
     for payload in ["a", "b", "c", "d", "e"] {
         done(swarm.publish(payload)).unwrap();
         assert_eq!(text(&mut quick), payload);
     }
     assert_eq!([text(&mut slow), text(&mut slow)], ["a", "b"]);
     assert_eq!(slow.try_next(), Some(Update::Lagged { lost: 3 }));
+    log.has_once(Level::WARN, "dropped events");
 }
 
 /// A member that validates messages reports only the accepted ones.
