@@ -34,7 +34,7 @@ impl Exporter {
         let snapshot = MetricsSnapshot::new(
             node,
             false,
-            0,
+            &Default::default(),
             &Default::default(),
             &Default::default(),
             &Default::default(),
@@ -117,7 +117,7 @@ mod tests {
         let snapshot = MetricsSnapshot::new(
             &node,
             true,
-            0,
+            &Default::default(),
             &connections,
             &SocketStats::default(),
             &Default::default(),
@@ -148,7 +148,7 @@ mod tests {
             &MetricsSnapshot::new(
                 &node,
                 node.is_settled(),
-                0,
+                &Default::default(),
                 &connections,
                 &sockets,
                 &Default::default(),
