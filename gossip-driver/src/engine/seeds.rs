@@ -101,10 +101,13 @@ impl Engine {
                 None => self.resolve_and_join(slot, seed),
             }
         }
-        let waiting = JoinGuard { engine: Arc::clone(self), ticket };
-        Pending::new(&self.shared.changed, move || {
-            waiting.engine.shared.lock().joins.take(waiting.ticket)
-        })
+        let waiting = Arc::clone(self);
+        let abandoned = Arc::clone(self);
+        Pending::with_cleanup(
+            &self.shared.changed,
+            move || waiting.shared.lock().joins.take(ticket),
+            move || abandoned.shared.lock().joins.forget(ticket),
+        )
     }
 
     fn resolve_and_join(self: &Arc<Self>, slot: SeedSlot, seed: String) {
@@ -127,18 +130,6 @@ impl Engine {
         if let Err(error) = resolving {
             self.shared.update(|state, _| state.joins.failed(slot, SeedError::Resolve(error)));
         }
-    }
-}
-
-/// A caller that waits for a join. Dropping it drops the join's entry.
-struct JoinGuard {
-    engine: Arc<Engine>,
-    ticket: u64,
-}
-
-impl Drop for JoinGuard {
-    fn drop(&mut self) {
-        self.engine.shared.lock().joins.forget(self.ticket);
     }
 }
 

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::State;
-use crate::shared::Shared;
 use crate::{Gossip, NotReady, NotReadyCause, Pending};
 
 /// **Readiness**: waiting for the join, the member list and the keys in one call.
@@ -58,8 +57,13 @@ impl Gossip {
     pub fn ready(&self, timeout: Duration) -> Pending<Result<(), NotReady>> {
         let shared = &self.engine().shared;
         let ticket = shared.command(|state, now| state.readiness.begin(now + timeout));
-        let guard = ForgetOnDrop { shared: Arc::clone(shared), ticket };
-        Pending::new(&shared.changed, move || guard.take_outcome())
+        let waiting = Arc::clone(shared);
+        let abandoned = Arc::clone(shared);
+        Pending::with_cleanup(
+            &shared.changed,
+            move || waiting.lock().readiness.take(ticket),
+            move || abandoned.lock().readiness.forget(ticket),
+        )
     }
 
     /// Returns `true` if the node has joined the cluster and caught up with its members and keys. A voter with other
@@ -80,23 +84,5 @@ impl Gossip {
     #[must_use]
     pub fn why_not_ready(&self) -> Option<NotReadyCause> {
         self.engine().shared.view(State::why_not_ready)
-    }
-}
-
-/// Drops a waiter when its caller stops waiting.
-struct ForgetOnDrop {
-    shared: Arc<Shared<State>>,
-    ticket: u64,
-}
-
-impl ForgetOnDrop {
-    fn take_outcome(&self) -> Option<Result<(), NotReady>> {
-        self.shared.lock().readiness.take(self.ticket)
-    }
-}
-
-impl Drop for ForgetOnDrop {
-    fn drop(&mut self) {
-        self.shared.lock().readiness.forget(self.ticket);
     }
 }

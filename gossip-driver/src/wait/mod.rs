@@ -161,6 +161,16 @@ impl<T> Pending<T> {
         Self { result: until(changed, Box::new(ready)), budget: None }
     }
 
+    /// Like [`new`](Self::new), but calls `clean_up` if the caller stops waiting before `ready` has returned a value.
+    pub(crate) fn with_cleanup(
+        changed: &Notifier,
+        mut ready: impl FnMut() -> Option<T> + Send + 'static,
+        clean_up: impl FnOnce() + Send + 'static,
+    ) -> Self {
+        let mut on_drop = OnDrop(Some(clean_up));
+        Self::new(changed, move || ready().inspect(|_| on_drop.disarm()))
+    }
+
     /// Makes the operation yield once if `budget` is spent.
     pub(crate) fn with_budget(self, budget: &Arc<Budget>) -> Self {
         Self { budget: Some(Arc::clone(budget)), ..self }
@@ -216,6 +226,22 @@ impl<T> Future for Pending<T> {
 impl<T> fmt::Debug for Pending<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pending").finish_non_exhaustive()
+    }
+}
+
+struct OnDrop<F: FnOnce()>(Option<F>);
+
+impl<F: FnOnce()> OnDrop<F> {
+    fn disarm(&mut self) {
+        self.0 = None;
+    }
+}
+
+impl<F: FnOnce()> Drop for OnDrop<F> {
+    fn drop(&mut self) {
+        if let Some(run) = self.0.take() {
+            run();
+        }
     }
 }
 

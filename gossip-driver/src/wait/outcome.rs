@@ -38,27 +38,6 @@ impl<T: Send + 'static> Outcome<T> {
     /// Waits for the outcome. Calls `withdraw` if the caller stops waiting before it has come.
     pub(crate) fn pending(self, withdraw: impl FnOnce() + Send + 'static) -> Pending<T> {
         let done = self.done.clone();
-        let mut on_drop = OnDrop(Some(withdraw));
-        Pending::new(&done, move || {
-            let value = self.take()?;
-            on_drop.disarm();
-            Some(value)
-        })
-    }
-}
-
-struct OnDrop<F: FnOnce()>(Option<F>);
-
-impl<F: FnOnce()> OnDrop<F> {
-    fn disarm(&mut self) {
-        self.0 = None;
-    }
-}
-
-impl<F: FnOnce()> Drop for OnDrop<F> {
-    fn drop(&mut self) {
-        if let Some(run) = self.0.take() {
-            run();
-        }
+        Pending::with_cleanup(&done, move || self.take(), withdraw)
     }
 }
