@@ -125,12 +125,8 @@ impl Options {
         let is_literal = |address: &String| parse_literal(address).is_some();
         let literal = is_literal(&self.bind) && self.advertise.as_ref().is_none_or(is_literal);
         let may_block = !literal || self.snapshot.is_some() || self.keys_file.is_some();
-        if !may_block || (self.is_paused)() {
-            return Pending::ready(
-                self.resolve().and_then(|addresses| prepare_at(self, addresses)),
-            );
-        }
-        prepare_on_thread(self, Self::resolve, prepare_at)
+        let needs_thread = may_block && !(self.is_paused)();
+        resolve_and_prepare(self, needs_thread, Self::resolve, prepare_at)
     }
 
     /// Resolves the bind and advertise addresses, and adds the default port to the seeds.
@@ -296,12 +292,18 @@ impl Options {
     }
 }
 
-/// Runs `resolve` and then `prepare_at` on a new thread, because both may block.
-pub(crate) fn prepare_on_thread<O: Send + 'static, A: 'static, P: Send + 'static>(
+/// Runs `resolve` and then `prepare_at`, on a new thread if `needs_thread` is set, because both may block.
+pub(crate) fn resolve_and_prepare<O: Send + 'static, A: 'static, P: Send + 'static>(
     options: O,
+    needs_thread: bool,
     resolve: fn(&O) -> Result<A, Error>,
     prepare_at: fn(O, A) -> Result<P, Error>,
 ) -> Pending<Result<P, Error>> {
+    if !needs_thread {
+        return Pending::ready(
+            resolve(&options).and_then(|addresses| prepare_at(options, addresses)),
+        );
+    }
     let prepared = Arc::new(Mutex::new(None));
     let changed = Notifier::default();
     let slot = Arc::downgrade(&prepared);

@@ -7,7 +7,7 @@ use super::builder::Options;
 use super::engine::SwarmEngine;
 use super::handle::Swarm;
 use crate::clock::Clock;
-use crate::node::prepare::{prepare_on_thread, resolve_named};
+use crate::node::prepare::{resolve_and_prepare, resolve_named};
 use crate::resolver::{DEFAULT_PORT, parse_literal};
 use crate::{DriverGuard, Error, Link, Pending, Prepared, sockets};
 
@@ -21,13 +21,8 @@ impl Options {
     /// Resolves to an [`Error`] for the reasons listed under [`Builder::start`](super::Builder::start).
     pub fn prepare(self) -> Pending<Result<Prepared<Swarm, SwarmEngine>, Error>> {
         let resolve = |options: &Self| resolve_named(&options.bind, DEFAULT_PORT);
-        match parse_literal(&self.bind) {
-            Some(address) => Pending::ready(self.prepare_at(vec![address])),
-            None if (self.is_paused)() => {
-                Pending::ready(resolve(&self).and_then(|bind| self.prepare_at(bind)))
-            }
-            None => prepare_on_thread(self, resolve, Self::prepare_at),
-        }
+        let needs_thread = parse_literal(&self.bind).is_none() && !(self.is_paused)();
+        resolve_and_prepare(self, needs_thread, resolve, Self::prepare_at)
     }
 
     fn prepare_at(mut self, bind: Vec<SocketAddr>) -> Result<Prepared<Swarm, SwarmEngine>, Error> {
