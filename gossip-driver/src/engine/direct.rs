@@ -4,7 +4,7 @@ use std::mem::{replace, take};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Delivery, Instant, NodeId, QueryEvent, QuestionId, Topic};
+use gossip_core::{CommandError, Delivery, Instant, NodeId, QueryEvent, Topic};
 
 use super::{Engine, State};
 use crate::clock::NEVER;
@@ -137,19 +137,6 @@ impl Engine {
             Err(error) => Pending::ready(Err(SendError::Command(error))),
         };
         self.link.cooperative(pending)
-    }
-
-    /// Sends a response to a query, or queues it until there is capacity.
-    pub(crate) fn answer(
-        &self,
-        asker: NodeId,
-        question: QuestionId,
-        answer: &[u8],
-    ) -> Result<(), CommandError> {
-        self.shared.command(|State { node, driver, direct, .. }, now| {
-            driver.ensure_running()?;
-            direct.answers.answer(node, now, asker, question, answer)
-        })
     }
 
     /// Returns a function that takes an operation out of its backlog.

@@ -1,10 +1,8 @@
 //! The engine's part of outgoing and incoming queries.
 
-use std::time::Duration;
+use gossip_core::{Instant, QueryEvent};
 
-use gossip_core::{CommandError, Instant, QueryEvent, QueryId, Targets, Topic};
-
-use super::{Engine, State};
+use super::State;
 use crate::DropReason;
 use crate::queues::queries::QueuedQuestion;
 use crate::trace::Entry;
@@ -41,20 +39,5 @@ impl State {
         for id in self.queries.lost() {
             self.node.cancel_query(id);
         }
-    }
-}
-
-impl Engine {
-    pub(crate) fn ask(
-        &self,
-        topic: Topic,
-        payload: &[u8],
-        targets: &Targets,
-        timeout: Duration,
-    ) -> Result<QueryId, CommandError> {
-        self.shared.command(|State { node, driver, queries, .. }, now| {
-            driver.ensure_running()?;
-            node.query(now, topic, payload, targets, timeout).inspect(|id| queries.open(*id))
-        })
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use gossip_core::{CommandError, NodeId, Targets, Topic};
 
 use crate::Member;
-use crate::engine::Engine;
+use crate::engine::{Engine, State};
 
 pub use self::answers::Answers;
 pub use self::questions::{Question, Questions};
@@ -147,7 +147,10 @@ impl Query {
     /// - [`CommandError::Stopped`] if the node has stopped.
     pub fn ask(self) -> Result<Answers, CommandError> {
         let Self { engine, topic, payload, targets, timeout } = self;
-        let id = engine.ask(topic, &payload, &targets, timeout)?;
+        let id = engine.shared.command(|State { node, driver, queries, .. }, now| {
+            driver.ensure_running()?;
+            node.query(now, topic, &payload, &targets, timeout).inspect(|id| queries.open(*id))
+        })?;
         Ok(Answers::new(&engine, id))
     }
 }

@@ -136,7 +136,11 @@ impl Question {
     ///
     /// After an error, the node declines the query.
     pub fn answer(mut self, answer: impl AsRef<[u8]>) -> Result<(), CommandError> {
-        let answered = self.engine.answer(self.asker, self.id, answer.as_ref());
+        let answer = answer.as_ref();
+        let answered = self.engine.shared.command(|State { node, driver, direct, .. }, now| {
+            driver.ensure_running()?;
+            direct.answers.answer(node, now, self.asker, self.id, answer)
+        });
         self.answered = answered.is_ok();
         answered
     }
