@@ -26,6 +26,7 @@ impl WaitingAnswers {
         self.bytes >= MAX_BYTES
     }
 
+    /// Returns whether so many responses are queued that this member's queries should be held back.
     pub(crate) fn holds_back(&self, asker: NodeId) -> bool {
         self.is_full() && self.waiting.has_waiting(asker)
     }

@@ -1,6 +1,6 @@
 //! The combined state of calls, responses and reliable sends.
 
-use gossip_core::{Instant, MessageEvent, NodeId};
+use gossip_core::{Instant, MessageEvent};
 
 use super::CallError;
 use super::answers::WaitingAnswers;
@@ -31,11 +31,6 @@ impl Direct {
         self.calls.end_waiting(now, CallError::TimedOut, &mut self.due);
         self.sends.expire(now, &mut self.due);
         self.may_have_room = true;
-    }
-
-    /// Returns whether so many responses are queued that this member's queries should be held back.
-    pub(crate) fn holds_back_questions_of(&self, asker: NodeId) -> bool {
-        self.answers.holds_back(asker)
     }
 
     /// Returns whether the event is the outcome of a reliable send, which goes only to its caller.

@@ -4,7 +4,7 @@ use std::mem::{replace, take};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Delivery, Instant, NodeId, QueryEvent, Topic};
+use gossip_core::{CommandError, Delivery, Instant, NodeId, Topic};
 
 use super::{Engine, State};
 use crate::clock::NEVER;
@@ -19,17 +19,6 @@ use crate::wait::outcome::Outcome;
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
 
 impl State {
-    /// Passes a query event to its call. Returns the event if it belongs to no call.
-    pub(crate) fn deliver_to_calls(
-        &mut self,
-        event: QueryEvent,
-        now: Instant,
-    ) -> Option<QueryEvent> {
-        let Direct { calls, may_have_room, due, .. } = &mut self.direct;
-        *may_have_room |= matches!(event, QueryEvent::Finished { .. });
-        calls.on_event(&self.node, now, event, due)
-    }
-
     /// Ends the open calls and the sends in flight, since the node has lost events.
     pub(crate) fn end_lagged_direct(&mut self) {
         self.direct.calls.end_open(&mut self.node, CallError::Lagged, &mut self.direct.due);

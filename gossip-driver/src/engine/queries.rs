@@ -11,7 +11,11 @@ use crate::wait::backlog::Timeout;
 impl State {
     /// Passes a query event to its call or receiver.
     pub(crate) fn deliver_query(&mut self, event: QueryEvent, now: Instant) {
-        let Some(event) = self.deliver_to_calls(event, now) else { return };
+        let direct = &mut self.direct;
+        direct.may_have_room |= matches!(event, QueryEvent::Finished { .. });
+        let Some(event) = direct.calls.on_event(&self.node, now, event, &mut direct.due) else {
+            return;
+        };
         self.has_delivered = true;
         match event {
             QueryEvent::Asked { question: id, topic, from, payload } => {

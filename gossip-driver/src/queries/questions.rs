@@ -82,7 +82,7 @@ impl Queue<Engine> for QuestionQueue {
             now,
             self.0,
             |id| node.is_question_open(now, id),
-            |asker| direct.holds_back_questions_of(asker),
+            |asker| direct.answers.holds_back(asker),
         );
         driver.next_or_end(waiting.map(|waiting| Question::new(Arc::clone(engine), waiting)))
     }
