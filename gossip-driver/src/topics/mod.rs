@@ -149,16 +149,7 @@ impl TopicHandle {
     /// Each message counts as its payload plus 128 bytes. An empty buffer accepts a message of any size.
     #[must_use = "a subscription does nothing unless you read it"]
     pub fn subscribe_with_capacity(&self, capacity: usize) -> Subscription {
-        self.subscribe_as(capacity, identity)
-    }
-
-    /// Subscribes with a decoder of the payloads.
-    pub(crate) fn subscribe_as<P>(
-        &self,
-        capacity: usize,
-        decode: fn(Arc<[u8]>) -> P,
-    ) -> Subscription<P> {
-        Subscription::new(&self.engine, self.topic, capacity, decode)
+        Subscription::new(&self.engine, self.topic, capacity, identity)
     }
 }
 

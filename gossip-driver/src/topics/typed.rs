@@ -108,7 +108,7 @@ impl<T: DeserializeOwned> TypedTopic<T> {
     /// Like [`subscribe`](Self::subscribe), but buffers up to `capacity` bytes, measured before decoding.
     #[must_use = "a subscription does nothing unless you read it"]
     pub fn subscribe_with_capacity(&self, capacity: usize) -> Subscription<Result<T, DecodeError>> {
-        self.topic.subscribe_as(capacity, decode)
+        Subscription::new(&self.topic.engine, self.topic.topic, capacity, decode)
     }
 }
 
