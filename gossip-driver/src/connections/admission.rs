@@ -102,7 +102,7 @@ impl From<Closed> for io::Error {
 pub(crate) type ConnectionId = u64;
 
 /// The connections that have slots.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Admission {
     /// Sorted by source, and then from the oldest. A flood makes each accept look for a victim, which takes one pass.
     connections: Vec<Connection>,
@@ -128,15 +128,7 @@ struct Connection {
 
 impl Admission {
     pub(crate) fn new(slots: usize, timeout: Duration, max_frame: usize) -> Self {
-        Self {
-            connections: Vec::new(),
-            next: 0,
-            slots,
-            timeout,
-            budget: MEMORY_BUDGET.max(max_frame),
-            peers: Peers::default(),
-            stats: ConnectionStats::default(),
-        }
+        Self { slots, timeout, budget: MEMORY_BUDGET.max(max_frame), ..Self::default() }
     }
 
     pub(crate) fn stats(&self) -> ConnectionStats {

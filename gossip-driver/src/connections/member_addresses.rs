@@ -11,7 +11,7 @@ use crate::{Member, Node};
 const SCAN_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(1);
 
 /// The IP addresses that live peers advertise.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct MemberAddresses {
     addresses: HashSet<IpAddr>,
     /// Number of member changes so far, and at the last scan.
@@ -21,10 +21,6 @@ pub(crate) struct MemberAddresses {
 }
 
 impl MemberAddresses {
-    pub(crate) fn new() -> Self {
-        Self { addresses: HashSet::new(), version: 1, scanned_version: 0, scanned: None }
-    }
-
     /// Records that a member has changed.
     pub(crate) fn changed(&mut self) {
         self.version += 1;
@@ -39,9 +35,8 @@ impl MemberAddresses {
     pub(crate) fn contains(&mut self, now: Instant, ip: IpAddr, node: &Node) -> bool {
         let period =
             SCAN_INTERVAL_PER_MEMBER * u32::try_from(node.live_peer_count()).unwrap_or(u32::MAX);
-        if self.version != self.scanned_version
-            && self.scanned.is_none_or(|scanned| now >= scanned + period)
-        {
+        let is_due = |scanned| self.version != self.scanned_version && now >= scanned + period;
+        if self.scanned.is_none_or(is_due) {
             self.scanned_version = self.version;
             self.scanned = Some(now);
             let peers = possibly_live_members(node).filter(|it| it.id() != node.local().id());
@@ -85,7 +80,7 @@ mod tests {
     #[test]
     fn changes_are_scanned_once_per_period() {
         let mut node = node(1, "10.0.0.1:1");
-        let mut addresses = MemberAddresses::new();
+        let mut addresses = MemberAddresses::default();
         let (own, others) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
         let start = Instant::now();
         assert!(!addresses.contains(start, own, &node));

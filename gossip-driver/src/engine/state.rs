@@ -115,7 +115,7 @@ impl State {
             has_published: false,
             has_delivered: false,
             delivered: Notifier::default(),
-            addresses: MemberAddresses::new(),
+            addresses: MemberAddresses::default(),
             local_address,
             seeds: Seeds::new(clock.now(), seeds, restored.members, &config),
             awaits_restored: !restored.was_last,

@@ -94,7 +94,7 @@ struct KeyState {
 
 /// One watcher's dirty keys, oldest first. A key that is removed before the watcher sees it is dropped, so the size is
 /// bounded by twice the store's peak number of keys.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Watcher {
     prefix: Vec<u8>,
     seen: BTreeMap<KeyId, KeyState>,
@@ -106,8 +106,7 @@ struct Watcher {
 
 impl Watcher {
     fn new(node: &Node, prefix: Vec<u8>) -> Self {
-        let mut watcher =
-            Self { prefix, seen: BTreeMap::new(), dirty: BTreeMap::new(), next: 0, ready: None };
+        let mut watcher = Self { prefix, ..Self::default() };
         watcher.mark_present(node);
         watcher.ready = Some(watcher.next);
         watcher

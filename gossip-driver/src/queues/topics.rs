@@ -19,7 +19,7 @@ pub(crate) type SubscriberKey = (Topic, u64);
 
 /// The updates of one subscriber. A full queue accepts nothing until the subscriber has emptied it, and then reports a
 /// gap for each publisher.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Queue {
     updates: VecDeque<TopicUpdate>,
     /// Bytes of the updates.
@@ -35,17 +35,6 @@ struct Queue {
 }
 
 impl Queue {
-    fn new(capacity: usize, filled: Notifier) -> Self {
-        Self {
-            updates: VecDeque::new(),
-            bytes: 0,
-            capacity,
-            missed: BTreeMap::new(),
-            may_miss_any: false,
-            filled,
-        }
-    }
-
     /// Returns whether the subscriber misses updates.
     fn lags(&self) -> bool {
         self.may_miss_any || !self.missed.is_empty()
@@ -126,7 +115,7 @@ impl TopicSubscribers {
     ) -> SubscriberKey {
         let key = (topic, self.next);
         self.next += 1;
-        self.queues.insert(key, Queue::new(capacity, filled));
+        self.queues.insert(key, Queue { capacity, filled, ..Queue::default() });
         key
     }
 

@@ -36,7 +36,7 @@ const BACKEND_REPLIES: u8 = 8;
 const ENOUGH_PEERS: usize = 16;
 
 /// The joins whose seeds are to be probed, and the probes in progress.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct SeedProbes {
     waiting: Vec<(Instant, JoinId, Vec<SocketAddr>)>,
     in_flight: usize,
@@ -59,18 +59,7 @@ pub(crate) struct SeedProbes {
 impl SeedProbes {
     pub(crate) fn new(now: Instant, delay: Option<Duration>) -> Self {
         let round = delay.map(|_| now + MAX_INTERVAL);
-        Self {
-            waiting: Vec::new(),
-            in_flight: 0,
-            round,
-            interval: MAX_INTERVAL,
-            awaited_replies: 0,
-            balancers: Vec::new(),
-            failed: None,
-            reachable: BTreeSet::new(),
-            delay,
-            delegated: None,
-        }
+        Self { round, interval: MAX_INTERVAL, delay, ..Self::default() }
     }
 
     /// Leaves all further probes to the adapter.
