@@ -1,6 +1,6 @@
 //! Which addresses of this host belong to the same network.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
 use nix::net::if_::InterfaceFlags;
@@ -28,8 +28,8 @@ struct Assigned {
 impl Assigned {
     fn new(entry: InterfaceAddress) -> Option<Self> {
         Some(Self {
-            ip: ip(entry.address?)?,
-            netmask: ip(entry.netmask?)?,
+            ip: socket_address(&entry.address?)?.ip(),
+            netmask: socket_address(&entry.netmask?)?.ip(),
             // An alias may have a label, such as `eth0:1`.
             interface: entry.interface_name.split(':').next()?.to_owned(),
             flags: entry.flags,
@@ -60,9 +60,10 @@ impl Assigned {
     }
 }
 
-fn ip(address: SockaddrStorage) -> Option<IpAddr> {
-    let v4 = address.as_sockaddr_in().map(|address| address.ip().into());
-    v4.or_else(|| address.as_sockaddr_in6().map(|address| address.ip().into()))
+/// Converts a system address. Returns `None` unless it is IPv4 or IPv6.
+pub(super) fn socket_address(address: &SockaddrStorage) -> Option<SocketAddr> {
+    let v4 = address.as_sockaddr_in().map(|address| (*address).into());
+    v4.or_else(|| address.as_sockaddr_in6().map(|address| (*address).into()))
 }
 
 fn bits(ip: IpAddr) -> u128 {

@@ -3,7 +3,6 @@
 
 use std::cell::RefCell;
 use std::io::{self, IoSlice, IoSliceMut};
-use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
 
 use nix::cmsg_space;
@@ -19,6 +18,7 @@ use socket2::Socket;
 use super::RecvMeta;
 use super::pktinfo::{self, PacketInfo};
 use crate::sockets::batch::{Batch, MAX_BATCH, Segments};
+use crate::sockets::interfaces::socket_address;
 
 /// Number of groups of segments that one `sendmmsg` takes.
 const MAX_MESSAGES: usize = 16;
@@ -138,11 +138,6 @@ fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<RecvMeta> {
             other => to = to.or(pktinfo::destination(&other)),
         }
     }
-    let from = read.address.as_ref().and_then(ip).ok_or(io::ErrorKind::InvalidData)?;
+    let from = read.address.as_ref().and_then(socket_address).ok_or(io::ErrorKind::InvalidData)?;
     Ok(RecvMeta { from, to, len: read.bytes, size: size.unwrap_or(read.bytes) })
-}
-
-fn ip(address: &SockaddrStorage) -> Option<SocketAddr> {
-    let v4 = address.as_sockaddr_in().map(|address| (*address).into());
-    v4.or_else(|| address.as_sockaddr_in6().map(|address| (*address).into()))
 }
