@@ -63,8 +63,45 @@ impl Offload {
     }
 
     /// Sends the first datagrams of a batch with one call. Returns their number.
+    ///
+    /// It takes the first groups that share segment size and source, because `nix` gives all of them the same control
+    /// messages.
     pub(crate) fn send(self, socket: &Socket, batch: &Batch) -> io::Result<usize> {
-        send(socket, batch.segments(if self.has_gso { MAX_BATCH } else { 1 }))
+        let segment_size = |group: &Segments<'_>| (group.count > 1).then_some(group.size as u16);
+        let mut segments = batch.segments(if self.has_gso { MAX_BATCH } else { 1 }).peekable();
+        let (size, from) =
+            segments.peek().map_or((None, None), |first| (segment_size(first), first.from));
+        let mut slices = [[IoSlice::new(&[])]; MAX_MESSAGES];
+        let mut addresses = [None; MAX_MESSAGES];
+        let mut counts = [0; MAX_MESSAGES];
+        let mut len = 0;
+        for group in segments
+            .take_while(|group| segment_size(group) == size && group.from == from)
+            .take(MAX_MESSAGES)
+        {
+            slices[len] = [IoSlice::new(group.bytes)];
+            addresses[len] = Some(SockaddrStorage::from(group.to));
+            counts[len] = group.count;
+            len += 1;
+        }
+        let info = from.map(PacketInfo::new);
+        let mut control = SmallVec::<[_; 2]>::new();
+        control.extend(info.as_ref().map(PacketInfo::message));
+        control.extend(size.as_ref().map(ControlMessage::UdpGsoSegments));
+        let sent = HEADERS.with_borrow_mut(|[plain, v4, v6]| {
+            let [single, segmented] = match info {
+                None => plain,
+                Some(PacketInfo::V4(_)) => v4,
+                Some(PacketInfo::V6(_)) => v6,
+            };
+            let fd = socket.as_raw_fd();
+            let headers = if size.is_some() { segmented } else { single };
+            let slices = &slices[..len];
+            let addresses = &addresses[..len];
+            sendmmsg(fd, headers, slices, addresses, control.as_slice(), MsgFlags::empty())
+                .map(Iterator::count)
+        })?;
+        Ok(counts[..sent].iter().sum())
     }
 
     /// Sends one datagram, with a call that works where batches are refused. Returns 1.
@@ -82,46 +119,6 @@ impl Offload {
     pub(crate) fn receive(self, socket: &Socket, buf: &mut [u8]) -> Option<io::Result<RecvMeta>> {
         (self.has_gro || self.has_pktinfo).then(|| receive(socket, buf))
     }
-}
-
-/// Sends the first groups that share segment size and source, because `nix` gives all of them the same
-/// control messages. Returns the number of datagrams that left.
-fn send<'b>(socket: &Socket, segments: impl Iterator<Item = Segments<'b>>) -> io::Result<usize> {
-    let segment_size = |group: &Segments<'_>| (group.count > 1).then_some(group.size as u16);
-    let mut segments = segments.peekable();
-    let (size, from) =
-        segments.peek().map_or((None, None), |first| (segment_size(first), first.from));
-    let mut slices = [[IoSlice::new(&[])]; MAX_MESSAGES];
-    let mut addresses = [None; MAX_MESSAGES];
-    let mut counts = [0; MAX_MESSAGES];
-    let mut len = 0;
-    for group in segments
-        .take_while(|group| segment_size(group) == size && group.from == from)
-        .take(MAX_MESSAGES)
-    {
-        slices[len] = [IoSlice::new(group.bytes)];
-        addresses[len] = Some(SockaddrStorage::from(group.to));
-        counts[len] = group.count;
-        len += 1;
-    }
-    let info = from.map(PacketInfo::new);
-    let mut control = SmallVec::<[_; 2]>::new();
-    control.extend(info.as_ref().map(PacketInfo::message));
-    control.extend(size.as_ref().map(ControlMessage::UdpGsoSegments));
-    let sent = HEADERS.with_borrow_mut(|[plain, v4, v6]| {
-        let [single, segmented] = match info {
-            None => plain,
-            Some(PacketInfo::V4(_)) => v4,
-            Some(PacketInfo::V6(_)) => v6,
-        };
-        let fd = socket.as_raw_fd();
-        let headers = if size.is_some() { segmented } else { single };
-        let slices = &slices[..len];
-        let addresses = &addresses[..len];
-        sendmmsg(fd, headers, slices, addresses, control.as_slice(), MsgFlags::empty())
-            .map(Iterator::count)
-    })?;
-    Ok(counts[..sent].iter().sum())
 }
 
 fn receive(socket: &Socket, buf: &mut [u8]) -> io::Result<RecvMeta> {
