@@ -9,7 +9,6 @@ use gossip_core::{CommandError, Instant};
 use super::{Engine, State};
 use crate::queues::lease_status::{LeaseLoss, LeaseStatus};
 use crate::queues::leases::Ticket;
-use crate::shared::DriverState;
 use crate::trace::Entry;
 use crate::wait::notifier::Notifier;
 use crate::{Event, Warning};
@@ -44,7 +43,7 @@ impl State {
 
     /// Returns the callers' notifier if a lease was acquired or lost since the last call.
     pub(crate) fn take_lease_notifier(&mut self) -> Option<Notifier> {
-        let has_changed = take(&mut self.leases.has_changed) || !self.holds_leases();
+        let has_changed = take(&mut self.leases.has_changed) || !self.is_running();
         has_changed.then(|| self.leases.changed.clone())
     }
 
@@ -69,7 +68,7 @@ impl State {
     }
 
     fn cause_of_expiry(&self, now: Clocks) -> LeaseLoss {
-        if !self.holds_leases() {
+        if !self.is_running() {
             LeaseLoss::Stopped
         } else if self.leases.machine.missing_voters(&self.node, now).is_some() {
             LeaseLoss::NoQuorum
@@ -77,17 +76,13 @@ impl State {
             LeaseLoss::Expired
         }
     }
-
-    fn holds_leases(&self) -> bool {
-        self.driver == DriverState::Running && !self.node.is_stopped()
-    }
 }
 
 impl Engine {
     /// Queues a caller. Returns its ticket, and the notifier after which to claim the lease.
     pub(crate) fn wait_for_lease(&self, name: &str) -> Result<(Ticket, Notifier), LeaseError> {
         self.shared.command(|state, now| {
-            if !state.holds_leases() {
+            if !state.is_running() {
                 return Err(CommandError::Stopped.into());
             }
             Ok((state.leases.enqueue(state.clocks(now), name)?, state.leases.changed.clone()))
@@ -101,7 +96,7 @@ impl Engine {
         ticket: Ticket,
     ) -> Option<Result<u64, LeaseError>> {
         let mut state = self.shared.lock();
-        if !state.holds_leases() {
+        if !state.is_running() {
             return Some(Err(CommandError::Stopped.into()));
         }
         state.leases.claim(self.clocks(), name, ticket).map(Ok)
@@ -109,7 +104,7 @@ impl Engine {
 
     pub(crate) fn lease_remaining(&self, name: &str, term: u64) -> Duration {
         self.shared.view(|state| match state.leases.machine.tenure(name) {
-            Some(tenure) if state.holds_leases() && tenure.term() == term => {
+            Some(tenure) if state.is_running() && tenure.term() == term => {
                 tenure.remaining(self.clocks())
             }
             _ => Duration::ZERO,

@@ -7,7 +7,6 @@ use gossip_core::Instant;
 use super::State;
 use super::readiness::JoinProgress;
 use crate::seeds::probes::is_balancer;
-use crate::shared::DriverState;
 use crate::trace::Entry;
 
 impl State {
@@ -44,7 +43,7 @@ impl State {
     }
 
     pub(super) fn join_progress(&self) -> JoinProgress {
-        if self.driver != DriverState::Running || self.node.is_stopped() {
+        if !self.is_running() {
             return JoinProgress::Stopped;
         }
         match self.node.live_peer_count() {

@@ -124,6 +124,11 @@ impl State {
         }
     }
 
+    /// Returns whether the node has not begun to leave or stop.
+    pub(super) fn is_running(&self) -> bool {
+        self.driver == DriverState::Running && !self.node.is_stopped()
+    }
+
     /// Returns whether the member list has converged, the driver is running, and no seed is still being resolved.
     pub(crate) fn is_settled(&self) -> bool {
         self.node.is_settled() && !self.is_joining_or_stopped()
@@ -188,8 +193,7 @@ impl State {
         &mut self,
         outcomes: &[(SocketAddr, Result<NodeId, JoinError>)],
     ) {
-        let runs = self.driver == DriverState::Running && !self.node.is_stopped();
-        if runs && self.node.live_peer_count() == 0 && self.has_other_seeds() {
+        if self.is_running() && self.node.live_peer_count() == 0 && self.has_other_seeds() {
             let mut others = outcomes.to_vec();
             others.retain(|(_, outcome)| *outcome != Ok(self.node.local().id()));
             self.warnings.extend(self.warning_filter.on_join_failed(&others));
