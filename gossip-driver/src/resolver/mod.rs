@@ -8,7 +8,6 @@ mod resolv_conf;
 mod srv;
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -215,12 +214,6 @@ impl Resolver {
         let job = pool.waiting.pop_front();
         pool.threads -= usize::from(job.is_none());
         job
-    }
-}
-
-impl fmt::Debug for Resolver {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Resolver").finish_non_exhaustive()
     }
 }
 
