@@ -9,14 +9,14 @@ use std::time::Duration;
 use gossip_core::{Address, Instant, JoinError, JoinId, NodeId};
 
 use super::{Engine, State};
-use crate::resolver::{parse_literal, parse_seed, parse_seeds, resolve_seed};
+use crate::resolver::{parse_literal, parse_seed, resolve_seed};
 use crate::seeds::family::check_family;
 use crate::seeds::joins::SeedSlot;
 use crate::seeds::probes::{exchange, is_balancer};
 use crate::seeds::{live_peers, without_members};
 use crate::shared::DriverState;
 use crate::trace::Entry;
-use crate::{AmbiguousHost, Error, Pending, SeedError, SeedOutcome};
+use crate::{AmbiguousHost, Pending, SeedError, SeedOutcome};
 
 impl State {
     /// Joins through some addresses of a seed, unless the node is about to stop.
@@ -158,8 +158,7 @@ impl State {
 
 impl Engine {
     /// Replaces the configured seeds.
-    pub(crate) fn set_seeds(&self, seeds: Vec<String>) -> Result<(), Error> {
-        let seeds = parse_seeds(seeds)?;
+    pub(crate) fn set_seeds(&self, seeds: Vec<String>) {
         self.shared.command(|state, now| {
             let before = Vec::from_iter(state.seeds.addresses());
             let fresh = state.seeds.replace(now, seeds);
@@ -171,7 +170,6 @@ impl Engine {
             }
             state.apply_seeds(now, fresh);
         });
-        Ok(())
     }
 
     /// Resolves seed names on other threads, and applies each result as it arrives.

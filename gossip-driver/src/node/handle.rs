@@ -9,6 +9,7 @@ use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Topic,
 
 use crate::engine::{State, members};
 use crate::metrics::Metric;
+use crate::resolver::parse_seeds;
 use crate::sockets::address::advertisable;
 use crate::{
     CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, LeaseStatus, Member,
@@ -183,7 +184,8 @@ impl Gossip {
     ///
     /// Returns [`Error::NoPort`] for the first seed that is malformed or has port 0. The seeds are then unchanged.
     pub fn set_seeds<S: ToString>(&self, seeds: impl IntoIterator<Item = S>) -> Result<(), Error> {
-        self.engine().set_seeds(seeds.into_iter().map(|seed| seed.to_string()).collect())
+        self.engine().set_seeds(parse_seeds(seeds)?);
+        Ok(())
     }
 
     /// Waits until the member list has converged.

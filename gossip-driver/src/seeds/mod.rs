@@ -267,6 +267,6 @@ pub(crate) fn without_members(node: &Node, mut addresses: Vec<SocketAddr>) -> Ve
 /// the cluster is there.
 pub(crate) fn live_peers(node: &Node) -> HashSet<SocketAddr> {
     let own = node.local().id();
-    let peers = node.members().filter(|member| member.id() != own && member.status().is_live());
+    let peers = node.live_members().filter(|member| member.id() != own);
     peers.map(|member| *member.address()).collect()
 }
