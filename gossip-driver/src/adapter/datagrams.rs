@@ -141,7 +141,7 @@ impl<E: Driven> Datagrams<E> {
     }
 
     fn send_by(&mut self, mut send: impl FnMut(&Batch) -> io::Result<Sent>) -> bool {
-        if self.blocked.is_some_and(|blocked| blocked.next > self.engine.link().instant()) {
+        if self.blocked.is_some_and(|blocked| blocked.next > self.now()) {
             return false;
         }
         let has_more = self.blocked.is_some() || (self.is_sending && self.fill());
@@ -204,7 +204,7 @@ impl<E: Driven> Datagrams<E> {
         sender: impl Fn() -> S,
     ) -> bool {
         let mut count = 0;
-        let mut due = self.engine.link().instant() + COALESCE_WINDOW;
+        let mut due = self.now() + COALESCE_WINDOW;
         let has_more = loop {
             let RecvMeta { from, to, len, size } = match read(&mut self.received) {
                 Ok(arrival) => arrival,
@@ -234,7 +234,7 @@ impl<E: Driven> Datagrams<E> {
                     _ => self.engine.handle_datagram(from, bytes),
                 }
                 count += bytes.len().div_ceil(size).max(1);
-                let now = self.engine.link().instant();
+                let now = self.now();
                 if now >= due {
                     self.send_by(sender());
                     due = now + COALESCE_WINDOW;
@@ -251,27 +251,30 @@ impl<E: Driven> Datagrams<E> {
     /// Records a receive error, which pauses reading briefly.
     pub fn receive_failed(&mut self, error: &io::Error) {
         self.engine.link().socket_error("receive", error);
-        self.reading.failed_at(self.engine.link().instant());
+        self.reading.failed_at(self.now());
     }
 
     /// Returns `true` unless reading is paused after an error.
     #[must_use]
     pub fn is_reading(&self) -> bool {
-        self.reading.until_after(self.engine.link().instant()).is_none()
+        self.reading.until_after(self.now()).is_none()
     }
 
     /// Returns when to retry a blocked send or resume reading after an error.
     #[must_use]
     pub fn deadline(&self) -> Option<Instant> {
-        let reading = self.reading.until_after(self.engine.link().instant());
+        let reading = self.reading.until_after(self.now());
         reading.into_iter().chain(self.blocked.map(|blocked| blocked.next)).min()
     }
 
     /// Returns `true` if a stopping node should keep waiting for space in the send buffer.
     #[must_use]
     pub fn is_waiting(&self) -> bool {
-        self.blocked
-            .is_some_and(|blocked| self.engine.link().instant() < blocked.since + DRAIN_TIMEOUT)
+        self.blocked.is_some_and(|blocked| self.now() < blocked.since + DRAIN_TIMEOUT)
+    }
+
+    fn now(&self) -> Instant {
+        self.engine.link().instant()
     }
 }
 
