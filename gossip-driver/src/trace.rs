@@ -251,7 +251,7 @@ pub(crate) fn panicked(node: NodeId) {
 }
 
 fn event(node: NodeId, name: Option<&str>, event: &Event) {
-    let member = |change: &'static str, member: &Member| {
+    let log_change = |change: &'static str, member: &Member| {
         info!(
             %node,
             member = %member.id(),
@@ -263,20 +263,20 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         );
     };
     match event {
-        Event::Member(MemberEvent::Up { member: who }) => member("up", who),
-        Event::Member(MemberEvent::Updated { member: who, changes }) => {
-            member("updated", who);
-            debug!(%node, member = %who.id(), %changes, "update");
+        Event::Member(MemberEvent::Up { member }) => log_change("up", member),
+        Event::Member(MemberEvent::Updated { member, changes }) => {
+            log_change("updated", member);
+            debug!(%node, member = %member.id(), %changes, "update");
         }
-        Event::Member(MemberEvent::Suspected { member: who }) => member("suspected", who),
-        Event::Member(MemberEvent::Refuted { member: who }) => member("refuted", who),
-        Event::Member(MemberEvent::Failed { member: who, why }) => {
-            member("failed", who);
-            debug!(%node, member = %who.id(), %why, "marked as dead");
+        Event::Member(MemberEvent::Suspected { member }) => log_change("suspected", member),
+        Event::Member(MemberEvent::Refuted { member }) => log_change("refuted", member),
+        Event::Member(MemberEvent::Failed { member, why }) => {
+            log_change("failed", member);
+            debug!(%node, member = %member.id(), %why, "marked as dead");
         }
-        Event::Member(MemberEvent::Left { member: who }) => member("left", who),
-        Event::Member(MemberEvent::Forgotten { id: who }) => {
-            info!(%node, member = %who, change = "forgotten", "membership");
+        Event::Member(MemberEvent::Left { member }) => log_change("left", member),
+        Event::Member(MemberEvent::Forgotten { id }) => {
+            info!(%node, member = %id, change = "forgotten", "membership");
         }
         Event::Detector(DetectorEvent::Isolated) => {
             let hint = "check this node's network; if its peers are gone, forget them or set an isolation timeout";
@@ -285,27 +285,27 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
         Event::Detector(DetectorEvent::Reconnected) => {
             info!(%node, "this node is no longer isolated");
         }
-        Event::Detector(DetectorEvent::DatagramsBlocked { id: who }) => {
+        Event::Detector(DetectorEvent::DatagramsBlocked { id }) => {
             warn!(
                 %node,
-                member = %who,
+                member = %id,
                 name,
                 "a member responds over TCP, but not to datagrams: check that UDP is allowed"
             );
         }
-        Event::Detector(DetectorEvent::LargeDatagramsLost { id: who }) => {
+        Event::Detector(DetectorEvent::LargeDatagramsLost { id }) => {
             let hint = "the path MTU may be too small: lower the datagram budget on all members";
-            warn!(%node, member = %who, name, hint, "large datagrams do not reach a member");
+            warn!(%node, member = %id, name, hint, "large datagrams do not reach a member");
         }
-        Event::Detector(DetectorEvent::ClockDiffers { id: who, ahead }) => {
+        Event::Detector(DetectorEvent::ClockDiffers { id, ahead }) => {
             let ahead_s = ahead / 1_000;
-            warn!(%node, member = %who, name, ahead_s, "the clock of a member differs from the local clock");
+            warn!(%node, member = %id, name, ahead_s, "the clock of a member differs from the local clock");
         }
-        Event::Detector(DetectorEvent::ClockAgrees { id: who }) => {
-            info!(%node, member = %who, name, "the clock of a member is back in sync");
+        Event::Detector(DetectorEvent::ClockAgrees { id }) => {
+            info!(%node, member = %id, name, "the clock of a member is back in sync");
         }
-        Event::Detector(DetectorEvent::ZoneDiffers { id: who, measured, expected }) => {
-            warn!(%node, member = %who, name, ?measured, ?expected, "the measured RTT does not match the zone tags");
+        Event::Detector(DetectorEvent::ZoneDiffers { id, measured, expected }) => {
+            warn!(%node, member = %id, name, ?measured, ?expected, "the measured RTT does not match the zone tags");
         }
         Event::Member(event @ MemberEvent::TableFull) => warn!(%node, "{event}"),
         Event::Local(LocalEvent::Conflict { address }) => {
