@@ -5,7 +5,6 @@ mod lock;
 mod log;
 pub(crate) mod publish;
 
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use gossip_core::{CommandError, Instant, NodeId};
@@ -58,10 +57,6 @@ pub(crate) struct Shared<S: Protocol> {
     pub(crate) resolver: Resolver,
     log: LogQueue<S::LogEntry>,
 }
-
-// A closure of the application can only read the state, so its panic leaves everything intact.
-impl<S: Protocol> UnwindSafe for Shared<S> {}
-impl<S: Protocol> RefUnwindSafe for Shared<S> {}
 
 impl<S: Protocol> Shared<S> {
     pub(crate) fn new(

@@ -27,7 +27,7 @@ pub(super) struct Member {
     blocked: Blocked,
 }
 
-// A block list that panics leaves the member intact.
+// The application's closures and block list can only read the member, so their panics leave it intact.
 impl UnwindSafe for Member {}
 impl RefUnwindSafe for Member {}
 
