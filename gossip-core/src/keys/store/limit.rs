@@ -154,7 +154,7 @@ mod tests {
     /// Returns writes of distinct keys from a small set, so that series overlap.
     fn random_writes(rng: &mut Rng) -> Vec<([u8; 1], Vec<u8>)> {
         let first = rng.below(12);
-        (0..rng.below(10)).map(|n| ([(first + n) as u8 % 12], vec![0; rng.below(42)])).collect()
+        (0..rng.below(10)).map(|n| ([(first + n) as u8 % 12], vec![0; rng.below(420)])).collect()
     }
 
     #[test]
@@ -162,10 +162,10 @@ mod tests {
         let now = Instant::ORIGIN;
         let mut config = Config::lan();
         config.keys.max = 9;
-        config.keys.max_bytes = 200;
+        config.keys.max_bytes = 2_000;
         config.keys.max_per_member = 6;
-        config.keys.max_bytes_per_member = 130;
-        config.keys.max_value = 40;
+        config.keys.max_bytes_per_member = 1_300;
+        config.keys.max_value = 400;
         let mut settings = Vec::new();
         for seed in 0..=255 {
             let mut rng = Rng::new(&[seed; 32], "writes");
