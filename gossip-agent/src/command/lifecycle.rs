@@ -72,18 +72,17 @@ async fn print_problems(client: &Client) {
     }
 }
 
-/// Warns if the agent is not ready, so that its data may differ from the cluster's. The command that follows reports
-/// any error.
-pub(super) async fn warn_unless_ready(common: &ClientOptions) {
-    // Data does not depend on a voter's vote.
-    if let Ok(client) = Client::new(common)
-        && let Ok(Err(reason)) = probe(&client, "/v1/ready?voting=false", Duration::ZERO).await
-    {
+/// Returns a client for a command that reads or writes data, and warns if its agent is not ready.
+pub(super) async fn data_client(common: &ClientOptions) -> CliResult<Client> {
+    let client = Client::new(common)?;
+    // Data does not depend on a voter's vote. The command's own request reports any error.
+    if let Ok(Err(reason)) = probe(&client, "/v1/ready?voting=false", Duration::ZERO).await {
         print_stderr(format!(
             "warning: the agent is not ready, so data may be missing or may not reach the cluster: {}",
             sanitize(&reason)
         ));
     }
+    Ok(client)
 }
 
 /// Asks whether the agent is ready. The inner error is its reason why not.

@@ -6,7 +6,7 @@ use console::style;
 use hyper::Method;
 
 use super::input::{argument, pairs};
-use super::lifecycle::warn_unless_ready;
+use super::lifecycle::data_client;
 use super::output::{member, millis, payload, print_json, print_line};
 use crate::api_types::{Answer, Bytes, Event, Published, Question, TopicMessage};
 use crate::cli::{Events, Publish, Query, Subscribe};
@@ -40,11 +40,10 @@ pub(super) async fn events(options: &Events) -> CliResult {
 }
 
 pub(super) async fn publish(publish: Publish) -> CliResult {
-    warn_unless_ready(&publish.common).await;
     let path = format!("/v1/topics/{}", url_encode(&publish.topic));
     let message = Body::Raw(argument(publish.message.unwrap_or_default())?);
     let published: Published =
-        Client::new(&publish.common)?.request_json(Method::POST, &path, message).await?;
+        data_client(&publish.common).await?.request_json(Method::POST, &path, message).await?;
     if publish.common.json {
         return print_json(&published);
     }
@@ -53,8 +52,7 @@ pub(super) async fn publish(publish: Publish) -> CliResult {
 
 /// Prints the messages on a topic as they come.
 pub(super) async fn subscribe(subscribe: &Subscribe) -> CliResult {
-    warn_unless_ready(&subscribe.common).await;
-    let client = Client::new(&subscribe.common)?;
+    let client = data_client(&subscribe.common).await?;
     let path = format!("/v1/topics/{}", url_encode(&subscribe.topic));
     let mut messages = client.get_stream(&path).await?;
     loop {
@@ -96,8 +94,7 @@ pub(super) async fn subscribe(subscribe: &Subscribe) -> CliResult {
 
 /// Prints responses as they arrive, and the summary on standard error.
 pub(super) async fn query(query: Query) -> CliResult {
-    warn_unless_ready(&query.common).await;
-    let client = Client::new(&query.common)?;
+    let client = data_client(&query.common).await?;
     let payload = argument(query.payload.unwrap_or_default())?;
     let payload = String::from_utf8(payload)
         .map_err(|_| CliError::Usage("the query payload must be valid UTF-8".into()))?;

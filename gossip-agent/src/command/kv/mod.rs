@@ -9,24 +9,16 @@ use console::{Term, style};
 use hyper::Method;
 
 use super::input::argument;
-use super::lifecycle::warn_unless_ready;
+use super::lifecycle::data_client;
 use super::output::{
     self, Table, age, done, member, payload, print_json, print_json_list, print_line,
 };
 use crate::api_types::{KeyChange, KeyValue};
 use crate::cli::{KeyName, Kv, Prefix, RemoveKey, SetKey};
-use crate::client::{Body, CliError, CliResult, Client, url_encode};
+use crate::client::{Body, CliError, CliResult, url_encode};
 use crate::util::text::print_stderr;
 
 pub(super) async fn run(command: Kv) -> CliResult {
-    if let Kv::Get(KeyName { common, .. })
-    | Kv::Set(SetKey { common, .. })
-    | Kv::Rm(RemoveKey { common, .. })
-    | Kv::Ls(Prefix { common, .. })
-    | Kv::Watch(Prefix { common, .. }) = &command
-    {
-        warn_unless_ready(common).await;
-    }
     match command {
         Kv::Get(name) => get(&name).await,
         Kv::Set(key) => set(key).await,
@@ -42,7 +34,7 @@ pub(super) async fn run(command: Kv) -> CliResult {
 async fn get(name: &KeyName) -> CliResult {
     let owner = name.own.as_ref().map(|owner| format!("?owner={}", url_encode(owner)));
     let path = format!("/v1/kv/{}{}", url_encode(&name.key), owner.unwrap_or_default());
-    let value: KeyValue = Client::new(&name.common)?.get(&path).await?;
+    let value: KeyValue = data_client(&name.common).await?.get(&path).await?;
     if let Some((owner, status)) = owner_of(&value).zip(departed_status(&value)) {
         print_stderr(format_args!(
             "note: the owner of this key, {owner}, is not live: its status is {status}"
@@ -65,18 +57,19 @@ async fn set(key: SetKey) -> CliResult {
         path += &format!("&ttl_ms={}", ttl.as_millis());
     }
     let value = Body::Raw(argument(key.value)?);
-    Client::new(&key.common)?.request(Method::PUT, &path, value).await?;
+    data_client(&key.common).await?.request(Method::PUT, &path, value).await?;
     done(&key.common, "set")
 }
 
 async fn remove(key: &RemoveKey) -> CliResult {
     let path = format!("/v1/kv/{}?own={}", url_encode(&key.key), key.own);
-    Client::new(&key.common)?.request(Method::DELETE, &path, Body::None).await?;
+    data_client(&key.common).await?.request(Method::DELETE, &path, Body::None).await?;
     done(&key.common, "removed")
 }
 
 async fn list(prefix: &Prefix) -> CliResult {
-    let keys: Vec<KeyValue> = Client::new(&prefix.common)?
+    let keys: Vec<KeyValue> = data_client(&prefix.common)
+        .await?
         .get(&format!("/v1/kv?prefix={}", url_encode(&prefix.prefix)))
         .await?;
     if prefix.common.json {
@@ -121,7 +114,7 @@ fn departed_status(key: &KeyValue) -> Option<&str> {
 
 /// Prints the keys, and then their changes.
 async fn watch(prefix: &Prefix) -> CliResult {
-    let client = Client::new(&prefix.common)?;
+    let client = data_client(&prefix.common).await?;
     let path = format!("/v1/kv-watch?prefix={}", url_encode(&prefix.prefix));
     let mut changes = client.get_stream(&path).await?;
     loop {

@@ -3,7 +3,7 @@
 //! The list is computed from the present state on each request, so a problem disappears with its cause, and an idle
 //! agent does no work for it.
 
-mod kind;
+mod codes;
 pub(crate) mod observed;
 
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use gossip_tokio::error::NotReadyCause;
 use gossip_tokio::{JoinError, Node, Status, Warning};
 
-use self::kind::Kind;
+use self::codes::CODES;
 use super::Agent;
 use super::leases::voters::Voters;
 use crate::api_types::{Clock, HealthCheck, Problem};
@@ -23,68 +23,71 @@ const MAX_CAUSES: usize = 3;
 pub(crate) fn current(agent: &Agent) -> Vec<Problem> {
     let mut causes = Causes::default();
     for warning in agent.gossip.current_warnings() {
-        causes.add(kind_of(&warning), warning);
+        causes.add(code_of(&warning), warning);
     }
     causes.check_network(agent);
     causes.check_leases(agent);
     causes.check_services(agent);
-    causes.0.into_iter().map(describe).collect()
+    let describe = |(code, action): (&str, &str)| {
+        let cause = summarize(causes.0.remove(code)?);
+        Some(Problem { code: code.into(), cause, action: action.into() })
+    };
+    CODES.into_iter().filter_map(describe).collect()
 }
 
-fn describe((kind, mut causes): (Kind, Vec<String>)) -> Problem {
+fn summarize(mut causes: Vec<String>) -> String {
     let count = causes.len();
     if count > MAX_CAUSES {
         causes.truncate(MAX_CAUSES);
         causes.push(format!("and {} more", count - MAX_CAUSES));
     }
-    let (code, action) = kind.describe();
-    Problem { code: code.into(), cause: causes.join("; "), action: action.into() }
+    causes.join("; ")
 }
 
-fn kind_of(warning: &Warning) -> Kind {
+fn code_of(warning: &Warning) -> &'static str {
     match warning {
         Warning::NoSeed { seeds } if seeds.iter().any(|seed| seed.1 == JoinError::OtherCluster) => {
-            Kind::WrongCluster
+            "wrong-cluster"
         }
-        Warning::NoSeed { .. } | Warning::Unresolved { .. } => Kind::SeedFailed,
-        Warning::NotDialed { .. } => Kind::UnreachableAddress,
-        Warning::ConnectionRefused { .. } => Kind::ConnectionRejected,
-        Warning::TooManyOpenFiles => Kind::OutOfFiles,
-        Warning::FileNotWritten { .. } => Kind::FileUnwritable,
-        Warning::Dropped(_) | Warning::MessagesUnsent { .. } => Kind::DataDropped,
+        Warning::NoSeed { .. } | Warning::Unresolved { .. } => "seed-failed",
+        Warning::NotDialed { .. } => "unreachable-address",
+        Warning::ConnectionRefused { .. } => "connection-rejected",
+        Warning::TooManyOpenFiles => "out-of-files",
+        Warning::FileNotWritten { .. } => "file-unwritable",
+        Warning::Dropped(_) | Warning::MessagesUnsent { .. } => "data-dropped",
         // The rest are packets of another cluster or version, or with an unknown encryption key.
-        _ => Kind::PacketsRejected,
+        _ => "packets-rejected",
     }
 }
 
-/// The causes that were found for each kind of problem.
+/// The causes that were found for each code.
 #[derive(Default)]
-struct Causes(BTreeMap<Kind, Vec<String>>);
+struct Causes(BTreeMap<&'static str, Vec<String>>);
 
 impl Causes {
-    fn add(&mut self, kind: Kind, cause: impl ToString) {
-        self.0.entry(kind).or_default().push(cause.to_string());
+    fn add(&mut self, code: &'static str, cause: impl ToString) {
+        self.0.entry(code).or_default().push(cause.to_string());
     }
 
-    fn add_any(&mut self, kind: Kind, cause: Option<String>) {
+    fn add_any(&mut self, code: &'static str, cause: Option<String>) {
         if let Some(cause) = cause {
-            self.add(kind, cause);
+            self.add(code, cause);
         }
     }
 
     fn check_network(&mut self, agent: &Agent) {
         let gossip = &agent.gossip;
-        self.add_any(Kind::NotReady, agent.why_not_ready());
+        self.add_any("not-ready", agent.why_not_ready());
         match gossip.why_not_ready() {
             Some(NotReadyCause::UdpBlocked(seed)) => {
                 self.add(
-                    Kind::UdpBlocked,
+                    "udp-blocked",
                     format!("the seed {seed} responds over TCP, but not to datagrams"),
                 );
             }
             Some(NotReadyCause::SharedAddress(address)) => {
                 self.add(
-                    Kind::UnreachableAddress,
+                    "unreachable-address",
                     format!("another member also advertises {address}"),
                 );
             }
@@ -93,16 +96,13 @@ impl Causes {
         // A name must not be looked up under the node's lock.
         if let Some(id) = gossip.read(Node::blocked_member) {
             self.add(
-                Kind::UdpBlocked,
+                "udp-blocked",
                 format!("{} responds over TCP, but not to datagrams", agent.name(&id)),
             );
         }
         for Clock { name, ahead_s } in agent.clocks() {
             let side = if ahead_s < 0.0 { "behind" } else { "ahead" };
-            self.add(
-                Kind::ClockSkew,
-                format!("the clock of {name} is {:.0} s {side}", ahead_s.abs()),
-            );
+            self.add("clock-skew", format!("the clock of {name} is {:.0} s {side}", ahead_s.abs()));
         }
         gossip.read(|node| self.check_detector(node));
     }
@@ -111,7 +111,7 @@ impl Causes {
         if node.is_unreachable() {
             let address = node.local().address();
             self.add(
-                Kind::UnreachableAddress,
+                "unreachable-address",
                 format!("other members cannot reach {address}, so they mark this agent as dead"),
             );
         }
@@ -119,11 +119,11 @@ impl Causes {
         let has_lost_last_peer =
             node.live_peer_count() == 0 && node.members().any(|it| it.status() == Status::Dead);
         if node.is_isolated() || has_lost_last_peer {
-            self.add(Kind::Isolated, "this agent is isolated: no other member responds");
+            self.add("isolated", "this agent is isolated: no other member responds");
         }
         if let score @ 1.. = node.health() {
             self.add(
-                Kind::Degraded,
+                "degraded",
                 format!("this agent is slow or is losing packets (local health score {score})"),
             );
         }
@@ -132,32 +132,32 @@ impl Causes {
                 "this agent is at backoff level {level}: timeouts are {} times as long, so crashes are detected later",
                 1 << level
             );
-            self.add(Kind::Congested, cause);
+            self.add("congested", cause);
         }
     }
 
     fn check_leases(&mut self, agent: &Agent) {
         let voters = Voters::of(agent);
-        self.add_any(Kind::SeatConflict, voters.conflict());
+        self.add_any("seat-conflict", voters.conflict());
         // A cluster that uses no leases needs no voter.
         if voters.seats().is_some() || agent.gossip.lease_status().missing_voters.is_some() {
-            self.add_any(Kind::NoQuorum, voters.shortfall());
+            self.add_any("no-quorum", voters.shortfall());
         }
     }
 
     fn check_services(&mut self, agent: &Agent) {
         let observed = agent.observed().clone();
         let period = agent.gossip.read(|node| node.config().join.timeout) * 3;
-        self.add_any(Kind::DataDropped, observed.recent_drop(period));
+        self.add_any("data-dropped", observed.recent_drop(period));
         if agent.gossip.read(|node| node.keys().is_refusing()) {
-            self.add(Kind::KeysRefused, observed.key_refusal);
+            self.add("keys-refused", observed.key_refusal);
         }
-        self.add_any(Kind::FileUnwritable, observed.unsaved_tags);
-        self.add_any(Kind::CertificateExpiring, observed.certificate_warning);
-        self.add_any(Kind::TlsFilesInvalid, observed.tls_failure);
+        self.add_any("file-unwritable", observed.unsaved_tags);
+        self.add_any("certificate-expiring", observed.certificate_warning);
+        self.add_any("tls-files-invalid", observed.tls_failure);
         for HealthCheck { tag, reason, .. } in agent.own_tags().checks() {
             let describe = |reason| format!("the health check of `{tag}` fails: {reason}");
-            self.add_any(Kind::CheckFailing, reason.map(describe));
+            self.add_any("check-failing", reason.map(describe));
         }
     }
 }
@@ -170,20 +170,26 @@ mod tests {
 
     #[test]
     fn manual_explains_exactly_the_codes() {
-        let source = include_str!("kind.rs").split('"').skip(1).step_by(4);
         let manual = include_str!("../../../../docs/agent/troubleshooting.md");
         let (_, table) = manual.split_once("| Code | Meaning |").unwrap();
         let (table, _) = table.split_once("\n\n").unwrap();
         let cells = table.lines().filter_map(|row| row.split('|').nth(1));
         let documented = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2));
-        assert_eq!(BTreeSet::from_iter(documented), BTreeSet::from_iter(source));
+        assert_eq!(BTreeSet::from_iter(documented), BTreeSet::from(CODES.map(|(code, _)| code)));
+    }
+
+    #[test]
+    fn checks_use_exactly_the_codes() {
+        let (checks, _) = include_str!("mod.rs").split_once("#[cfg(test)]").unwrap();
+        let mut literals = BTreeSet::from_iter(checks.split('"').skip(1).step_by(2));
+        literals.retain(|text| !text.contains(' ') && !["ahead", "behind"].contains(text));
+        assert_eq!(literals, BTreeSet::from(CODES.map(|(code, _)| code)));
     }
 
     #[test]
     fn problem_names_at_most_three_causes() {
-        let cause =
-            |count| describe((Kind::ClockSkew, (1..=count).map(|n: u8| n.to_string()).collect()));
-        assert_eq!(cause(3).cause, "1; 2; 3");
-        assert_eq!(cause(200).cause, "1; 2; 3; and 197 more");
+        let cause = |count| summarize((1..=count).map(|n: u8| n.to_string()).collect());
+        assert_eq!(cause(3), "1; 2; 3");
+        assert_eq!(cause(200), "1; 2; 3; and 197 more");
     }
 }

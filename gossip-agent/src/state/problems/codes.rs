@@ -1,0 +1,54 @@
+//! The codes of problems.
+
+/// Each code, and the next step for an operator. Alerts match on a code, so it never changes.
+///
+/// Problems are listed in this order, in which those that can cause others come first.
+pub(super) const CODES: [(&str, &str); 20] = [
+    ("wrong-cluster", "compare `cluster` and `key-file` with those of the seed"),
+    (
+        "udp-blocked",
+        "allow UDP on the gossip port in both directions, and test it with `gossip reachability`",
+    ),
+    (
+        "unreachable-address",
+        "set `advertise` to an address that all members can reach, or open its port for UDP and TCP",
+    ),
+    ("connection-rejected", "compare `gossip agent --check` on both machines"),
+    (
+        "out-of-files",
+        "raise the open-file limit of the shell or the systemd unit, and restart the agent",
+    ),
+    (
+        "seed-failed",
+        "check `join`, that the seeds are running, and that their port is open for UDP and TCP",
+    ),
+    (
+        "isolated",
+        "check this machine's network; if the peers are gone, run `gossip forget MEMBER` or set `isolation-timeout`",
+    ),
+    (
+        "file-unwritable",
+        "free some space or correct the path and permissions; until then, recent changes exist only in memory",
+    ),
+    ("keys-refused", "raise the key limits and restart the agent, or remove keys"),
+    ("seat-conflict", "give each voter a unique `seat`, with the same count"),
+    (
+        "no-quorum",
+        "see the voters with `gossip lease`, and start the missing ones; until then, no lease is granted or renewed",
+    ),
+    ("certificate-expiring", "install a new certificate, which the agent loads without a restart"),
+    ("tls-files-invalid", "correct the files before the agent restarts"),
+    ("check-failing", "restore the service; until then, its tag is withdrawn"),
+    (
+        "data-dropped",
+        "speed up the subscriber or handler, or send less; after lost messages, check the network",
+    ),
+    (
+        "clock-skew",
+        "synchronise the clocks, or an earlier write to a shared key may override a later one",
+    ),
+    ("congested", "look for a saturated link"),
+    ("degraded", "check this machine's CPU load and packet loss"),
+    ("packets-rejected", "correct the sender's `join`, `cluster` or `key-file`"),
+    ("not-ready", "fix any other problem first; `gossip wait` returns once the agent is ready"),
+];
