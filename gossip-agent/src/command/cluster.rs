@@ -29,8 +29,7 @@ pub(super) async fn info(common: &ClientOptions) -> CliResult {
     };
     let state = state(&info);
     let network = info.transport.as_ref().map(ToString::to_string).unwrap_or_default();
-    let certificate =
-        |expiry: String| format!("the certificate is valid until {}", sanitize(&expiry));
+    let certificate = |expiry: String| format!("certificate expiry {}", sanitize(&expiry));
     let expiry = info.transport.and_then(|transport| transport.certificate_expiry);
     let lines = [
         ("name", sanitize(&info.name)),

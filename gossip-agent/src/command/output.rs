@@ -105,7 +105,7 @@ pub(crate) fn millis(ms: f64) -> String {
 /// Summarises the problems. An agent of an older version does not list them.
 pub(crate) fn health(info: &Info) -> String {
     match info.problems.as_deref() {
-        None => "unknown (older agent)".into(),
+        None => "unknown for an older agent: see `gossip info --json`".into(),
         Some([]) => "good".into(),
         Some(problems) => count(problems.len() as u64, "problem"),
     }

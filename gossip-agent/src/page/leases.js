@@ -25,6 +25,6 @@ function showHolders(holders) {
 
 function showVoters({ voters, seats, quorum, fault }) {
   const rows = voters.map(({ seat, name, status }) => [[seat], [brief(name, LONGEST)], [status]]);
-  const state = sentence(fault ?? `a quorum of ${quorum} of ${seats} voters is live`);
+  const state = sentence(fault ?? `a quorum needs ${quorum} of ${seats} voters, and is available`);
   return [table(["Seat", "Voter", "Status"], rows), el("p", {}, state)];
 }

@@ -12,9 +12,14 @@ use super::events::event;
 use super::{Agent, update};
 use crate::api_types;
 
+/// Number of events that the watcher may lag behind, besides one for each key.
+const OTHER_EVENTS: usize = 16_384;
+
 /// Publishes the node's events until it stops, starting with a snapshot of the members.
 pub(crate) async fn watch(agent: Arc<Agent>) {
-    let mut events = agent.gossip.events();
+    // A join or an import reports every key at once, which must not count as dropped data.
+    let max_keys = agent.gossip.read(|node| node.config().keys.max) as usize;
+    let mut events = agent.gossip.events_with_capacity(max_keys + OTHER_EVENTS);
     while let Some(update) = events.next().await {
         match update {
             Update::Snapshot(members) => reconcile(&agent, &members),
@@ -109,7 +114,7 @@ fn describe(agent: &Agent, update: &Update) -> api_types::Event {
                 replace_last_id(agent, &mut api_event.text, id);
             }
             if matches!(event, KeyEvent::Refused { .. } | KeyEvent::StoreFull) {
-                agent.observed().key_refusal.clone_from(&api_event.text);
+                agent.observed().key_refusal = Some(api_event.text.clone());
             }
         }
         _ => {}

@@ -31,6 +31,7 @@ fn presumed_deaths_are_explained_and_undone() {
     assert!(survivor.run(&["info"]).1.contains("\nstate      isolated"));
     assert_eq!(survivor.get("/v1/ready")["ready"], true);
     survivor.until_problem("isolated", "no other member responds");
+    survivor.until_problem("degraded", "local health score");
 
     peers.iter().for_each(|peer| peer.signal(Signal::CONT));
     survivor.until("up", 3);

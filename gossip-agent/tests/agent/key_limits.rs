@@ -58,6 +58,8 @@ fn keys_return_when_a_lowered_limit_is_raised() {
             agent = restart(agent, name, limits);
             let log = agent.log();
             assert!(log.contains(setting) && !log.contains("damaged"), "{log}");
+            agent.until_problem("keys-refused", setting);
+            assert_eq!(agent.run(&["kv", "export", "-"]).0, 1, "a backup would be incomplete");
         }
         assert_eq!(key_count(&restart(agent, "raised", &[])), 100, "{limits:?}");
     }

@@ -95,7 +95,10 @@ fn holders_voters_and_the_quorum_are_listed() {
         wait_for("the holder", || Some(first.run(&["lease"]).1).filter(|it| it.contains("TERM")));
     let holders = format!("LEASE     HOLDER  TERM\njobs/a\\n  second  {term}\n");
     let voters = "SEAT  VOTER   STATUS\n0/3   first   up\n1/3   second  up\n";
-    assert_eq!(list, format!("{holders}\n{voters}\na quorum of 2 of 3 voters is live\n"));
+    assert_eq!(
+        list,
+        format!("{holders}\n{voters}\na quorum needs 2 of 3 voters, and is available\n")
+    );
     first.until_healthy();
 
     drop(second);

@@ -3,12 +3,16 @@
 
 use std::net::{SocketAddr, UdpSocket};
 use std::rc::Rc;
+use std::time::{Duration, SystemTime};
 
 use rustix::process::Signal;
 use serde_json::json;
+use tokio::runtime::Runtime;
 
 use crate::reachability::network::Network;
-use crate::running::{Agent, LEASE_DURATION, gossip, host, outcome, wait_for, write_settings};
+use crate::running::{
+    Agent, LEASE_DURATION, cluster, gossip, host, outcome, wait_for, write_settings,
+};
 
 /// Starts an agent whose seed is in a settings file, which `rejoin` rewrites.
 fn joiner(seed: &str, arguments: &[&str]) -> Agent {
@@ -182,6 +186,51 @@ fn failing_check_is_a_problem() {
     let agent = Agent::start("first", &check);
     agent.until_problem("check-failing", "`api`");
     std::fs::write(agent.dir.path().join("ok"), "").unwrap();
+    agent.until_healthy();
+
+    std::fs::remove_file(agent.dir.path().join("ok")).unwrap();
+    agent.until_problem("check-failing", "`api`");
+    assert_eq!(agent.run(&["tags", "--remove", "api"]).0, 0);
+    agent.until_healthy();
+}
+
+#[test]
+fn loss_of_the_only_peer_is_a_problem_until_it_is_forgotten() {
+    let agent = Agent::start("first", &[]);
+    let peer = Agent::start("peer", &["--join", &agent.address()]);
+    agent.until("up", 2);
+    drop(peer);
+    agent.until_problem("isolated", "no other member responds");
+    assert_eq!(agent.run(&["forget", "peer"]).0, 0);
+    wait_for("its end", || (!agent.run(&["info"]).1.contains("isolated")).then_some(()));
+}
+
+#[test]
+fn skewed_clock_is_a_problem_until_its_member_leaves() {
+    let agent = Agent::start("first", &[]);
+    let runtime = Runtime::new().unwrap();
+    let builder = gossip_tokio::bind(format!("{}:0", host())).cluster(cluster()).name("early");
+    let builder = builder.wall_clock(SystemTime::now() + Duration::from_secs(600));
+    let node = runtime.block_on(builder.seeds([agent.address()]).start()).unwrap();
+    agent.until_problem("clock-skew", "s ahead");
+    runtime.block_on(node.leave());
+    agent.until_healthy();
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn lack_of_files_is_a_problem_until_the_limit_is_raised() {
+    use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
+
+    let agent = Agent::start("first", &[]);
+    let info = agent.get("/v1/info");
+    let pid = Pid::from_raw(info["pid"].as_i64().unwrap() as i32);
+    let none = Rlimit { current: Some(0), ..getrlimit(Resource::Nofile) };
+    let before = prlimit(pid, Resource::Nofile, none).unwrap();
+    let _waiting = std::net::TcpStream::connect(info["address"].as_str().unwrap()).unwrap();
+    agent.until_logged("too many open files");
+    prlimit(pid, Resource::Nofile, before).unwrap();
+    agent.until_problem("out-of-files", "too many open files");
     agent.until_healthy();
 }
 

@@ -44,6 +44,9 @@ fn cluster_admits_members_and_refuses_strangers() {
     assert!(line.contains("WARN"), "{line}");
     assert_eq!(a.get("/v1/info")["members"], json!({"up": 2}));
     assert_eq!(stranger.get("/v1/info")["members"], json!({"up": 1}));
+    a.until_problem("connection-rejected", "not signed by a CA");
+    drop(stranger);
+    a.until_healthy();
 }
 
 #[test]

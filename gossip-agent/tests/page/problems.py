@@ -51,7 +51,7 @@ def check_problems(browser: Browser, program: str, pictures: str | None) -> None
         spawn(cleanup, [program, "lease", "<b>job", "--agent", address, "--", "sleep", "600"])
         browser.wait(f"{HEALTH} === 'good' && document.getElementById('problems').hidden", 30, "the problem clears")
         browser.wait(f"/<b>job\\sanna\\s\\d+/.test({HOLDERS})", 30, "the page shows the holder")
-        browser.wait(f"/1.3\\sben\\sup.*A quorum of 2 of 3/s.test({VOTERS})", 10, "the page shows the quorum")
+        browser.wait(f"/1.3\\sben\\sup.*and is available/s.test({VOTERS})", 10, "the page shows the quorum")
         if pictures:
             browser.picture(f"{pictures}/leases.png")
         # A page that outlives its agent logs errors.

@@ -38,6 +38,7 @@ pub(super) async fn list(client: &Client, is_json: bool) -> CliResult {
         print_line("")?;
         voters.print()?;
     }
-    let available = format!("a quorum of {} of {} voters is live", list.quorum, list.seats);
+    let available =
+        format!("a quorum needs {} of {} voters, and is available", list.quorum, list.seats);
     print_line(format_args!("\n{}", sanitize(&list.fault.unwrap_or(available))))
 }

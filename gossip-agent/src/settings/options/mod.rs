@@ -271,7 +271,7 @@ pub(crate) struct AgentOptions {
     /// Make this agent a voter for leases, in a numbered seat such as 0/3
     ///
     /// Use three or five voters, and at most 15. Ordinals start at 0, and no two agents may have the same one. `gossip
-    /// kv ls gossip/seat` lists the voters.
+    /// lease` lists the voters.
     #[arg(long, env = "GOSSIP_SEAT", value_name = "ORDINAL/COUNT")]
     #[serde(deserialize_with = "de::parse_some")]
     pub(crate) seat: Option<Seat>,

@@ -11,7 +11,7 @@ pub(super) const CODES: [(&str, &str); 20] = [
     ),
     (
         "unreachable-address",
-        "set `advertise` to an address that all members can reach, or open its port for UDP and TCP",
+        "make sure that `advertise` or `interface` gives this machine's own address, and that its port is open for UDP and TCP",
     ),
     ("connection-rejected", "compare `gossip agent --check` on both machines"),
     (
@@ -20,7 +20,7 @@ pub(super) const CODES: [(&str, &str); 20] = [
     ),
     (
         "seed-failed",
-        "check `join`, that the seeds are running, and that their port is open for UDP and TCP",
+        "check that the seeds resolve and are running, and that their port is open; for discovered seeds, also compare `key-file`",
     ),
     (
         "isolated",
@@ -34,7 +34,7 @@ pub(super) const CODES: [(&str, &str); 20] = [
     ("seat-conflict", "give each voter a unique `seat`, with the same count"),
     (
         "no-quorum",
-        "see the voters with `gossip lease`, and start the missing ones; until then, no lease is granted or renewed",
+        "see the voters with `gossip lease`: start the missing ones, or check the network and compare `lease-duration`",
     ),
     ("certificate-expiring", "install a new certificate, which the agent loads without a restart"),
     ("tls-files-invalid", "correct the files before the agent restarts"),
@@ -49,6 +49,9 @@ pub(super) const CODES: [(&str, &str); 20] = [
     ),
     ("congested", "look for a saturated link"),
     ("degraded", "check this machine's CPU load and packet loss"),
-    ("packets-rejected", "correct the sender's `join`, `cluster` or `key-file`"),
+    (
+        "packets-rejected",
+        "compare `cluster` and `key-file` on both machines, or correct the sender's `join`",
+    ),
     ("not-ready", "fix any other problem first; `gossip wait` returns once the agent is ready"),
 ];

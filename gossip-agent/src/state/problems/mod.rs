@@ -150,14 +150,29 @@ impl Causes {
         let period = agent.gossip.read(|node| node.config().join.timeout) * 3;
         self.add_any("data-dropped", observed.recent_drop(period));
         if agent.gossip.read(|node| node.keys().is_refusing()) {
-            self.add("keys-refused", observed.key_refusal);
+            let cause = observed.key_refusal.as_deref();
+            self.add(
+                "keys-refused",
+                cause.unwrap_or("this agent refuses some of the cluster's keys"),
+            );
+        }
+        if let Some(setting) = agent.gossip.read(|node| node.keys().restore_limit()) {
+            self.add(
+                "keys-refused",
+                format!("some saved keys exceed `{setting}`, and remain in `keys.overflow`"),
+            );
         }
         self.add_any("file-unwritable", observed.unsaved_tags);
         self.add_any("certificate-expiring", observed.certificate_warning);
         self.add_any("tls-files-invalid", observed.tls_failure);
-        for HealthCheck { tag, reason, .. } in agent.own_tags().checks() {
-            let describe = |reason| format!("the health check of `{tag}` fails: {reason}");
-            self.add_any("check-failing", reason.map(describe));
+        let tags = agent.own_tags();
+        for HealthCheck { tag, reason, .. } in tags.checks() {
+            // The service of a drained member is expected to be down.
+            if let Some(reason) = reason
+                && tags.all.get(&tag).is_some()
+            {
+                self.add("check-failing", format!("the health check of `{tag}` fails: {reason}"));
+            }
         }
     }
 }

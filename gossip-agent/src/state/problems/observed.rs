@@ -8,7 +8,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Clone, Default)]
 pub(crate) struct Observed {
     /// The last event about refused keys, which names the limit.
-    pub(crate) key_refusal: String,
+    pub(crate) key_refusal: Option<String>,
     /// Set while the TLS certificate is about to expire, or has expired.
     pub(crate) certificate_warning: Option<String>,
     /// Why the TLS files on disk cannot be used.

@@ -71,6 +71,11 @@ fn ten_thousand_keys_are_restored_into_a_new_cluster() {
     for (restored, expected) in restored.iter().zip(&expected) {
         assert_eq!(restored, expected);
     }
+    let newcomer = Agent::start("newcomer", &[limit, "--join", &first.address()]);
+    assert_eq!(newcomer.run(&["wait"]).0, 0);
+    for agent in [first, second, newcomer] {
+        assert_eq!(agent.metric("gossip_dropped_events_total"), 0, "a burst of keys is no loss");
+    }
 }
 
 #[test]
