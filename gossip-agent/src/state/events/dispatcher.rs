@@ -76,6 +76,14 @@ impl Dispatcher {
         }
     }
 
+    /// Dispatches the held events, since no departure will follow, and closes the queues.
+    pub(super) fn end(&mut self) {
+        for event in std::mem::take(&mut self.held).values().flatten() {
+            self.dispatch(event);
+        }
+        self.subscribers.clear();
+    }
+
     /// Without a handler for departures, nothing could remove a restarted member, so its events need not wait.
     fn are_departures_handled(&self) -> bool {
         let samples = DEPARTURES.map(|kind| event(kind, String::new()));
@@ -152,6 +160,16 @@ mod tests {
     #[tokio::test]
     async fn old_id_that_is_discovered_second_is_not_reported() {
         assert_eq!(dispatched(&["up 2", "up 1", "failed 1", "left 2"]), ["up 2", "left 2"]);
+    }
+
+    #[tokio::test]
+    async fn held_events_are_dispatched_when_the_node_stops() {
+        let events = Events::new();
+        let queue = subscribe(&events);
+        publish(&events, &["up 1", "up 2", "updated 2"]);
+        assert_eq!(queue.len(), 1);
+        events.end();
+        assert_eq!(queue.len(), 3);
     }
 
     #[tokio::test]

@@ -124,7 +124,7 @@ impl Events {
         let mut state = lock(&self.0);
         state.readers = None;
         state.filtered.clear();
-        state.handlers.subscribers.clear();
+        state.handlers.end();
     }
 }
 
