@@ -146,21 +146,25 @@ impl Reloader {
     /// Changes the tags that differ between the old and the new settings. Tags set through the API are kept.
     fn change_tags(&mut self, new: BTreeMap<String, String>) -> Vec<Outcome> {
         let old = &self.settings.tags;
-        let gone: Vec<_> = old.keys().filter(|key| !new.contains_key(*key)).collect();
-        let set: Vec<_> = new.iter().filter(|(key, value)| old.get(*key) != Some(value)).collect();
-        if gone.is_empty() && set.is_empty() {
-            return Vec::new();
-        }
+        let mut file = self.agent.tags_file();
+        // As at a restart, a saved change takes precedence, so that a drained member stays drained.
+        let is_saved =
+            |key: &String| file.as_ref().is_some_and(|file| file.changes.contains_key(key));
+        let gone: Vec<_> =
+            old.keys().filter(|key| !new.contains_key(*key) && !is_saved(key)).collect();
+        let set: Vec<_> = new
+            .iter()
+            .filter(|(key, value)| old.get(*key) != Some(value) && !is_saved(key))
+            .collect();
         if let Err(error) = self.agent.change_tags(gone.iter().copied(), set.iter().copied()) {
             return vec![Err(format!("tags: {error}"))];
         }
         let gone = gone.into_iter().map(|key| Ok(format!("tag {key} removed")));
         let set = set.into_iter().map(|(key, value)| Ok(format!("tag {key} set to {value}")));
-        let mut outcomes: Vec<_> = gone.chain(set).collect();
-        if let Some(file) = &mut *self.agent.tags_file() {
+        let outcomes = gone.chain(set).collect();
+        if let Some(file) = &mut *file {
             file.configured = new.clone();
         }
-        outcomes.extend(self.agent.save_tags().err().map(Err));
         self.settings.tags = new;
         outcomes
     }

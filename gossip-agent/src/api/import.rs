@@ -55,14 +55,13 @@ fn check_and_write(
     let mut unique = BTreeMap::new();
     for SharedKey { key, value, ttl_ms } in keys {
         let key = key.decode()?;
+        let fault = |text: String| format!("the key `{}` {text}", key.escape_ascii());
         if ttl_ms == Some(0) {
-            return Err(format!(
-                "the key `{}` has a ttl_ms of 0: omit it for no TTL",
-                key.escape_ascii()
-            ));
+            return Err(fault("has a ttl_ms of 0: omit it for no TTL".into()));
         }
-        if unique.insert(key.clone(), (value.decode()?, ttl_ms)).is_some() {
-            return Err(format!("the key `{}` appears twice", key.escape_ascii()));
+        let value = value.decode().map_err(|error| fault(format!("has {error}")))?;
+        if unique.insert(key.clone(), (value, ttl_ms)).is_some() {
+            return Err(fault("appears twice".into()));
         }
     }
     let mut writes = Vec::from_iter(unique);
@@ -76,7 +75,10 @@ fn check_and_write(
     });
     if let Err(RefusedWrite { key, error, limit, .. }) = checked {
         let reason = ApiError::from_write_error(agent, error, limit).error;
-        return Err(format!("nothing was imported: key `{}`: {reason}", key.escape_ascii()));
+        return Err(format!(
+            "nothing was imported, because writing the keys would fail at the key `{}`: {reason}",
+            key.escape_ascii()
+        ));
     }
 
     let total = writes.len();

@@ -410,7 +410,7 @@ pub(crate) struct Wait {
 /// The options of `gossip tags`.
 #[derive(Args, Debug)]
 pub(crate) struct Tags {
-    /// Tags to set until the agent restarts. The config file is not changed
+    /// Tags to set. The config file is not changed
     #[arg(value_name = "KEY=VALUE")]
     pub(crate) set: Vec<String>,
     /// Tag to remove. Can be repeated. The `name` tag cannot be removed

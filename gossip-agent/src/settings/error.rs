@@ -24,7 +24,9 @@ pub(crate) enum SettingsError {
     Duration { setting: &'static str, time: Duration, bounds: String },
     #[error("invalid `{setting}`: {value} is out of range; expected {min} to {max}")]
     Limit { setting: &'static str, value: usize, min: u64, max: u64 },
-    #[error("invalid `interface`: no address matches the name or subnet `{0}`; this host has {1}")]
+    #[error(
+        "invalid `interface`: no address matches the name or subnet `{0}`, as in eth0 or 10.0.0.0/24; this host has {1}"
+    )]
     NoInterface(String, String),
     #[error("invalid `interface`: it matches {0}; choose one by a subnet, such as ADDRESS/32")]
     SeveralAddresses(String),

@@ -18,7 +18,7 @@ pub(crate) struct TagsFile {
     /// The tags from the settings.
     pub(crate) configured: BTreeMap<String, String>,
     /// The content of the file.
-    changes: BTreeMap<String, Option<String>>,
+    pub(crate) changes: BTreeMap<String, Option<String>>,
 }
 
 impl TagsFile {
@@ -66,7 +66,7 @@ impl TagsFile {
         if changes != self.changes {
             replace_file(&self.path, &format!("{:#}", serde_json::json!(changes))).map_err(|error| {
                 let file = self.path.display();
-                format!("the tags have changed, but cannot be saved to {file}: {error}; `gossip tags` tries again")
+                format!("the tags have changed, but cannot be saved to {file}: {error}; run `gossip tags` to try again")
             })?;
             self.changes = changes;
         }

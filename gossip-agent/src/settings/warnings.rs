@@ -114,7 +114,10 @@ impl Settings {
                 "`{key}` is a tag, visible to all members: if you meant the setting, move it above [tags]"
             ));
         }
-        for tag in self.health.probes.keys().filter(|tag| !self.tags.contains_key(*tag)) {
+        // A tag may be only in the tags file, or be removed there for a while.
+        let initial_tags = self.initial_tags();
+        let is_set = |tag: &String| self.tags.contains_key(tag) || initial_tags.contains_key(tag);
+        for tag in self.health.probes.keys().filter(|tag| !is_set(tag)) {
             warnings.push(format!(
                 "the health check of `{tag}` has no tag to withdraw: set one, as in --tag {tag}=PORT"
             ));

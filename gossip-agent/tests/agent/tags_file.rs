@@ -48,12 +48,45 @@ fn drained_member_is_never_advertised_after_a_restart() {
 }
 
 #[test]
-fn reload_replaces_only_the_entries_of_changed_tags() {
+fn reload_keeps_saved_changes_and_saves_no_configured_tag() {
     let agent = start(Some(include_str!("../stored/tags.json")), &[]);
-    write_settings(agent.dir.path(), &SETTINGS.replace("'a'", "'c'"));
-    assert_eq!(agent.run(&["reload"]), (0, "applied: tag zone set to c\n".into()));
-    let agent = crash_and_restart(agent, "second", &[]);
-    assert_eq!(advertised(&agent), json!({"name": "second", "zone": "c"}));
+    write_settings(agent.dir.path(), &format!("{}rack = '7'", SETTINGS.replace("80", "81")));
+    assert_eq!(agent.run(&["reload"]), (0, "applied: tag rack set to 7\n".into()));
+    assert_eq!(advertised(&agent), json!({"name": "first", "rack": "7", "zone": "b"}));
+    assert_eq!(agent.run(&["tags", "api=81"]).0, 0);
+    assert_eq!(agent.file("tags.json"), "{\n  \"zone\": \"b\"\n}\n");
+}
+
+#[test]
+fn health_check_finds_its_tag_in_the_file() {
+    let agent = start(
+        Some(r#"{"api": null, "db": "1"}"#),
+        &["--health=api=exec:true", "--health=db=exec:true"],
+    );
+    agent.until_logged("ready for commands");
+    assert!(!agent.log().contains("no tag to withdraw"), "{}", agent.log());
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn file_that_is_a_mount_point_is_written_in_place() {
+    let dir = Rc::new(tempfile::tempdir().unwrap());
+    for file in ["outside.json", "tags.json"] {
+        fs::write(dir.path().join(file), "").unwrap();
+    }
+    let mount = |script: &str| {
+        let mut command = std::process::Command::new("unshare");
+        let script = format!("mount --bind outside.json tags.json && {script}");
+        command.args(["--map-root-user", "--mount", "sh", "-c", &script]).current_dir(dir.path());
+        command
+    };
+    if !mount("true").status().is_ok_and(|status| status.success()) {
+        return eprintln!("SKIPPED: cannot mount a file");
+    }
+    let mut command = mount(r#"exec "$0" agent --tags-file=tags.json "$@""#);
+    let agent = Agent::spawn(Rc::clone(&dir), "first", command.arg(env!("CARGO_BIN_EXE_gossip")));
+    assert_eq!(agent.run(&["tags", "zone=b"]).0, 0);
+    assert!(agent.file("outside.json").contains("zone"));
 }
 
 #[test]

@@ -30,10 +30,12 @@ pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) ->
     }
     let total = keys.len();
     let json = export_file::write(keys);
-    if path.as_os_str() == "-" {
+    // Replacing the file behind `/dev/stdout` would destroy what a shell appends to.
+    if path == "-" || path == "/dev/stdout" {
         return print_line(json);
     }
-    replace_file(path, &json)?;
+    replace_file(path, &json)
+        .map_err(|error| CliError::Refused(format!("cannot write {}: {error}", path.display())))?;
     done(common, &format!("keys exported: {total}"))
 }
 

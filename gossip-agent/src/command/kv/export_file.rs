@@ -36,7 +36,7 @@ pub(super) fn read(input: impl Read) -> io::Result<Vec<SharedKey>> {
     }
     let export: Export = serde_json::from_reader(input).map_err(|error| {
         let cause = if error.is_eof() {
-            "it is truncated, or larger than 2 GiB"
+            "it is truncated, empty or larger than 2 GiB"
         } else {
             "it is not a valid export in UTF-8, or needs a newer release of gossip"
         };
