@@ -94,6 +94,10 @@ fn agents_with_different_keys_stay_apart_and_one_without_warns() {
     assert_eq!(agents.each_ref().map(members), [1, 1, 1]);
     let warns = agents.each_ref().map(|agent| agent.log().contains("with `discover`, anyone"));
     assert_eq!(warns, [false, false, true]);
+    for agent in &agents {
+        agent.until_problem("seed-failed", "no answer in time");
+        agent.until_logged("cannot join through any seed");
+    }
 }
 
 #[test]

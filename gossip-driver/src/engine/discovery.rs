@@ -52,6 +52,7 @@ impl Engine {
         while !self.is_ending() {
             self.set_discovered(search()?);
             self.pause(&mdns, self.config.join.timeout)?;
+            self.warn_if_alone();
             self.set_discovered(Vec::new());
             // Later searches only heal partitions. All members respond to each, so they share one search per interval.
             let peers = self.read(|node| node.live_peer_count()) as u32;
@@ -68,6 +69,16 @@ impl Engine {
             thread::park_timeout(INTERVAL);
         }
         Ok(())
+    }
+
+    /// Warns if none of the discovered seeds has become a peer, usually because their encryption keys differ.
+    fn warn_if_alone(&self) {
+        self.shared.update(|state, now| {
+            if state.node.live_peer_count() == 0 && state.is_running() {
+                let found = &state.seeds.discovery.found;
+                state.warnings.extend(state.warning_filter.on_discovered_silent(now, found));
+            }
+        });
     }
 
     /// Replaces the discovered seeds.

@@ -79,6 +79,21 @@ impl WarningFilter {
         (!seeds.is_empty()).then_some(Warning::NoSeed { seeds })
     }
 
+    /// Returns the warning about discovered seeds that have not admitted this node, if it is new. The next search may
+    /// find others, so it has no observable end.
+    #[cfg(feature = "mdns")]
+    pub(crate) fn on_discovered_silent(
+        &mut self,
+        now: Instant,
+        found: &[SocketAddr],
+    ) -> Option<Warning> {
+        let seeds = Vec::from_iter(found.iter().map(|seed| (*seed, JoinError::NoAnswer)));
+        let is_new = self.seeds.insert(seeds.first()?.0, JoinError::NoAnswer);
+        let warning = Warning::NoSeed { seeds };
+        self.remember(now, warning.clone());
+        is_new.then_some(warning)
+    }
+
     /// Returns whether the last join through a seed got no response.
     pub(crate) fn has_timed_out(&self, seed: &SocketAddr) -> bool {
         self.seeds.0.contains(&(*seed, JoinError::NoAnswer))
