@@ -260,7 +260,11 @@ fn interface_must_select_exactly_one_address() {
         (&["--interface=lo", "--bind=0.0.0.0"], 0, "bind       127.0.0.1:7946\n"),
         (&["--interface=fd00::/8"], 0, "bind       [fd00::1]:7946\n"),
         (&["--interface=eth0"], 2, "it matches 10.0.0.1 (eth0), 10.0.1.1 (eth0); choose one"),
-        (&["--interface=eth7"], 2, "`eth7`; this host has 127.0.0.1 (lo), 10.0.0.1 (eth0)"),
+        (
+            &["--interface=eth7"],
+            2,
+            "`eth7`, as in eth0 or 10.0.0.0/24; this host has 127.0.0.1 (lo), 10.0.0.1 (eth0)",
+        ),
         (&["--interface=10.2.0.0/16"], 2, "no address matches the name or subnet `10.2.0.0/16`"),
         (&["--interface=fe80::/10"], 2, "no address matches"),
         (&[subnet, "--bind=10.0.1.1:7000"], 2, "with a host in `bind`"),

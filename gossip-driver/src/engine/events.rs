@@ -86,7 +86,7 @@ impl State {
 
     /// Counts dropped application data, and logs a warning if one is due.
     pub(super) fn count_drops(&mut self, now: Instant, reason: DropReason, count: u64) {
-        if self.warning_filter.drops.add(now, reason, count) {
+        if self.warning_filter.on_dropped(now, reason, count) {
             self.log.push(Entry::Dropped(reason));
         }
     }

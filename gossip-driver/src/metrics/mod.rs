@@ -63,12 +63,12 @@ pub use gossip_core::Stats;
 use gossip_core::{MessageStats, Status};
 
 pub use self::metric::{Kind, Metric, Sample};
-use crate::Node;
 pub use crate::connections::admission::ConnectionStats;
 use crate::connections::streams::stats::StreamStats;
 use crate::queues::lease_status::LeaseStatus;
 use crate::sockets::SocketStats;
 use crate::warnings::filter::WarningFilter;
+use crate::{DropReason, Node};
 
 /// The values of all metrics, copied under the node's lock and formatted after it is released.
 #[derive(Debug)]
@@ -162,7 +162,9 @@ impl MetricsSnapshot {
         connections.each(|name, value| counters.push(("connections", name, value)));
         sockets.each(|name, value| counters.push(("sockets", name, value)));
         streams.each(|name, value| counters.push(("streams", name, value)));
-        warnings.drops.each(|name, value| counters.push(("dropped", name, value)));
+        for (name, value) in DropReason::COUNTERS.into_iter().zip(warnings.dropped) {
+            counters.push(("dropped", name, value));
+        }
         counters.push(("leases", "acquired", leases.acquired));
         counters.push(("leases", "lost", leases.lost));
         Self {

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
-use super::dropped::Drops;
-use crate::Warning;
+use crate::{DropReason, Warning};
 
 /// Maximum number of entries in each of the filter's maps.
 const MAX_TRACKED: usize = 64;
@@ -24,8 +23,8 @@ const ACCUSATION_WINDOW: Duration = Duration::from_secs(60);
 /// the two alternate in a store that stays at its limit.
 const KEY_LIMIT_WINDOW: Duration = Duration::from_secs(60);
 
-/// Minimum time between two warnings about unsent messages.
-const UNSENT_INTERVAL: Duration = Duration::from_secs(60);
+/// Minimum time between two warnings about unsent messages, or about dropped data with one reason.
+const LOSS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The side of a connection that this node is on. Each has its own limit, so port scanners hide no warning about a
 /// member.
@@ -62,7 +61,9 @@ pub(crate) struct WarningFilter {
     /// The number of unsent messages that were reported, and when the next may be.
     unsent: u64,
     next_unsent_at: Instant,
-    pub(crate) drops: Drops,
+    /// The number of dropped items by reason, and when each reason was last logged.
+    pub(crate) dropped: [u64; DropReason::COUNTERS.len()],
+    logged_drops: BoundedMap<DropReason, Instant>,
     /// The last occurrence of each kind of warning whose end the node cannot observe, even if it was suppressed.
     latest: Vec<(Warning, Instant)>,
 }
@@ -222,9 +223,20 @@ impl WarningFilter {
         if now < self.next_unsent_at && !is_stopped {
             return None;
         }
-        self.next_unsent_at = now + UNSENT_INTERVAL;
+        self.next_unsent_at = now + LOSS_INTERVAL;
         self.unsent = total;
         Some(warning)
+    }
+
+    /// Counts dropped items, if there are any. Returns whether to log a warning.
+    pub(crate) fn on_dropped(&mut self, now: Instant, reason: DropReason, count: u64) -> bool {
+        if count == 0 {
+            return false;
+        }
+        self.dropped[reason as usize] += count;
+        self.remember(now, Warning::Dropped(reason));
+        !self.logged_drops.has_recent(now, &reason, LOSS_INTERVAL)
+            && self.logged_drops.insert(reason, now)
     }
 
     /// Records that a limit has refused a write. Returns whether that is new.
@@ -257,9 +269,8 @@ impl WarningFilter {
 
     /// Returns the warnings without an observable end that have occurred within the last `period`.
     pub(crate) fn recent(&self, now: Instant, period: Duration) -> Vec<Warning> {
-        let drops = self.drops.last_times().map(|(reason, at)| (Warning::Dropped(reason), at));
-        let all = self.latest.iter().cloned().chain(drops);
-        all.filter(|(_, at)| now < *at + period).map(|(warning, _)| warning).collect()
+        let recent = self.latest.iter().filter(|(_, at)| now < *at + period);
+        recent.map(|(warning, _)| warning.clone()).collect()
     }
 
     /// Returns why a node without a peer cannot join through these seeds.
@@ -428,6 +439,26 @@ mod tests {
         assert_eq!(filter.on_unsent(at(60), 5, false), unsent(3));
         assert_eq!(filter.on_unsent(at(61), 6, true), unsent(1));
         assert_eq!(filter.on_unsent(at(200), 6, true), None);
+    }
+
+    #[test]
+    fn every_drop_counts_and_each_reason_is_logged_once_a_minute() {
+        let mut filter = WarningFilter::default();
+        let steps = [
+            (0, DropReason::Gap, 0, false),
+            (1, DropReason::SlowSubscriber, 2, true),
+            (2, DropReason::SlowEventReader, 1, true),
+            (60, DropReason::SlowSubscriber, 3, false),
+            (61, DropReason::SlowSubscriber, 1, true),
+            (62, DropReason::SlowResponder, 4, true),
+        ];
+        for (second, reason, count, is_logged) in steps {
+            assert_eq!(filter.on_dropped(at(second), reason, count), is_logged, "at {second} s");
+        }
+        assert_eq!(filter.dropped, [6, 0, 4, 1]);
+        let period = Duration::from_secs(30);
+        assert_eq!(filter.recent(at(91), period), [Warning::Dropped(DropReason::SlowResponder)]);
+        assert_eq!(filter.recent(at(92), period), []);
     }
 
     #[test]
