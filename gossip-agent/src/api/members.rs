@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use gossip_tokio::{Gossip, Member, NodeId, Report, Status, Verdict};
+use gossip_tokio::{Gossip, Member, Node, NodeId, Report, Status, Verdict};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -34,7 +34,6 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
     for member in gossip.members() {
         *members.entry(member.status().to_string()).or_default() += 1;
     }
-    let (isolated, health) = gossip.read(|node| (node.is_isolated(), node.health()));
     let checks = agent.own_tags().checks();
     Json(Info {
         version: env!("CARGO_PKG_VERSION").into(),
@@ -49,9 +48,9 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
         members,
         settled: gossip.is_settled() && gossip.keys().is_caught_up(),
         ready: Some(agent.why_not_ready().is_none()),
-        isolated,
-        backoff_level: gossip.read(|node| node.backoff_level()),
-        health,
+        isolated: gossip.read(Node::is_isolated),
+        backoff_level: gossip.read(Node::backoff_level),
+        health: gossip.read(Node::health),
         seal: gossip.seal().mode().to_string(),
         key: gossip.seal().keys().first().map(|key| key.key.id().to_string()),
         transport: agent.transport().clone(),

@@ -5,7 +5,7 @@ use hyper::Method;
 use super::input::pairs;
 use super::members::retain_named;
 use super::output::{
-    self, Table, age, cluster_name, done, print_json, print_json_list, print_line, status,
+    self, Table, age, cluster_name, done, health, print_json, print_json_list, print_line, status,
 };
 use crate::api_types::{
     CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES, TagChange, Why,
@@ -22,38 +22,33 @@ pub(super) async fn info(common: &ClientOptions) -> CliResult {
     }
     let count = |status| info.members.get(status).map(|count| format!("{count} {status}"));
     let counts: Vec<_> = STATUSES.into_iter().filter_map(count).collect();
-    let health = output::health(&info);
     let encryption = match &info.key {
         Some(key) => format!("{}, mode {}, primary key {key}", info.encryption(), info.seal),
         None => info.encryption().to_string(),
     };
-    let state = state(&info);
     let network = info.transport.as_ref().map(ToString::to_string).unwrap_or_default();
-    let certificate = |expiry: String| format!("certificate expiry {}", sanitize(&expiry));
-    let expiry = info.transport.and_then(|transport| transport.certificate_expiry);
+    let expiry = info.transport.as_ref().and_then(|it| it.certificate_expiry.as_ref());
+    let ready = info.ready.map(|ready| if ready { "yes" } else { "no" });
     let lines = [
-        ("name", sanitize(&info.name)),
-        ("id", info.id),
+        ("name", info.name.clone()),
+        ("id", info.id.clone()),
         ("cluster", cluster_name(&info.cluster)),
         ("address", format!("{}, bound to {}", info.address, info.bind)),
-        ("network", sanitize(&network)),
-        ("tls", expiry.map(certificate).unwrap_or_default()),
+        ("network", network),
+        ("tls", expiry.map(|time| format!("certificate expiry {time}")).unwrap_or_default()),
         ("members", counts.join(", ")),
-        ("state", state.to_owned()),
-        (
-            "ready",
-            info.ready.map(|ready| if ready { "yes" } else { "no" }).unwrap_or_default().into(),
-        ),
-        ("health", health),
+        ("state", state(&info).into()),
+        ("ready", ready.unwrap_or_default().into()),
+        ("health", health(&info)),
         ("encryption", encryption),
-        ("seat", sanitize(&info.seat.unwrap_or_default())),
+        ("seat", info.seat.unwrap_or_default()),
         ("epoch", info.epoch.to_string()),
         ("agent", format!("{}, pid {}, up {}", info.version, info.pid, age(info.uptime_s))),
     ];
     let checks = info.checks.iter().map(|it| ("check", check(it)));
     for (name, value) in lines.into_iter().chain(checks) {
         if !value.is_empty() {
-            print_line(format_args!("{name:<10} {value}"))?;
+            print_line(format_args!("{name:<10} {}", sanitize(&value)))?;
         }
     }
     for problem in info.problems.iter().flatten() {
@@ -67,11 +62,11 @@ fn check(check: &HealthCheck) -> String {
     let tag = &check.tag;
     let age = age(check.since_s);
     let reason = check.reason.as_deref().unwrap_or_default();
-    sanitize(&match check.status {
+    match check.status {
         CheckStatus::Pending => format!("{tag} has no result yet"),
         CheckStatus::Passing => format!("{tag} has been passing for {age}"),
         CheckStatus::Failing => format!("{tag} has been failing for {age}: {reason}"),
-    })
+    }
 }
 
 /// Describes whether the agent has peers, and whether it has converged with them.

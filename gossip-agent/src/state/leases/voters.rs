@@ -1,7 +1,7 @@
 //! The voters that an agent knows, and whether they can grant leases.
 
 use gossip_tokio::lease::Seat;
-use gossip_tokio::{NodeId, Status};
+use gossip_tokio::{Node, NodeId, Status};
 
 use crate::api_types;
 use crate::state::Agent;
@@ -67,7 +67,7 @@ impl<'a> Voters<'a> {
         };
         let gossip = &self.agent.gossip;
         // An isolated agent keeps its silent peers listed as live.
-        let is_isolated = gossip.read(|node| node.is_isolated());
+        let is_isolated = gossip.read(Node::is_isolated);
         let live = self.live().filter(|voter| !is_isolated || voter.id == gossip.id()).count();
         let reason = if live < needed {
             format!("live voters: {live}")

@@ -147,8 +147,13 @@ impl Causes {
 
     fn check_services(&mut self, agent: &Agent) {
         let observed = agent.observed().clone();
+        // The node lists its own drops for as long.
         let period = agent.gossip.read(|node| node.config().join.timeout) * 3;
-        self.add_any("data-dropped", observed.recent_drop(period));
+        if let Some((cause, at)) = observed.last_drop
+            && at.elapsed() < period
+        {
+            self.add("data-dropped", cause);
+        }
         if agent.gossip.read(|node| node.keys().is_refusing()) {
             let cause = observed.key_refusal.as_deref();
             self.add(

@@ -17,7 +17,8 @@ pub(crate) struct Observed {
     pub(crate) unsaved_tags: Option<String>,
     /// The number of events that handlers and API clients have missed.
     pub(crate) dropped_events: u64,
-    last_drop: Option<(String, Instant)>,
+    /// Which reader has missed events last, and when.
+    pub(super) last_drop: Option<(String, Instant)>,
     logged_at: Option<Instant>,
 }
 
@@ -33,11 +34,5 @@ impl Observed {
         }
         self.dropped_events += count;
         self.last_drop = Some((text, now));
-    }
-
-    /// Describes the last drop, if it is no older than `period`.
-    pub(super) fn recent_drop(&self, period: Duration) -> Option<String> {
-        let (text, at) = self.last_drop.clone()?;
-        (at.elapsed() < period).then_some(text)
     }
 }
