@@ -1,5 +1,7 @@
 """Real agents lose their lease quorum and regain it, while the browser shows one of them."""
 
+# mypy: allow-untyped-calls
+
 import json
 import subprocess
 import tempfile
@@ -40,7 +42,8 @@ def check_problems(browser: Browser, program: str, pictures: str | None) -> None
 
         address = web_ui(voter("anna", "0/3", "--http", "127.0.0.1:0"))
         browser.open(address)
-        browser.wait(f"/needs 2 of 3 voters.*Next step: see the voters with gossip lease/s.test({QUORUM})", 30, "the page explains the quorum")
+        advice = "needs 2 of 3 voters.*Next step: see the voters with gossip lease"
+        browser.wait(f"/{advice}/s.test({QUORUM})", 30, "the page explains the quorum")
         browser.wait(f"{HEALTH} === '1 problem' && document.title.startsWith('(!)')", 5, "the summary warns")
         browser.wait(f"/0.3\\sanna\\sup.*needs 2 of 3/s.test({VOTERS})", 10, "the page lists the voter")
         if pictures:
