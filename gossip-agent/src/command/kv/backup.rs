@@ -31,7 +31,7 @@ pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) ->
     let total = keys.len();
     let json = export_file::write(keys);
     // Replacing the file behind `/dev/stdout` would destroy what a shell appends to.
-    if path == "-" || path == "/dev/stdout" {
+    if matches!(path.to_str(), Some("-" | "/dev/stdout")) {
         return print_line(json);
     }
     replace_file(path, &json)
