@@ -18,7 +18,7 @@
 //! | `ERROR` | A panic on the driver's thread, or a new epoch that cannot be stored |
 //! | `WARN` | Each [`Warning`], suspicions of this node, isolation, clock skew, a full member list or store, id conflicts, lost events, lost leases, file errors, a missing cluster name, a closure that blocks the node |
 //! | `INFO` | Startup with all addresses, membership changes and clock steps |
-//! | `DEBUG` | Key changes, swarm peers, gaps on topics, slow subscribers, rejected packets and connections, failed requests, socket errors, repeated warnings |
+//! | `DEBUG` | Key changes, swarm peers, the range of each gap, rejected packets and connections, failed requests, socket errors, repeated warnings |
 //! | `TRACE` | Every packet |
 //!
 //! The [`metrics`] module lists the counters and gauges.

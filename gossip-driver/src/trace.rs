@@ -41,8 +41,6 @@ pub(crate) enum Entry {
     },
     /// Application data was dropped.
     Dropped(DropReason),
-    /// An incoming query was declined because the queue was full.
-    QuestionDeclined(Topic),
     /// A seed that does not resolve, and the reason.
     Unresolved(String, String),
     /// A limit has begun to refuse writes of the application.
@@ -81,9 +79,6 @@ impl Entry {
                 debug!(%node, %topic, %origin, first, last, "missed messages on a topic");
             }
             Self::Dropped(reason) => warning(node, &Warning::Dropped(reason)),
-            Self::QuestionDeclined(topic) => {
-                debug!(%node, %topic, "query declined: the handler is lagging");
-            }
             Self::Unresolved(seed, error) => {
                 debug!(%node, seed, error, "cannot resolve seed");
             }

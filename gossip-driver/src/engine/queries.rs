@@ -5,7 +5,6 @@ use gossip_core::{Instant, QueryEvent};
 use super::State;
 use crate::DropReason;
 use crate::queues::queries::QueuedQuestion;
-use crate::trace::Entry;
 use crate::wait::backlog::Timeout;
 
 impl State {
@@ -24,7 +23,6 @@ impl State {
                 let timeout = Timeout { start: now, deadline };
                 let question = QueuedQuestion { id, from, payload, timeout };
                 if let Some(id) = self.queries.asked(topic, question) {
-                    self.log.push(Entry::QuestionDeclined(topic));
                     self.count_drops(now, DropReason::SlowResponder, 1);
                     // The sender may have stopped waiting.
                     let _ = self.node.decline(now, id);
