@@ -9,8 +9,11 @@ use super::Engine;
 use crate::seeds::mdns::Mdns;
 use crate::seeds::without_members;
 
-/// Time between two checks of the daemon's cache, and before a failed daemon is replaced.
+/// Time between two checks of the daemon's cache, and before a failed daemon is first replaced.
 const INTERVAL: Duration = Duration::from_secs(2);
+
+/// Longest backoff before a failed daemon is replaced.
+const MAX_BACKOFF: Duration = Duration::from_secs(32);
 
 impl Engine {
     /// Starts the searches, which continue until the node stops.
@@ -29,6 +32,7 @@ impl Engine {
     /// Replaces the daemon after each failure, such as a flood or an interface that is not up yet.
     fn supervise_mdns(&self, cluster: &str) {
         let mut last_error = None;
+        let mut backoff = INTERVAL;
         while !self.is_ending()
             && let Err(error) = self.run_mdns(cluster)
         {
@@ -36,7 +40,9 @@ impl Engine {
                 tracing::warn!(node = %self.id(), "mDNS discovery is interrupted: {error}");
             }
             last_error = Some(error);
-            thread::park_timeout(INTERVAL);
+            // A flood fails all members at once, and each new daemon adds its searches to the traffic.
+            thread::park_timeout(backoff);
+            backoff = MAX_BACKOFF.min(backoff * 2);
             // A failure ends a step too, so that it cannot block readiness.
             self.set_discovered(Vec::new());
         }

@@ -276,7 +276,7 @@ impl<S> Builder<S> {
     ///
     /// The node announces its bound address as an instance of `_gossip._udp.local`, and searches for nodes with its
     /// cluster name. It uses the interface of that address, or all but loopback if the address is a wildcard. If mDNS
-    /// is unavailable, it logs a warning and keeps trying. An [unbound](Self::unbound) node ignores this option.
+    /// is unavailable, it logs a warning and retries with backoff. An [unbound](Self::unbound) node ignores this option.
     ///
     /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
     /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
