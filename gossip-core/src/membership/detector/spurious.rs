@@ -157,7 +157,7 @@ impl FailureDetector {
                 && let Schedule::Rings(rings) = &self.schedule
                 && let Some(longest) = rings.longest_rtt()
             {
-                backoff.prompt_rtt = longest * 3 / 2 + cx.config.detector.probe_timeout / 10;
+                backoff.set_usual_rtt(longest);
             }
             return;
         }

@@ -58,6 +58,8 @@ pub(crate) struct CongestionBackoff {
     signaller: ShortId,
     /// The longest RTT of a prompt ack.
     pub(crate) prompt_rtt: Duration,
+    /// The delay that an ack may have on any path without showing a queue.
+    jitter: Duration,
     /// Number of consecutive prompt acks at this level.
     prompt_acks: u8,
     queued_until: Instant,
@@ -65,8 +67,15 @@ pub(crate) struct CongestionBackoff {
 }
 
 impl CongestionBackoff {
-    pub(super) fn new(interval: Duration) -> Self {
-        Self { interval, ..Self::default() }
+    pub(super) fn new(interval: Duration, probe_timeout: Duration) -> Self {
+        let jitter = probe_timeout / 10;
+        // A backoff may start before any RTT is known. Acks within the jitter are prompt on every path.
+        Self { interval, jitter, prompt_rtt: jitter, ..Self::default() }
+    }
+
+    /// Sets the longest RTT that the node sees without a queue.
+    pub(crate) fn set_usual_rtt(&mut self, rtt: Duration) {
+        self.prompt_rtt = rtt * 3 / 2 + self.jitter;
     }
 
     pub(crate) fn level(&self) -> u8 {
@@ -169,7 +178,8 @@ mod tests {
 
     /// Returns the backoff after a sequence of `(second, member, signal)`.
     fn after(signals: impl IntoIterator<Item = (u32, u32, Signal)>) -> CongestionBackoff {
-        let mut backoff = CongestionBackoff::new(Duration::from_secs(1));
+        let mut backoff =
+            CongestionBackoff::new(Duration::from_secs(1), Duration::from_millis(500));
         for (second, member, signal) in signals {
             backoff.on_signal(at(second), ShortId(member), signal);
         }
@@ -204,8 +214,7 @@ mod tests {
 
     /// Returns a backoff that has started at second 0, and takes 50 ms as prompt.
     fn started() -> CongestionBackoff {
-        let backoff = after((1..=3).map(|member| (0, member, Strong)));
-        CongestionBackoff { prompt_rtt: Duration::from_millis(50), ..backoff }
+        after((1..=3).map(|member| (0, member, Strong)))
     }
 
     /// Returns the level after acks with these RTTs in milliseconds.

@@ -77,7 +77,10 @@ pub(crate) struct Timing {
 impl Timing {
     pub(crate) fn new(config: &Config) -> Self {
         Self {
-            backoff: CongestionBackoff::new(config.detector.probe_interval),
+            backoff: CongestionBackoff::new(
+                config.detector.probe_interval,
+                config.detector.probe_timeout,
+            ),
             health: LocalHealth::new(config.detector.max_local_health),
             probe_interval: config.detector.probe_interval,
             probe_timeout: config.detector.probe_timeout,
