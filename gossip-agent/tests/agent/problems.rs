@@ -90,6 +90,16 @@ fn blocked_udp_is_a_problem_although_tcp_keeps_members_up() {
 }
 
 #[test]
+fn congestion_is_a_problem_until_the_queue_drains() {
+    let (network, [a, ..]) = &Network::start(["a", "b", "c", "d"].map(|it| (it, &[][..])));
+    network.set_latency(Duration::from_secs(1));
+    a.until_problem("congested", "backoff level");
+    network.set_latency(Duration::ZERO);
+    // Slow acks can hold the backoff for two minutes, and its four levels take another to decay.
+    a.until_healthy_within(Duration::from_secs(180));
+}
+
+#[test]
 fn unreachable_address_is_a_problem_until_its_port_is_forwarded() {
     let seed = Agent::start("seed", &[]);
     let public = UdpSocket::bind((host(), 0)).unwrap();

@@ -22,13 +22,18 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 pub(crate) const LEASE_DURATION: &str = "3s";
 
 /// Waits until `check` returns a value.
-pub(crate) fn wait_for<T>(what: &str, mut check: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn wait_for<T>(what: &str, check: impl FnMut() -> Option<T>) -> T {
+    poll(TIMEOUT, check).unwrap_or_else(|| panic!("{what} did not happen in time"))
+}
+
+/// Returns the first value of `check`, or `None` after the timeout.
+fn poll<T>(timeout: Duration, mut check: impl FnMut() -> Option<T>) -> Option<T> {
     let begun = Instant::now();
     loop {
-        if let Some(value) = check() {
+        let value = check();
+        if value.is_some() || begun.elapsed() >= timeout {
             return value;
         }
-        assert!(begun.elapsed() < TIMEOUT, "{what} did not happen in time");
         std::thread::sleep(Duration::from_millis(10));
     }
 }
@@ -228,11 +233,19 @@ impl Agent {
 
     /// Waits until the agent has no problem.
     pub(crate) fn until_healthy(&self) {
-        wait_for("the end of all problems", || {
-            let is_healthy = self.run(&["info"]).1.contains("\nhealth     good\n")
+        self.until_healthy_within(TIMEOUT);
+    }
+
+    /// Waits until the agent has no problem, for one that takes longer than [`TIMEOUT`] to clear.
+    pub(crate) fn until_healthy_within(&self, timeout: Duration) {
+        let mut info = String::new();
+        let outcome = poll(timeout, || {
+            info = self.run(&["info"]).1;
+            let is_healthy = info.contains("\nhealth     good\n")
                 && !self.request("GET", "/metrics", "").body.contains("\ngossip_problem{");
             is_healthy.then_some(())
         });
+        assert!(outcome.is_some(), "problems remain:\n{info}\n{}", self.log());
     }
 
     /// Returns the value of a metric without labels.
