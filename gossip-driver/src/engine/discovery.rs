@@ -32,8 +32,9 @@ impl Engine {
     /// Replaces the daemon after each failure, such as a flood or an interface that is not up yet.
     fn supervise_mdns(&self, cluster: &str) {
         let mut last_error = None;
-        let mut backoff = INTERVAL;
+        let mut backoff = Duration::ZERO;
         while !self.is_ending()
+            && let start = Instant::now()
             && let Err(error) = self.run_mdns(cluster)
         {
             if last_error.as_ref() != Some(&error) {
@@ -41,8 +42,8 @@ impl Engine {
             }
             last_error = Some(error);
             // A flood fails all members at once, and each new daemon adds its searches to the traffic.
-            thread::park_timeout(backoff);
-            backoff = MAX_BACKOFF.min(backoff * 2);
+            backoff = next_backoff(backoff, start.elapsed());
+            park_unless(backoff, || self.is_ending());
             // A failure ends a step too, so that it cannot block readiness.
             self.set_discovered(Vec::new());
         }
@@ -72,7 +73,7 @@ impl Engine {
         let start = Instant::now();
         while !self.is_ending() && start.elapsed() < duration {
             mdns.check_cache()?;
-            thread::park_timeout(INTERVAL);
+            park_unless(INTERVAL, || self.is_ending());
         }
         Ok(())
     }
@@ -102,5 +103,52 @@ impl Engine {
             discovery.steps_left = discovery.steps_left.saturating_sub(1);
             state.apply_seeds(now, Vec::new());
         });
+    }
+}
+
+/// Returns how long to wait before replacing a daemon that has failed after `uptime`.
+fn next_backoff(previous: Duration, uptime: Duration) -> Duration {
+    if uptime > MAX_BACKOFF { INTERVAL } else { (previous * 2).clamp(INTERVAL, MAX_BACKOFF) }
+}
+
+/// Waits for `duration`, unless it is cancelled. The daemon's channels also park this thread, so they may have consumed
+/// the wakeup for a cancellation, or left one of their own.
+fn park_unless(duration: Duration, is_cancelled: impl Fn() -> bool) {
+    let start = Instant::now();
+    while !is_cancelled()
+        && let Some(left) = duration.checked_sub(start.elapsed())
+    {
+        thread::park_timeout(left);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backoff_doubles_until_a_daemon_lasts() {
+        let mut backoff = Duration::ZERO;
+        let seconds = [0, 5, 0, 0, 32, 0, 33, 0].map(|uptime| {
+            backoff = next_backoff(backoff, Duration::from_secs(uptime));
+            backoff.as_secs()
+        });
+        assert_eq!(seconds, [2, 4, 8, 16, 32, 32, 2, 4]);
+    }
+
+    #[test]
+    fn cancellation_needs_no_wakeup() {
+        let start = Instant::now();
+        park_unless(MAX_BACKOFF, || true);
+        assert!(start.elapsed() < MAX_BACKOFF);
+    }
+
+    #[test]
+    fn stale_wakeup_does_not_end_the_wait() {
+        let duration = Duration::from_millis(1);
+        thread::current().unpark();
+        let start = Instant::now();
+        park_unless(duration, || false);
+        assert!(start.elapsed() >= duration);
     }
 }
