@@ -81,7 +81,7 @@ impl WarningFilter {
     }
 
     /// Returns the warning about discovered seeds that have not admitted this node, if it is new. The next search may
-    /// find others, so it has no observable end.
+    /// find others, so it expires with time, unless a peer comes up first.
     #[cfg(feature = "mdns")]
     pub(crate) fn on_discovered_silent(
         &mut self,
@@ -106,6 +106,7 @@ impl WarningFilter {
         self.full.0.clear();
         self.has_warned_of_full_hubs = false;
         self.not_dialed = None;
+        self.latest.retain(|(warning, _)| !matches!(warning, Warning::NoSeed { .. }));
     }
 
     pub(crate) fn on_hub_full(&mut self, hub: SocketAddr) {
@@ -263,7 +264,11 @@ impl WarningFilter {
     }
 
     fn remember(&mut self, now: Instant, warning: Warning) {
-        self.latest.retain(|(known, _)| discriminant(known) != discriminant(&warning));
+        self.latest.retain(|(known, _)| match known {
+            // Each reason has its own remedy.
+            Warning::Dropped(_) => *known != warning,
+            _ => discriminant(known) != discriminant(&warning),
+        });
         self.latest.push((warning, now));
     }
 
@@ -379,6 +384,17 @@ mod tests {
         assert_eq!(filter.on_join_failed(&[]), None);
     }
 
+    #[cfg(feature = "mdns")]
+    #[test]
+    fn silent_discovered_seed_is_listed_until_a_peer_is_up() {
+        let mut filter = WarningFilter::default();
+        let period = Duration::from_secs(30);
+        let warning = filter.on_discovered_silent(at(0), &[address(1)]).unwrap();
+        assert_eq!(filter.recent(at(1), period), [warning]);
+        filter.on_peer_up();
+        assert_eq!(filter.recent(at(1), period), []);
+    }
+
     #[test]
     fn name_is_reported_until_reason_changes() {
         let mut filter = WarningFilter::default();
@@ -457,7 +473,9 @@ mod tests {
         }
         assert_eq!(filter.dropped, [6, 0, 4, 1]);
         let period = Duration::from_secs(30);
-        assert_eq!(filter.recent(at(91), period), [Warning::Dropped(DropReason::SlowResponder)]);
+        let last = [DropReason::SlowSubscriber, DropReason::SlowResponder].map(Warning::Dropped);
+        assert_eq!(filter.recent(at(90), period), last);
+        assert_eq!(filter.recent(at(91), period), last[1..]);
         assert_eq!(filter.recent(at(92), period), []);
     }
 
