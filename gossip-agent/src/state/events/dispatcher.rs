@@ -44,13 +44,11 @@ impl Dispatcher {
         let mut held = self.held.remove(&member.name).unwrap_or_default();
         let is_own = |held: &Arc<Event>| held.subject().is_some_and(|it| it.id == member.id);
         let may_wait = event.kind == "member-up" || held.iter().any(is_own);
-        if may_wait
-            && let Some(other) = self.names.at_same_address(member)
-            && self.are_departures_handled()
+        if may_wait && self.names.at_same_address(member).is_some() && self.are_departures_handled()
         {
             held.push(Arc::clone(event));
             // The old id may also be discovered second. Reporting its departure would then remove the live member.
-            if DEPARTURES.contains(&event.kind.as_str()) && member.epoch < other.epoch {
+            if DEPARTURES.contains(&event.kind.as_str()) && self.names.has_successor(member) {
                 held.retain(|held| !is_own(held));
             }
             self.held.insert(member.name.clone(), held);
@@ -79,7 +77,11 @@ impl Dispatcher {
     /// Dispatches the held events, since no departure will follow, and closes the queues.
     pub(super) fn end(&mut self) {
         for event in std::mem::take(&mut self.held).values().flatten() {
-            self.dispatch(event);
+            // An old id that was discovered second must not replace the live member.
+            let is_old = |member| self.names.has_successor(member);
+            if !event.subject().is_some_and(is_old) {
+                self.dispatch(event);
+            }
         }
         self.subscribers.clear();
     }
@@ -170,6 +172,15 @@ mod tests {
         assert_eq!(queue.len(), 1);
         events.end();
         assert_eq!(queue.len(), 3);
+    }
+
+    #[tokio::test]
+    async fn old_id_is_not_reported_when_the_node_stops() {
+        let events = Events::new();
+        let queue = subscribe(&events);
+        publish(&events, &["up 2", "up 1"]);
+        events.end();
+        assert_eq!(queue.len(), 1);
     }
 
     #[tokio::test]

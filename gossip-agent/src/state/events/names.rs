@@ -27,6 +27,11 @@ impl Names {
         namesakes.find(|other| other.address == member.address && other.id != member.id)
     }
 
+    /// Returns whether a live member with a later epoch has the same name and address.
+    pub(super) fn has_successor(&self, member: &Member) -> bool {
+        self.at_same_address(member).is_some_and(|other| member.epoch < other.epoch)
+    }
+
     /// Applies an event, and returns the events that Serf scripts receive for it.
     pub(super) fn apply(&mut self, event: &Arc<Event>) -> Vec<Arc<Event>> {
         let Some(member) = event.subject() else { return Vec::new() };
