@@ -66,6 +66,16 @@ fn keys_return_when_a_lowered_limit_is_raised() {
 }
 
 #[test]
+fn discarding_the_overflow_ends_the_problem() {
+    let agent = Agent::start("first", &["--data-dir", "data"]);
+    set_keys(&agent, 100, 1);
+    let agent = restart(agent, "lowered", &["--keys-max=50"]);
+    agent.until_problem("keys-refused", "delete that file, and restart");
+    std::fs::remove_file(agent.dir.path().join("data/keys.overflow")).unwrap();
+    restart(agent, "discarded", &["--keys-max=50"]).until_healthy();
+}
+
+#[test]
 fn agent_with_a_lowered_limit_warns_and_removes_no_keys_from_the_cluster() {
     let agent = Agent::start("first", &["--data-dir", "data"]);
     set_keys(&agent, 100, 1);
