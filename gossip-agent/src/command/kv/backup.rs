@@ -30,8 +30,8 @@ pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) ->
     }
     let total = keys.len();
     let json = export_file::write(keys);
-    // Replacing the file behind `/dev/stdout` would destroy what a shell appends to.
-    if matches!(path.to_str(), Some("-" | "/dev/stdout")) {
+    // Replacing the file behind standard output would destroy what a shell appends to.
+    if matches!(path.to_str(), Some("-" | "/dev/stdout" | "/dev/fd/1" | "/proc/self/fd/1")) {
         return print_line(json);
     }
     replace_file(path, &json)

@@ -259,3 +259,16 @@ fn import_names_an_agent_that_is_too_old() {
     let (status, text) = run_against_mock("import", "404 Not Found", error);
     assert!(status == 1 && text.contains("the agent is too old"), "{status}: {text}");
 }
+
+#[test]
+fn export_to_standard_output_keeps_what_a_shell_appends_to() {
+    let agent = Agent::start("first", &[]);
+    let log = agent.dir.path().join("appended");
+    for path in ["-", "/dev/stdout", "/dev/fd/1"] {
+        std::fs::write(&log, "earlier\n").unwrap();
+        let stdout = std::fs::File::options().append(true).open(&log).unwrap();
+        let mut export = gossip(&["kv", "export", path, "--agent"]);
+        assert!(export.arg(agent.socket()).stdout(stdout).status().unwrap().success());
+        assert!(agent.file("appended").starts_with("earlier\n{"), "{path}");
+    }
+}
