@@ -144,26 +144,31 @@ impl Reloader {
     }
 
     /// Changes the tags that differ between the old and the new settings. Tags set through the API are kept.
-    fn change_tags(&mut self, new: BTreeMap<String, String>) -> Vec<Outcome> {
+    fn change_tags(&mut self, configured: BTreeMap<String, String>) -> Vec<Outcome> {
         let old = &self.settings.tags;
+        let mut new = configured.clone();
+        let mut outcomes = Vec::new();
         let mut file = self.agent.tags_file();
-        // As at a restart, a saved change takes precedence, so that a drained member stays drained.
-        let is_saved =
-            |key: &String| file.as_ref().is_some_and(|file| file.changes.contains_key(key));
-        let gone: Vec<_> =
-            old.keys().filter(|key| !new.contains_key(*key) && !is_saved(key)).collect();
-        let set: Vec<_> = new
-            .iter()
-            .filter(|(key, value)| old.get(*key) != Some(value) && !is_saved(key))
-            .collect();
-        if let Err(error) = self.agent.change_tags(gone.iter().copied(), set.iter().copied()) {
+        let overrides = file.as_ref().map(|file| file.overrides(&self.agent.own_tags().all));
+        // As at a restart, the file takes precedence, so that a drained member stays drained.
+        for (key, value) in overrides.unwrap_or_default() {
+            if old.get(&key) != new.get(&key) && value.as_ref() != new.get(&key) {
+                outcomes.push(Err(format!(
+                    "tag {key} is overridden by `tags-file`: change it with `gossip tags`"
+                )));
+                new.remove(&key);
+                new.extend(old.get(&key).map(|value| (key, value.clone())));
+            }
+        }
+        let gone = old.keys().filter(|key| !new.contains_key(*key));
+        let set = new.iter().filter(|(key, value)| old.get(*key) != Some(value));
+        if let Err(error) = self.agent.change_tags(gone.clone(), set.clone()) {
             return vec![Err(format!("tags: {error}"))];
         }
-        let gone = gone.into_iter().map(|key| Ok(format!("tag {key} removed")));
-        let set = set.into_iter().map(|(key, value)| Ok(format!("tag {key} set to {value}")));
-        let outcomes = gone.chain(set).collect();
+        outcomes.extend(gone.map(|key| Ok(format!("tag {key} removed"))));
+        outcomes.extend(set.map(|(key, value)| Ok(format!("tag {key} set to {value}"))));
         if let Some(file) = &mut *file {
-            file.configured = new.clone();
+            file.configured = configured;
         }
         self.settings.tags = new;
         outcomes

@@ -4,6 +4,9 @@
 //! settings, so that an edit of any other tag there still takes effect.
 
 use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
+use std::io::{self, Write};
 use std::path::PathBuf;
 
 use gossip_tokio::Tags;
@@ -54,8 +57,8 @@ impl TagsFile {
         tags
     }
 
-    /// Saves how these tags differ from the configured ones, unless the file already says so.
-    pub(crate) fn save(&mut self, tags: &Tags) -> Result<(), String> {
+    /// Returns how these tags differ from the configured ones.
+    fn changes_in(&self, tags: &Tags) -> BTreeMap<String, Option<String>> {
         let mut changes = BTreeMap::new();
         for key in tags.iter().map(|(key, _)| key).chain(self.configured.keys().map(|key| &**key)) {
             let value = tags.get(key).map(String::from);
@@ -63,13 +66,42 @@ impl TagsFile {
                 changes.insert(key.into(), value);
             }
         }
+        changes
+    }
+
+    /// Returns the saved changes, and those in `tags` that could not be saved yet.
+    pub(crate) fn overrides(&self, tags: &Tags) -> BTreeMap<String, Option<String>> {
+        let mut overrides = self.changes.clone();
+        overrides.extend(self.changes_in(tags));
+        overrides
+    }
+
+    /// Saves how these tags differ from the configured ones, unless the file already says so.
+    pub(crate) fn save(&mut self, tags: &Tags) -> Result<(), String> {
+        let changes = self.changes_in(tags);
         if changes != self.changes {
-            replace_file(&self.path, &format!("{:#}", serde_json::json!(changes))).map_err(|error| {
+            self.write(&format!("{:#}", serde_json::json!(changes))).map_err(|error| {
                 let file = self.path.display();
                 format!("the tags have changed, but cannot be saved to {file}: {error}; run `gossip tags` to try again")
             })?;
             self.changes = changes;
         }
         Ok(())
+    }
+
+    fn write(&self, json: &str) -> io::Result<()> {
+        match replace_file(&self.path, json) {
+            // A file that is mounted into a container cannot be replaced, nor one in a read-only directory.
+            Err(error)
+                if matches!(error.kind(), ResourceBusy | PermissionDenied | ReadOnlyFilesystem) =>
+            {
+                // It is truncated last, because a crash must not leave an empty file, which would undo a drain.
+                let mut file = File::options().write(true).open(&self.path).or(Err(error))?;
+                writeln!(file, "{json}")?;
+                file.set_len(json.len() as u64 + 1)?;
+                file.sync_all()
+            }
+            result => result,
+        }
     }
 }

@@ -1,33 +1,22 @@
 //! Atomic writes of text files.
 
 use std::fs::{self, File};
-use std::io::ErrorKind::{PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-/// Replaces a file with a text and a newline. After an error or a crash, it holds either the old or the new content,
-/// unless it can only be written in place. Only its owner may read a new file.
+/// Replaces a file with a text and a newline. After an error or a crash, it holds either the old or the new content.
+/// Only its owner may read a new file.
 pub(crate) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
     // A rename must not replace a symlink, a device or a pipe.
     let path = path.canonicalize().or_else(|_| std::path::absolute(path))?;
-    if path.is_file() || !path.exists() {
-        match rename_over(&path, text) {
-            // A file that is mounted into a container cannot be replaced, nor one in a read-only directory.
-            Err(error)
-                if matches!(error.kind(), ResourceBusy | PermissionDenied | ReadOnlyFilesystem) => {
-            }
-            result => return result,
-        }
+    if path.exists() && !path.is_file() {
+        return writeln!(File::create(path)?, "{text}");
     }
-    writeln!(File::create(path)?, "{text}")
-}
-
-fn rename_over(path: &Path, text: &str) -> io::Result<()> {
     let new = path.with_extension(format!("{:08x}.new", rand::random::<u32>()));
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(&new)?;
     let written = writeln!(file, "{text}").and_then(|()| file.sync_all());
-    written.and_then(|()| fs::rename(&new, path)).inspect_err(|_| drop(fs::remove_file(&new)))?;
+    written.and_then(|()| fs::rename(&new, &path)).inspect_err(|_| drop(fs::remove_file(&new)))?;
     // This persists the rename, on file systems that support it.
     let _ = File::open(path.with_file_name("")).and_then(|directory| directory.sync_all());
     Ok(())

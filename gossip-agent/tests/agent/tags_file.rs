@@ -51,10 +51,37 @@ fn drained_member_is_never_advertised_after_a_restart() {
 fn reload_keeps_saved_changes_and_saves_no_configured_tag() {
     let agent = start(Some(include_str!("../stored/tags.json")), &[]);
     write_settings(agent.dir.path(), &format!("{}rack = '7'", SETTINGS.replace("80", "81")));
-    assert_eq!(agent.run(&["reload"]), (0, "applied: tag rack set to 7\n".into()));
+    let (status, text) = agent.run(&["reload"]);
+    assert!(status == 1 && text.contains("tag api is overridden by `tags-file`"), "{text}");
+    assert!(text.contains("applied: tag rack set to 7\n") && !text.contains("zone"), "{text}");
     assert_eq!(advertised(&agent), json!({"name": "first", "rack": "7", "zone": "b"}));
     assert_eq!(agent.run(&["tags", "api=81"]).0, 0);
     assert_eq!(agent.file("tags.json"), "{\n  \"zone\": \"b\"\n}\n");
+    assert_eq!(agent.run(&["reload"]).0, 0);
+}
+
+#[test]
+fn reload_keeps_a_drain_that_could_not_be_saved() {
+    let agent = start(None, &["--tags-file=missing/tags.json"]);
+    assert_eq!(agent.run(&["tags", "--remove", "api"]).0, 1);
+    write_settings(agent.dir.path(), &SETTINGS.replace("80", "81"));
+    assert_eq!(agent.run(&["reload"]).0, 1);
+    assert_eq!(advertised(&agent)["api"], Value::Null);
+}
+
+#[test]
+fn reload_keeps_the_health_check_of_a_tag_that_the_file_keeps() {
+    let agent = start(Some(r#"{"api": "81"}"#), &[]);
+    write_settings(agent.dir.path(), &format!("health = ['api=exec:false']\n{SETTINGS}"));
+    assert_eq!(agent.run(&["reload"]).0, 0);
+    agent.until_problem("check-failing", "`api`");
+
+    write_settings(agent.dir.path(), &SETTINGS.replace("api = '80'", ""));
+    for _ in 0..2 {
+        let (status, text) = agent.run(&["reload"]);
+        assert!(status == 1 && text.contains("health check of api kept"), "{text}");
+        assert_eq!(advertised(&agent)["api"], Value::Null);
+    }
 }
 
 #[test]
@@ -69,7 +96,7 @@ fn health_check_finds_its_tag_in_the_file() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn file_that_is_a_mount_point_is_written_in_place() {
+fn mount_point_is_written_in_place_for_tags_but_not_for_an_export() {
     let dir = Rc::new(tempfile::tempdir().unwrap());
     for file in ["outside.json", "tags.json"] {
         fs::write(dir.path().join(file), "").unwrap();
@@ -85,8 +112,16 @@ fn file_that_is_a_mount_point_is_written_in_place() {
     }
     let mut command = mount(r#"exec "$0" agent --tags-file=tags.json "$@""#);
     let agent = Agent::spawn(Rc::clone(&dir), "first", command.arg(env!("CARGO_BIN_EXE_gossip")));
+    assert_eq!(agent.run(&["tags", "zone=a-long-name"]).0, 0);
     assert_eq!(agent.run(&["tags", "zone=b"]).0, 0);
-    assert!(agent.file("outside.json").contains("zone"));
+    let saved = "{\n  \"zone\": \"b\"\n}\n";
+    assert_eq!(agent.file("outside.json"), saved);
+
+    // A backup is never written in place, where a full disk would destroy the previous one.
+    let mut export = mount(r#"exec "$0" kv export tags.json --agent=socket"#);
+    let (status, text) = outcome(export.arg(env!("CARGO_BIN_EXE_gossip")));
+    assert!(status == 1 && text.contains("cannot write tags.json"), "{text}");
+    assert_eq!(agent.file("outside.json"), saved);
 }
 
 #[test]
