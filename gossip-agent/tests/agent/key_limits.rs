@@ -70,7 +70,7 @@ fn discarding_the_overflow_ends_the_problem() {
     let agent = Agent::start("first", &["--data-dir", "data"]);
     set_keys(&agent, 100, 1);
     let agent = restart(agent, "lowered", &["--keys-max=50"]);
-    agent.until_problem("keys-refused", "delete that file, and restart");
+    agent.until_problem("keys-refused", "delete `keys.overflow*`, and restart");
     std::fs::remove_file(agent.dir.path().join("data/keys.overflow")).unwrap();
     restart(agent, "discarded", &["--keys-max=50"]).until_healthy();
 }

@@ -164,7 +164,7 @@ impl Causes {
         if let Some(setting) = agent.gossip.read(|node| node.keys().restore_limit()) {
             self.add(
                 "keys-refused",
-                format!("some saved keys exceed `{setting}`, and remain in `keys.overflow`: raise the limit or delete that file, and restart"),
+                format!("some saved keys exceed `{setting}`: raise the limit or delete `keys.overflow*`, and restart"),
             );
         }
         self.add_any("file-unwritable", observed.unsaved_tags);
