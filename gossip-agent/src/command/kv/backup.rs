@@ -1,5 +1,6 @@
 //! `gossip kv export` and `gossip kv import`.
 
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use hyper::Method;
@@ -31,12 +32,17 @@ pub(super) async fn export(path: &Path, prefix: &str, common: &ClientOptions) ->
     let total = keys.len();
     let json = export_file::write(keys);
     // Replacing the file behind standard output would destroy what a shell appends to.
-    if matches!(path.to_str(), Some("-" | "/dev/stdout" | "/dev/fd/1" | "/proc/self/fd/1")) {
+    if is_stdout(path) {
         return print_line(json);
     }
     replace_file(path, &json)
         .map_err(|error| CliError::Refused(format!("cannot write {}: {error}", path.display())))?;
     done(common, &format!("keys exported: {total}"))
+}
+
+fn is_stdout(path: &Path) -> bool {
+    let inode = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
+    path == Path::new("-") || (path.exists() && inode(path) == inode("/dev/stdout".as_ref()))
 }
 
 pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {

@@ -264,7 +264,9 @@ fn import_names_an_agent_that_is_too_old() {
 fn export_to_standard_output_keeps_what_a_shell_appends_to() {
     let agent = Agent::start("first", &[]);
     let log = agent.dir.path().join("appended");
-    for path in ["-", "/dev/stdout", "/dev/fd/1"] {
+    let link = agent.dir.path().join("link");
+    std::os::unix::fs::symlink("/dev/stdout", &link).unwrap();
+    for path in ["-", "/dev/stdout", "/dev/fd/1", link.to_str().unwrap()] {
         std::fs::write(&log, "earlier\n").unwrap();
         let stdout = std::fs::File::options().append(true).open(&log).unwrap();
         let mut export = gossip(&["kv", "export", path, "--agent"]);
