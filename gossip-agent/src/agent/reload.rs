@@ -127,9 +127,12 @@ impl Reloader {
         if self.settings.health != health {
             self.health.start(&self.agent, &health);
         }
-        let mut outcomes = self.change_tags(tags.clone());
+        let mut removed = self.settings.tags.clone();
+        removed.retain(|tag, _| !tags.contains_key(tag));
+        let mut outcomes = self.change_tags(tags);
         for (tag, probe) in &self.settings.health.probes {
-            let has_stayed = self.settings.tags.contains_key(tag) && !tags.contains_key(tag);
+            let has_stayed =
+                removed.contains_key(tag) && self.agent.own_tags().all.get(tag).is_some();
             if has_stayed && !health.probes.contains_key(tag) {
                 health.probes.insert(tag.clone(), probe.clone());
                 outcomes.push(Err(format!(
@@ -144,31 +147,30 @@ impl Reloader {
     }
 
     /// Changes the tags that differ between the old and the new settings. Tags set through the API are kept.
-    fn change_tags(&mut self, configured: BTreeMap<String, String>) -> Vec<Outcome> {
+    fn change_tags(&mut self, new: BTreeMap<String, String>) -> Vec<Outcome> {
         let old = &self.settings.tags;
-        let mut new = configured.clone();
-        let mut outcomes = Vec::new();
         let mut file = self.agent.tags_file();
-        let overrides = file.as_ref().map(|file| file.overrides(&self.agent.own_tags().all));
         // As at a restart, the file takes precedence, so that a drained member stays drained.
-        for (key, value) in overrides.unwrap_or_default() {
-            if old.get(&key) != new.get(&key) && value.as_ref() != new.get(&key) {
-                outcomes.push(Err(format!(
-                    "tag {key} is overridden by `tags-file`: change it with `gossip tags`"
-                )));
-                new.remove(&key);
-                new.extend(old.get(&key).map(|value| (key, value.clone())));
-            }
-        }
-        let gone = old.keys().filter(|key| !new.contains_key(*key));
-        let set = new.iter().filter(|(key, value)| old.get(*key) != Some(value));
+        let overrides = file.as_ref().map(|file| file.overrides(&self.agent.own_tags().all));
+        let overrides = overrides.unwrap_or_default();
+        let is_changed = |key| old.get(key) != new.get(key);
+        let is_applied = |key| is_changed(key) && !overrides.contains_key(key);
+        let gone = old.keys().filter(|key| is_applied(*key) && !new.contains_key(*key));
+        let set = new.iter().filter(|(key, _)| is_applied(*key));
         if let Err(error) = self.agent.change_tags(gone.clone(), set.clone()) {
             return vec![Err(format!("tags: {error}"))];
         }
-        outcomes.extend(gone.map(|key| Ok(format!("tag {key} removed"))));
+        let mut outcomes = Vec::from_iter(gone.map(|key| Ok(format!("tag {key} removed"))));
         outcomes.extend(set.map(|(key, value)| Ok(format!("tag {key} set to {value}"))));
+        for (key, value) in &overrides {
+            if is_changed(key) && value.as_ref() != new.get(key) {
+                outcomes.push(Err(format!(
+                    "tag {key} is overridden by `tags-file`: change it with `gossip tags`"
+                )));
+            }
+        }
         if let Some(file) = &mut *file {
-            file.configured = configured;
+            file.configured = new.clone();
         }
         self.settings.tags = new;
         outcomes

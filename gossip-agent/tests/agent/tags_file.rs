@@ -57,7 +57,10 @@ fn reload_keeps_saved_changes_and_saves_no_configured_tag() {
     assert_eq!(advertised(&agent), json!({"name": "first", "rack": "7", "zone": "b"}));
     assert_eq!(agent.run(&["tags", "api=81"]).0, 0);
     assert_eq!(agent.file("tags.json"), "{\n  \"zone\": \"b\"\n}\n");
-    assert_eq!(agent.run(&["reload"]).0, 0);
+
+    // The file no longer overrides the tag, so a rollback of the settings applies.
+    write_settings(agent.dir.path(), &format!("{SETTINGS}rack = '7'"));
+    assert_eq!(agent.run(&["reload"]), (0, "applied: tag api set to 80\n".into()));
 }
 
 #[test]
@@ -77,11 +80,12 @@ fn reload_keeps_the_health_check_of_a_tag_that_the_file_keeps() {
     agent.until_problem("check-failing", "`api`");
 
     write_settings(agent.dir.path(), &SETTINGS.replace("api = '80'", ""));
-    for _ in 0..2 {
-        let (status, text) = agent.run(&["reload"]);
-        assert!(status == 1 && text.contains("health check of api kept"), "{text}");
-        assert_eq!(advertised(&agent)["api"], Value::Null);
-    }
+    let (status, text) = agent.run(&["reload"]);
+    assert!(status == 1 && text.contains("health check of api kept"), "{text}");
+    assert_eq!(advertised(&agent)["api"], Value::Null);
+
+    assert_eq!(agent.run(&["tags", "--remove", "api"]).0, 0);
+    assert_eq!(agent.run(&["reload"]), (0, "applied: health check of api removed\n".into()));
 }
 
 #[test]
