@@ -165,8 +165,12 @@ fn flooded_daemon_is_replaced() {
 fn agent_without_a_lan_is_ready_and_joins_once_it_has_one() {
     let Some(lan) = Lan::new(0) else { return };
     let [early, other] = [Host::unconnected(), lan.host(2)];
-    let [first, _second] = [early.agent(&[]), other.agent(&[])];
+    let _second = other.agent(&[]);
+    let start = Instant::now();
+    let first = early.agent(&[]);
     until_ready(&first);
+    // Readiness follows the second failure, after 2 s, and not the end of its backoff.
+    assert!(start.elapsed() < Duration::from_secs(6));
     assert_eq!(first.log().matches("no LAN interface is up for 0.0.0.0:7946").count(), 1);
     lan.attach(&early, 1);
     first.until("up", 2);

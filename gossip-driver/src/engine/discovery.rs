@@ -41,11 +41,11 @@ impl Engine {
                 tracing::warn!(node = %self.id(), "mDNS discovery is interrupted: {error}");
             }
             last_error = Some(error);
+            // A failure ends a step at once, so that the backoff neither delays readiness nor keeps forged seeds in use.
+            self.set_discovered(Vec::new());
             // A flood fails all members at once, and each new daemon adds its searches to the traffic.
             backoff = next_backoff(backoff, start.elapsed());
             park_unless(backoff, || self.is_ending());
-            // A failure ends a step too, so that it cannot block readiness.
-            self.set_discovered(Vec::new());
         }
     }
 
