@@ -13,9 +13,9 @@ pub(crate) struct StoreContext<'a, A> {
     pub(crate) store: &'a Store,
 }
 
-impl<'a, A: Address> StoreContext<'a, A> {
-    pub(crate) fn new(base: &'a mut Membership<A>, store: &'a Store) -> Self {
-        Self { base: base.cx(), store }
+impl Store {
+    pub(super) fn cx<'a, A: Address>(&'a self, base: &'a mut Membership<A>) -> StoreContext<'a, A> {
+        StoreContext { base: base.cx(), store: self }
     }
 }
 

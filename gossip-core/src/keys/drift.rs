@@ -53,14 +53,14 @@ impl PeerClocks {
     /// Stores a peer's clock offset, and returns its previous offset.
     fn record_offset(&mut self, id: NodeId, ahead: i64) -> Option<i64> {
         let known = self.offsets.iter().position(|(peer, _)| *peer == id);
-        let before = known.map(|known| self.offsets.remove(known));
+        let before = known.map(|known| self.offsets.remove(known).1);
         if self.offsets.len() >= MAX_CLOCKS {
             // Evict a clock that agrees: the others were reported to the application.
             let agrees = self.offsets.iter().position(|(_, ahead)| !self.exceeds_drift(*ahead));
             self.offsets.remove(agrees.unwrap_or(0));
         }
         self.offsets.push((id, ahead));
-        before.map(|(_, ahead)| ahead)
+        before
     }
 
     /// Iterates over the peers whose offset exceeds `max_drift`.
@@ -94,8 +94,9 @@ impl PeerClocks {
     ) {
         if self.due <= cx.now && write_clock(cx, false, writer) {
             self.sent += 1;
-            let is_burst_over = self.sent >= MAX_CLOCKS;
-            self.due = cx.now + if is_burst_over { SEND_INTERVAL } else { Duration::ZERO };
+            if self.sent >= MAX_CLOCKS {
+                self.due = cx.now + SEND_INTERVAL;
+            }
         }
     }
 

@@ -8,7 +8,6 @@ use core::time::Duration;
 
 use super::ReplicatedKeys;
 use super::command::exceeded_size;
-use super::context::StoreContext;
 use super::message::{HistoryPage, KeyRecord, KeysMessage};
 use super::store::history::Extract;
 use super::store::reserved::is_reserved;
@@ -52,7 +51,7 @@ impl ReplicatedKeys {
                 if source.is_verified
                     && let Some(from) = source.member
                 {
-                    self.clocks.on_clock(&mut StoreContext::new(base, &self.store), clock, from);
+                    self.clocks.on_clock(&mut self.store.cx(base), clock, from);
                 }
             }
             KeysMessage::PieceWant(want) => self.on_piece_want(base, want, source, reply),
@@ -150,15 +149,30 @@ impl ReplicatedKeys {
         if is_signed_sequence(base, &record.writer.sequence())
             && self.store.knows(writer_id, record)
         {
-            return self.on_key_merge(base, writer_id, record, KeyMerge::Known, None, source);
+            base.state.stats.keys.known += 1;
+            return;
         }
-        let round = (round != NOT_A_RUMOR).then(|| round.saturating_add(1));
-        match self.store.merge(base.state.now, writer_id, record) {
-            KeyMerge::Zombie => {
-                let merge = self.on_zombie(base, writer_id, record, source, reply);
-                self.on_key_merge(base, writer_id, record, merge, Some(0), source);
+        let mut round = (round != NOT_A_RUMOR).then(|| round.saturating_add(1));
+        let mut merge = self.store.merge(base.state.now, writer_id, record);
+        if let KeyMerge::Zombie = merge {
+            merge = self.on_zombie(base, writer_id, record, source, reply);
+            round = Some(0);
+        }
+        match merge {
+            KeyMerge::Known | KeyMerge::Zombie => base.state.stats.keys.known += 1,
+            KeyMerge::Changed(change) => {
+                base.state.stats.keys.learned += 1;
+                if round.is_none()
+                    && source.member.is_some_and(|from| base.state.table.is_remote(&from))
+                {
+                    self.transfer.on_imported(base.state.now, &base.state.config);
+                }
+                self.on_key_change(base, change, round, source.member);
             }
-            merge => self.on_key_merge(base, writer_id, record, merge, round, source),
+            KeyMerge::NeedsValue { short } => self.on_offer(base, short, record, source),
+            KeyMerge::Refused(refusal) => {
+                self.on_key_refused(base, refusal, writer_id.owner(), source.member);
+            }
         }
     }
 
@@ -178,34 +192,6 @@ impl ReplicatedKeys {
             self.old_peers_recheck_at = now + OLD_PEERS_CACHE_TIME;
         }
         is_ahead && self.has_old_peers
-    }
-
-    /// Handles the outcome of merging a record from the wire.
-    fn on_key_merge<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        writer_id: WriterId,
-        record: &KeyRecord<'_>,
-        merge: KeyMerge,
-        round: Option<u8>,
-        source: &Source<'_, A>,
-    ) {
-        match merge {
-            KeyMerge::Known | KeyMerge::Zombie => base.state.stats.keys.known += 1,
-            KeyMerge::Changed(change) => {
-                base.state.stats.keys.learned += 1;
-                if round.is_none()
-                    && source.member.is_some_and(|from| base.state.table.is_remote(&from))
-                {
-                    self.transfer.on_imported(base.state.now, &base.state.config);
-                }
-                self.on_key_change(base, change, round, source.member);
-            }
-            KeyMerge::NeedsValue { short } => self.on_offer(base, short, record, source),
-            KeyMerge::Refused(refusal) => {
-                self.on_key_refused(base, refusal, writer_id.owner(), source.member);
-            }
-        }
     }
 
     /// Handles a zombie: a deleted key that a peer has resurrected. Usually this node deletes it again.
@@ -369,16 +355,15 @@ impl ReplicatedKeys {
         reply: &mut Reply,
     ) {
         let Some(from) = source.member else { return };
-        if page.is_answer && source.proven_member().is_some() {
-            self.on_history_page(base, from, page);
-        } else if !page.is_answer {
-            let store = &self.store;
+        if !page.is_answer {
             let page = KeysDraft::Page {
                 from: page.place.unwrap_or(HistoryPosition::FIRST),
-                has_same_history: page.digest == store.history.digest(),
-                has_same_keys: page.keys == store.records.fingerprint(),
+                has_same_history: page.digest == self.store.history.digest(),
+                has_same_keys: page.keys == self.store.records.fingerprint(),
             };
             base.cx().respond(source, reply, page.into());
+        } else if source.proven_member().is_some() {
+            self.on_history_page(base, from, page);
         }
     }
 

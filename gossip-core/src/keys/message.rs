@@ -55,7 +55,7 @@ impl<'a> KeysMessage<'a> {
 ///
 /// The field follows the record and its signature, where nodes of minor version 0 ignore it. No signature covers it, so
 /// it applies only if the signed TTL is `u32::MAX`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExtraTtl(pub(crate) u64);
 
 impl Serialize for ExtraTtl {

@@ -51,28 +51,27 @@
 //! every ten seconds, and have a member's next shared writes removed until that member picks a new writer name. Keys of
 //! unknown owners are never stored. [`signatures`] lists what remains possible in signed mode.
 
-pub(crate) mod annotations;
+mod annotations;
 pub(crate) mod command;
-pub(crate) mod context;
-pub(crate) mod drift;
-pub(crate) mod encode;
-pub(crate) mod handle;
+mod context;
+mod drift;
+mod encode;
+mod handle;
 pub(crate) mod message;
-pub(crate) mod overflow;
-pub(crate) mod quarantine;
-pub(crate) mod signatures;
+mod overflow;
+mod quarantine;
+mod signatures;
 pub(crate) mod store;
-pub(crate) mod survey;
+mod survey;
 pub(crate) mod sync;
 #[cfg(test)]
 pub(crate) mod testing;
-pub(crate) mod transfer;
-pub(crate) mod values;
+mod transfer;
+mod values;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use context::StoreContext;
 use drift::PeerClocks;
 use message::KeysMessage;
 use overflow::{Cause, Overflow};
@@ -322,9 +321,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         writer: &mut Writer<'_>,
     ) -> bool {
         match draft {
-            Draft::Keys(draft) => {
-                draft.write(&mut StoreContext::new(base, &self.store), &self.retained, writer)
-            }
+            Draft::Keys(draft) => draft.write(&mut self.store.cx(base), &self.retained, writer),
             _ => self.replication.encode(&mut base.cx(), &self.store, to, draft, writer),
         }
     }
@@ -339,7 +336,7 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         if to.is_some_and(|to| base.state.table.is_outside(&to, Group::Keys)) {
             return;
         }
-        let cx = &StoreContext::new(base, &self.store);
+        let cx = &self.store.cx(base);
         if is_ping {
             self.clocks.write_clock_if_due(cx, writer);
         }

@@ -106,12 +106,8 @@ impl ReplicatedKeys {
         owner: Option<NodeId>,
         from: Option<NodeId>,
     ) {
-        let cause = match limit {
-            Limit::OwnerKeys | Limit::OwnerBytes => Cause { limit, owner },
-            Limit::Keys | Limit::Bytes | Limit::Frame | Limit::Datagram => {
-                Cause { limit, owner: None }
-            }
-        };
+        let is_per_member = matches!(limit, Limit::OwnerKeys | Limit::OwnerBytes);
+        let cause = Cause { limit, owner: if is_per_member { owner } else { None } };
         if self.reported_causes.len() < MAX_CAUSES && !self.reported_causes.contains(&cause) {
             let setting = limit.setting();
             // A burst of keys may have filled the event queue. The next refusal then reports the cause.

@@ -27,10 +27,10 @@ use super::handle::resolve_owner;
 use super::message::{KeyRecord, Value};
 use super::store::WriterId;
 use super::store::sequence::KeyWriter;
+use crate::Address;
 use crate::membership::Membership;
 use crate::signed::{Signature, Statement, digest};
 use crate::wire::NOT_A_RUMOR;
-use crate::{Address, Scope};
 
 impl ReplicatedKeys {
     /// Returns whether a record has its owner's signature, or needs none.
@@ -57,9 +57,8 @@ impl ReplicatedKeys {
     pub(crate) fn store_signature<A: Address>(&mut self, base: &mut Membership<A>, slot: u32) {
         let Some(proofs) = &base.state.table.proofs else { return };
         let store = &mut self.store;
-        let own = store.writer_id(Scope::Own);
         let Some(owner) = store.owner(store.records.slot(slot)) else { return };
-        let signature = if own == WriterId::Owner(owner) {
+        let signature = if owner == base.local_id() {
             let Some(record) = store.record(slot, NOT_A_RUMOR, base.state.now) else { return };
             let value = store.records.slot(slot).value();
             proofs.sign(Statement::Key, &record.signed(), value)

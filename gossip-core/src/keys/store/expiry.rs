@@ -15,7 +15,7 @@ impl Store {
     pub(crate) fn remove_keys_of(&mut self, owner: NodeId, generation_tag: Option<u32>) -> bool {
         let writer_id = WriterId::Owner(owner);
         let Some(writer) = self.writers.find(writer_id) else { return false };
-        if Some(self.writers.get(writer).generation_tag) == generation_tag {
+        if Some(self.writers.get(writer).key_writer.generation()) == generation_tag {
             return false;
         }
         while let Some(slot) = self.first_of(writer_id) {
@@ -120,7 +120,7 @@ impl Store {
         self.expires_within(record, Duration::ZERO)
     }
 
-    pub(super) fn expires_within(&self, record: &KeyRecord<'_>, time: Duration) -> bool {
+    fn expires_within(&self, record: &KeyRecord<'_>, time: Duration) -> bool {
         let age = Duration::from_millis(record.age.into());
         self.lifetime(record).is_some_and(|lifetime| age + time >= lifetime)
     }

@@ -39,7 +39,7 @@ use crate::wire::Reader;
 use crate::wire::keys::{HistoryPosition, Sequence};
 
 /// How much of a sequence a page contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Extent {
     Nothing,
     UpToFirstGap,
@@ -305,7 +305,7 @@ impl History {
 }
 
 /// The encoded form of a part of one sequence: a node has seen all versions in `range` except the `missing` ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Extract<'a> {
     pub(crate) of: Sequence,
     pub(crate) range: Range,

@@ -118,7 +118,7 @@ impl Store {
     pub(super) fn order(&self, slot: u32, record: &KeyRecord<'_>) -> Ordering {
         let stored = self.records.slot(slot);
         let ttl = self.timing(slot).and_then(|timing| timing.ttl);
-        stored.order(self.writers.get(stored.writer()).short, record, ttl)
+        stored.order(self.writers.get(stored.writer()).key_writer.short(), record, ttl)
     }
 
     /// Keeps the greater age and the longer TTL of two equal records. The TTLs can differ because members of minor
@@ -138,7 +138,7 @@ impl Store {
     fn is_zombie(&self, slot: Option<u32>, record: &KeyRecord<'_>) -> bool {
         let is_stored = slot.is_some_and(|slot| {
             let stored = self.records.slot(slot);
-            let writer = self.writers.get(stored.writer()).short;
+            let writer = self.writers.get(stored.writer()).key_writer.short();
             stored.stamp == record.stamp && writer == record.writer.short()
         });
         !is_stored && self.has_seen(record)

@@ -35,7 +35,7 @@ mod index;
 pub(crate) mod limit;
 mod merge;
 pub(crate) mod quarantine;
-pub(crate) mod replica;
+mod replica;
 pub(crate) mod reserved;
 pub(crate) mod saved;
 mod seen;
@@ -56,7 +56,6 @@ use index::Index;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
 use quarantine::Quarantine;
 pub(crate) use saved::{Saved, read_saved};
-use sequence::KeyWriter;
 pub(crate) use usage::Limit;
 use usage::{Limits, Usage};
 pub(crate) use writers::WriterId;
@@ -207,15 +206,8 @@ impl Store {
 
     /// Returns the slot of a key. For a shared key, any last writer matches.
     pub(crate) fn find(&self, writer_id: WriterId, key: &[u8]) -> Option<u32> {
-        let is_match = |stored: &StoredKey| {
-            let is_same_owner = match writer_id {
-                WriterId::Owner(_) => {
-                    !stored.is_shared() && self.writers.get(stored.writer()).writer_id == writer_id
-                }
-                WriterId::Shared(_) => stored.is_shared(),
-            };
-            is_same_owner && stored.key() == key
-        };
+        let is_match =
+            |stored: &StoredKey| self.owner(stored) == writer_id.owner() && stored.key() == key;
         self.records.find(self.short(writer_id, key), is_match)
     }
 
@@ -246,18 +238,12 @@ impl Store {
     /// Returns the record in a slot, as this node sends it.
     pub(crate) fn record(&self, slot: u32, round: u8, now: Instant) -> Option<KeyRecord<'_>> {
         let stored = self.records.get(slot)?;
-        let writer = self.writers.get(stored.writer());
         let timing = self.timing(slot);
         let age = timing.map_or(0, |timing| millis(timing.age(now)));
         Some(KeyRecord {
             round,
             age,
-            writer: match writer.writer_id {
-                WriterId::Owner(_) => {
-                    KeyWriter::Owner { short: writer.short, generation_tag: writer.generation_tag }
-                }
-                WriterId::Shared(short) => KeyWriter::Shared { short, counts: writer.counts },
-            },
+            writer: self.writers.get(stored.writer()).key_writer,
             stamp: stored.stamp,
             deleted: stored.is_deleted(),
             ttl: timing.and_then(|timing| timing.ttl),

@@ -6,7 +6,7 @@ use core::iter;
 use crate::util::sorted_map::SortedMap;
 
 /// An inclusive range of versions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Range {
     pub(crate) first: u64,
     pub(crate) last: u64,

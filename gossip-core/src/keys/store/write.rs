@@ -1,7 +1,6 @@
 //! Local writes, and the refutation of forged records that name this node as their owner.
 
 use alloc::vec::Vec;
-use core::cmp::Ordering;
 use core::time::Duration;
 
 use super::merge::{KeyChange, KeyMerge, Refusal};
@@ -81,7 +80,7 @@ impl Store {
         if !is_reserved(key) && !self.has_room(scope, key, slot, usage) {
             return Err(Refusal::Quota);
         }
-        let is_new = slot.is_none_or(|slot| !self.records.slot(slot).is_set());
+        let is_new = slot.is_none_or(|slot| self.records.slot(slot).is_deleted());
         let change = self.write(now, scope, key, Some(value), ttl)?;
         if is_new
             && scope == Scope::Shared
@@ -222,7 +221,6 @@ impl Store {
         value: Option<&'a [u8]>,
         ttl: Option<u64>,
     ) -> KeyRecord<'a> {
-        let extra_ttl = ExtraTtl(ttl.unwrap_or(0).saturating_sub(u32::MAX.into()));
         KeyRecord {
             round: NOT_A_RUMOR,
             age: 0,
@@ -230,7 +228,7 @@ impl Store {
             stamp,
             deleted: value.is_none(),
             ttl: ttl.map(|ttl| u32::try_from(ttl).unwrap_or(u32::MAX)),
-            extra_ttl,
+            extra_ttl: ExtraTtl(ttl.unwrap_or(0).saturating_sub(u32::MAX.into())),
             key,
             value: Value::Whole(value.unwrap_or_default()),
         }
@@ -243,7 +241,7 @@ impl Store {
     pub(crate) fn refute(&mut self, now: Instant, record: &KeyRecord<'_>) -> KeyMerge {
         let writer_id = self.writer_id(Scope::Own);
         let slot = self.find(writer_id, record.key);
-        if slot.is_some_and(|slot| self.order(slot, record) != Ordering::Less) {
+        if slot.is_some_and(|slot| self.order(slot, record).is_ge()) {
             return KeyMerge::Known;
         }
         if record.stamp >= MAX_REFUTABLE {
@@ -286,7 +284,7 @@ impl Store {
         self.own.generation_tag = generation_tag;
         let writer_id = self.writer_id(Scope::Own);
         let Some(writer) = self.writers.find(writer_id) else { return false };
-        self.writers.set_generation(writer, generation_tag);
+        self.writers.get_mut(writer).key_writer = self.key_writer(Scope::Own);
         let tombstones: Vec<u32> = self.writers.tombstones(writer).collect();
         for slot in tombstones {
             self.remove(slot);

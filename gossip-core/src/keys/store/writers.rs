@@ -33,12 +33,8 @@ impl WriterId {
 #[derive(Clone, Debug)]
 pub(crate) struct Writer {
     pub(super) writer_id: WriterId,
-    /// The short id of an owner, or the name of a writer of shared keys.
-    pub(super) short: ShortId,
-    /// The tag of an owner's generation.
-    pub(super) generation_tag: u32,
-    /// Whether the stamps of a writer of shared keys count its writes.
-    pub(super) counts: bool,
+    /// The writer that its records name on the wire.
+    pub(super) key_writer: KeyWriter,
     /// Number of records, tombstones included.
     records: usize,
     /// The keys of an owner, in the order of their short ids.
@@ -69,12 +65,8 @@ impl Writers {
         self.all[writer as usize].as_ref().expect("a writer of keys is kept")
     }
 
-    fn get_mut(&mut self, writer: u32) -> &mut Writer {
+    pub(super) fn get_mut(&mut self, writer: u32) -> &mut Writer {
         self.all[writer as usize].as_mut().expect("a writer of keys is kept")
-    }
-
-    pub(super) fn set_generation(&mut self, writer: u32, generation_tag: u32) {
-        self.get_mut(writer).generation_tag = generation_tag;
     }
 
     /// Returns the slots of the keys of an owner, in the order of their short ids.
@@ -99,17 +91,17 @@ impl Writers {
     }
 
     /// Returns a writer's index. The caller must `add` a record to a new writer, or it is never freed.
-    pub(super) fn get_or_insert(&mut self, writer_id: WriterId, writer: KeyWriter) -> u32 {
+    pub(super) fn get_or_insert(&mut self, writer_id: WriterId, key_writer: KeyWriter) -> u32 {
         if let Some(known) = self.find(writer_id) {
             // Members of minor version 0 drop this flag when they forward a record.
-            self.get_mut(known).counts |= writer.counts();
+            if key_writer.counts() {
+                self.get_mut(known).key_writer = key_writer;
+            }
             return known;
         }
         let writer = Writer {
             writer_id,
-            short: writer.short(),
-            generation_tag: writer.generation(),
-            counts: writer.counts(),
+            key_writer,
             records: 0,
             keys: Trie::new(),
             tombstones: SortedMap::default(),

@@ -40,7 +40,7 @@ impl ReplicatedKeys {
             self.store.unset(now, Scope::Own, ZONE_RTTS)
         };
         if let Ok(Some(change)) = written {
-            self.on_key_change(base, change, Some(0), None);
+            self.on_local_change(base, change);
         }
     }
 

@@ -11,10 +11,10 @@
 //!
 //! A survey has no deadline of its own. It advances with each ack, and whenever the node wakes up.
 
-pub(crate) mod agreement;
-pub(crate) mod handle;
+mod agreement;
+mod handle;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -55,7 +55,7 @@ pub(crate) struct Survey {
     last: Option<(Instant, Topology)>,
     /// The destinations of the survey in progress.
     destinations: Vec<Destination>,
-    pub(crate) agreement: Agreement,
+    agreement: Agreement,
 }
 
 /// The inputs whose change triggers a new survey.

@@ -4,7 +4,6 @@ use super::round::{Round, RoundEvent};
 use super::sweep::{Progress, StallCause};
 use super::{Barrier, Handover, trust_deadline};
 use crate::keys::ReplicatedKeys;
-use crate::keys::context::StoreContext;
 use crate::keys::message::{HistoryPage, KeyRecord};
 use crate::keys::store::WriterId;
 use crate::member::Group;
@@ -104,7 +103,7 @@ impl ReplicatedKeys {
         if digest != self.store.records.digest() {
             return self.sync.on_divergence(base.state.now, &base.state.config);
         }
-        self.sync.on_confirmed(&mut StoreContext::new(base, &self.store), with, true);
+        self.sync.on_confirmed(&mut self.store.cx(base), with, true);
         if self.do_digests_agree(base) {
             self.sync.on_agreement(&base.cx());
             if self.sync.state.seed().is_none() {
@@ -130,7 +129,7 @@ impl ReplicatedKeys {
         let is_equal = digest == self.store.records.digest();
         if let Some(round) = &mut self.sync.round {
             round.may_be_stale |= nonce != expected;
-            round.on_ack(&StoreContext::new(base, &self.store), from, is_equal);
+            round.on_ack(&self.store.cx(base), from, is_equal);
         }
         if is_equal {
             self.on_round_confirmed(base, from, true);
@@ -151,9 +150,7 @@ impl ReplicatedKeys {
             RepairMessage::Digests(digests) => {
                 sweep.on_digests(&self.store, digests).then_some(Progress::Advanced)
             }
-            RepairMessage::Sync(list) => {
-                sweep.on_list(&mut StoreContext::new(base, &self.store), *list)
-            }
+            RepairMessage::Sync(list) => sweep.on_list(&mut self.store.cx(base), *list),
             RepairMessage::Roots(_) | RepairMessage::SyncEnd(_) => None,
         };
         if progress == Some(Progress::Advanced) {
@@ -201,7 +198,7 @@ impl ReplicatedKeys {
             self.learn_history(base, page.extracts);
         }
         let sync = &mut *self.sync;
-        sync.history.on_page(&mut StoreContext::new(base, &self.store), from, page, is_equal);
+        sync.history.on_page(&mut self.store.cx(base), from, page, is_equal);
         if let Some(ready) = sync.history.sweep_from() {
             sync.schedule(ready);
         }
@@ -230,13 +227,13 @@ impl ReplicatedKeys {
         }
         let is_quiet = self.are_keys_quiet(base);
         let is_transferring = base.state.transport.requests.is_syncing(Set::Keys);
-        if self.sync.on_due(&mut StoreContext::new(base, &self.store), is_quiet, is_transferring) {
+        if self.sync.on_due(&mut self.store.cx(base), is_quiet, is_transferring) {
             self.advance_round(base);
         }
     }
 
     pub(super) fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
-        while let Some(event) = self.sync.advance(&mut StoreContext::new(base, &self.store)) {
+        while let Some(event) = self.sync.advance(&mut self.store.cx(base)) {
             match event {
                 RoundEvent::Swept(peer) => {
                     self.on_round_confirmed(base, peer, false);
@@ -266,8 +263,8 @@ impl ReplicatedKeys {
             for page in &pages {
                 self.learn_history(base, page);
             }
-            self.sync.history.request_next_page(&mut StoreContext::new(base, &self.store));
+            self.sync.history.request_next_page(&mut self.store.cx(base));
         }
-        self.sync.on_confirmed(&mut StoreContext::new(base, &self.store), peer, is_equal);
+        self.sync.on_confirmed(&mut self.store.cx(base), peer, is_equal);
     }
 }

@@ -234,7 +234,7 @@ fn with_waiting_page() -> (Box<Membership<u32>>, ReplicatedKeys) {
     let World { base: world, .. } = World::new(Config::lan(), 1);
     let mut base = Membership::new(world.now, Config::lan(), world.table.clone(), &[0; 32]);
     let mut keys = ReplicatedKeys::new(&base.state, &[0; 32], ShortId(1));
-    let cx = &mut StoreContext::new(&mut base, &keys.store);
+    let cx = &mut keys.store.cx(&mut base);
     keys.sync.history.begin_if_due(cx, id(1), false, false);
     keys.on_history_page(&mut base, id(1), &HistoryPage { keys: 1, ..page(None, &[0]) });
     base.state.now = keys.sync.history.sweep_from().unwrap();

@@ -102,7 +102,7 @@ struct Pass {
 }
 
 /// The range of short ids to request from a member, both ends included.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Page {
     pub(crate) source: NodeId,
     pub(crate) first: ShortId,

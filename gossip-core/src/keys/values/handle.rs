@@ -6,7 +6,6 @@ use crate::Address;
 use crate::id::{ShortId, ShortIds};
 use crate::keys::ReplicatedKeys;
 use crate::keys::command::exceeded_size;
-use crate::keys::context::StoreContext;
 use crate::keys::message::{KeyRecord, Piece, Value};
 use crate::membership::Membership;
 use crate::replica::Entry;
@@ -46,7 +45,7 @@ impl ReplicatedKeys {
         if source.via != Via::Request && !source.is_verified {
             return;
         }
-        let cx = &mut StoreContext::new(base, &self.store);
+        let cx = &mut self.store.cx(base);
         let len = self.store.records.slot(slot).value().len();
         let datagrams = cx.config.datagram_budget as u32 * u32::from(MAX_PIECES);
         let end = want.at.first.saturating_add(want.len.unwrap_or(datagrams));
