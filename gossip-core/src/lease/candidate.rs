@@ -295,12 +295,14 @@ impl Candidate {
 
     /// Ends the tenures that were not renewed in time.
     fn expire<A: Address>(&mut self, cx: &mut Context<'_, A>) {
-        let has_expired = |it: &Wanted| it.tenure.is_some_and(|tenure| !tenure.is_held(cx.now));
-        let expired = self.wanted.iter().filter(|(_, wanted)| has_expired(wanted));
-        for name in expired.map(|(name, _)| *name).collect::<Vec<_>>() {
-            if let Some(wanted) = self.wanted.get_mut(&name) {
+        let mut expired = Vec::new();
+        for (&name, wanted) in &mut self.wanted {
+            if wanted.tenure.is_some_and(|tenure| !tenure.is_held(cx.now)) {
                 wanted.lose(cx);
+                expired.push(name);
             }
+        }
+        for name in expired {
             self.release_grants(cx.now.monotonic, name, Action::Release);
         }
     }

@@ -21,7 +21,7 @@ impl NameHash {
 }
 
 /// The header of a candidate's request to all voters. [`Item`]s follow.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct Request {
     /// The random id of the candidate's process.
     #[serde(with = "postcard::fixint::le")]
@@ -74,7 +74,7 @@ impl Action {
 }
 
 /// The header of a voter's response. A [`Decision`] follows for each item of the request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Reply {
     pub(super) ordinal: u8,
     pub(super) count: u8,

@@ -104,7 +104,7 @@ pub struct Leases {
 struct Context<'a, A> {
     node: &'a mut Node<A>,
     now: Clocks,
-    directory: &'a Directory,
+    directory: &'a mut Directory,
     events: &'a mut VecDeque<LeaseEvent>,
 }
 
@@ -224,7 +224,9 @@ impl Leases {
     ///
     /// Stop the protected work first, because another member may hold the lease one RTT later.
     pub fn release<A: Address>(&mut self, node: &mut Node<A>, now: Clocks, name: &str) {
-        self.with_candidate(node, now, |candidate, cx| candidate.release(cx, name));
+        let cx =
+            &mut Context { node, now, directory: &mut self.directory, events: &mut self.events };
+        self.candidate.release(cx, name);
     }
 
     /// Returns the [`Tenure`] of a lease that this node has acquired.
@@ -263,7 +265,9 @@ impl Leases {
         if let Some(voter) = &mut self.voter {
             voter.grants.abstain(now);
         }
-        self.with_candidate(node, now, |candidate, cx| candidate.reseed(cx, entropy));
+        let cx =
+            &mut Context { node, now, directory: &mut self.directory, events: &mut self.events };
+        self.candidate.reseed(cx, entropy);
     }
 
     /// Processes a node event.
@@ -278,38 +282,41 @@ impl Leases {
         now: Clocks,
         event: &Event<A>,
     ) -> bool {
+        let Self { directory, candidate, voter, events, .. } = self;
+        let cx = &mut Context { node, now, directory, events };
         match event {
             Event::Query(QueryEvent::Asked { question, topic: Topic::LEASES, from, payload }) => {
                 // Errors are harmless, because the candidate retries.
-                _ = match self.on_query(node, now, *from, payload) {
+                _ = match on_query(cx, candidate, voter.as_mut(), *from, payload) {
                     Some(reply) => node.answer(now.monotonic, *question, &reply),
                     None => node.decline(now.monotonic, *question),
                 };
                 return true;
             }
             Event::Query(QueryEvent::Answered { id, payload, .. }) => {
-                return self.with_candidate(node, now, |candidate, cx| {
-                    candidate.on_reply(cx, *id, payload)
-                });
+                return candidate.on_reply(cx, *id, payload);
             }
             Event::Query(QueryEvent::Finished { id, .. }) => {
-                return self.voter.as_mut().is_some_and(|voter| voter.open_offers.remove(id))
-                    || self
-                        .with_candidate(node, now, |candidate, cx| candidate.end_round(cx, *id));
+                return voter.as_mut().is_some_and(|voter| voter.open_offers.remove(id))
+                    || candidate.end_round(cx, *id);
             }
             Event::Member(
                 MemberEvent::Failed { member, .. } | MemberEvent::Left { member, .. },
             ) => {
-                self.with_voter(node, now, |voter, cx| voter.on_member_departed(cx, member.id()));
+                if let Some(voter) = voter {
+                    voter.on_member_departed(cx, member.id());
+                }
             }
             Event::Key(event) => {
-                self.directory.on_key(node, event);
-                self.candidate.on_key(node, now.monotonic, event);
+                directory.on_key(node, event);
+                candidate.on_key(node, now.monotonic, event);
             }
             Event::Lagged { .. } => {
-                self.directory = Directory::new(node);
-                self.with_candidate(node, now, Candidate::end_rounds);
-                self.with_voter(node, now, |voter, cx| voter.cancel_offers(cx.node));
+                *cx.directory = Directory::new(cx.node);
+                candidate.end_rounds(cx);
+                if let Some(voter) = voter {
+                    voter.cancel_offers(node);
+                }
             }
             _ => return false,
         }
@@ -322,7 +329,9 @@ impl Leases {
 
     /// Sends the requests and renewals that are due, and expires leases.
     pub fn handle_timeout<A: Address>(&mut self, node: &mut Node<A>, now: Clocks) {
-        self.with_candidate(node, now, Candidate::on_timeout);
+        let cx =
+            &mut Context { node, now, directory: &mut self.directory, events: &mut self.events };
+        self.candidate.on_timeout(cx);
     }
 
     /// Returns when to call [`handle_timeout`](Self::handle_timeout) next, or `None` if nothing is scheduled.
@@ -336,42 +345,22 @@ impl Leases {
     pub fn poll_event(&mut self) -> Option<LeaseEvent> {
         self.events.pop_front()
     }
+}
 
-    fn with_candidate<A: Address, T>(
-        &mut self,
-        node: &mut Node<A>,
-        now: Clocks,
-        action: impl FnOnce(&mut Candidate, &mut Context<'_, A>) -> T,
-    ) -> T {
-        let Self { candidate, directory, events, .. } = self;
-        action(candidate, &mut Context { node, now, directory, events })
-    }
-
-    fn with_voter<A: Address, T>(
-        &mut self,
-        node: &mut Node<A>,
-        now: Clocks,
-        action: impl FnOnce(&mut Voter, &mut Context<'_, A>) -> T,
-    ) -> Option<T> {
-        let Self { voter, directory, events, .. } = self;
-        Some(action(voter.as_mut()?, &mut Context { node, now, directory, events }))
-    }
-
-    /// Handles a candidate's request or a voter's offers. Returns the answer, or `None` to decline.
-    fn on_query<A: Address>(
-        &mut self,
-        node: &mut Node<A>,
-        now: Clocks,
-        from: NodeId,
-        payload: &[u8],
-    ) -> Option<Vec<u8>> {
-        let (request, items) = message::decode(payload)?;
-        if let [(_, Action::Offer), ..] = items[..] {
-            for (name, _) in items {
-                self.candidate.on_offer(now.monotonic, name);
-            }
-            return None;
+/// Handles a candidate's request or a voter's offers. Returns the answer, or `None` to decline.
+fn on_query<A: Address>(
+    cx: &mut Context<'_, A>,
+    candidate: &mut Candidate,
+    voter: Option<&mut Voter>,
+    from: NodeId,
+    payload: &[u8],
+) -> Option<Vec<u8>> {
+    let (request, items) = message::decode(payload)?;
+    if let [(_, Action::Offer), ..] = items[..] {
+        for (name, _) in items {
+            candidate.on_offer(cx.now.monotonic, name);
         }
-        self.with_voter(node, now, |voter, cx| voter.on_request(cx, from, &request, &items))?
+        return None;
     }
+    voter?.on_request(cx, from, &request, &items)
 }
