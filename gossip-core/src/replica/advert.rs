@@ -19,9 +19,6 @@ impl Advert {
     }
 
     pub(crate) fn from_bytes([a, b, c, d, e, f]: [u8; Self::SIZE]) -> Self {
-        Self {
-            short: ShortId(u32::from_le_bytes([a, b, c, d])),
-            version: u16::from_le_bytes([e, f]),
-        }
+        Self { short: ShortId::from_bytes([a, b, c, d]), version: u16::from_le_bytes([e, f]) }
     }
 }

@@ -14,6 +14,6 @@ pub(crate) struct Want<'a> {
 
 impl<'a> Want<'a> {
     pub(crate) fn iter(self) -> impl Iterator<Item = ShortId> + 'a {
-        self.items.iter().map(|item| ShortId(u32::from_le_bytes(item)))
+        self.items.iter().map(ShortId::from_bytes)
     }
 }

@@ -360,12 +360,14 @@ impl Proofs {
         let certificate = certificate.map(Box::new);
         let proof = match self.members.remove(&id) {
             Some(known) => MemberProof { signature, key, certificate, ..known },
-            None => {
-                let since = now;
-                let answers_from = None;
-                let accused = None;
-                MemberProof { signature, key, certificate, since, answers_from, accused }
-            }
+            None => MemberProof {
+                signature,
+                key,
+                certificate,
+                since: now,
+                answers_from: None,
+                accused: None,
+            },
         };
         self.members.insert(id, proof);
     }
@@ -382,16 +384,16 @@ impl Proofs {
         id: &NodeId,
         certificate: Option<&Certificate>,
     ) -> Result<(), Refusal> {
-        let (is_admitted, refusal) = match self.identity.admission() {
-            Admission::Anyone => return Ok(()),
-            Admission::Listed(ids) => (ids.contains(id), Refusal::NotAdmitted),
+        match self.identity.admission() {
+            Admission::Anyone => Ok(()),
+            Admission::Listed(ids) if ids.contains(id) => Ok(()),
+            Admission::Listed(_) => Err(Refusal::NotAdmitted),
             Admission::Certified(authority) => {
                 let certificate = certificate.ok_or(Refusal::NotAdmitted)?;
                 let message = signed_bytes(self.cluster, Statement::Admission, id, &digest(&[]));
-                (is_valid(authority, &message, &certificate.0), Refusal::Forged)
+                is_valid(authority, &message, &certificate.0).then_some(()).ok_or(Refusal::Forged)
             }
-        };
-        is_admitted.then_some(()).ok_or(refusal)
+        }
     }
 }
 

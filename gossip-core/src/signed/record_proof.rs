@@ -12,7 +12,7 @@ const CERTIFIED: u8 = 1;
 const BARE: u8 = 2;
 
 /// The proof of a record: the signature of its subject, and those of the accusers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct RecordProof<'a> {
     pub(crate) signature: Signature,
     form: u8,

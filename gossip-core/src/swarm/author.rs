@@ -52,10 +52,8 @@ pub(super) fn has_signed(
     digest: &[u8; 32],
     signature: &Signature,
 ) -> bool {
-    let is_valid = |key| {
-        proofs.is_signed_with(&key, Statement::SwarmCopy, &signed_fields(copy), digest, signature)
-    };
-    author.key().is_some_and(is_valid)
+    let Some(key) = author.key() else { return false };
+    proofs.is_signed_with(&key, Statement::SwarmCopy, &signed_fields(copy), digest, signature)
 }
 
 pub(super) fn sign(proofs: &Proofs, copy: &MessageCopy<'_>) -> Box<Signature> {

@@ -12,18 +12,12 @@ const LIFETIME: Duration = Duration::from_secs(10);
 
 /// Domain separators for the other [hashes](hash) of an address. No timestamp is so large.
 pub(super) const SESSION_DOMAIN: u64 = u64::MAX;
-const BAN_DOMAIN: u64 = u64::MAX - 1;
+pub(super) const BAN_DOMAIN: u64 = u64::MAX - 1;
 pub(super) const MIGRATION_DOMAIN: u64 = u64::MAX - 2;
 
 /// A keyed hash of an address. Unlike the address it fits into a [`Ticket`](super::Ticket).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct AddressHash(u64);
-
-impl AddressHash {
-    pub(super) fn new(secret: HashKey, address: &impl Address) -> Self {
-        Self(hash(secret, BAN_DOMAIN, address))
-    }
-}
+pub(crate) struct AddressHash(pub(super) u64);
 
 /// A keyed hash of the creation time and the destination in the high 32 bits, and the truncated time in the low 32
 /// bits.

@@ -79,23 +79,17 @@ impl<A: Address> Swarm<A> {
         while let Some(((origin, subtree), announcement)) = self.announcements.pop(now) {
             let Announcement { sequence, informed, next } = announcement;
             let delegation = Delegation { origin, sequence, subtree };
+            let mut repeat = None;
             if subtree == Subtree::LEAVES {
                 self.announce_to_leaves(origin, sequence);
-                if let Some((sequence, informed)) = next {
-                    self.schedule_announcement(
-                        Delegation { sequence, ..delegation },
-                        informed,
-                        later,
-                    );
-                }
-                continue;
+            } else {
+                let turn = self.rng.below(1 << 16) as u64;
+                let Some(to) = self.choose_delegate(delegation, turn, false, informed) else {
+                    continue;
+                };
+                self.send(to, Draft::Have { origin, sequence, level: subtree.depth() });
+                repeat = informed.is_none().then_some((sequence, Some(to)));
             }
-            let turn = self.rng.below(1 << 16) as u64;
-            let Some(to) = self.choose_delegate(delegation, turn, false, informed) else {
-                continue;
-            };
-            self.send(to, Draft::Have { origin, sequence, level: subtree.depth() });
-            let repeat = informed.is_none().then_some((sequence, Some(to)));
             if let Some((sequence, informed)) = next.or(repeat) {
                 let at = if informed.is_some() { later } else { now };
                 self.schedule_announcement(Delegation { sequence, ..delegation }, informed, at);

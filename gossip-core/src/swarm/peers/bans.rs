@@ -11,7 +11,7 @@ use crate::swarm::Swarm;
 use crate::swarm::event::Parting;
 use crate::swarm::output::Draft;
 use crate::swarm::subtree::Name;
-use crate::swarm::token::AddressHash;
+use crate::swarm::token::{self, AddressHash};
 use crate::{Address, Instant};
 
 /// Number of invalid messages after which an address is banned.
@@ -61,7 +61,7 @@ impl Bans {
 
 impl<A: Address> Swarm<A> {
     fn hash_address(&self, address: &A) -> AddressHash {
-        AddressHash::new(self.secret, address)
+        AddressHash(token::hash(self.secret, token::BAN_DOMAIN, address))
     }
 
     /// Returns the address hash against which a peer's strikes count.

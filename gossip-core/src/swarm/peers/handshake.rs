@@ -82,7 +82,7 @@ impl<A: Address> Swarm<A> {
         let is_peer = interest != Interest::Refuses;
         let is_step = ack.is_walk && !self.table.is_leaf;
         self.end_attempt(&peer, ack.is_walk, is_peer || is_step);
-        let is_alone = !is_peer && self.table.all().is_empty();
+        let is_alone = !is_peer && self.table.is_empty();
         let is_full = is_alone && self.table.is_leaf && nat.is_some();
         if is_full {
             self.discovery.is_refused = true;
@@ -122,7 +122,7 @@ impl<A: Address> Swarm<A> {
     /// Handles an ack with an invalid echo. A seed with several addresses may answer from another one, so a member
     /// without peers pings that address.
     pub(crate) fn on_invalid_ack(&mut self, peer: PeerInfo<A>) {
-        if self.table.all().is_empty() {
+        if self.table.is_empty() {
             self.send_to(peer, Draft::Ping(PingKind::Discover));
         }
     }
@@ -154,7 +154,7 @@ impl<A: Address> Swarm<A> {
     fn add_peer(&mut self, peer: Contact<A>) {
         self.state.stats.contacts.gained += 1;
         self.state.emit(Event::Contact(ContactEvent::Up { address: peer.address().clone() }));
-        if self.table.all().is_empty() && self.state.stats.contacts.gained > 1 {
+        if self.table.is_empty() && self.state.stats.contacts.gained > 1 {
             self.state.emit(Event::Reconnected);
         }
         let name = peer.name;
@@ -179,11 +179,11 @@ impl<A: Address> Swarm<A> {
         self.peer_rates.remove(&name);
         let address = peer.address().clone();
         // Older releases refuse a member that has moved, until they find its old address silent.
-        if why == Parting::Silent || (why == Parting::Spare && self.table.all().is_empty()) {
+        if why == Parting::Silent || (why == Parting::Spare && self.table.is_empty()) {
             self.maintenance.on_lost(self.state.now, address.clone());
         }
         self.state.emit(Event::Contact(ContactEvent::Down { address, why }));
-        if self.table.all().is_empty() {
+        if self.table.is_empty() {
             self.state.emit(Event::Isolated);
         }
         if !peer.is_leaf() && (!self.table.is_leaf || self.table.tree().len() < HUBS) {

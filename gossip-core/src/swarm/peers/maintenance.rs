@@ -26,7 +26,6 @@ use crate::swarm::config::Config;
 use crate::swarm::event::Parting;
 use crate::swarm::messages::delegate::PinnedPeers;
 use crate::swarm::output::{Draft, PingKind};
-use crate::swarm::state::State;
 use crate::swarm::subtree::Name;
 use crate::util::rng::Rng;
 use crate::{Address, Instant};
@@ -273,7 +272,8 @@ impl<A: Address> Swarm<A> {
 
     /// Begins a walk at one of the lost peers, which may be on the other side of a partition.
     fn reconnect(&mut self) {
-        let State { now, ref config, .. } = self.state;
+        let now = self.state.now;
+        let config = &self.state.config;
         let Maintenance { lost, next_reconnect, last_reconnect, .. } = &mut self.maintenance;
         let mut candidates = 0;
         if *next_reconnect <= now {

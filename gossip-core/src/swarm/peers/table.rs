@@ -62,6 +62,10 @@ impl<A: Address> RoutingTable<A> {
         &self.peers
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.peers.is_empty()
+    }
+
     pub(super) fn all_mut(&mut self) -> &mut [Contact<A>] {
         &mut self.peers
     }
@@ -102,7 +106,7 @@ impl<A: Address> RoutingTable<A> {
     }
 
     pub(crate) fn get(&self, name: Name) -> Option<&Contact<A>> {
-        self.index_of(name).map(|index| &self.peers[index])
+        self.peers.get(self.index_of(name)?)
     }
 
     pub(crate) fn get_mut(&mut self, name: Name) -> Option<&mut Contact<A>> {
