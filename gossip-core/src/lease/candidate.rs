@@ -3,17 +3,19 @@
 //! Each request is a [`Round`], and can cover many leases. An *attempt* is a request for a lease that the node does not
 //! hold, and a *term* is a fencing token.
 //!
-//! A holder renews after an eighth to a quarter of the duration. A candidate that misses the quorum releases its
-//! grants, and so does a holder that loses or gives up its lease. A release cancels only the grants of earlier
-//! requests, so a delayed release is harmless.
+//! 1. [`Candidate::on_timeout`] expires tenures, collects the releases, renewals and attempts that are due, and begins
+//!    a round for each batch.
+//! 2. [`Candidate::on_reply`] tallies each voter's decisions. As soon as a quorum has granted a lease, its tenure
+//!    begins or is extended.
+//! 3. An attempt fails when its query ends, or when the round gives up on the remaining voters.
+//!    [`Candidate::plan_retries`] then gives its grants back, and lets [`Wanted`] choose when to try again. A failed
+//!    renewal needs no handling, because the next one is scheduled when it is sent.
 //!
-//! A refused candidate retries on an offer, when the refusals show that a quorum may grant, or when the holder's key
-//! disappears. The last two let the voters skip a waiter that has crashed. With a ticket, the next holder's key cancels
-//! the last kind of retry, so a handover does not make every waiter ask again.
+//! A holder that loses or gives up its lease releases its grants too. A release cancels only the grants of earlier
+//! requests, so a delayed release is harmless. From the moment that it queues a release, the candidate ignores the
+//! grants of those earlier requests.
 //!
-//! A candidate with a ticket retries immediately after an offer, a first missed quorum, a split first vote or a stale
-//! token from its clock. Other refusals add a random delay of up to two RTTs. That bound is clamped to between 1/16 and
-//! 1/4 of the duration. No attempt begins during the lease's [`COOLDOWN`].
+//! [`Timing`] has the timeouts and delays.
 
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
@@ -24,6 +26,7 @@ use core::time::Duration;
 use super::message::{self, Action, Item, NameHash, Request};
 use super::round::{Round, Tally};
 use super::seat::Votes;
+use super::timing::Timing;
 use super::wanted::Wanted;
 use super::{Clocks, Context, LeaseError, LeaseEvent, LeaseWarning, Leases, Tenure, directory};
 use crate::util::log::{debug, trace};
@@ -31,17 +34,23 @@ use crate::util::rng::Rng;
 use crate::util::text::Count;
 use crate::{Address, Instant, KeyEvent, Node, QueryId, Targets, Topic};
 
-/// Number of durations without a quorum after which a candidate warns.
-const WARN_AFTER: u32 = 3;
-
 /// Numbers of unanswered rounds at which attempts and releases are held back, and so batched into fewer requests.
+///
+/// With higher limits, leases that are acquired or released one by one take more queries, which renewals need too. With
+/// lower ones, they wait for earlier rounds more often.
 const MAX_ROUNDS_TO_ATTEMPT: usize = 8;
 const MAX_ROUNDS_TO_RELEASE: usize = 32;
 
 /// Number of rounds that a quorum has answered, and that keep retransmitting to the other voters.
+///
+/// Each takes a query for as long as a voter is silent. With fewer, a voter that lost a request is less likely to get
+/// it.
 const MAX_ANSWERED_ROUNDS: usize = 32;
 
-/// The time from learning of a term to proposing its successor. Terms count milliseconds, so none outruns the clock.
+/// The time from learning of a term to proposing its successor.
+///
+/// Terms count milliseconds. With less, the terms of a busy lease outrun the clock, and fall when the voters restart.
+/// With more, a lease sustains fewer than 1,000 turns per second.
 const COOLDOWN: Duration = Duration::from_millis(1);
 
 // A release that is sent after a later attempt would cancel that attempt's grants.
@@ -49,12 +58,13 @@ const _: () = assert!(MAX_ROUNDS_TO_ATTEMPT <= MAX_ROUNDS_TO_RELEASE);
 
 #[derive(Clone, Debug)]
 pub(super) struct Candidate {
-    duration: Duration,
+    timing: Timing,
     rng: Rng,
     /// The random id under which voters know this process.
     process: u64,
-    /// The number of the last request, and the greatest that a quorum has answered.
+    /// The number of the last request.
     number: u64,
+    /// The greatest number of a request that a quorum has answered.
     last_answered: u64,
     /// The last term that a quorum has granted.
     last_term: u64,
@@ -73,10 +83,10 @@ pub(super) struct Candidate {
 }
 
 impl Candidate {
-    pub(super) fn new(duration: Duration, entropy: &[u8; 32]) -> Self {
+    pub(super) fn new(timing: Timing, entropy: &[u8; 32]) -> Self {
         let mut rng = Rng::new(entropy, "lease");
         Self {
-            duration,
+            timing,
             process: rng.next_u64(),
             rng,
             number: 0,
@@ -96,11 +106,12 @@ impl Candidate {
         let hash = NameHash::new(name);
         match self.wanted.get(&hash) {
             Some(wanted) if *wanted.name == *name => return Ok(()),
+            // Voters cannot tell two names with one hash apart.
             Some(_) => return Err(LeaseError::Name),
             None if self.wanted.len() >= Leases::MAX_LEASES => return Err(LeaseError::TooMany),
             None => {}
         }
-        self.wanted.insert(hash, Wanted::new(now, name, now + self.duration * WARN_AFTER));
+        self.wanted.insert(hash, Wanted::new(now, name, now + self.timing.warning_delay()));
         Ok(())
     }
 
@@ -170,7 +181,7 @@ impl Candidate {
             wanted.on_offer(now);
         }
         // The offer would expire while an earlier attempt waits for a silent voter.
-        let timeout = (2 * self.rtt).max(self.duration / 8);
+        let timeout = self.timing.timeout_after_offer(self.rtt);
         for round in &mut self.rounds {
             if round.tallies.iter().any(|it| it.name == name && it.is_open_attempt()) {
                 round.give_up_at.get_or_insert(round.sent_at.monotonic + timeout);
@@ -181,13 +192,16 @@ impl Candidate {
     /// Returns the voters that answered the last round, if it is recent and missed the quorum.
     pub(super) fn missed_quorum(&self, now: Instant) -> Option<Votes> {
         let (at, answered) = self.missed_quorum?;
-        (now < at + self.duration).then_some(answered)
+        (now < at + self.timing.duration).then_some(answered)
     }
 
     pub(super) fn next_timeout(&self) -> Option<Instant> {
         let requests = self.wanted.iter().filter_map(|(name, wanted)| {
-            let at =
-                wanted.next_request().filter(|_| wanted.tenure.is_some() || self.may_attempt())?;
+            // An attempt that is held back needs no timer, because it waits for a round to be answered or to end.
+            if wanted.tenure.is_none() && !self.may_attempt() {
+                return None;
+            }
+            let at = wanted.next_request()?;
             Some(self.cooldowns.get(name).map_or(at, |&end| at.max(end)))
         });
         let rounds =
@@ -196,6 +210,8 @@ impl Candidate {
         requests.chain(rounds).chain(release).min()
     }
 
+    /// Returns the number of rounds that wait for a quorum. A round that only waits for a silent voter would delay a
+    /// waiter past its offer, and an overdue renewal would hold attempts back for its long timeout, so neither counts.
     fn unanswered_rounds(&self) -> usize {
         self.rounds.iter().filter(|round| round.rtt.is_none() && !round.is_overdue).count()
     }
@@ -247,7 +263,8 @@ impl Candidate {
     fn cancel_at(&self, round: &Round) -> Option<Instant> {
         let is_superseded =
             || round.number <= self.last_answered || round.tallies.iter().any(|it| it.is_closed);
-        (round.is_overdue && is_superseded()).then(|| round.sent_at.monotonic + self.duration / 4)
+        (round.is_overdue && is_superseded())
+            .then(|| round.sent_at.monotonic + self.timing.request_timeout())
     }
 
     fn take_releases(&mut self) -> Vec<Item> {
@@ -265,7 +282,9 @@ impl Candidate {
         }
         let renew = |(&name, wanted): (&NameHash, &mut Wanted)| {
             let tenure = wanted.tenure?;
-            wanted.request_at = Some(now.monotonic + tenure.remaining(now).min(self.duration / 8));
+            // This applies unless the renewal succeeds. The timer also ends the tenure, so it must not fire later.
+            let delay = tenure.remaining(now).min(self.timing.renewal_interval());
+            wanted.request_at = Some(now.monotonic + delay);
             Some((name, Action::Renew { term: tenure.term() }))
         };
         self.wanted.iter_mut().filter_map(renew).collect()
@@ -287,7 +306,7 @@ impl Candidate {
         let step = u64::from(self.cooldowns.is_empty());
         let term = now.wall.max(self.last_term.saturating_add(step));
         let may_enqueue = cx.directory.voters_support_queues(cx.node);
-        let soon = now.monotonic + self.duration / 8;
+        let soon = now.monotonic + self.timing.batching_window();
         let attempt =
             |(&name, wanted): (&NameHash, &mut Wanted)| (name, wanted.attempt(term, may_enqueue));
         self.wanted.iter_mut().filter(|(name, it)| is_due(name, it, soon)).map(attempt).collect()
@@ -321,7 +340,7 @@ impl Candidate {
     fn begin_round<A: Address>(&mut self, cx: &mut Context<'_, A>, items: &[Item]) {
         self.number += 1;
         let Self { process, number, .. } = *self;
-        let duration = self.duration.as_millis() as u32;
+        let duration = self.timing.duration.as_millis() as u32;
         let request = message::encode(&Request { process, number, duration }, items);
         let voters: Vec<_> = cx.directory.seats(cx.node).map(|(member, _)| member).collect();
         let count = voters.len();
@@ -329,12 +348,12 @@ impl Candidate {
         let voters = Targets::Members(voters);
         // Voters send their offers as queries.
         cx.node.accept_queries(Topic::LEASES);
-        // On a congested link, grants arrive late or only after several retries, and can still save the lease.
         let is_overdue = items.iter().all(|(name, _)| {
             let tenure = self.wanted.get(name).and_then(|wanted| wanted.tenure);
-            tenure.is_some_and(|tenure| tenure.remaining(cx.now) < self.duration * 5 / 8)
+            tenure.is_some_and(|tenure| tenure.remaining(cx.now) < self.timing.overdue_below())
         });
-        let timeout = if is_overdue { self.duration * 3 / 4 } else { self.duration / 4 };
+        let timeout =
+            if is_overdue { self.timing.overdue_timeout() } else { self.timing.request_timeout() };
         let query = cx.node.query(cx.now.monotonic, Topic::LEASES, &request, &voters, timeout).ok();
         let round = Round {
             query,
@@ -349,6 +368,7 @@ impl Candidate {
         };
         match query {
             Some(_) => self.rounds.push(round),
+            // No event will end a query that the node has refused, so the round fails now.
             None => self.plan_retries(cx, &round),
         }
     }
@@ -366,17 +386,18 @@ impl Candidate {
         // A tenure that has lapsed must not resume: another member may have had a greater term since.
         self.expire(cx);
         let round = &mut self.rounds[index];
-        round.count(cx.now.monotonic, answer, self.duration);
+        round.record_reply(cx.now.monotonic, answer, self.timing.duration);
         if let Some(rtt) = round.rtt {
             self.rtt = rtt;
             self.last_answered = self.last_answered.max(round.number);
             self.missed_quorum = None;
         }
-        let renew_at =
-            round.sent_at.monotonic + self.duration / 8 + self.rng.within(self.duration / 8);
+        let interval = self.timing.renewal_interval();
+        let renew_at = round.sent_at.monotonic + interval + self.rng.within(interval);
         for tally in round.tallies.iter_mut().filter(|it| !it.is_closed && it.granted.is_quorum()) {
             let Some(term) = tally.action.term() else { continue };
-            let tenure = Tenure::new(term, round.sent_at, self.duration);
+            // The tenure counts from the request, so the grants may arrive after it has ended.
+            let tenure = Tenure::new(term, round.sent_at, self.timing.duration);
             if tenure.is_held(cx.now)
                 && let Some(wanted) = self.wanted.get_mut(&tally.name)
             {
@@ -384,14 +405,14 @@ impl Candidate {
                     self.cooldowns.insert(tally.name, cx.now.monotonic + COOLDOWN);
                 }
                 wanted.hold(cx, tenure, renew_at);
-                wanted.warn_at = Some(cx.now.monotonic + self.duration * WARN_AFTER);
+                wanted.warn_at = Some(cx.now.monotonic + self.timing.warning_delay());
                 tally.is_closed = true;
                 self.last_term = term;
             }
         }
         // A voter that has just crashed would otherwise delay the next attempt until the query times out.
         if round.tallies.iter().any(|it| it.is_open_attempt() && it.decided.is_quorum()) {
-            round.give_up_at.get_or_insert(cx.now.monotonic + self.duration / 16);
+            round.give_up_at.get_or_insert(cx.now.monotonic + self.timing.straggler_timeout());
         }
         true
     }
@@ -406,6 +427,7 @@ impl Candidate {
             return false;
         };
         let round = self.rounds.remove(index);
+        // A round that ends after a later one has reached a quorum says nothing about the voters now.
         if round.number > self.last_answered {
             debug!(
                 cx,
@@ -428,14 +450,14 @@ impl Candidate {
         }
     }
 
-    /// Plans the next attempt for each lease that a round has failed to acquire.
+    /// Plans the next attempt for each lease that a round has failed to acquire, and gives back its grants.
     fn plan_retries<A: Address>(&mut self, cx: &mut Context<'_, A>, round: &Round) {
         let now = cx.now.monotonic;
         let jitter = self.jitter();
         for tally in round.tallies.iter().filter(|tally| tally.is_open_attempt()) {
             let Some(wanted) = self.wanted.get_mut(&tally.name) else { continue };
             if let Some(mut retry) = tally.retry(now) {
-                wanted.defer_future_term(cx.now, self.duration, &mut retry);
+                wanted.defer_future_term(cx.now, self.timing, &mut retry);
                 if retry.term.is_some() {
                     self.cooldowns.insert(tally.name, now + COOLDOWN);
                 }
@@ -447,9 +469,9 @@ impl Candidate {
                     round.targets
                 );
                 wanted.on_refused(now, tally, retry, jitter);
-                wanted.warn_at = Some(now + self.duration * WARN_AFTER);
+                wanted.warn_at = Some(now + self.timing.warning_delay());
             } else {
-                wanted.on_no_quorum(now, tally, self.duration / 8 + jitter);
+                wanted.on_no_quorum(now, tally, self.timing.retry_backoff() + jitter);
                 if wanted.warn_at.take_if(|at| *at <= now).is_some() {
                     let name = wanted.name.to_string();
                     let count = cx.directory.count(cx.node);
@@ -458,9 +480,11 @@ impl Candidate {
                     cx.events.push_back(LeaseEvent::Warning(warning));
                 }
             }
-            // A voter that stayed silent may have granted, too.
-            if tally.granted.len() > 0 || tally.decided.len() < round.targets {
+            // A minority of grants is useless, but blocks the other candidates. A silent voter may have granted, too.
+            let may_have_grants = tally.granted.len() > 0 || tally.decided.len() < round.targets;
+            if may_have_grants {
                 let action = match tally.action {
+                    // A release would also give up the place in the queue.
                     Action::Enqueue { .. } => Action::Yield { number: round.number },
                     _ => Action::Release,
                 };
@@ -469,8 +493,8 @@ impl Candidate {
         }
     }
 
-    /// Draws the delay of a retry. Requests that are less than an RTT apart can split the vote.
+    /// Draws the random delay of a retry.
     fn jitter(&mut self) -> Duration {
-        self.rng.within((2 * self.rtt).clamp(self.duration / 16, self.duration / 4))
+        self.rng.within(self.timing.max_jitter(self.rtt))
     }
 }

@@ -92,6 +92,7 @@ pub(super) fn is_announced<A: Address>(node: &Node<A>, name: &str) -> bool {
 pub(super) fn holder<A: Address>(node: &Node<A>, name: &str) -> Option<(NodeId, u64)> {
     let key = holder_key(name);
     let ids = node.live_members().map(Member::id);
+    // A former holder's key may still be there, but has a smaller term.
     ids.filter_map(|id| Some((id, parse(node, &id, &key)?))).max_by_key(|&(_, term)| term)
 }
 

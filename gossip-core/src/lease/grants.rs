@@ -1,9 +1,20 @@
 //! A voter's decisions: which leases it has granted, to whom, and who is next.
 //!
+//! An item of a request passes these checks in turn. A renewal skips the first and the last.
+//!
+//! | Check | Decision if it fails | Needed for |
+//! | --- | --- | --- |
+//! | An `Enqueue` finds the lease free, and no waiter ahead. | `Queued` | Fairness |
+//! | No other process has an unexpired grant. | `Refused` | Mutual exclusion |
+//! | No later request of the same process has arrived. | `Refused` | Ignoring delayed releases |
+//! | There is room for the grant, because none may be evicted early. | `Full` | Bounded memory |
+//! | The term exceeds all that this voter may have granted. | `StaleTerm` | Fencing |
+//!
 //! Fencing tokens do not outrun the wall clock, so a restarted voter can start above those that it has forgotten. To
 //! keep it so, it refuses a token from a clock that is far ahead of its own.
 //!
-//! A free lease is offered to its first waiter, and reserved for a quarter of the duration.
+//! A free lease is offered to its first waiter, and [reserved](Timing::reservation) for it. An offer is not a grant: it
+//! only makes the waiter ask.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -11,13 +22,14 @@ use core::time::Duration;
 
 use super::message::{Action, Decision, Item, NameHash, Request};
 use super::queue::{Queues, Waiter};
+use super::timing::{Timing, millis};
 use super::{Clocks, Leases};
 use crate::{Instant, NodeId};
 
 /// The grants of one voter. It has no timer, because waiters ask again.
 #[derive(Clone, Debug)]
 pub(super) struct Grants {
-    duration: Duration,
+    timing: Timing,
     /// The last grant of each lease. Expired grants stay until their space is needed.
     grants: BTreeMap<NameHash, Grant>,
     queues: Queues,
@@ -47,9 +59,9 @@ struct Grant {
 }
 
 impl Grants {
-    pub(super) fn new(now: Clocks, duration: Duration) -> Self {
+    pub(super) fn new(now: Clocks, timing: Timing) -> Self {
         let mut this = Self {
-            duration,
+            timing,
             grants: BTreeMap::new(),
             queues: Queues::default(),
             sweep_at: now.monotonic,
@@ -65,8 +77,9 @@ impl Grants {
 
     /// Grants nothing for one duration, because the memory of this process may be out of date.
     pub(super) fn abstain(&mut self, now: Clocks) {
-        let wall = now.wall.saturating_add(millis(self.duration).into());
-        self.abstain_until = Clocks::new(now.monotonic + self.duration, wall);
+        let duration = self.timing.duration;
+        let wall = now.wall.saturating_add(millis(duration).into());
+        self.abstain_until = Clocks::new(now.monotonic + duration, wall);
     }
 
     pub(super) fn abstain_until(&self) -> Instant {
@@ -81,14 +94,14 @@ impl Grants {
         request: &Request,
         items: &[Item],
     ) -> Option<Vec<Decision>> {
-        if request.duration > millis(self.duration) {
+        if request.duration > millis(self.timing.duration) {
             return None;
         }
         if self.grants.len() + items.len() > Leases::MAX_GRANTS {
             self.evict_expired(now.monotonic);
         }
         if self.sweep_at <= now.monotonic {
-            self.sweep_at = now.monotonic + self.duration;
+            self.sweep_at = now.monotonic + self.timing.duration;
             self.queues.evict_expired(now.monotonic);
         }
         let decide = |&(name, action): &Item| {
@@ -100,6 +113,7 @@ impl Grants {
                 Action::Release | Action::Yield { .. } => {
                     self.release(now.monotonic, request, name, action)
                 }
+                // Only voters send offers, so the request is malformed.
                 Action::Offer => return None,
             };
             self.offer(now.monotonic, name, from);
@@ -112,7 +126,7 @@ impl Grants {
     /// now must then have been a wrong reading.
     pub(super) fn compare_clocks(&mut self, now: Clocks, items: &[Item]) {
         if let Some(&(_, Action::Enqueue { term, is_from_clock: true, .. })) = items.last()
-            && term.abs_diff(now.wall) <= clock_tolerance(self.duration)
+            && term.abs_diff(now.wall) <= self.timing.clock_tolerance()
         {
             self.start_term = self.start_term.min(now.wall);
         }
@@ -143,12 +157,13 @@ impl Grants {
             _ => self.queues.ticket_of(now.monotonic, name, process),
         };
         let ticket = ticket.unwrap_or_else(|| self.queues.next_ticket(now.monotonic, name));
-        // This allows for the jitter, an RTT and a retransmission.
-        let expiry = now.monotonic + self.duration / 2;
+        let expiry = now.monotonic + self.timing.waiter_grace();
         let waiter = Waiter { member, process, number, ticket, expiry, has_offer: false };
         let wait = self.wait_for_holder(now.monotonic, name, process).or_else(|| {
+            // The lease is free, but an earlier waiter has the first claim until its place expires.
             let first = self.queues.ahead_of(now.monotonic, name, &waiter)?;
-            Some(first.expiry.saturating_duration_since(now.monotonic).min(self.duration / 4))
+            let left = first.expiry.saturating_duration_since(now.monotonic);
+            Some(left.min(self.timing.reservation()))
         });
         self.queues.insert(name, Waiter { expiry: expiry + wait.unwrap_or_default(), ..waiter });
         match (action, wait) {
@@ -161,9 +176,10 @@ impl Grants {
     fn wait_for_holder(&self, now: Instant, name: NameHash, process: u64) -> Option<Duration> {
         let grant = self.grants.get(&name).filter(|it| it.process != process && now < it.end)?;
         let left = grant.end.saturating_duration_since(now);
-        Some(if grant.is_renewed { left } else { left.min(self.duration / 4) })
+        Some(if grant.is_renewed { left } else { left.min(self.timing.split_vote_wait()) })
     }
 
+    /// Grants or extends a lease, unless that is unsafe. The queue plays no part here.
     fn grant(
         &mut self,
         now: Clocks,
@@ -175,19 +191,22 @@ impl Grants {
         let last = self.grants.get(&name);
         if let Some(mut wait) = self.wait_for_holder(now.monotonic, name, process) {
             // After a split vote without a queue, the greatest process id retries first, which breaks the tie.
-            if last.is_some_and(|last| !last.is_renewed && process > last.process) {
-                wait = wait.min(self.duration / 32);
+            let wins_tie = last.is_some_and(|last| !last.is_renewed && process > last.process);
+            if wins_tie {
+                wait = wait.min(self.timing.tie_break_wait());
             }
             return Decision::Refused { wait: millis(wait) };
         }
         match last {
-            // A later request has overtaken this one.
+            // A later request has overtaken this one. Granting it would lower the grant's number, and a delayed release
+            // could then end a grant that the candidate relies on.
             Some(last) if last.process == process && number < last.number => {
                 return Decision::Refused { wait: 0 };
             }
             None if self.grants.len() >= Leases::MAX_GRANTS => return Decision::Full,
             _ => {}
         }
+        // Without a grant, the lease's last term may have been evicted.
         let previous_term = last.map_or(self.evicted_term, |last| last.term);
         // The wall clock is behind the end of the abstention only if it was corrected since.
         let greatest =
@@ -198,9 +217,10 @@ impl Grants {
         let grant = Grant {
             process,
             number,
+            // A renewal's term may be below one that this voter granted to a candidate without a quorum.
             term: action.term().unwrap_or(0).max(previous_term),
             previous_term,
-            end: now.monotonic + self.duration,
+            end: now.monotonic + self.timing.duration,
             is_renewed: matches!(action, Action::Renew { .. }),
         };
         self.grants.insert(name, grant);
@@ -211,9 +231,11 @@ impl Grants {
         match action {
             // A holder keeps its term, even with a voter that has restarted since.
             Action::Renew { .. } => true,
+            // A term from a clock that is ahead would outlive the clock's correction, and later terms would fall once
+            // the voters restart. A voter without a wall clock, which reads 0, cannot tell.
             Action::Enqueue { term, is_from_clock: true, .. } if now.wall > 0 => {
                 let lead = term.saturating_sub(now.wall);
-                term > greatest && lead <= clock_tolerance(self.duration)
+                term > greatest && lead <= self.timing.clock_tolerance()
             }
             _ => action.term() > Some(greatest),
         }
@@ -234,10 +256,11 @@ impl Grants {
             && grant.process == request.process
             && grant.number < request.number
         {
-            // Nobody has used this term, which may come from a wrong clock.
+            // The grant missed the quorum, so nobody has used its term, which may come from a wrong clock.
             if action == (Action::Yield { number: grant.number }) {
                 grant.term = grant.previous_term;
             }
+            // The entry stays, with its term, and with a number that rejects the process's delayed requests.
             grant.number = request.number;
             grant.end = now;
         }
@@ -253,11 +276,12 @@ impl Grants {
             && first.member != requester
         {
             first.has_offer = true;
-            first.expiry = now + self.duration / 4;
+            first.expiry = now + self.timing.reservation();
             self.offers.entry(first.member).or_default().push((name, Action::Offer));
         }
     }
 
+    /// Frees the space of expired grants. One term stands in for all of theirs, so that no lease's term can fall.
     fn evict_expired(&mut self, now: Instant) {
         self.grants.retain(|_, grant| {
             if grant.end <= now {
@@ -266,14 +290,4 @@ impl Grants {
             now < grant.end
         });
     }
-}
-
-/// Returns by how many milliseconds a term may be ahead of a wall clock.
-pub(super) fn clock_tolerance(duration: Duration) -> u64 {
-    millis(duration / 2).into()
-}
-
-/// Rounds up to the milliseconds that the wire carries.
-fn millis(time: Duration) -> u32 {
-    time.as_micros().div_ceil(1_000) as u32
 }

@@ -26,7 +26,7 @@ pub(super) struct Request {
     /// The random id of the candidate's process.
     #[serde(with = "postcard::fixint::le")]
     pub(super) process: u64,
-    /// The sequence number of the request within that process.
+    /// The sequence number of the request within that process. Voters use it to recognise delayed requests.
     pub(super) number: u64,
     /// The candidate's lease duration, in milliseconds.
     pub(super) duration: u32,
@@ -39,24 +39,20 @@ pub(super) type Item = (NameHash, Action);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Action {
     /// Requests the lease regardless of the queue. Voters before minor version 3 do not support `Enqueue`.
-    Acquire {
-        term: u64,
-    },
-    Renew {
-        term: u64,
-    },
+    Acquire { term: u64 },
+    /// Extends the holder's lease, regardless of the queue and of later terms.
+    Renew { term: u64 },
     /// Ends the grant, and leaves the queue.
     Release,
     /// Requests the lease if the candidate is first in the queue. Without a ticket, it goes to the back.
     Enqueue {
         term: u64,
+        /// Whether the term is the candidate's wall clock, and not one that the voters have demanded.
         is_from_clock: bool,
         ticket: Option<u64>,
     },
     /// Undoes the grant for the request with this number, which missed the quorum. The candidate stays in the queue.
-    Yield {
-        number: u64,
-    },
+    Yield { number: u64 },
     /// From a voter to the first waiter: the lease is free.
     Offer,
 }

@@ -13,6 +13,33 @@
 //! [`Leases`] is a state machine that runs alongside a [`Node`] with keys and topics. An application that never creates
 //! one links none of its code. The adapters run it for you, so with an adapter you call `Gossip::lease` instead.
 //!
+//! # How it works
+//!
+//! In the following, `T` is the lease duration, and a *candidate* is a member that wants the lease.
+//!
+//! 1. The candidate reads its clocks, and sends one request to all live voters. The request proposes a
+//!    [fencing token](Tenure::term), which is normally the wall clock in milliseconds.
+//! 2. A voter grants it if no other process has an unexpired grant, no other candidate is ahead in the queue, and the
+//!    token exceeds all earlier ones. The grant lasts for `T` from the arrival of the request. Otherwise the voter says
+//!    when to ask again, or which token to exceed. Voters never talk to each other.
+//! 3. Once a majority of the seats has granted that one request, the candidate holds the lease, until 0.9 `T` after it
+//!    *sent* the request. Grants for different requests never add up.
+//! 4. The holder renews after `T`/8 to `T`/4, with the same token and regardless of the queue. Each renewal that a
+//!    majority grants in time moves the end to 0.9 `T` after that renewal was sent.
+//! 5. When the holder releases the lease, the voters end their grants and offer it to the first waiter, which then
+//!    starts at step 1. When the holder crashes, the waiters ask again as the grants expire.
+//!
+//! **Two holders cannot overlap.** Any two majorities share a voter, and a voter has at most one unexpired grant per
+//! lease. Each grant starts after its request was sent, so it outlasts the holder's 0.9 `T` even if the holder's clock
+//! is 10% slower.
+//!
+//! **A split vote** leaves each candidate with a minority, so nobody holds the lease. The candidates give their grants
+//! back, and retry with *tickets* that put them in the same order at every voter.
+//!
+//! **A voter that restarts** has forgotten its grants, so it abstains for `T`, by when all of them have expired. It
+//! then accepts only new tokens above its wall clock at that time. A holder keeps its lease throughout if the other
+//! voters are a majority.
+//!
 //! # Safety assumptions
 //!
 //! - No two processes occupy the same seat, and the voters' seat counts differ by at most one.
@@ -50,6 +77,19 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
+// `Leases` only routes calls and events. Every node runs the candidate's side, and a node with a seat also the voter's.
+// The two sides share no state, and talk through the node's queries even within one node.
+//
+// | Side | Module | Job |
+// | --- | --- | --- |
+// | Candidate | `candidate` | Batches the leases that are due into requests, and handles the replies |
+// | Candidate | `round` | Tallies the replies to one request |
+// | Candidate | `wanted` | Holds the state of one lease, and plans its next attempt |
+// | Voter | `voter` | Declines while it must abstain, and sends offers |
+// | Voter | `grants` | Decides on each item of a request |
+// | Voter | `queue` | Orders the waiters |
+// | Both | `directory` | Finds the voters and the holders in node-owned keys |
+// | Both | `message`, `seat`, `timing` | The wire format, the quorum rule, and all timeouts |
 mod candidate;
 mod directory;
 mod error;
@@ -62,6 +102,7 @@ mod seat;
 mod tenure;
 #[cfg(test)]
 mod tests;
+mod timing;
 mod voter;
 mod wanted;
 
@@ -76,11 +117,13 @@ pub use event::{LeaseEvent, LeaseWarning};
 use message::Action;
 pub use seat::Seat;
 pub use tenure::{Clocks, Tenure};
+use timing::Timing;
 use voter::Voter;
 
 use crate::util::log::Prefix;
 use crate::{Address, Event, Instant, MemberEvent, Node, NodeId, QueryEvent, Topic};
 
+/// The maximum number of voters. Each one costs a query and a reply per request.
 const MAX_SEATS: usize = 15;
 
 /// The lease state machine of one node.
@@ -93,7 +136,7 @@ const MAX_SEATS: usize = 15;
 /// sends nothing and has no deadline.
 #[derive(Clone, Debug)]
 pub struct Leases {
-    duration: Duration,
+    timing: Timing,
     directory: Directory,
     candidate: Candidate,
     voter: Option<Voter>,
@@ -144,11 +187,11 @@ impl Leases {
             return Err(LeaseError::Duration);
         }
         // The wire carries milliseconds.
-        let duration = Duration::from_millis(duration.as_millis() as u64);
+        let timing = Timing { duration: Duration::from_millis(duration.as_millis() as u64) };
         Ok(Self {
-            duration,
+            timing,
             directory: Directory::new(node),
-            candidate: Candidate::new(duration, entropy),
+            candidate: Candidate::new(timing, entropy),
             voter: None,
             events: VecDeque::new(),
         })
@@ -157,11 +200,12 @@ impl Leases {
     /// Returns the lease duration.
     #[must_use]
     pub fn duration(&self) -> Duration {
-        self.duration
+        self.timing.duration
     }
 
     /// Returns this node's seat, or `None` if it is not a voter.
     #[must_use]
+    #[doc(alias = "voter")]
     pub fn seat(&self) -> Option<Seat> {
         self.voter.as_ref().map(|voter| voter.seat)
     }
@@ -190,6 +234,7 @@ impl Leases {
     /// # Errors
     ///
     /// Returns [`LeaseError::Command`] if the node cannot set the key.
+    #[doc(alias = "voter")]
     pub fn take_seat<A: Address>(
         &mut self,
         node: &mut Node<A>,
@@ -200,7 +245,7 @@ impl Leases {
         // A driver may have discarded the key events from its setup.
         self.directory = Directory::new(node);
         node.accept_queries(Topic::LEASES);
-        self.voter = Some(Voter::new(now, seat, self.duration));
+        self.voter = Some(Voter::new(now, seat, self.timing));
         Ok(())
     }
 
@@ -312,6 +357,7 @@ impl Leases {
                 candidate.on_key(node, now.monotonic, event);
             }
             Event::Lagged { .. } => {
+                // The lost events may have changed seats, or ended queries that would now stay open indefinitely.
                 *cx.directory = Directory::new(cx.node);
                 candidate.end_rounds(cx);
                 if let Some(voter) = voter {
@@ -357,6 +403,7 @@ fn on_query<A: Address>(
 ) -> Option<Vec<u8>> {
     let (request, items) = message::decode(payload)?;
     if let [(_, Action::Offer), ..] = items[..] {
+        // An offer needs no answer: the candidate responds with a request of its own.
         for (name, _) in items {
             candidate.on_offer(cx.now.monotonic, name);
         }

@@ -13,7 +13,8 @@ use crate::{Instant, NodeId};
 /// The ticket for an empty queue.
 pub(super) const FIRST_TICKET: u64 = 1;
 
-/// Maximum number of waiters across all leases. Further candidates are not queued, and can be overtaken.
+/// Maximum number of waiters across all leases, which bounds a voter's memory. Further candidates are not queued, and
+/// can be overtaken.
 pub(super) const MAX_WAITERS: usize = 16_384;
 
 /// A candidate's place in a queue.
@@ -31,6 +32,8 @@ pub(super) struct Waiter {
 }
 
 impl Waiter {
+    /// Returns the position in the queue. Candidates that enqueue together can get equal tickets, so the process id
+    /// breaks ties, in the same way at every voter.
     fn rank(&self) -> (u64, u64) {
         (self.ticket, self.process)
     }

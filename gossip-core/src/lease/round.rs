@@ -1,4 +1,9 @@
 //! A round: one request to all voters, and their responses so far.
+//!
+//! A request covers several leases, and each has a [`Tally`]. The tally succeeds once a quorum has granted. It also
+//! notes a [`Condition`] for each voter that has decided, from which a failed attempt derives its [`Retry`] and its
+//! ticket. Each is the least value that satisfies some quorum, so a minority can neither delay the retry nor raise the
+//! term.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -21,6 +26,7 @@ pub(super) struct Round {
     pub(super) is_overdue: bool,
     /// Number of voters that the request was sent to.
     pub(super) targets: usize,
+    /// The voters that have replied, whatever they decided.
     pub(super) answered: Votes,
     /// The time until a quorum had answered.
     pub(super) rtt: Option<Duration>,
@@ -52,6 +58,7 @@ struct Condition {
     free_at: Option<Instant>,
     /// The least acceptable term, if the voter has refused the proposed one.
     term: Option<u64>,
+    /// The place that the voter proposes, which is the first if it has not queued the candidate.
     ticket: u64,
     seat: Seat,
 }
@@ -70,6 +77,7 @@ impl Tally {
         Self {
             name,
             action,
+            // A release or a yield needs no quorum.
             is_closed: action.term().is_none(),
             granted: Votes::default(),
             decided: Votes::default(),
@@ -86,7 +94,10 @@ impl Tally {
         })
     }
 
-    /// Returns the ticket that the answers propose. A late answer has later waiters ahead, so a quorum suffices.
+    /// Returns the least ticket that satisfies a quorum, or else the greatest proposal.
+    ///
+    /// A voter that got the request late has queued later candidates ahead of this one, and must not move it behind
+    /// them.
     pub(super) fn ticket(&self) -> Option<u64> {
         let greatest = self.conditions.iter().map(|it| it.ticket).max();
         self.least_for_quorum(|it| it.ticket).or(greatest)
@@ -113,7 +124,7 @@ impl Tally {
 }
 
 impl Round {
-    /// Closes the open attempts. Returns the round as it was before.
+    /// Closes the open attempts. Returns the round as it was before, from which the caller plans their retries.
     pub(super) fn give_up(&mut self) -> Self {
         let before = self.clone();
         self.give_up_at = None;
@@ -124,7 +135,7 @@ impl Round {
     }
 
     /// Tallies a voter's response. Retry delays are capped at `max_wait`.
-    pub(super) fn count(&mut self, now: Instant, answer: &[u8], max_wait: Duration) {
+    pub(super) fn record_reply(&mut self, now: Instant, answer: &[u8], max_wait: Duration) {
         let Some((Reply { ordinal, count }, decisions)) = message::decode(answer) else {
             return;
         };
@@ -146,6 +157,7 @@ impl Round {
                 Decision::StaleTerm { greatest } => {
                     condition.term = Some(greatest.saturating_add(1));
                 }
+                // A full voter names no condition under which it would grant, so it counts as missing.
                 Decision::Full | Decision::Released => continue,
             }
             tally.decided.insert(seat);

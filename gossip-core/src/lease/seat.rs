@@ -10,6 +10,7 @@ use super::{LeaseError, MAX_SEATS};
 ///
 /// The text form is `ORDINAL/COUNT`, such as `0/3` for the first of three seats.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(alias = "voter")]
 pub struct Seat {
     ordinal: u8,
     count: u8,

@@ -31,7 +31,7 @@ impl Clocks {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tenure {
     term: u64,
-    /// When the node sent the last request that a majority granted.
+    /// When the node sent the last request that a majority granted. Every grant began later, at an unknown time.
     asked: Clocks,
     length: Duration,
 }
@@ -61,6 +61,7 @@ impl Tenure {
     pub fn remaining(&self, now: Clocks) -> Duration {
         let by_monotonic = now.monotonic.saturating_duration_since(self.asked.monotonic);
         let by_wall = Duration::from_millis(now.wall.saturating_sub(self.asked.wall));
+        // The monotonic clock may have stopped during sleep, and the wall clock may have been set back.
         self.length.saturating_sub(by_monotonic.max(by_wall))
     }
 

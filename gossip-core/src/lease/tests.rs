@@ -9,6 +9,7 @@ use proptest::prelude::*;
 use super::grants::Grants;
 use super::message::{self, Action, Decision, NameHash, Reply, Request};
 use super::queue::MAX_WAITERS;
+use super::timing::Timing;
 use super::{Clocks, LeaseEvent, Leases, Seat};
 use crate::{Config, Epoch, Event, Instant, Local, Node, NodeId, QueryEvent, Targets, Topic};
 
@@ -24,7 +25,7 @@ fn at(millis: u64) -> Clocks {
 }
 
 fn voter() -> Grants {
-    Grants::new(at(0), T)
+    Grants::new(at(0), Timing { duration: T })
 }
 
 /// Returns a voter's decision on one request.
@@ -117,7 +118,7 @@ fn term_must_exceed_the_wall_clock_at_the_end_of_the_abstention() {
 }
 
 #[test]
-fn a_term_outlives_its_evicted_grant() {
+fn term_is_remembered_after_its_grant_is_evicted() {
     let voter = &mut voter();
     assert_eq!(ask(voter, 5_000, 1, 1, acquire(7)), Decision::Granted);
     let others = (0..Leases::MAX_GRANTS).map(|number| NameHash::new(&alloc::format!("{number}")));

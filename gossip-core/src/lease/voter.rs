@@ -1,14 +1,17 @@
 //! The voter's side of the exchange: it answers requests unless it must abstain, and sends offers.
+//!
+//! [`Grants`] makes the decisions. This module declines a request in the two cases in which a decision would be unsafe:
+//! the voter may have forgotten grants that are still valid, or another member's seat allows a disjoint quorum.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::mem;
-use core::time::Duration;
 
 use super::directory::Directory;
 use super::grants::Grants;
 use super::message::{self, Action, Item, Reply, Request};
+use super::timing::Timing;
 use super::{Clocks, Context, LeaseEvent, LeaseWarning, Seat};
 use crate::util::log::{Seconds, debug};
 use crate::{Address, Node, NodeId, QueryId, Targets, Topic};
@@ -22,17 +25,18 @@ pub(super) struct Voter {
     pub(super) seat: Seat,
     pub(super) grants: Grants,
     pub(super) open_offers: BTreeSet<QueryId>,
-    offer_timeout: Duration,
+    timing: Timing,
+    /// The member whose conflicting seat has been reported, so that each conflict causes one warning.
     reported_conflict: Option<NodeId>,
 }
 
 impl Voter {
-    pub(super) fn new(now: Clocks, seat: Seat, duration: Duration) -> Self {
+    pub(super) fn new(now: Clocks, seat: Seat, timing: Timing) -> Self {
         Self {
             seat,
-            grants: Grants::new(now, duration),
+            grants: Grants::new(now, timing),
             open_offers: BTreeSet::new(),
-            offer_timeout: duration / 4,
+            timing,
             reported_conflict: None,
         }
     }
@@ -63,13 +67,7 @@ impl Voter {
                 "declining a lease request from {from:.8}: this voter abstains until {}",
                 Seconds(self.grants.abstain_until())
             );
-            // Learn the holders and the queues, or a waiter could take this vote just as the next voter restarts.
-            let mut known = items.to_vec();
-            known.retain(|(_, action)| {
-                !matches!(action, Action::Acquire { .. } | Action::Enqueue { ticket: None, .. })
-            });
-            self.grants.decide(cx.now, from, request, &known);
-            self.grants.offers.clear();
+            self.learn_from(cx.now, from, request, items);
             return None;
         }
         let seat = self.seat;
@@ -85,6 +83,7 @@ impl Voter {
             return None;
         }
         self.reported_conflict = None;
+        // This node's own request carries the same clock, and so confirms nothing.
         if from != cx.node.local().id() {
             self.grants.compare_clocks(cx.now, items);
         }
@@ -92,6 +91,18 @@ impl Voter {
         self.send_offers(cx);
         let reply = Reply { ordinal: seat.ordinal() as u8, count: seat.count() as u8 };
         Some(message::encode(&reply, &decisions?))
+    }
+
+    /// Applies a request without answering it, so that an abstaining voter learns the holders and the queues. Otherwise
+    /// a waiter could take this vote from the holder, just as the next voter restarts.
+    fn learn_from(&mut self, now: Clocks, from: NodeId, request: &Request, items: &[Item]) {
+        let mut known = items.to_vec();
+        // A candidate without a ticket has no place yet that could be learnt.
+        known.retain(|(_, action)| {
+            !matches!(action, Action::Acquire { .. } | Action::Enqueue { ticket: None, .. })
+        });
+        self.grants.decide(now, from, request, &known);
+        self.grants.offers.clear();
     }
 
     /// Handles a member that has died or left.
@@ -112,13 +123,14 @@ impl Voter {
 
     fn send_offers<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let now = cx.now.monotonic;
+        let timeout = self.timing.reservation();
         for (member, items) in mem::take(&mut self.grants.offers) {
             debug!(cx, "offering {member:.8} a lease that it waits for");
             let target = Targets::Members(vec![member]);
             let room = MAX_OPEN_OFFERS - self.open_offers.len();
             for items in message::batches(&items, cx.node.config()).take(room) {
                 let offer = message::encode(&Request::default(), items);
-                let query = cx.node.query(now, Topic::LEASES, &offer, &target, self.offer_timeout);
+                let query = cx.node.query(now, Topic::LEASES, &offer, &target, timeout);
                 self.open_offers.extend(query.ok());
             }
         }

@@ -1,19 +1,26 @@
-//! A lease that this node wants or holds.
+//! A lease that this node wants or holds, and when to ask for it next.
+//!
+//! | State | `tenure` | `request_at` | Ends with |
+//! | --- | --- | --- | --- |
+//! | Waiting | `None` | The next attempt | [`Wanted::attempt`] |
+//! | Attempting | `None` | `None` | [`Wanted::hold`], [`Wanted::on_refused`] or [`Wanted::on_no_quorum`] |
+//! | Holding | `Some` | The next renewal | [`Wanted::lose`], which returns to waiting |
+//!
+//! A refused candidate waits until the refusals show that a quorum may grant, plus a jitter. An offer ends the wait
+//! early, and so does the removal of the holder's key. The retries without an offer let the voters skip a waiter that
+//! has crashed.
 
 use alloc::boxed::Box;
 use alloc::string::ToString;
 use core::mem;
 use core::time::Duration;
 
-use super::grants::clock_tolerance;
 use super::message::Action;
 use super::round::{Retry, Tally};
+use super::timing::Timing;
 use super::{Clocks, Context, LeaseEvent, Tenure, directory};
 use crate::util::log::debug;
 use crate::{Address, Instant, NodeId};
-
-/// Number of lease durations for which a candidate defers a future term that only a minority demands.
-const FUTURE_TERM_DELAY: u32 = 3;
 
 #[derive(Clone, Debug)]
 pub(super) struct Wanted {
@@ -67,7 +74,8 @@ impl Wanted {
 
     /// Handles the start of another member's tenure.
     pub(super) fn on_announced(&mut self, holder: NodeId) {
-        // Without a ticket, no offer may come, and a candidate gets its turn only by asking.
+        // A waiter with a ticket can expect an offer, so a handover need not make it ask again. Without a ticket, no
+        // offer may come, and a candidate gets its turn only by asking.
         self.holder = self.ticket.map(|_| holder);
         if self.ticket.is_some() {
             self.vacancy_retry_at = None;
@@ -89,6 +97,7 @@ impl Wanted {
         }
     }
 
+    /// Brings the next attempt forward, unless one is open.
     fn request_by(&mut self, deadline: Instant) {
         self.request_at = self.request_at.map(|planned| planned.min(deadline));
     }
@@ -103,20 +112,23 @@ impl Wanted {
         if may_enqueue {
             Action::Enqueue { term, is_from_clock, ticket: self.ticket }
         } else {
+            // An older voter is live, and would decline an `Enqueue`.
             Action::Acquire { term: term.max(clock_term) }
         }
     }
 
     /// Drops a term from the future that only a minority demands, until the other voters have had time to restart.
-    pub(super) fn defer_future_term(&mut self, now: Clocks, duration: Duration, retry: &mut Retry) {
-        let is_future = retry.term > Some(now.wall.saturating_add(clock_tolerance(duration)));
-        if !is_future || now.wall == 0 || retry.is_stale_at_quorum {
+    pub(super) fn defer_future_term(&mut self, now: Clocks, timing: Timing, retry: &mut Retry) {
+        let is_future = retry.term > Some(now.wall.saturating_add(timing.clock_tolerance()));
+        let has_wall_clock = now.wall > 0;
+        // If a whole quorum demands more, waiting for the other voters cannot help.
+        if !is_future || !has_wall_clock || retry.is_stale_at_quorum {
             return;
         }
         let since = *self.future_term_since.get_or_insert(now.monotonic);
-        if now.monotonic < since + duration * FUTURE_TERM_DELAY {
+        if now.monotonic < since + timing.future_term_delay() {
             retry.term = None;
-            retry.at = retry.at.max(now.monotonic + duration / 8);
+            retry.at = retry.at.max(now.monotonic + timing.retry_backoff());
         }
     }
 
@@ -132,10 +144,13 @@ impl Wanted {
         self.next_term = retry.term;
         self.request_at = Some(retry.at.max(now) + jitter);
         let Action::Enqueue { is_from_clock, ticket, .. } = tally.action else { return };
+        // A ticket is chosen once, so that the candidate keeps its place.
         self.ticket = ticket.or(tally.ticket());
         // The voters disagree on the order until they have seen the ticket.
         let is_split = ticket.is_none() && tally.granted.len() > 0;
-        if self.has_offer || is_split || (is_from_clock && retry.term.is_some()) {
+        // The voters have named a term that they accept. If that one is stale too, the next retry waits.
+        let has_better_term = is_from_clock && retry.term.is_some();
+        if self.has_offer || is_split || has_better_term {
             self.request_by(now);
         }
     }
@@ -178,6 +193,7 @@ impl Wanted {
         }
         self.tenure = Some(tenure);
         self.request_at = Some(renew_at);
+        // After this tenure, the node goes to the back of the queues.
         self.ticket = None;
         self.holder = None;
         self.vacancy_retry_at = None;
