@@ -27,6 +27,7 @@ pub(super) fn name(author: AuthorRef<'_>) -> Name {
 /// Returns the bytes that the author and the signature take in a copy.
 pub(super) fn overhead(author: &Author) -> usize {
     let signature = if author.credentials.is_empty() { 0 } else { size_of::<Signature>() };
+    // The id, the generation, and the length of the credentials.
     16 + 4 + 1 + author.credentials.len() + signature
 }
 

@@ -16,6 +16,7 @@ pub struct Local {
     /// The name of the swarm. Members of different swarms ignore each other.
     pub name: String,
     /// The swarm's encryption keys. If the keyring is empty, anyone who knows the swarm's name can join.
+    #[doc(alias = "encryption")]
     pub key_ring: KeyRing,
     pub(super) identity: Option<Identity>,
 }
@@ -35,6 +36,7 @@ impl Local {
 
     /// Sets the encryption keys. The primary key encrypts everything that the member sends, and all keys decrypt.
     #[must_use]
+    #[doc(alias = "encryption")]
     pub fn key_ring(self, keys: impl Into<KeyRing>) -> Self {
         Self { key_ring: keys.into(), ..self }
     }
@@ -111,6 +113,7 @@ pub struct Config {
     ///
     /// A message that is not validated within `broadcast.window` becomes a gap. So does the oldest missing range of
     /// a publisher that has more than 1,024. Default: `false`.
+    #[doc(alias = "validate")]
     pub judge: bool,
     /// The message size limit and the retransmit buffer.
     ///
@@ -138,6 +141,7 @@ impl Default for Config {
             max_peer_rate: None,
             judge: false,
             broadcast,
+            // One arrival or validation result can release a whole window of messages at once.
             queues: QueuesConfig { max_events: 160_000, ..queues },
         }
     }
@@ -153,7 +157,9 @@ impl Config {
 
     /// Returns the effective rate limit for publishing, in bytes per second.
     pub(super) fn publish_rate(&self) -> u32 {
+        // The retransmit buffer then lasts for at least four seconds.
         let repairable = self.broadcast.window_bytes as u64 / 4;
+        // Receivers have the same configuration, and would turn anything faster into gaps.
         let accepted = self.origin_rate().min(self.peer_rate());
         u64::from(self.bytes_per_second).min(repairable).min(accepted) as u32
     }

@@ -133,6 +133,7 @@ pub enum ContactEvent<A> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
+#[doc(alias = "DisconnectReason")]
 pub enum Parting {
     /// The peer stopped responding.
     Silent,

@@ -61,6 +61,21 @@
 //! # Ok::<(), gossip_core::swarm::PublishError>(())
 //! ```
 
+// `Swarm` holds all state, and each module adds its methods in an `impl` block of its own. A datagram passes through
+// these modules in turn:
+//
+// | Module | Job |
+// | --- | --- |
+// | `seal`, `wire` | Decrypt and parse it |
+// | `input` | Identifies the sender, and dispatches the messages that it may send |
+// | `peers` | Handles pings, acks and referrals, which maintain the routing table |
+// | `messages` | Handles copies, haves and requests, which spread the application's messages |
+// | `output` | Queues the replies as drafts, and encodes them when the driver polls |
+//
+// `messages` chooses its receivers from the table of `peers`, and reports missed acks back to it. Two parts are shared
+// with nodes: the `journal` orders messages and finds losses, and `congestion` decides when a copy may leave.
+//
+// `subtree` has the arithmetic of positions, `token` validates addresses, and `author` derives a member's name.
 mod author;
 mod config;
 mod event;
@@ -119,6 +134,7 @@ use crate::{Address, ConfigError, Instant, NodeId, time};
 #[derive(Clone, Debug)]
 pub struct Swarm<A = core::net::SocketAddr> {
     state: State<A>,
+    /// This member's name, which is also its position.
     name: Name,
     /// Identifies the swarm in each datagram.
     mark: ClusterMark,
@@ -126,6 +142,7 @@ pub struct Swarm<A = core::net::SocketAddr> {
     secret: HashKey,
     rng: Rng,
     seal: Option<Box<Seal>>,
+    /// The signing identity, in a signed swarm.
     proofs: Option<Box<Proofs>>,
     table: RoutingTable<A>,
     nat: Nat,
@@ -136,8 +153,10 @@ pub struct Swarm<A = core::net::SocketAddr> {
     journal: Journal<Name>,
     publisher: Publisher,
     flow: Flow,
+    /// Congestion control and loss detection for copies.
     sender: Sender<Name, Route>,
     pinned_peers: PinnedPeers,
+    /// The recent acks of bulk copies, which later acks repeat.
     acks: RecentAcks<Name>,
     announcements: Announcements,
     peer_rates: PeerRates,
@@ -189,6 +208,7 @@ impl<A: Address> Swarm<A> {
         let name = author::name(author.to_ref());
         let format = Format::new(wire::HEADS, wire::ASK, config.datagram_budget);
         let swarm = HashKey::of_swarm(&local.name, proofs.is_some());
+        // Swarms that share a seed and an encryption key, and a restart with the same seed, must not repeat nonces.
         let process =
             [&swarm.to_bytes()[..], &author.id.0, &now.as_micros().to_le_bytes()].concat();
         Ok(Self {

@@ -18,20 +18,21 @@ use crate::util::hash::HashKey;
 use crate::wire::{Channel, Envelope, Protection, SEALED, Unsealed};
 use crate::{Address, ConfigError, KeyRing, Reject, SealError, SealKey, SealKeyId, SealMode, wire};
 
-/// Number of senders whose datagrams may be reordered.
+/// Number of senders whose datagrams may be reordered. Each takes the memory of a replay window.
 const MAX_SESSIONS: usize = 1_024;
 
 /// Returns the encryption state for a keyring, unless the keyring is empty. `process` is as in [`Seal::new`].
 pub(super) fn from_keyring(
-    ring: KeyRing,
+    keyring: KeyRing,
     entropy: &[u8; 32],
     process: &[u8],
     secret: HashKey,
 ) -> Result<Option<Box<Seal>>, ConfigError> {
-    let seal = Seal::new(ring, entropy, process, secret, MAX_SESSIONS, usize::MAX);
+    let seal = Seal::new(keyring, entropy, process, secret, MAX_SESSIONS, usize::MAX);
     if seal.is_off() {
         return Ok(None);
     }
+    // `Prefer` and automatic rotation rely on members announcing their keyrings, which swarm members do not.
     if seal.mode() != SealMode::Require || seal.is_automatic {
         let bounds = "in the mode `require`, without automatic rotation, for a swarm";
         return Err(ConfigError::OutOfBounds { field: "key_ring", bounds });
@@ -84,7 +85,7 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Checks a datagram, and decrypts it in place if it is encrypted.
-    pub(super) fn unseal<'b>(&mut self, bytes: &'b mut [u8]) -> Result<Unsealed<'b>, Reject> {
+    pub(super) fn decrypt<'b>(&mut self, bytes: &'b mut [u8]) -> Result<Unsealed<'b>, Reject> {
         let tag = self.mark.tag;
         if bytes.first() == Some(&SEALED) {
             let seal = self.seal.as_mut().ok_or_else(|| Seal::refusal_without_keys(bytes, tag))?;

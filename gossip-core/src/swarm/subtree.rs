@@ -20,7 +20,7 @@ impl Subtree {
     /// The leaves of a member, which are outside the tree.
     pub(super) const LEAVES: Self = Self(u8::MAX - 1);
 
-    /// Returns the number of digits that its members have in common: the first level of their duty.
+    /// Returns the number of digits that its members have in common, which is the level that a delegate gets.
     #[inline]
     pub(super) fn depth(self) -> u8 {
         if self == Self::ALL { 0 } else { self.0 / 3 + 1 }
@@ -57,6 +57,7 @@ impl Name {
     #[inline]
     pub(super) fn subtree_of(self, other: Self) -> Subtree {
         let level = self.common_prefix_len(other).min(LEVELS - 1);
+        // The XOR of the first digits that differ, which is 1, 2 or 3.
         let digit = self.distance(other) << (2 * level) >> 62;
         Subtree(3 * level + digit as u8 - 1)
     }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::util::hash::HashKey;
 use crate::{Address, Instant, MAX_ADDRESS};
 
-/// Time after which a token expires.
+/// Time after which a token expires. It limits both the RTT to a peer and the time in which an echo can be replayed.
 const LIFETIME: Duration = Duration::from_secs(10);
 
 /// Domain separators for the other [hashes](hash) of an address. No timestamp is so large.

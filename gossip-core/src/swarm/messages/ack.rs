@@ -22,6 +22,8 @@ impl<A: Address> Swarm<A> {
         // With validation, the lag includes the applications' processing time, so it does not indicate load.
         let is_lagging = !self.state.config.judge && self.journal.lag.is_lagging(now);
         let load = self.sender.load(is_lagging);
+        // Level 0 delegates the whole swarm, and `LEVELS` nothing. Only the levels between name one subtree of the
+        // sender.
         let cannot_forward = (1..LEVELS).contains(&level) && self.table.below(level).is_empty();
         let mut feedback = AckFeedback { load, cannot_forward, ..AckFeedback::default() };
         if copy.class().is_bulk() {
@@ -48,6 +50,7 @@ impl<A: Address> Swarm<A> {
         if let Some(peer) = self.table.get_mut(from) {
             peer.on_exchange();
         }
+        // The ack covers its own copy, and repeats the acks at the nonzero distances.
         let distances = [0].into_iter().chain(feedback.earlier.into_iter().filter(|it| *it != 0));
         let sequences = distances.map(|distance| sequence.wrapping_sub(i64::from(distance) as u64));
         // The ack of an earlier delegate counts as well.

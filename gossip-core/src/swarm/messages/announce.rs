@@ -11,7 +11,7 @@ use crate::swarm::subtree::{Name, Subtree};
 use crate::util::deadline::Deadlines;
 use crate::{Address, Instant};
 
-/// Number of scheduled announcements. Anti-entropy covers any excess.
+/// Number of scheduled announcements, which bounds their memory. Anti-entropy covers any excess, but more slowly.
 const MAX_ANNOUNCEMENTS: usize = 1 << 14;
 
 /// A scheduled have for a subtree. It covers all earlier messages of its origin.
@@ -52,7 +52,8 @@ impl<A: Address> Swarm<A> {
 
     /// Announces a message to another peer of a subtree, once the `informed` peer has had time to forward it.
     pub(super) fn announce_later(&mut self, delegation: Delegation, informed: Name) {
-        if self.table.in_subtree(delegation.subtree).len() > 1 {
+        let has_other_peers = self.table.in_subtree(delegation.subtree).len() > 1;
+        if has_other_peers {
             self.schedule_announcement(
                 delegation,
                 Some(informed),
@@ -83,6 +84,7 @@ impl<A: Address> Swarm<A> {
             if subtree == Subtree::LEAVES {
                 self.announce_to_leaves(origin, sequence);
             } else {
+                // Any large bound will do, because the turn is taken modulo the number of peers.
                 let turn = self.rng.below(1 << 16) as u64;
                 let Some(to) = self.choose_delegate(delegation, turn, false, informed) else {
                     continue;
@@ -91,6 +93,7 @@ impl<A: Address> Swarm<A> {
                 repeat = informed.is_none().then_some((sequence, Some(to)));
             }
             if let Some((sequence, informed)) = next.or(repeat) {
+                // An informed peer gets time to spread the message first.
                 let at = if informed.is_some() { later } else { now };
                 self.schedule_announcement(Delegation { sequence, ..delegation }, informed, at);
             }

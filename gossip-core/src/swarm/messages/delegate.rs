@@ -1,4 +1,4 @@
-//! Broadcast down the subtrees (El-Ansary et al., IPTPS 2003), with an ack for each duty.
+//! Broadcast down the subtrees (El-Ansary et al., IPTPS 2003), with an ack for each delegation.
 //!
 //! This file decides who gets a copy. [Congestion control](crate::congestion) decides when.
 
@@ -19,15 +19,25 @@ use crate::wire::Writer;
 use crate::{Address, Instant};
 
 /// Number of transmissions for a subtree in addition to one per peer in it.
+///
+/// With fewer, more losses are left to the slower announcements and anti-entropy. More add load to a path that fails.
 const EXTRA_TRIES: u8 = 6;
 
+/// Maximum number of a subtree's peers that each earn a transmission. With overflow peers, there can be dozens.
+const MAX_PEER_TRIES: usize = 2 * WANTED;
+
 /// Time for which the small messages of an origin go to the same peers.
+///
+/// With less, a burst takes several paths, and its messages share fewer datagrams. With more, a peer that drops
+/// messages cuts off its subtree for longer.
 const ROTATION_MICROS: u64 = 47_000;
 
-/// Number of neighbours that are asked for help.
+/// Number of neighbours that are asked for help. With fewer, a subtree is more often missed after a mass failure. Each
+/// one that succeeds sends the subtree another copy.
 const HELPERS: usize = 3;
 
-/// Maximum number of [`PinnedPeers`].
+/// Maximum number of [`PinnedPeers`]. A payload that is evicted early may be split between peers, and then none of them
+/// can validate it without requesting the rest.
 const MAX_PINNED_PEERS: usize = 64;
 
 /// A message for a subtree.
@@ -38,7 +48,7 @@ pub(crate) struct Delegation {
     pub(super) subtree: Subtree,
 }
 
-/// The routing state of a copy. The subtree is meaningful only if the copy carries a duty.
+/// The routing state of a copy. The subtree is meaningful only if the copy delegates it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
     pub(super) delegation: Delegation,
@@ -50,7 +60,7 @@ pub(crate) struct Route {
 /// only if it receives all fragments.
 pub(crate) type PinnedPeers = VecDeque<(Delegation, Name)>;
 
-/// Returns a copy for one peer alone, without a duty.
+/// Returns a copy for one peer alone, which it does not forward.
 pub(super) fn direct_packet(now: Instant, origin: Name, kept: &KeptMessage) -> Packet<Route> {
     let delegation = Delegation { origin, sequence: kept.sequence, subtree: Subtree::ALL };
     let mut packet = kept.packet(origin, now, Route { delegation, has_used_help: true });
@@ -98,7 +108,7 @@ impl<A: Address> Swarm<A> {
             // Stagger the subtrees, so that each can validate and forward a whole payload while the next receives it.
             packet.since = Instant::from_micros(packet.since.as_micros() + u64::from(subtree.0));
         }
-        if let Some(to) = self.assign_duty(&packet, None)
+        if let Some(to) = self.assign_delegate(&packet, None)
             && !self.push(to, packet)
         {
             self.state.stats.broadcast.not_passed_on += 1;
@@ -112,13 +122,14 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Chooses the delegate for a packet, avoiding the `last` one if possible.
-    fn assign_duty(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
+    fn assign_delegate(&mut self, packet: &Packet<Route>, last: Option<Name>) -> Option<Name> {
         let delegation @ Delegation { origin, sequence, .. } = packet.route.delegation;
         let choose = |turn| self.choose_delegate(delegation, turn, packet.is_bulk(), last);
         if !packet.is_bulk() {
             // A burst takes a single path, so that its messages share datagrams.
             return choose(self.state.now.as_micros() / ROTATION_MICROS);
         }
+        // Stripes spread the upload over all members, but validation needs all fragments of a payload at one peer.
         // Small messages need no pinned peer, and would evict those of large payloads.
         if !self.state.config.judge || packet.class == Class::Batched {
             return choose(self.sender.stripe(packet));
@@ -146,15 +157,19 @@ impl<A: Address> Swarm<A> {
         last: Option<Name>,
     ) -> Option<Name> {
         let peers = self.table.in_subtree(delegation.subtree);
+        // The floor keeps tiny differences between short RTTs from deciding.
         let nearest = peers.iter().map(Contact::round_trip).min()?.max(MIN_ACK_TIMEOUT / 4);
         let rank = |peer: &&Contact<A>| {
             let cost = self.sender.cost(self.state.now, peer.name).of(is_bulk);
             let is_slow = peer.round_trip() > 4 * nearest;
+            // A slow peer counts as two missed acks, and the last delegate as one. The load decides between equal
+            // penalties.
             let penalty = u32::from(peer.missed_acks())
                 + 2 * u32::from(is_slow)
                 + u32::from(Some(peer.name) == last);
             (penalty, cost, peer.role == Role::Overflow, peer.round_trip() > 2 * nearest)
         };
+        // The origin shifts the rotation, so that concurrent publishers start at different peers.
         let first = (turn + u64::from(delegation.origin.generation_tag)) % peers.len() as u64;
         let (before, after) = peers.split_at(first as usize);
         let candidates = after.iter().chain(before).filter(|peer| peer.name != delegation.origin);
@@ -176,7 +191,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Retransmits lost copies, and reassigns the duties of silent peers.
+    /// Retransmits lost copies, and replaces the delegates that are silent.
     pub(crate) fn retransmit(&mut self) {
         while let Some((from, mut packet, loss)) = self.sender.poll_lost(self.state.now) {
             if let Some(peer) = self.table.get_mut(from) {
@@ -188,6 +203,7 @@ impl<A: Address> Swarm<A> {
                     self.state.emit(Event::Contact(ContactEvent::LargeDatagramsLost { address }));
                 }
             }
+            // A packet that never left says nothing about the subtree.
             if !packet.route.has_used_help && loss != Loss::Unsent {
                 packet.route.has_used_help = self.ask_for_help(packet.route.delegation);
             }
@@ -214,12 +230,16 @@ impl<A: Address> Swarm<A> {
         let should_reassign = self.table.get(last).is_none()
             || self.sender.should_hand_over(self.state.now, last, packet, loss);
         let to = if packet.has_duty && should_reassign {
-            self.assign_duty(packet, Some(last))?
+            self.assign_delegate(packet, Some(last))?
         } else {
             last
         };
-        let count =
-            if packet.has_duty { self.table.in_subtree(subtree).len().min(2 * WANTED) } else { 1 };
+        let count = if packet.has_duty {
+            self.table.in_subtree(subtree).len().min(MAX_PEER_TRIES)
+        } else {
+            1
+        };
+        // A peer that is probably gone gets no retransmission.
         let tries = if self.table.get(to)?.is_silent() { 1 } else { count as u8 + EXTRA_TRIES };
         (packet.tries < tries).then_some(to)
     }
@@ -228,12 +248,11 @@ impl<A: Address> Swarm<A> {
     /// further members. Returns whether it asked.
     fn ask_for_help(&mut self, Delegation { origin, sequence, subtree }: Delegation) -> bool {
         let peers = self.table.in_subtree(subtree);
-        if subtree == Subtree::ALL
-            || peers.len() < WANTED - 1
-            || peers.iter().any(|peer| peer.missed_acks() == 0)
-        {
+        let may_have_other_members = subtree != Subtree::ALL && peers.len() >= WANTED - 1;
+        if !may_have_other_members || peers.iter().any(|peer| peer.missed_acks() == 0) {
             return false;
         }
+        // Subtree numbers are relative, so any member of the subtree serves to find its number at a helper.
         let lost = peers[0].name;
         for _ in 0..HELPERS {
             let helper = self.table.choose_random(&mut self.rng, subtree.level());
@@ -247,6 +266,7 @@ impl<A: Address> Swarm<A> {
         true
     }
 
+    /// Delegates a subtree for a neighbour, unless this member has a backlog or has sent a copy there already.
     pub(crate) fn on_help(&mut self, Help { subtree, origin, sequence }: Help) {
         let delegation = Delegation { origin, sequence, subtree: Subtree(subtree) };
         if origin == self.name || self.sender.has_backlog() {
@@ -259,7 +279,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Writes a copy, with the duty from a level on if it is pushed. Returns `false` if it does not fit.
+    /// Writes a copy. `level` is `None` for one that is part of an inline response. Returns `false` if it does not fit.
     pub(crate) fn write_copy(
         &self,
         writer: &mut Writer<'_>,
@@ -268,6 +288,7 @@ impl<A: Address> Swarm<A> {
         sequence: u64,
         level: Option<u8>,
     ) -> bool {
+        // A message that has left the window since it was queued is skipped.
         let Some((kept, known)) = self.kept(origin, sequence).zip(self.journal.window.get(&origin))
         else {
             return true;

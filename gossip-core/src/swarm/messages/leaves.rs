@@ -37,7 +37,7 @@ impl<A: Address> Swarm<A> {
             }
             let to = leaf.name;
             packet.is_own = fastest == Some(to);
-            // Duties come first: whole subtrees wait for them, whereas a leaf can request what it lacks.
+            // Delegations come first: whole subtrees wait for them, whereas a leaf can request what it lacks.
             let is_queued = !self.sender.is_half_full() && self.push(to, packet);
             self.state.stats.broadcast.not_passed_on += u64::from(!is_queued);
         }

@@ -54,6 +54,7 @@ impl<A: Address> Swarm<A> {
     /// arrival catches borderline cases and false sizes.
     pub(super) fn is_too_large(&self, origin: Name, kept: &KeptMessage) -> bool {
         let len = kept.payload.len();
+        // The last fragment may be shorter than the others, so it says nothing about them.
         let least = match kept.fragment {
             Some(it) if it.index + 1 < it.count => len.saturating_mul(it.count as usize - 1) + 1,
             _ => len,

@@ -10,6 +10,7 @@ use crate::{Address, Instant};
 
 /// The result of validating a pending message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(alias = "validate")]
 pub enum Verdict {
     /// The message is valid. It is forwarded, and delivered in order.
     Accept,
@@ -28,12 +29,13 @@ impl<A: Address> Swarm<A> {
     ///
     /// Members that never receive a dropped message treat it as lost. They delay later ordered messages from the same
     /// publisher for up to [`hold`](crate::BroadcastConfig::hold), and then report a gap.
+    #[doc(alias = "validate")]
     pub fn judge(&mut self, now: Instant, ticket: Ticket, verdict: Verdict) -> bool {
         self.advance_clock(now);
         let Ticket { origin, base, from, source, digest } = ticket;
-        if self.is_stopped()
-            || self.pending_message(origin, base).is_none_or(|(valid, _)| valid != digest)
-        {
+        // A peer can push a pending message out of the journal, and send another payload under its number.
+        let is_pending = || self.pending_message(origin, base).is_some_and(|(it, _)| it == digest);
+        if self.is_stopped() || !is_pending() {
             return false;
         }
         let has_several_senders =
@@ -66,8 +68,8 @@ impl<A: Address> Swarm<A> {
 
     fn forward_accepted(&mut self, origin: Name, sequence: u64, from: Name) {
         if let Some(kept) = self.journal.window.message_mut(&origin, sequence) {
-            let duty = kept.forward_state.end_hold();
-            self.perform_duty(origin, sequence, duty);
+            let held = kept.forward_state.end_hold();
+            self.forward(origin, sequence, held);
             self.push_to_leaves(origin, sequence, from);
         }
     }

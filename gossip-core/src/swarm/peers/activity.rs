@@ -17,15 +17,22 @@ use crate::journal::draft::JournalDraft;
 use crate::swarm::config::Config;
 
 /// Number of rounds for which a member is active after a new head, and alert after a sign of a fault.
+///
+/// With fewer, a loss is more often left to the slower pings. With more, every fault costs more pings.
 const ACTIVE_ROUNDS: u8 = 16;
 
-/// Number of rounds for which a member is alert after a peer may have had other heads.
+/// Number of rounds for which a member is alert after a peer may have had other heads. Sums also differ in a healthy
+/// swarm, so with more, members would keep each other alert.
 const RECHECK_ROUNDS: u8 = 2;
 
 /// The most rounds between two pings of an active member.
+///
+/// With 1, pings and their acks are two thirds of all datagrams at one message per second. With more, a loss that
+/// leaves no trace is found later.
 const MAX_PING_ROUNDS: u8 = 4;
 
-/// Number of pings within `broadcast.window` below which a member does not slow down.
+/// Number of pings within `broadcast.window` below which a member does not slow down. With fewer, a lost message
+/// could leave a short window before a ping has found it.
 const MIN_PINGS_PER_WINDOW: u32 = 15;
 
 /// The recent events that decide a member's ping rate.

@@ -1,4 +1,9 @@
 //! Connection attempts to referred members, with hole punching.
+//!
+//! A member pings a referred member directly first. Before each retry it sends the referrer a *punch request*. The
+//! referrer passes that on as a *punch*, upon which the referred member pings back and thereby opens its own NAT.
+//!
+//! A failed attempt stays in the list for a backoff, during which further referrals to its address are ignored.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -13,22 +18,31 @@ use crate::swarm::wire::{Interest, PeerInfo};
 use crate::util::backoff::Backoff;
 use crate::{Address, Instant};
 
-/// Number of pings to a referred member.
+/// Number of pings to a referred member. Only the retries punch holes, so a single ping would open no
+/// NAT. Each further one multiplies what a false referral makes a member send.
 const MAX_TRIES: u8 = 3;
 
-/// Number of attempts that are pending or in backoff. It bounds what false referrals make a member send.
+/// Number of attempts that are pending or in backoff.
+///
+/// It bounds what false referrals make a member send. With fewer, failed attempts fill the list sooner, and leave
+/// subtrees without a peer.
 const MAX_ATTEMPTS: usize = 64;
 
-/// Maximum number of hole punching pings per round.
+/// Maximum number of hole punching pings per round. It bounds what false punches make a member send, and the excess
+/// attempts of honest members must retry.
 const MAX_PUNCHES: u8 = 32;
 
 /// Backoff of a failed attempt. It doubles with every few failures, up to about four minutes, and falls to a quarter
 /// with each success.
+///
+/// A shorter backoff makes a member that can reach nobody send more pings. A longer one delays the formation of a swarm
+/// whose members start together, because many early attempts fail.
 const MIN_BACKOFF: Duration = Duration::from_secs(1);
 const FAILURES_PER_DOUBLING: u8 = 4;
 const MAX_DOUBLINGS: u8 = 8;
 
-/// Number of members that a leaf tries concurrently.
+/// Number of members that a leaf tries concurrently. It can reach only the public ones, so with fewer it finds its hubs
+/// later.
 const MAX_PENDING_HUBS: usize = 8;
 
 /// A referred member that is not yet a peer.
@@ -121,7 +135,9 @@ impl<A: Address> Swarm<A> {
             Some(index) if is_useful && attempts.list[index].peer == *peer => {
                 attempts.list.swap_remove(index);
             }
+            // A late answer does not restart the backoff.
             Some(index) if !attempts.list[index].is_pending() => {}
+            // A full hub may stay full, so a leaf backs off as if it had got no answer.
             Some(index) if self.table.is_leaf => attempts.on_failure(now, index),
             // Retry soon, because a refusal in the tree lasts only until either side loses a peer.
             Some(index) => attempts.list[index].back_off_until(now + MIN_BACKOFF),
@@ -131,9 +147,11 @@ impl<A: Address> Swarm<A> {
 
     /// Pings a referred member, if it is wanted or the next step of a walk.
     pub(crate) fn on_referral(&mut self, peer: PeerInfo<A>, referrer: PeerInfo<A>, is_walk: bool) {
+        // A walk continues only with a longer common prefix, so it ends.
         let is_step = is_walk
             && self.name.common_prefix_len(peer.name) > self.name.common_prefix_len(referrer.name);
         let is_stale = match self.table.get(peer.name) {
+            // This member may have moved, and then needs hole punching to reach its peer again.
             Some(known) if known.is_stale => true,
             // An idle member sends no extra pings to its peers.
             Some(_) if is_step && self.is_active() => {
@@ -214,6 +232,7 @@ impl<A: Address> Swarm<A> {
                 has_failed = true;
             }
         }
+        // The failure may be due to this member's own NAT.
         if has_failed {
             self.update_leaf_status(true);
         }
@@ -223,7 +242,7 @@ impl<A: Address> Swarm<A> {
         self.send(to, Draft::Punch(Box::new(requester)));
     }
 
-    /// Pings a member that cannot reach this one. If our own NAT may be the cause, it also starts an attempt.
+    /// Pings a member that cannot reach this one. If this member's own NAT may be the cause, it also starts an attempt.
     pub(crate) fn on_punch(&mut self, requester: PeerInfo<A>, referrer: PeerInfo<A>) {
         if self.attempts.punches == MAX_PUNCHES {
             self.state.stats.contacts.not_tried += 1;

@@ -14,10 +14,11 @@ use crate::swarm::subtree::Name;
 use crate::swarm::token::{self, AddressHash};
 use crate::{Address, Instant};
 
-/// Number of invalid messages after which an address is banned.
+/// Number of invalid messages after which an address is banned. With fewer, a peer whose validation differs only
+/// occasionally is banned sooner. With more, a spammer lasts longer.
 const MAX_STRIKES: usize = 3;
 
-/// Maximum length of each list.
+/// Maximum length of each list, which is searched linearly. Further addresses displace the oldest strikes and bans.
 const MAX_ENTRIES: usize = 64;
 
 /// The TTL of a strike or a ban.

@@ -6,9 +6,18 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::{Fingerprint, NatInfo, PeerInfo};
 use crate::util::rtt::PackedRtt;
 
-/// Bounds of the ack timeout.
+/// Bounds of the ack timeout. A lower minimum retransmits after shorter pauses of a nearby peer, and a higher maximum
+/// lets a slow peer delay a failover for longer.
 pub(crate) const MIN_ACK_TIMEOUT: Duration = Duration::from_millis(10);
 const MAX_ACK_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Number of unanswered pings from which a peer is *silent*. It is still kept, but its subtree counts as lacking it.
+///
+/// With fewer, random loss sets off searches for peers. With more, a crashed peer is replaced later.
+const SILENT_PINGS: u8 = 4;
+
+/// Factor by which the smoothed RTT must exceed a sample to be reset. With less, ordinary variation would reset it.
+const RTT_RESET_FACTOR: u32 = 16;
 
 /// What a peer is to this member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,7 +117,7 @@ impl<A: Clone> Contact<A> {
 
     /// Returns whether the peer is probably gone.
     pub(crate) fn is_silent(&self) -> bool {
-        self.unanswered_pings > 3
+        self.unanswered_pings >= SILENT_PINGS
     }
 
     /// Returns whether a ping or ack carries this peer's migration cookie.
@@ -118,7 +127,7 @@ impl<A: Clone> Contact<A> {
 
     /// Records an RTT sample. A sample far below the mean resets the estimate, which a pause must have inflated.
     pub(super) fn on_rtt_sample(&mut self, rtt: Duration) {
-        if self.round_trip() > 16 * rtt.max(MIN_ACK_TIMEOUT) {
+        if self.round_trip() > RTT_RESET_FACTOR * rtt.max(MIN_ACK_TIMEOUT) {
             self.rtt = PackedRtt::default();
         }
         self.rtt.sample(rtt);

@@ -18,22 +18,35 @@ use crate::swarm::subtree::{Name, Subtree};
 use crate::util::backoff::Backoff;
 use crate::{Address, Instant};
 
-/// Number of seeds that a member without peers pings concurrently.
+/// Number of seeds that a member without peers pings concurrently. With fewer, dead seeds delay a join for longer. With
+/// more, each join loads more seeds.
 const CONCURRENT_SEEDS: usize = 3;
 
-/// Number of rounds after a change in which a member asks its neighbours for referrals.
+/// Number of rounds after a change in which a member asks its neighbours for referrals. Each costs a ping. With fewer,
+/// more subtrees wait for the much rarer routine requests.
 pub(super) const EAGER_ROUNDS: u8 = 6;
 
+/// The same after losing a peer in a subtree that still has the [`NEEDED`] ones.
+const REFILL_ROUNDS: u8 = 2;
+
 /// Bounds on the rounds between an idle member's walks. The interval is two rounds per peer, because a larger swarm has
-/// more members that walk.
+/// more members that walk. Longer intervals leave separate groups apart for longer.
 const MIN_WALK_INTERVAL: u32 = 8;
 const MAX_WALK_INTERVAL: u32 = 128;
 
-/// The rounds between two walks of an idle leaf, or of one that has found all hubs full.
+/// The rounds between two walks of an idle leaf, or of one that has found all hubs full. Only public members
+/// can answer these walks, so a shorter interval adds to their load.
 const LEAF_WALK_INTERVAL: u32 = 512;
 
 /// One in this many routine pings asks for more peers.
+///
+/// Members beside a small subtree never have all the peers that they want. If every ping asked, their refused attempts
+/// could add half to the idle traffic.
 const DISCOVER_EVERY: usize = 16;
+
+/// One in this many walks starts at a seed, in case the swarm has formed two separate groups. More of them would join
+/// such groups sooner, but all members share the same few seeds.
+const SEED_WALK_EVERY: usize = 4;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Discovery<A> {
@@ -98,7 +111,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Starts a walk at a random peer, or one time in four at a seed, in case the swarm has formed two separate groups.
+    /// Starts a walk at a random peer or at a seed, and schedules the next one.
     pub(super) fn start_walk(&mut self) {
         let peers = self.table.all().len() as u32;
         let max_rounds = if self.table.is_leaf && (peers > 0 || self.discovery.is_refused) {
@@ -113,7 +126,7 @@ impl<A: Address> Swarm<A> {
         self.discovery.walks = self.discovery.walks.saturating_add(1);
         match self.table.choose_random(&mut self.rng, 0) {
             None => self.walk_from_seeds(CONCURRENT_SEEDS, &[]),
-            Some(_) if !self.discovery.seeds.is_empty() && self.rng.below(4) == 0 => {
+            Some(_) if !self.discovery.seeds.is_empty() && self.rng.below(SEED_WALK_EVERY) == 0 => {
                 self.walk_from_seeds(1, &[]);
             }
             Some(peer) => self.walk_from_peer(peer),
@@ -176,9 +189,10 @@ impl<A: Address> Swarm<A> {
     pub(super) fn refill_subtree(&mut self, subtree: Subtree) {
         let left = self.table.in_subtree(subtree).len();
         if left < WANTED {
-            self.discovery.eager_rounds =
-                self.discovery.eager_rounds.max(if left < NEEDED { EAGER_ROUNDS } else { 2 });
+            let rounds = if left < NEEDED { EAGER_ROUNDS } else { REFILL_ROUNDS };
+            self.discovery.eager_rounds = self.discovery.eager_rounds.max(rounds);
         }
+        // A leaf finds its hubs by walks, and a member without neighbours has nobody to ask for that subtree.
         if self.table.is_leaf || self.table.below(subtree.level()).is_empty() {
             self.discovery.restart_walks(self.state.now);
         }

@@ -20,7 +20,8 @@ use crate::swarm::token::Token;
 use crate::swarm::wire::{ACK, Ack, Interest, NatInfo, PING, PeerInfo, Ping};
 use crate::wire::Writer;
 
-/// Size to which the ping of a walk is padded, so that the anti-amplification limit allows many referrals.
+/// Size to which the ping of a walk is padded, so that the anti-amplification limit allows many referrals. With less,
+/// the ack carries fewer of them.
 const PADDED_WALK_BYTES: usize = 160;
 
 impl<A: Address> Swarm<A> {
@@ -71,6 +72,8 @@ impl<A: Address> Swarm<A> {
         rtt: Duration,
     ) -> bool {
         let name = peer.name;
+        // The ack proves who is at this address now, so any other peer there has gone. The sender may also have moved
+        // here.
         if !self.is_peer(&peer) {
             if let Some(former) = self.table.name_at(&peer.address) {
                 self.remove_peer(former, Parting::Left);
@@ -80,18 +83,23 @@ impl<A: Address> Swarm<A> {
         let was_peer = self.is_peer(&peer);
         let interest = self.negotiate(&peer, ack.interest, nat);
         let is_peer = interest != Interest::Refuses;
+        // A step of a walk has served its purpose even if it refuses. A leaf walks to find hubs, so it needs an
+        // acceptance.
         let is_step = ack.is_walk && !self.table.is_leaf;
         self.end_attempt(&peer, ack.is_walk, is_peer || is_step);
         let is_alone = !is_peer && self.table.is_empty();
+        // An older release sends no NAT info, and refuses for other reasons.
         let is_full = is_alone && self.table.is_leaf && nat.is_some();
         if is_full {
             self.discovery.is_refused = true;
             self.state.emit(Event::Contact(ContactEvent::Full { address: peer.address.clone() }));
         }
+        // An isolated member keeps retrying a lost peer that refuses it, unless that is a full hub.
         if is_full || !is_alone {
             self.maintenance.on_answer(&peer.address);
         }
         match ack.token {
+            // The sender accepts this member once it has proven its address.
             Some(echo) if is_peer => {
                 self.send_to(peer.clone(), Draft::Ack(AckDraft::confirming(echo, interest)));
             }
@@ -154,7 +162,8 @@ impl<A: Address> Swarm<A> {
     fn add_peer(&mut self, peer: Contact<A>) {
         self.state.stats.contacts.gained += 1;
         self.state.emit(Event::Contact(ContactEvent::Up { address: peer.address().clone() }));
-        if self.table.is_empty() && self.state.stats.contacts.gained > 1 {
+        let was_isolated = self.table.is_empty() && self.state.stats.contacts.gained > 1;
+        if was_isolated {
             self.state.emit(Event::Reconnected);
         }
         let name = peer.name;
@@ -186,6 +195,7 @@ impl<A: Address> Swarm<A> {
         if self.table.is_empty() {
             self.state.emit(Event::Isolated);
         }
+        // A departed leaf was in no subtree, and a spare hub needs no replacement.
         if !peer.is_leaf() && (!self.table.is_leaf || self.table.tree().len() < HUBS) {
             self.refill_subtree(self.name.subtree_of(name));
         }
@@ -210,6 +220,7 @@ impl<A: Address> Swarm<A> {
             (_, false) => self.table.filled_subtrees(WANTED),
             // NAT detection needs more than one hub, so ask for referrals.
             (PingKind::Discover, true) if self.table.tree().len() < 2 => 0,
+            // A leaf has no subtrees to fill.
             (_, true) => u64::MAX,
         };
         let is_walk = kind == PingKind::Walk;

@@ -31,20 +31,28 @@ use crate::util::rng::Rng;
 use crate::{Address, Instant};
 
 /// Number of unanswered pings after which a peer is dropped. At 20 % loss that happens to a live peer once in 3,500
-/// probes.
+/// probes. With more, a crashed peer takes its place for longer.
 pub(super) const MAX_UNANSWERED_PINGS: u8 = 8;
 
-/// Number of peers that an idle public member pings within a `keep_alive` at most.
+/// Number of silent peers that suggest that many more are gone. The member then pings all of its long-idle peers at
+/// once, so with fewer, single crashes would cause such bursts.
+const MASS_FAILURE_PEERS: usize = 3;
+
+/// Number of peers that an idle public member pings within a `keep_alive` at most. More cost idle traffic, and with
+/// fewer it notices its isolation later.
 const MAX_IDLE_PINGS: u32 = 5;
 
-/// The rounds between two retries of lost peers that may have missed a message that is still kept.
+/// The rounds between two retries of lost peers that may have missed a retained message. With more, the message is more
+/// likely to expire first.
 const EAGER_RECONNECT_ROUNDS: u32 = 4;
 
-/// Number of lost peers that a member retries, and for how long.
+/// Number of lost peers that a member retries, and for how long. Each retry picks one, so more of them dilute the
+/// retries. After the timeout, only seeds can heal a partition.
 const MAX_LOST: usize = 8;
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 
-/// Number of messages for which the outbox of an idle member has space.
+/// Number of messages for which the outbox of an idle member has space. More cost idle memory, and with fewer, its
+/// pings and acks would allocate.
 const IDLE_OUTBOX_CAPACITY: usize = 8;
 
 #[derive(Clone, Debug)]
@@ -159,18 +167,18 @@ impl<A: Address> Swarm<A> {
         if silent > 0 {
             self.maintenance.activity.stay_active();
         }
-        // Several simultaneous failures suggest that many more peers are gone.
-        let is_mass_failure = silent >= 3;
+        let is_mass_failure = silent >= MASS_FAILURE_PEERS;
         for index in 0..self.table.all().len() {
             let peer = &mut self.table.all_mut()[index];
             peer.idle_rounds = peer.idle_rounds.saturating_add(1);
             let peer = &self.table.all()[index];
             let is_long_idle = peer.idle_rounds > (2 * MAX_UNANSWERED_PINGS).into();
-            // A leaf sends keep-alives itself.
+            // A leaf sends keep-alives itself. One that has missed two may be gone, and its place is needed.
             let is_overdue_leaf =
                 peer.is_leaf() && ping_interval * peer.idle_rounds.into() > 2 * keep_alive;
             let is_suspect = (is_mass_failure && is_long_idle) || is_overdue_leaf;
-            if peer.unanswered_pings > 0 || peer.missed_copies > 0 || peer.is_stale || is_suspect {
+            let has_missed_ack = peer.unanswered_pings > 0 || peer.missed_copies > 0;
+            if has_missed_ack || peer.is_stale || is_suspect {
                 self.maintenance.activity.on_loss();
                 self.ping(index, PingKind::Probe);
             } else if self.needs_keep_alive(peer) && !self.nat.is_public_to(peer) {
@@ -189,9 +197,9 @@ impl<A: Address> Swarm<A> {
         let is_hub = longest_idle.is_hub();
         let hears_nothing = self.maintenance.last_heard + ping_interval / 2 < now;
         let should_compare = self.is_active() && !self.may_skip_round(hears_nothing);
-        if should_compare
-            || (self.needs_keep_alive(longest_idle) && self.maintenance.next_idle_ping <= now)
-        {
+        let is_idle_ping_due =
+            self.needs_keep_alive(longest_idle) && self.maintenance.next_idle_ping <= now;
+        if should_compare || is_idle_ping_due {
             self.maintenance.next_idle_ping = now + keep_alive / MAX_IDLE_PINGS;
             self.maintenance.activity.on_ping();
             let kind = self.next_ping_kind();

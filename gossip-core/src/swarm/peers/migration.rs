@@ -18,7 +18,8 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::{NatInfo, PeerInfo};
 use crate::{Address, Instant};
 
-/// Maximum size of a datagram with a ping to a non-peer.
+/// Maximum size of a datagram with a ping to a non-peer. A lower value would let a challenge exceed the amplification
+/// limit, and a higher one leaves more small datagrams unchallenged.
 const MAX_CHALLENGE_BYTES: usize = 96;
 
 impl<A: Address> Swarm<A> {
@@ -60,6 +61,7 @@ impl<A: Address> Swarm<A> {
         let Some(peer) = self.table.get_mut(name) else { return };
         let known = peer.nat;
         let was_stale = core::mem::take(&mut peer.is_stale);
+        // A peer drops a member for silence only after this many rounds.
         let could_drop = peer.idle_rounds >= MAX_UNANSWERED_PINGS.into();
         let is_leaf = peer.is_leaf();
         peer.on_exchange();
@@ -73,6 +75,7 @@ impl<A: Address> Swarm<A> {
             }
             // If the peer's ping arrives, this member is reachable, and was dropped for another reason.
             let is_dropped = is_ack && could_drop && !nat.is_peer;
+            // Anybody can pose as a leaf, so its reports trigger nothing.
             if (has_moved || is_dropped) && !is_leaf {
                 self.on_dropped_or_moved(name, was_stale, has_moved);
             }
@@ -82,10 +85,12 @@ impl<A: Address> Swarm<A> {
 
     /// Handles a peer that has dropped this member, or reports that this member `has_moved`.
     fn on_dropped_or_moved(&mut self, name: Name, was_stale: bool, has_moved: bool) {
+        // The answers to a revalidation report the same change again, and must not start the next one.
         if !was_stale && self.nat.next_revalidation <= self.state.now {
             self.revalidate_peers();
             self.nat.dropped_by = (!has_moved).then_some(name);
         } else if !has_moved && self.nat.dropped_by.take_if(|first| *first != name).is_some() {
+            // One peer may have had an outage of its own. A second one shows that this member was unreachable.
             self.nat.revoke_public_address(self.state.now);
         }
     }
@@ -105,6 +110,8 @@ impl<A: Address> Swarm<A> {
 
     /// Pings an unknown address that has sent anything but a ping under a peer's short id, if the reply budget allows.
     /// The peer may not know that it has moved.
+    ///
+    /// A peer without NAT info has no cookie to move with. The ping counts as unanswered, which allows one at a time.
     pub(crate) fn challenge_address(&mut self, short: ShortId, address: A, reply_budget: usize) {
         if reply_budget >= MAX_CHALLENGE_BYTES
             && self.is_allowed_address(&address)

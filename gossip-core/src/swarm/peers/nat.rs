@@ -9,8 +9,8 @@
 //! - Otherwise it becomes a *leaf* after three different fingerprints, or after a failed connection attempt unless it
 //!   is public. It does not become a leaf while any peer sends no NAT info.
 //!
-//! Hole punching fails behind a symmetric NAT, so such a member would cut off every subtree for which it accepted a
-//! duty. A leaf therefore stays outside the tree and keeps three *hubs*, one of which pushes all messages to it. It
+//! Hole punching fails behind a symmetric NAT, so such a member would cut off every subtree that was delegated to
+//! it. A leaf therefore stays outside the tree and keeps three *hubs*, one of which pushes all messages to it. It
 //! picks the closest members by XOR distance that accept it, which spreads leaves without coordination. After 64 rounds
 //! it replaces only the hubs that it loses.
 //!
@@ -34,13 +34,15 @@ use crate::{Address, Instant};
 const ADDRESS_QUORUM: usize = 3;
 
 /// Number of rounds in which a new leaf trades hubs for closer ones. Later an attacker could displace honest ones.
+/// With fewer, leaves stay with the first hubs that they find, and spread less evenly.
 const HUB_SELECTION_ROUNDS: u8 = 64;
 
-/// Number of members that a member asks to ping it, to find out whether it is public.
+/// Number of members that a member asks to ping it, to find out whether it is public. With fewer, a loss more often
+/// leaves a public member sending keep-alives. A member behind a NAT wastes all of them.
 const MAX_DIAL_BACKS: u8 = 3;
 
 /// Time for which a member does not count as public after two peers could not reach it. Its evidence may have been a
-/// mapping of an earlier process, or of another swarm on the same socket.
+/// mapping of an earlier process, or of another swarm on the same socket. It sends keep-alives in that time.
 const PUBLIC_HOLD_DOWN: Duration = Duration::from_secs(1_800);
 
 #[derive(Clone, Debug)]
@@ -166,9 +168,10 @@ impl<A: Address> Swarm<A> {
         addresses.sort_unstable();
         let groups = || addresses.chunk_by(u16::eq);
         let distinct = groups().count();
-        if groups().any(|group| group.len() >= ADDRESS_QUORUM)
-            || addresses.len() >= 2 * distinct.max(1)
-        {
+        // Three honest peers that agree outweigh any number of liars.
+        let has_quorum = groups().any(|group| group.len() >= ADDRESS_QUORUM);
+        let do_addresses_repeat = addresses.len() >= 2 * distinct.max(1);
+        if has_quorum || do_addresses_repeat {
             Some(true)
         } else if distinct >= ADDRESS_QUORUM {
             Some(false)
@@ -200,6 +203,7 @@ impl<A: Address> Swarm<A> {
         let tree = self.table.tree();
         let is_unreachable = match self.reachability() {
             Some(is_reachable) => !is_reachable,
+            // Without evidence, a leaf stays one, and a failed attempt counts only for a member that serves no leaves.
             None => was_leaf || (has_failed && self.table.leaves().is_empty()),
         };
         self.table.is_leaf = is_unreachable
@@ -216,6 +220,7 @@ impl<A: Address> Swarm<A> {
         let primary_hub = if self.table.is_leaf { self.table.primary_hub() } else { None };
         let former = core::mem::replace(&mut self.nat.primary_hub, primary_hub);
         let has_changed = self.table.is_leaf != was_leaf;
+        // Pings carry the new status, and ask the new primary hub to push and the former one to stop.
         if has_changed || former != primary_hub {
             for index in 0..self.table.all().len() {
                 if has_changed
@@ -231,6 +236,7 @@ impl<A: Address> Swarm<A> {
         }
     }
 
+    /// Drops the peers that a leaf does not want as hubs.
     fn drop_spare_hubs(&mut self) {
         for index in (0..self.table.tree().len()).rev() {
             let hub = self.table.tree()[index].info();

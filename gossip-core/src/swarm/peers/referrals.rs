@@ -20,14 +20,17 @@ use crate::swarm::subtree::Name;
 use crate::swarm::wire::REFERRAL;
 use crate::wire::Writer;
 
-/// Maximum numbers of referrals in an ordinary ack, and in the ack of a walk.
+/// Maximum numbers of referrals in an ordinary ack, and in the ack of a walk. More make acks larger, and with fewer a
+/// newcomer needs more pings to fill its table.
 pub(super) const MAX_REFERRALS: usize = 8;
 const MAX_WALK_REFERRALS: usize = 24;
 
-/// Number of other leaves to which a leaf is referred if it asks.
+/// Number of other leaves to which a leaf is referred if it asks. Attempts between symmetric NATs fail, so more would
+/// waste pings.
 const MAX_LEAF_REFERRALS: usize = 2;
 
-/// Number of neighbours to which a new peer is introduced.
+/// Number of neighbours to which a new peer is introduced. Each of them may ping it, and the others must find it
+/// themselves.
 const MAX_INTRODUCTIONS: usize = 24;
 
 impl<A: Address> Swarm<A> {
@@ -39,7 +42,9 @@ impl<A: Address> Swarm<A> {
             return;
         }
         self.discovery.eager_rounds = EAGER_ROUNDS;
-        if self.state.now < self.journal.started + 2 * self.state.config.ping_interval {
+        let is_newcomer =
+            self.state.now < self.journal.started + 2 * self.state.config.ping_interval;
+        if is_newcomer {
             return;
         }
         let neighbors = self.table.below(subtree.level()).iter().map(|peer| peer.name);

@@ -1,4 +1,8 @@
 //! The routing table: the peers by position, and the limits on their number.
+//!
+//! Peers are sorted by position, so each subtree is a slice. The table enforces no limit when it inserts. Instead it
+//! computes an [`Interest`], and the [handshake](super::handshake) adds and removes peers by the interests of both
+//! sides.
 
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
@@ -13,24 +17,29 @@ use crate::swarm::wire::{Interest, PeerInfo};
 use crate::util::rng::Rng;
 
 /// Numbers of peers in a subtree that a member needs, wants and accepts.
+///
+/// With four, a crash of half of all members silences one subtree in sixteen. Each further peer costs memory and
+/// keep-alives in every subtree. The places above `WANTED` are those that newcomers find at older members.
 pub(super) const NEEDED: usize = 2;
 pub(crate) const WANTED: usize = 4;
 const ACCEPTED: usize = 6;
 
-/// Number of hubs that a leaf keeps.
+/// Number of hubs that a leaf keeps. It gets messages while one of them lives, and takes a place at each.
 pub(super) const HUBS: usize = 3;
 
-/// Number of peers in a subtree that may share a subnet, where there are others.
+/// Number of peers in a subtree that may share a subnet, where there are others. With [`WANTED`] or more, an attacker
+/// with one subnet could fill a subtree.
 const MAX_PER_SUBNET: usize = 2;
 
 /// Maximum number of overflow peers in a subtree. A subtree's only member is needed by every member of the sibling
 /// subtree, which is this large less than once in a million.
 const MAX_OVERFLOW: usize = 24;
 
-/// Number of peers in the tree at which a member stops taking overflow peers.
+/// Number of peers in the tree at which a member stops taking overflow peers. Anybody can claim to need it, so this
+/// bounds the table.
 const OVERFLOW_CUTOFF: usize = 256;
 
-/// Number of peers by which the capacity grows.
+/// Number of peers by which the capacity grows. Doubling would waste much of an idle member's few KiB.
 const GROWTH_STEP: usize = 4;
 
 #[derive(Clone, Debug)]
@@ -70,7 +79,7 @@ impl<A: Address> RoutingTable<A> {
         &mut self.peers
     }
 
-    /// Returns the peers that take duties.
+    /// Returns the peers that can be delegates, which are all but the leaves.
     pub(crate) fn tree(&self) -> &[Contact<A>] {
         &self.peers[..self.in_tree]
     }
@@ -221,10 +230,12 @@ impl<A: Address> RoutingTable<A> {
         let distance = self.own.distance(peer.name);
         let closer = hubs.clone().filter(|hub| self.own.distance(hub.name) < distance);
         let is_late = self.hub_selection_rounds == 0 && self.get(peer.name).is_none();
+        // An attacker could choose close names to displace the hubs of an established leaf.
         if is_late && count_competing(hubs, &peer.address, HUBS) >= HUBS {
             return Interest::Refuses;
         }
         match count_competing(closer, &peer.address, HUBS) {
+            // The closest hub becomes the primary one, which pushes.
             0 => Interest::Needs,
             1..HUBS => Interest::Wants,
             _ => Interest::Refuses,
