@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prefix_covers_range_of_keys() {
+    fn prefix_covers_a_range_of_short_ids() {
         let child = Prefix::ROOT.child(0xa).and_then(|prefix| prefix.child(3)).unwrap();
         assert_eq!(child, Prefix::new(0xa3ff_ffff, 2));
         assert_eq!(child.range(), (ShortId(0xa300_0000), ShortId(0xa3ff_ffff)));

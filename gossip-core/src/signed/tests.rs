@@ -39,7 +39,7 @@ fn signature_covers_statement_cluster_fields_and_data() {
 }
 
 #[test]
-fn admission_takes_listed_or_certified_nodes() {
+fn admits_only_listed_or_certified_nodes() {
     let authority = identity(1);
     let node = identity(7);
     let admits = |node: Identity| proofs(node).admits_itself();
@@ -56,7 +56,7 @@ fn admission_takes_listed_or_certified_nodes() {
 
 /// Without an authority a node cannot tell which of two certificates is valid.
 #[test]
-fn changed_certificate_replaces_none() {
+fn unverified_certificate_does_not_replace_the_known_one() {
     let authority = identity(1);
     let member = identity(7);
     let id = member.id();
@@ -83,7 +83,7 @@ fn changed_certificate_replaces_none() {
 }
 
 #[test]
-fn accusers_with_smallest_short_ids_are_kept() {
+fn keeps_the_suspicion_signatures_with_the_smallest_short_ids() {
     let mut known = proofs(identity(7));
     let id = known.identity.id();
     let mut incarnation = Incarnation::default();

@@ -141,7 +141,7 @@ fn shuffled(updates: &[Update], seed: u8) -> Vec<&Update> {
 
 proptest! {
     #[test]
-    fn store_ignores_order_and_duplicates_of_updates(
+    fn store_converges_despite_reordered_and_duplicate_updates(
         updates in prop::collection::vec(update(), 0..60),
         seed in any::<u8>(),
     ) {

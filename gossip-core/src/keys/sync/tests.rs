@@ -38,7 +38,7 @@ fn page(place: Option<HistoryPosition>, extracts: &[u8]) -> HistoryPage<'_> {
 }
 
 /// Iterates breadth-first over digests in which all children differ from those of an empty store.
-fn invented_digests() -> impl Iterator<Item = Digests> {
+fn forged_digests() -> impl Iterator<Item = Digests> {
     let mut prefixes = VecDeque::from_iter(Prefix::ROOT.children(u16::MAX));
     core::iter::from_fn(move || {
         let prefix = prefixes.pop_front()?;
@@ -154,7 +154,7 @@ fn history_fetch_is_abandoned_at_the_sweep_deadline() {
     sync.advance(&mut world.cx());
     sync.round.as_mut().unwrap().on_ack(&world.cx(), id(1), false);
     sync.advance(&mut world.cx());
-    for digests in invented_digests().take(600) {
+    for digests in forged_digests().take(600) {
         assert!(sync.history.sweep_from().is_some());
         assert!(sync.sweep_with(Some(id(1))).unwrap().on_digests(&world.store, &digests));
         world.base.wait(100);
@@ -164,10 +164,10 @@ fn history_fetch_is_abandoned_at_the_sweep_deadline() {
 }
 
 #[test]
-fn invented_digests_take_bounded_memory() {
+fn forged_digests_take_bounded_memory() {
     let mut world = World::new(Config::lan(), 1);
     let mut sweep = Sweep::new(&world.cx(), id(1), false);
-    let digests = invented_digests().take(5_000);
+    let digests = forged_digests().take(5_000);
     assert!(digests.filter(|digests| sweep.on_digests(&world.store, digests)).count() < 2_000);
 }
 
@@ -209,7 +209,7 @@ fn sweep_of_empty_peer_completes_without_a_bulk_push() {
 }
 
 #[test]
-fn reported_download_excuses_the_earlier_silence_of_a_peer() {
+fn reported_download_clears_the_penalties_of_a_silent_peer() {
     for (reported, is_skipped) in [(StallCause::Idle, true), (StallCause::Downloading, false)] {
         let mut world = World::new(Config::lan(), 2);
         let now = world.base.now;
