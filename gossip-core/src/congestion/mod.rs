@@ -88,6 +88,7 @@ pub(crate) use sender::Sender;
 
 use crate::Instant;
 use crate::id::ShortId;
+use crate::time::micros;
 use crate::util::hash::HashKey;
 
 /// A time span for the arithmetic on each packet, for which a [`Duration`] is too slow.
@@ -203,19 +204,6 @@ impl<T> Packet<T> {
     }
 }
 
-/// One value for interactive packets, and one for bulk packets.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct ByPriority<V> {
-    interactive: V,
-    bulk: V,
-}
-
-impl<V> ByPriority<V> {
-    fn get_mut(&mut self, is_bulk: bool) -> &mut V {
-        if is_bulk { &mut self.bulk } else { &mut self.interactive }
-    }
-}
-
 /// What a host knows of a peer before its first ack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Estimate {
@@ -236,10 +224,6 @@ pub(crate) enum Loss {
     Timeout,
     /// It was not sent, and its peer has fallen silent.
     Unsent,
-}
-
-fn micros(time: Duration) -> Micros {
-    time.as_micros() as Micros
 }
 
 /// Returns the time from one instant to a later one.

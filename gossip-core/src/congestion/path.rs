@@ -12,8 +12,8 @@ use super::sent_packets::{Sent, SentPackets, Slot};
 use super::uplink::{LONG_DELAY, PATH_TARGET_DELAY, Uplink};
 use super::window::{CongestionWindow, INITIAL_WINDOW, MINIMUM_WINDOW, Sample};
 use super::{
-    ByPriority, Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after,
-    micros, micros_between,
+    Estimate, Loss, MILLISECOND, Micros, Pacer, Packet, PacketId, SECOND, after, micros,
+    micros_between,
 };
 use crate::Instant;
 use crate::util::backoff::Backoff;
@@ -68,12 +68,24 @@ const MAX_RESPONSE_TIME: Micros = SECOND;
 /// The burst of the rate limit of answers.
 const ANSWER_BURST: Duration = Duration::from_secs(2);
 
+/// The priorities with which a path is in the sender's ready queue. Entries with any other priority are stale.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Scheduled {
+    interactive: Option<Instant>,
+    bulk: Option<Instant>,
+}
+
+impl Scheduled {
+    pub(super) fn get_mut(&mut self, is_bulk: bool) -> &mut Option<Instant> {
+        if is_bulk { &mut self.bulk } else { &mut self.interactive }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Path<T> {
     pub(super) window: CongestionWindow,
     pub(super) queue: Queue<T>,
-    /// Its priority in the sender's ready queue for an interactive packet, and for a bulk one.
-    pub(super) scheduled: ByPriority<Option<Instant>>,
+    pub(super) scheduled: Scheduled,
     /// The last own interactive message that was queued here.
     pub(super) last_own: u32,
     /// When such messages began to queue here, and the bytes that all peers had acknowledged by then.
@@ -113,7 +125,7 @@ impl<T: Copy> Path<T> {
         Self {
             window: CongestionWindow::new(datagram_size),
             queue: Queue::new(),
-            scheduled: ByPriority::default(),
+            scheduled: Scheduled::default(),
             last_own: 0,
             queued_since: Instant::ORIGIN,
             acked_before_queue: 0,

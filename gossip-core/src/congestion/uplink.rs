@@ -31,15 +31,16 @@ const COMPETE_FOR: Micros = 30 * SECOND;
 const GRANULARITY: Micros = 2 * MILLISECOND;
 
 /// The measurement of the RTT without own packets in the queue (BBR's ProbeRTT).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 enum ProbeRtt {
+    #[default]
     Idle,
     Draining,
     /// The packet with this number was sent alone.
     Sent(u64),
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Uplink {
     pub(super) window: CongestionWindow,
     /// Packet numbers count from 1, over all peers.
@@ -69,16 +70,7 @@ impl Uplink {
             window: CongestionWindow::new(datagram_size),
             next_number: 1,
             min_rto,
-            latest_delay: 0,
-            other_delay: 0,
-            lateness: Lateness::default(),
-            pacer: Pacer::default(),
-            paced_until: None,
-            probe_rtt: ProbeRtt::Idle,
-            low_delay_at: Instant::ORIGIN,
-            cross_traffic_at: None,
-            competing_until: Instant::ORIGIN,
-            two_way_until: Instant::ORIGIN,
+            ..Self::default()
         }
     }
 

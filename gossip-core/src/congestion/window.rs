@@ -38,7 +38,6 @@ const DELAY_NOISE: Micros = 300;
 const LIMITED_SLOW_START: u64 = 256 << 10;
 
 /// What a window learns from an ack.
-#[derive(Clone, Copy, Debug)]
 pub(super) struct Sample {
     pub(super) now: Instant,
     /// The number of the packet, and that of the next one to leave.
@@ -51,7 +50,7 @@ pub(super) struct Sample {
     pub(super) is_competing: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct CongestionWindow {
     /// Bytes of a full datagram.
     pub(super) datagram_size: u64,
@@ -88,14 +87,8 @@ impl CongestionWindow {
         Self {
             datagram_size,
             size: INITIAL_WINDOW * datagram_size,
-            in_flight: 0,
-            rtt: 0,
-            queueing_delay: 0,
-            largest_acked: 0,
-            acked_at: Instant::ORIGIN,
             uncongested_rounds: UNCONGESTED_ROUNDS,
-            loss_rate: 0,
-            round: Round::default(),
+            ..Self::default()
         }
     }
 
