@@ -11,7 +11,7 @@ use super::message::{MessageCopy, OriginName as Name};
 use super::{Host, Journal};
 
 /// The member from which a copy or a head came.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct Sender<P> {
     /// `None` if the datagram does not identify its sender.
     pub(crate) peer: Option<P>,

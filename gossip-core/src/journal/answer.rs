@@ -15,7 +15,6 @@ use super::seen::Span;
 use crate::Instant;
 
 /// What a host does with a requested message.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disposition {
     /// The copy is part of the response, because the peer would not acknowledge it.
     Inline,

@@ -209,7 +209,7 @@ impl KeptMessage {
 }
 
 /// A sequence number with its continuation count, and an upper bound on its publication time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct DatedSequence {
     pub(crate) sequence: u64,
     pub(crate) continuation_count: u64,

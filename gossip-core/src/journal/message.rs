@@ -319,8 +319,7 @@ impl<'a> MessageCopy<'a> {
 impl Serialize for MessageCopy<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut tuple = serializer.serialize_tuple(6)?;
-        let origin = (self.origin.short, self.origin.generation_tag.to_le_bytes());
-        tuple.serialize_element(&(self.flags(), origin))?;
+        tuple.serialize_element(&(self.flags(), self.origin))?;
         tuple.serialize_element(&(self.sequence, self.predecessor, self.recent))?;
         tuple.serialize_element(&(self.age, self.hops, self.topic))?;
         if let Some(Fragment { distance, index, count }) = self.fragment {

@@ -23,7 +23,7 @@ pub(super) fn recycle(spare: Option<Shared>, bytes: &[u8]) -> Shared {
 }
 
 /// The payload of a whole message. It is copied only if the application asks for the other form.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub(crate) enum Payload {
     /// An unfragmented payload, shared with the window.
     Shared(Shared),

@@ -158,9 +158,7 @@ impl Origin {
     /// Removes the queue entries of delivered messages that have left the window. Without holes no order depends on
     /// them.
     pub(crate) fn compact_queue(&mut self) {
-        let mut queue = core::mem::take(&mut self.queue);
-        queue.retain(|entry| !entry.is_delivered || self.get(entry.last).is_some());
-        self.queue = queue;
+        self.queue.retain(|entry| !entry.is_delivered || self.kept.get(entry.last).is_some());
     }
 
     /// Evicts the last undelivered message and marks it as missing again. Its origin still retains it.

@@ -42,7 +42,7 @@ const BURST_INTERVAL: Duration = Duration::from_millis(100);
 const SPARSE_DISTANCE: u64 = 64;
 
 /// A message that the application wants to publish.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct Offer<'a> {
     pub(crate) topic: Topic,
     pub(crate) order: Order,
@@ -65,7 +65,7 @@ impl Offer<'_> {
 }
 
 /// Which pieces congestion control, flow control and rate limits allow to be sent now.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct Room {
     /// The class in which a small message may leave.
     pub(crate) small: Option<Class>,
@@ -74,7 +74,6 @@ pub(crate) struct Room {
 }
 
 /// A message of one datagram, or a fragment. Its host must [number](Numbering::number) it before it polls again.
-#[derive(Debug)]
 pub(crate) struct Piece {
     topic: Topic,
     order: Order,
