@@ -78,8 +78,7 @@ impl Broadcast {
 
     /// Sends the delayed acks that are due.
     pub(super) fn send_copy_acks<A>(&mut self, cx: &mut Context<'_, A>) {
-        if self.copy_acks.due.is_some_and(|due| due <= cx.now) {
-            self.copy_acks.due = None;
+        if self.copy_acks.due.take_if(|due| *due <= cx.now).is_some() {
             for (to, copy_acks) in self.copy_acks.members.drain(..) {
                 cx.send(to, BroadcastDraft::Received(copy_acks));
             }

@@ -61,8 +61,7 @@ pub(super) fn packet(
     kept: &KeptMessage,
     part: Part,
 ) -> Packet<Route> {
-    let route = Route { origin, name, sequence: kept.sequence, part };
-    kept.packet(name, now, route)
+    kept.packet(name, now, Route { origin, name, sequence: kept.sequence, part })
 }
 
 pub(super) fn estimate<A: Address>(cx: &Context<'_, A>, to: &NodeId) -> Estimate {

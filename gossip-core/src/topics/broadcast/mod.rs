@@ -20,16 +20,16 @@
 
 mod copy_acks;
 mod delegate;
-pub(crate) mod encode;
+mod encode;
 mod flow;
-pub(crate) mod handle;
-pub(crate) mod legacy;
+mod handle;
+mod legacy;
 mod publish;
 mod recheck;
 mod repair;
 mod retention;
 mod ring;
-pub(crate) mod signatures;
+mod signatures;
 mod source;
 mod stability;
 mod timeout;
@@ -127,7 +127,7 @@ impl Broadcast {
     }
 
     /// Handles a copy. `from` is its sender, if the copy can be attributed to a member.
-    pub(crate) fn on_copy<A: Address>(
+    fn on_copy<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         copy: &MessageCopy<'_>,
@@ -199,7 +199,7 @@ impl Broadcast {
     }
 
     /// Handles a batch of acks, ordered from oldest to newest.
-    pub(crate) fn on_copy_acks<A: Address>(
+    fn on_copy_acks<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,
         from: NodeId,

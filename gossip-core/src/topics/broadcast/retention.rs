@@ -8,7 +8,6 @@ use alloc::vec::Vec;
 
 use super::Broadcast;
 use super::legacy::has_member_without_heads;
-use super::stability::Check;
 use crate::id::ShortIds;
 use crate::journal::kept::{KEPT_OVERHEAD, KeptMessage};
 use crate::membership::context::Context;
@@ -182,7 +181,7 @@ impl Broadcast {
 
     /// Returns whether this node's own stability check is in progress.
     pub(super) fn has_open_check(&self) -> bool {
-        self.checks.get(&self.journal.window.own).is_some_and(Check::is_open)
+        self.checks.get(&self.journal.window.own).is_some_and(|check| check.is_open)
     }
 
     /// Returns when own messages next expire or need a stability check.

@@ -82,7 +82,8 @@ pub(super) struct Check {
     has_skipped: bool,
     /// Whether this node has everything itself.
     has_all: bool,
-    is_over: bool,
+    /// Whether the check is in progress. Afterwards it only caches its result.
+    pub(super) is_open: bool,
 }
 
 impl Check {
@@ -119,12 +120,8 @@ impl Check {
             late: ShortIds::new(),
             has_skipped: false,
             has_all: false,
-            is_over: false,
+            is_open: true,
         }
-    }
-
-    pub(super) fn is_open(&self) -> bool {
-        !self.is_over
     }
 
     fn next_timeout(&self) -> Instant {
@@ -148,7 +145,7 @@ impl Check {
 
     /// Ends the check and records the late members. The result is cached for retransmitted checks.
     fn finish<A: Address>(&mut self, cx: &Context<'_, A>) {
-        debug_assert!(self.is_open(), "a check finishes once");
+        debug_assert!(self.is_open, "a check finishes once");
         if !self.has_all {
             self.record_late(cx.table.local().short);
         }
@@ -161,7 +158,7 @@ impl Check {
                 self.record_late(cx.table.short(&branch.to));
             }
         }
-        self.is_over = true;
+        self.is_open = false;
         self.deadline = self.deadline.max(cx.now + cx.config.detector.probe_interval);
     }
 
@@ -282,7 +279,7 @@ impl Broadcast {
         let origin = answer.origin;
         let ack_timeout = timeout::for_any_member(cx);
         let Some(check) = self.checks.get_mut(&origin) else { return };
-        if check.high != answer.high || check.is_over {
+        if check.high != answer.high || !check.is_open {
             return;
         }
         let short = cx.table.short(&from);
@@ -311,7 +308,7 @@ impl Broadcast {
 
     pub(super) fn advance_due_checks<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((origin, check)) = self.checks.pop(cx.now) {
-            if !check.is_over {
+            if check.is_open {
                 self.checks.set(origin, check.deadline, check);
                 self.advance_check(cx, origin);
             }
@@ -338,7 +335,7 @@ impl Broadcast {
         let Some(mut check) = self.checks.remove(&origin) else { return };
         check.has_all |= floor >= check.high;
         let mut has_ended = false;
-        if check.is_open() {
+        if check.is_open {
             let silent = if check.parent.is_none() { &self.retention.silent[..] } else { &[] };
             check.ask(cx, origin, silent);
             has_ended = check.has_ended(cx.now, cx.table.local().short);
@@ -361,7 +358,7 @@ impl Broadcast {
                 self.publisher.on_delivered(high);
             }
         }
-        let next = if check.is_open() { check.next_timeout() } else { check.deadline };
+        let next = if check.is_open { check.next_timeout() } else { check.deadline };
         self.checks.set(origin, next, check);
         if !has_ended {
             return;
@@ -381,7 +378,7 @@ impl Broadcast {
         range: Range,
         writer: &mut Writer<'_>,
     ) {
-        let Some(check) = self.checks.get(&origin).filter(|check| check.is_open()) else { return };
+        let Some(check) = self.checks.get(&origin).filter(|check| check.is_open) else { return };
         let known = self.journal.window.get(&origin);
         let high = check.high;
         let first =
@@ -403,7 +400,7 @@ impl Broadcast {
         let Some(check) = self.checks.get(&origin) else { return };
         let high = check.high;
         let late = id_bytes(&check.late, writer);
-        let is_waiting = !check.is_over;
+        let is_waiting = check.is_open;
         writer.put(
             STABILITY_ANSWER,
             &StabilityAnswer { origin, high, is_waiting, late: Items(&late) },

@@ -19,7 +19,7 @@ impl Topics {
             self.publish_query(base, id);
         }
         for (from, message) in core::mem::take(&mut self.broadcast.journal.queries) {
-            self.on_broadcast_query(base, from, message.age, &message.payload.into_vec());
+            self.on_broadcast_query(base, from, message.age, &message.payload);
         }
     }
 

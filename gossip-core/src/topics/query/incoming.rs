@@ -59,8 +59,13 @@ struct Entry {
 }
 
 impl Entry {
+    /// Returns whether the query is answered or closed.
+    fn is_resolved(&self) -> bool {
+        !matches!(self.state, State::Open(_))
+    }
+
     fn is_open(&self, now: Instant) -> bool {
-        matches!(self.state, State::Open(_)) && now < self.deadline
+        !self.is_resolved() && now < self.deadline
     }
 
     /// Returns whether the entry must stay: the query is open, or a caller may still lack the response.
@@ -101,7 +106,7 @@ pub(super) struct IncomingQueries {
 }
 
 /// The outcome of a query that arrived.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq)]
 pub(super) enum Outcome {
     New,
     /// The query is a retransmission. If it was `answered`, the response was probably lost.
@@ -148,7 +153,7 @@ impl IncomingQueries {
             }
             return Outcome::New;
         };
-        let answered = !matches!(entry.state, State::Open(_)) && entry.due <= now;
+        let answered = entry.is_resolved() && entry.due <= now;
         if answered && entry.len() <= MAX_SMALL {
             // The response was lost, so it should be the last to be evicted.
             entry.due = now;
@@ -161,7 +166,7 @@ impl IncomingQueries {
     /// Stores an entry, with a timer for its delayed response or else for its expiry.
     fn keep(&mut self, now: Instant, query: QuestionId, entry: Entry) {
         self.load.set(query, entry.topic, entry.usage(), entry.deadline);
-        let is_delayed = !matches!(entry.state, State::Open(_)) && now < entry.due;
+        let is_delayed = entry.is_resolved() && now < entry.due;
         let timer = if is_delayed { entry.due } else { entry.deadline + QUERY_RETENTION };
         self.entries.set(query, timer, entry);
     }
@@ -197,7 +202,7 @@ impl IncomingQueries {
             if query.from == requester {
                 self.load.remove(*query);
                 entry.deadline = entry.deadline.min(now);
-                if entry.slot.is_some() && matches!(entry.state, State::Open(_)) {
+                if entry.slot.is_some() && !entry.is_resolved() {
                     entry.state = State::Closed;
                 }
             }
@@ -319,7 +324,7 @@ impl IncomingQueries {
         query: QuestionId,
         len: usize,
     ) -> Result<(), CommandError> {
-        let is_call = self.is_call(&query);
+        let is_call = self.call_lifetime(&query).is_some();
         let limit = if is_call { MAX_CALL_BYTES } else { MAX_QUERY_BYTES };
         let is_fresh = |entry: &Entry| now < entry.deadline.min(entry.due + RESPONSE_RETENTION);
         loop {
@@ -385,10 +390,6 @@ impl IncomingQueries {
     /// Returns when the requester stops waiting.
     pub(super) fn deadline(&self, query: &QuestionId) -> Option<Instant> {
         self.entries.get(query).map(|entry| entry.deadline)
-    }
-
-    fn is_call(&self, query: &QuestionId) -> bool {
-        self.entries.get(query).is_some_and(|entry| entry.slot.is_some())
     }
 
     /// Returns whether a caller may still lack its response.

@@ -12,9 +12,9 @@
 //! state in [`incoming`].
 
 pub(crate) mod call;
-pub(crate) mod encode;
+mod encode;
 mod finished;
-pub(crate) mod handle;
+mod handle;
 mod incoming;
 mod load;
 pub(crate) mod message;
@@ -93,7 +93,7 @@ pub(crate) struct Queries {
     /// The topics on which the application accepts queries, sorted.
     topics: Vec<Topic>,
     /// The ids of the queries and cancellations that are waiting to be broadcast.
-    pub(crate) unpublished: Vec<u32>,
+    unpublished: Vec<u32>,
 }
 
 /// Returns the largest payload of a query.
@@ -106,7 +106,7 @@ pub(crate) fn max_query_payload(config: &Config) -> usize {
 }
 
 /// Returns the largest response that fits into a datagram.
-pub(crate) fn max_datagram_answer(config: &Config) -> usize {
+fn max_datagram_answer(config: &Config) -> usize {
     max_body(config.datagram_budget) - Answer::OVERHEAD
 }
 
@@ -265,12 +265,7 @@ impl Queries {
         core::mem::take(&mut self.open).into_iter().map(OpenQuery::finish)
     }
 
-    pub(crate) fn on_answer<A: Address>(
-        &mut self,
-        cx: &mut Context<'_, A>,
-        from: NodeId,
-        answer: Answer<'_>,
-    ) {
+    fn on_answer<A: Address>(&mut self, cx: &mut Context<'_, A>, from: NodeId, answer: Answer<'_>) {
         let Answer { id, declined, payload } = answer;
         let is_expected =
             self.open.iter_mut().any(|open| open.id == id && open.on_answer(&from, declined));
@@ -377,7 +372,7 @@ impl Timer for Queries {
 }
 
 /// Returns the largest response to a query: 64 KiB, or without streams as much as fits into a datagram.
-pub(crate) fn max_answer(config: &Config) -> usize {
+fn max_answer(config: &Config) -> usize {
     if config.requests.enabled {
         let room = max_body(config.requests.max_frame) - 1 - Answer::OVERHEAD;
         MAX_ANSWER.min(room)
