@@ -5,14 +5,16 @@ use alloc::collections::VecDeque;
 use super::PacketId;
 use crate::Instant;
 
-/// Number of acks that are remembered, for all peers together.
+/// Number of acks that are remembered, for all peers together. With fewer, other peers' acks displace an ack before it
+/// is repeated. More make each lookup scan longer.
 const MAX_ACKS: usize = 32;
 
 #[derive(Clone, Debug)]
 pub(crate) struct RecentAcks<P>(VecDeque<(P, PacketId, Instant)>);
 
 impl<P: Copy + Eq> RecentAcks<P> {
-    /// Number of earlier acks that one repeats.
+    /// Number of earlier acks that each ack repeats. A packet is retransmitted needlessly only if all of its acks are
+    /// lost.
     pub(crate) const REPEATED: usize = 2;
 
     pub(crate) const fn new() -> Self {

@@ -10,19 +10,23 @@ use super::Pacer;
 use crate::Instant;
 use crate::util::queue;
 
-/// The burst of the rate limit. When thousands of nodes join at once, the node through which they join has that much to
-/// send.
+/// The burst of the rate limit. When thousands of nodes join at once, their seed has that much to send. A longer burst
+/// would queue on the uplink ahead of other traffic.
 const BURST: Duration = Duration::from_millis(250);
 
-/// Time between two sends of what waits: short enough for an even flow, long enough for a timer.
+/// Interval at which queued datagrams are sent. A longer one makes the flow bursty, and a shorter one needs more
+/// timers.
 const TICK: Duration = Duration::from_millis(5);
 
-/// Number of records that may wait, all datagrams together. Nodes that still lack the others
-/// request them again.
+/// Number of records in all queued datagrams together, which bounds their memory. Nodes must request the excess again.
 const MAX_WEIGHT: usize = 4_096;
 
-/// Number of shares into which the room is divided. A destination fills at most one.
+/// Number of shares into which the capacity is divided. A destination fills at most one, so it takes this many to lock
+/// out the rest. More shares leave less for a single destination.
 const SHARES: usize = 8;
+
+/// A congested uplink gives one part in this many to background traffic, and the rest to broadcast packets.
+const UPLINK_PARTS: u64 = 4;
 
 /// The datagrams that wait, each as a `T` with a weight, and the time at which they may leave.
 ///
@@ -35,7 +39,7 @@ pub(crate) struct Background<A, T> {
     max_rate: u64,
     /// Bytes that a destination gets per turn: a datagram.
     quantum: usize,
-    /// Number of datagrams, or beginnings of several, that may wait.
+    /// Maximum number of queued items. One item may expand to several datagrams.
     max_waiting: usize,
     /// The destinations for which something waits, in the order of their turns.
     destinations: VecDeque<Destination<A, T>>,
@@ -78,10 +82,10 @@ impl<A: PartialEq, T> Background<A, T> {
         self.pacer.ready_at(Duration::ZERO) < now + BURST
     }
 
-    /// Notes that `bytes` leave, perhaps on an uplink that is `congested` at some bytes per second. The turn of their
-    /// destination may end with them.
+    /// Charges sent `bytes` to the rate limit and to their destination, whose turn may end. `congested` is the uplink's
+    /// rate in bytes per second, if broadcast packets are queued for it.
     pub(crate) fn spend(&mut self, now: Instant, to: &A, bytes: usize, congested: Option<u64>) {
-        let rate = congested.map_or(self.max_rate, |rate| self.max_rate.min(rate / 4));
+        let rate = congested.map_or(self.max_rate, |rate| self.max_rate.min(rate / UPLINK_PARTS));
         self.pacer.spend(now, bytes as u64, rate);
         let Some(first) = self.destinations.front_mut().filter(|first| first.to == *to) else {
             return;
@@ -136,13 +140,13 @@ impl<A: PartialEq, T> Background<A, T> {
         Some(datagram)
     }
 
-    /// Returns when more may leave, if something waits for that.
+    /// Returns when the next queued datagram may be sent.
     pub(crate) fn next_send(&self) -> Option<Instant> {
         let waits = !self.destinations.is_empty() && !self.deadline_reported;
         waits.then(|| self.pacer.ready_at(BURST - TICK))
     }
 
-    /// Notes that the driver has been woken, and will poll for datagrams.
+    /// Records that the driver has been woken. A deadline that stayed due until the next poll would make it spin.
     pub(crate) fn on_wake(&mut self, now: Instant) {
         self.deadline_reported |= self.next_send().is_some_and(|at| at <= now);
     }

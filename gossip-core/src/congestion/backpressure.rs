@@ -1,5 +1,22 @@
-//! Backpressure: messages stay in a publisher's send buffer while its own packets of their class queue, and while most
-//! of its peers report an overload.
+//! Backpressure: whether a publisher may move another message from its send buffer to the [`Sender`].
+//!
+//! [`Sender::has_room`] is false in four cases. The [send buffer](crate::journal::publisher) then fills, and refuses
+//! the application's messages.
+//!
+//! | Bottleneck | Evidence | Ends when |
+//! | --- | --- | --- |
+//! | The uplink, or most paths | Own packets of the class queue behind the windows. | Acks open the windows. |
+//! | The relays | Most peers in use report an overload in their acks. | The reported [load](super::load) has faded. |
+//! | No peer takes packets | An own message could not be queued at all. | A fallback rate limit allows the next. |
+//! | This sender's memory | A quarter of its capacity is in flight. | Packets are acknowledged or lost. |
+//!
+//! A single slow peer among several is deliberately not on this list: bulk packets take other relays, and interactive
+//! ones wait only for a majority. A node waits for such a member by other means, which [`crate::topics::broadcast`]
+//! describes.
+//!
+//! This file also measures the *backlog*, which is how long a new packet would wait here. A member reports it in its
+//! own acks, and so slows down the publishers that use it as a relay. The same queues decide when
+//! [batching](super::batching) starts.
 
 use core::time::Duration;
 
@@ -12,23 +29,37 @@ use super::window::INITIAL_WINDOW;
 use super::{Class, Load, MILLISECOND, Micros, Packet, SECOND, micros, micros_between};
 use crate::Instant;
 
-/// A queue is standing once it has lasted for this time and some RTTs. In slow start, it may drain by itself.
+/// A queue is standing once it has lasted for this time and this many RTTs. With less, a short burst is batched and
+/// pays for an extra hop. With more, a saturated uplink carries several copies of each message for longer.
 const BURST_TIME: Micros = 10 * MILLISECOND;
 const BURST_RTTS: u64 = 2;
+
+/// The number of RTTs instead in slow start, where the growing window may still drain the queue.
 const SLOW_START_RTTS: u64 = 16;
 
-/// The rate limit while no peer is reachable, in bytes per second, if the uplink is not measured yet, and its burst.
+/// The rate limit in bytes per second while no peer takes packets and the uplink is not measured yet, and its burst.
+/// Peers must fetch these messages later, so at a higher rate more of them expire first. A lower rate stalls the
+/// publisher while its peers are down.
 const OUTAGE_RATE: u64 = 512 << 10;
 const OUTAGE_BURST: Duration = Duration::from_millis(100);
 
-/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them.
+/// Number of consecutive bulk datagrams that take the same route, so that GSO and GRO can batch them. Longer stripes
+/// make more payloads late on a link with a shallow queue.
 const STRIPE: u64 = 16;
 
-/// The stripe under a backlog, where one slow relay would stall a payload. Later acks still reveal most losses.
+/// The stripe under a backlog, where one slow relay would stall a payload. Later acks still reveal most losses. With
+/// single datagrams, the sender gets less of an uplink that it shares with TCP.
 const SHORT_STRIPE: u64 = 4;
 
-/// Time for which a computed backlog is cached.
+/// Time for which a computed backlog is cached, because computing it visits all paths. With more, acks report a stale
+/// load.
 const BACKLOG_REFRESH: Micros = 5 * MILLISECOND;
+
+/// Maximum number of peers whose load decides on an overload. It bounds the work for each ack that reports a load.
+const MAX_SAMPLED_PEERS: usize = 16;
+
+/// A relay is the busiest if its backlog is more than this many times that of each peer.
+const BUSIEST_RATIO: u64 = 4;
 
 impl<P, T: Copy> Sender<P, T> {
     /// Returns whether a publisher may add a packet of a class.
@@ -52,7 +83,9 @@ impl<P, T: Copy> Sender<P, T> {
         if class.is_bulk() {
             return queued >= self.own.reserved;
         }
-        // Bulk packets avoid a slow member, but interactive ones cannot. So one queue counts for 100% at most.
+        // Bulk packets avoid a slow member, but interactive ones cannot. So that its queue alone does not block the
+        // publisher, most first hops must have a queue, and the queues must add up to as many full ones. Each counts
+        // for 100% at most.
         let mut percent = 0;
         let mut hops = 0;
         let mut waiting = 0;
@@ -67,7 +100,7 @@ impl<P, T: Copy> Sender<P, T> {
         waiting.min(percent / 100) > hops / 2
     }
 
-    /// Iterates over the paths that took a copy of the last own interactive message.
+    /// Iterates over the *first hops*: the paths that took a copy of the last own interactive message.
     fn first_hops(&self) -> impl Iterator<Item = &Path<T>> {
         self.paths
             .iter()
@@ -97,11 +130,14 @@ impl<P, T: Copy> Sender<P, T> {
                 && micros_between(path.queued_since, now) > BURST_TIME + rtts * window.rtt
         };
         let standing = || self.first_hops().filter(is_standing);
-        if standing().count() > self.first_hops().count() / 2
-            // A slow peer's queue may date from a time of light load.
-            && let Some(newest) = standing().max_by_key(|it| it.queued_since)
+        if standing().count() <= self.first_hops().count() / 2 {
+            return;
+        }
+        // Measure from the newest queue. A slow peer's may date from a time of light load, and would dilute the rate.
+        if let Some(newest) = standing().max_by_key(|it| it.queued_since)
             && let Some(rate) = self.delivery_rate(now, newest)
         {
+            // If the messages are delegated anyway, there are no direct copies to fall back to.
             let needs_relays =
                 self.first_hops().filter_map(|path| path.queue.peek(false)).any(|it| it.has_duty);
             // Direct copies go to all peers, even if the last message took a single relay.
@@ -121,12 +157,14 @@ impl<P, T: Copy> Sender<P, T> {
     /// Counts a packet that was queued on the path with this index.
     pub(super) fn on_queued(&mut self, now: Instant, index: usize, packet: &Packet<T>) {
         if packet.class == Class::Batched {
+            // A moving average with a gain of 1/16.
             self.batched_size = (15 * self.batched_size + packet.bytes()) / 16;
         }
         if packet.is_bulk() && !packet.is_repair {
             if packet.is_own {
                 self.own.batching.on_relayed(packet.bytes());
             } else if self.own.queued.iter().any(|bytes| *bytes > 0) {
+                // This member relays while its own packets queue.
                 self.uplink.on_two_way_traffic(now);
             }
         }
@@ -134,12 +172,13 @@ impl<P, T: Copy> Sender<P, T> {
             return;
         }
         let path = &mut self.paths[index].1;
-        if !packet.is_bulk() && path.queue.own_interactive == packet.bytes() {
+        let starts_queue = !packet.is_bulk() && path.queue.own_interactive == packet.bytes();
+        if starts_queue {
             path.queued_since = now;
             path.acked_before_queue = self.own.acked;
         }
         self.own.queued[packet.class as usize] += packet.bytes();
-        // A duty that was handed over is no new message.
+        // A retransmitted or reassigned packet is not a new message.
         if packet.tries > 0 || packet.since < now {
             return;
         }
@@ -150,7 +189,8 @@ impl<P, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Notes a new message or fragment of another publisher. Relays that others keep busy are not slow.
+    /// Credits the relays with a new message or fragment of another publisher. Otherwise publishers that share the
+    /// relays would each get a fraction of their throughput, and take them for slow.
     pub(crate) fn on_received<R>(&mut self, packet: &Packet<R>) {
         // Interactive messages may have come directly.
         if packet.is_bulk() {
@@ -161,9 +201,10 @@ impl<P, T: Copy> Sender<P, T> {
     /// Notes that the host has pushed all copies of an own message. If no peer could take one, they will request it
     /// later, so the next messages must not leave the send buffer any faster than repair can follow.
     pub(crate) fn on_published(&mut self, now: Instant, packet: &Packet<T>) {
-        // Sample the queue here too: after an ack it may never look full.
+        // The queue is fullest now. If it were sampled only after acks, it might never look full.
         self.update_batching(now);
-        if self.own.last_queued == packet.id.sequence {
+        let was_queued = self.own.last_queued == packet.id.sequence;
+        if was_queued {
             return;
         }
         let rate = self.uplink.rate().map_or(OUTAGE_RATE, |rate| rate / 2);
@@ -176,9 +217,9 @@ impl<P, T: Copy> Sender<P, T> {
     pub(crate) fn can_send_within(&self, bytes: usize, time: Duration) -> bool {
         let window = &self.uplink.window;
         let bytes = self.own.queued[Class::Fragment as usize] + bytes as u64;
-        window.largest_acked > INITIAL_WINDOW
-            && bytes * window.rtt <= window.in_flight * micros(time)
-            && self.has_capacity()
+        let is_measured = window.largest_acked > INITIAL_WINDOW;
+        // The rate is the bytes in flight per RTT.
+        is_measured && bytes * window.rtt <= window.in_flight * micros(time) && self.has_capacity()
     }
 
     /// Returns whether the peers and this sender can take more packets at all.
@@ -188,14 +229,14 @@ impl<P, T: Copy> Sender<P, T> {
 
     /// Finds the time until which most of the peers in use are overloaded.
     pub(super) fn update_overload(&mut self, now: Instant) {
-        const SAMPLE: usize = 16;
         let recent = self
             .paths
             .iter()
             .filter(|(_, it)| micros_between(it.window.acked_at, now) < LOAD_LIFETIME);
-        let mut ends: SmallVec<[Instant; SAMPLE]> = SmallVec::new();
+        // When each peer's overload ends, latest first. More than half are overloaded until the middle one.
+        let mut ends: SmallVec<[Instant; MAX_SAMPLED_PEERS]> = SmallVec::new();
         let mut backlogged = 0;
-        for (_, path) in recent.take(SAMPLE) {
+        for (_, path) in recent.take(MAX_SAMPLED_PEERS) {
             backlogged += usize::from(path.load.backlog(now) > 0);
             let end = path.overloaded_until();
             ends.insert(ends.partition_point(|other| *other > end), end);
@@ -210,9 +251,11 @@ impl<P, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Finds how long a new packet would wait. Queues of peers that are slow themselves do not count.
+    /// Finds how long a new packet would wait. The queues of slow peers do not count, because one slow member would
+    /// then throttle all publishers through this relay.
     pub(super) fn update_backlog(&mut self, now: Instant) {
-        if self.outstanding.len() == self.in_flight {
+        let is_nothing_queued = self.outstanding.len() == self.in_flight;
+        if is_nothing_queued {
             self.backlog = 0;
             self.own.reserved = 0;
         } else if micros_between(self.backlog_updated_at, now) >= BACKLOG_REFRESH {
@@ -227,8 +270,10 @@ impl<P, T: Copy> Sender<P, T> {
             let window = &self.uplink.window;
             self.backlog = bytes * window.rtt / window.in_flight.max(window.size / 2);
             // At a relay that is far busier than its peers, their packets would crowd out its own.
-            let is_busiest =
-                self.paths.iter().all(|(_, it)| 4 * it.load.backlog(now) < self.backlog);
+            let is_busiest = self
+                .paths
+                .iter()
+                .all(|(_, it)| BUSIEST_RATIO * it.load.backlog(now) < self.backlog);
             self.own.reserved =
                 if is_busiest { bytes.div_ceil(self.paths.len() as u64 + 1) } else { 0 };
             self.backlog_updated_at = now;
@@ -246,7 +291,7 @@ impl<P, T: Copy> Sender<P, T> {
         self.uplink.rate().is_some_and(|rate| rate > 1_000 * self.uplink.window.datagram_size)
     }
 
-    /// Returns whether a new packet would wait for long.
+    /// Returns whether a new packet would wait long enough to show in this member's [`Load`].
     pub(crate) fn has_backlog(&self) -> bool {
         self.load(false) != Load::NONE
     }

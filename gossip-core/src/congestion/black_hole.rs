@@ -1,6 +1,7 @@
 //! Black hole detection (RFC 8899): the peer is alive, but large packets exceed the path MTU and never reach it.
 
-/// Number of large packets that a peer must miss in a row, and ask for messages before each.
+/// Number of consecutive large packets that a peer must miss, with a request before each to show that it is alive. With
+/// fewer, random loss causes false reports. With more, the report comes later.
 const LOSS_THRESHOLD: u8 = 16;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -35,9 +36,10 @@ impl BlackHoleDetector {
         self.losses > 0
     }
 
-    /// Returns once whether there is a black hole.
+    /// Returns `true` once per detected black hole.
     pub(super) fn take_detected(&mut self) -> bool {
         let is_detected = self.losses == LOSS_THRESHOLD;
+        // Step past the threshold, so that the next call returns `false`.
         self.losses += u8::from(is_detected);
         is_detected
     }

@@ -1,4 +1,4 @@
-//! How late packets arrive that were taken for lost.
+//! The lateness: how late packets arrive that were declared lost.
 //!
 //! When a shared link queues, every member times out early at once, and the duplicates keep the link full. So timeouts
 //! adapt to the evidence that they were spurious, like the reordering window of RACK (RFC 8985).
@@ -8,11 +8,15 @@ use core::time::Duration;
 use super::{MILLISECOND, Micros, SECOND, micros, micros_between};
 use crate::Instant;
 
-/// The most that a first sample counts for, and the upper bound.
+/// The most that a first sample counts for. With more, one pause delays later requests. With less, it takes more
+/// doublings to reach a real queue's delay.
 const INITIAL: Micros = 100 * MILLISECOND;
+
+/// The upper bound. Timeouts stay spurious behind a longer queue, but a real loss may go unnoticed for this long.
 const MAX: Micros = 4 * SECOND;
 
-/// Time in which it halves without samples.
+/// Time in which the lateness halves without samples. With less, spurious timeouts return while the queue still stands.
+/// With more, retransmissions stay slow after it has drained.
 const HALF_LIFE: Micros = 3 * SECOND;
 
 /// Twice the greatest recent sample. It only doubles step by step, because a single burst of late packets may be due to
@@ -27,7 +31,9 @@ impl Lateness {
     pub(crate) fn observe(&mut self, now: Instant, sample: Duration) {
         let current = micros(self.get(now));
         let wanted = (2 * micros(sample)).min((2 * current).clamp(INITIAL, MAX));
-        if wanted >= current && micros_between(self.at, now) >= current / 4 {
+        // The packets of one burst arrive together, and must count as one step.
+        let is_next_step_due = micros_between(self.at, now) >= current / 4;
+        if wanted >= current && is_next_step_due {
             *self = Self { peak: wanted, at: now };
         }
     }

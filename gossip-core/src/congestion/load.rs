@@ -1,5 +1,8 @@
-//! The load that a relay reports in its acks. Duties go to the least loaded peer, and a publisher waits while most of
-//! its peers are loaded. No relay waits for another one, so there is no deadlock.
+//! The load that a relay reports in its acks. Delegated packets go to the least loaded peer, and a publisher waits
+//! while most of its peers are overloaded. No relay waits for another one, so there is no deadlock.
+//!
+//! A waiting publisher sends nothing, and so gets no further acks. A report must therefore fade by itself: a backlog
+//! counts down in real time, and the lagging flag expires.
 
 use core::time::Duration;
 
@@ -8,11 +11,14 @@ use serde::{Deserialize, Serialize};
 use super::{MILLISECOND, Micros, SECOND, after, micros_between};
 use crate::Instant;
 
-/// The unit of a reported backlog.
+/// The unit of a reported backlog, which is part of the wire format. A shorter backlog counts as none.
 const BACKLOG_UNIT: Micros = 40 * MILLISECOND;
 
-/// The flag of a lagging relay, and the time for which a report with it counts.
+/// The flag of a relay at which copies [arrive late](crate::journal::lag).
 const LAGGING: u8 = 0x80;
+
+/// Time for which that flag counts. With more, publishers idle after the queues have drained. With less, they resume
+/// before the late copies have arrived.
 const LAGGING_FOR: Micros = SECOND;
 
 /// One byte: how long a new packet would wait at a relay, and whether copies reach it late. Zero is no load.
@@ -58,7 +64,8 @@ impl ReportedLoad {
     }
 }
 
-/// The cost of giving a peer a duty. Lower is better, and a peer without load has the default.
+/// The cost of delegating to a peer. Lower is better, the fields are compared in order, and an idle peer has the
+/// default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Cost {
     pub(crate) is_silent: bool,

@@ -2,11 +2,26 @@
 //!
 //! The controller is delay-based, like TCP Vegas. NewReno and CUBIC each serve a single connection and treat random
 //! loss as congestion, which leaves little throughput at 20% loss. Loss detection, pacing and the vocabulary follow RFC
-//! 9002. A *packet* is one copy of a message, and small packets share a datagram.
+//! 9002.
 //!
-//! The host chooses a peer for each packet and [pushes](Sender::push) it, whether the packet is its own, relayed,
-//! retransmitted or requested. The [`Sender`] decides when to send it, and returns it if it is lost. Pings and acks
-//! bypass the sender. So do replies to peers that will not ack them, which have a rate limit instead.
+//! # Path of a packet
+//!
+//! A *packet* is one copy of a message or fragment, and small packets share a datagram. It is *own* if this member
+//! published the message, and *delegated* ([`Packet::has_duty`]) if its receiver, the *relay*, must forward it to a
+//! group of members. The *host* is the node or swarm that owns the [`Sender`].
+//!
+//! 1. The host chooses a peer, preferring a low [`Cost`], and [pushes](Sender::push) the packet into that peer's queue.
+//!    It does so whether the packet is its own, relayed, retransmitted or requested.
+//! 2. [`Sender::poll_transmit`] releases the packet once the peer's window, the uplink's window and the pacer allow it.
+//! 3. [`Sender::on_acks`] frees its space in both windows, resizes them by its RTT, and records the peer's [`Load`].
+//! 4. If no ack arrives, [`Sender::poll_lost`] returns the packet. The host may push it again, for any peer.
+//!
+//! The sender never blocks its host: if the queues are full, it refuses the packet, and the receivers request the
+//! message later. Only a publisher waits, because it asks [`Sender::has_room`] before it sends a message. See
+//! [`backpressure`].
+//!
+//! Pings and acks bypass the sender. So do replies to peers that will not ack them, which have a rate limit instead.
+//! Anti-entropy over UDP has no acks, so no window can bound it. See [`background`].
 //!
 //! # Design
 //!
@@ -20,20 +35,17 @@
 //!   remaining delay as part of the path. If that recurs, a TCP flow is filling the queue, and the sender competes with
 //!   it by loss for 30 s.
 //! - **A lost bulk packet is retransmitted to the same peer**, unless that peer is slow, because a second relay might
-//!   deliver it to a whole group twice. A peer that misses two timeouts loses its duties and gets one datagram at a
-//!   time.
+//!   deliver it to a whole group twice. A peer that misses two timeouts loses its delegated packets, and gets one
+//!   datagram at a time.
 //! - **Interactive messages overtake bulk packets**, which are fragments and small messages from a standing queue. Each
 //!   peer has its own queue, so a slow peer causes no head-of-line blocking. Fragments that are 5 s behind are sent in
 //!   the order of their payload's hash, so all senders complete the same payloads.
-//! - **Relays report their load** in acks. Duties go to the least loaded peer, and messages stay in the send buffer while
-//!   the node's own packets are queued or most peers are overloaded. Relays never wait for each other. A partly sent
-//!   payload still sends one fragment per eighth of `broadcast.window`, because members would otherwise drop it.
-//! - **Requests for missing messages wait** 1.5 times the age of recent copies. Otherwise members would fetch what is
-//!   still queued at a relay, and an overload would feed itself.
+//! - **Relays report their load** in acks. Delegated packets go to the least loaded peer, and a publisher waits while
+//!   most peers are overloaded. Relays never wait for each other.
+//! - **Requests for missing messages [wait](crate::journal::lag)** 1.5 times the age of recent copies. Otherwise
+//!   members would fetch what is still queued at a relay, and an overload would feed itself.
 //! - **Repair yields.** First transmissions overtake a response for 250 ms, and it is cut off after about a second.
-//!   Timeouts grow while packets that were taken for lost still arrive.
-//!
-//! Anti-entropy over UDP has no acks, so no window can bound it. See `background`.
+//!   Timeouts grow while packets that were declared lost still arrive.
 //!
 //! # Files
 //!
@@ -97,10 +109,11 @@ type Micros = u64;
 const MILLISECOND: Micros = 1_000;
 const SECOND: Micros = 1_000_000;
 
-/// Bytes that a packet counts besides its payload.
+/// Bytes that a packet counts besides its payload. Without them, a window would admit any number of empty messages.
 pub(crate) const HEADER_BYTES: usize = 48;
 
-/// Time for which first transmissions overtake a repair. Without a bound, a busy publisher would starve repair.
+/// Time for which first transmissions overtake a repair. With less, the responses after an outage delay new messages.
+/// With more, a busy publisher starves repair.
 const REPAIR_DELAY: Micros = 250 * MILLISECOND;
 
 /// Identifies a packet among those for one peer, as its ack does.
@@ -109,7 +122,7 @@ pub(crate) struct PacketId {
     pub(crate) origin: ShortId,
     /// The lower half of the sequence number.
     pub(crate) sequence: u32,
-    /// In a swarm, the level of the duty.
+    /// In a swarm, the level of the subtree that is delegated.
     pub(crate) level: u8,
 }
 
@@ -137,7 +150,7 @@ impl Class {
     }
 }
 
-/// A copy of a message, with the `route` that its host needs to send it or to hand it over.
+/// A copy of a message, with the `route` that its host needs to send it or to reassign it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Packet<T> {
     pub(crate) id: PacketId,
@@ -147,9 +160,9 @@ pub(crate) struct Packet<T> {
     /// How often it was sent, to any peer.
     pub(crate) tries: u8,
     pub(crate) class: Class,
-    /// Whether it is the publisher's push, which blocks `publish` while it is queued.
+    /// Whether it is a push of this member's own message. Only these packets cause backpressure while they are queued.
     pub(crate) is_own: bool,
-    /// Whether another peer could take it, because it is for a group of members.
+    /// Whether it is delegated: the peer must forward it to a group, so another member of that group could take it.
     pub(crate) has_duty: bool,
     /// Whether the peer has requested it.
     is_repair: bool,
@@ -159,8 +172,8 @@ pub(crate) struct Packet<T> {
 }
 
 impl<T> Packet<T> {
-    /// Returns a packet of another member with `len` bytes of payload, without a duty. A fragment has the sequence
-    /// number of the first one as its `base`.
+    /// Returns a packet with `len` bytes of payload that is neither own nor delegated. `base` is the sequence number of
+    /// the payload's first fragment.
     pub(crate) fn new(
         now: Instant,
         id: PacketId,
@@ -190,7 +203,7 @@ impl<T> Packet<T> {
         self.class.is_bulk()
     }
 
-    /// Returns its place in the order in which packets leave.
+    /// Returns its place in the order in which packets are sent. The earliest goes first.
     fn priority(&self) -> Instant {
         if self.is_repair { after(self.since, REPAIR_DELAY) } else { self.since }
     }
@@ -218,11 +231,11 @@ pub(crate) struct Estimate {
 /// Why a packet returns to its host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Loss {
-    /// The peer has acknowledged other packets since it was sent.
+    /// The peer has acknowledged other packets since this one was sent.
     Dropped,
     /// The peer has acknowledged nothing since it was sent.
     Timeout,
-    /// It was not sent, and its peer has fallen silent.
+    /// It was still queued when its peer fell silent or was removed, or when it expired.
     Unsent,
 }
 

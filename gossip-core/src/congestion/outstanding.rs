@@ -9,7 +9,7 @@ use super::sent_packets::Slot;
 use crate::util::hash::HashKey;
 
 /// Number of consecutive packets that get adjacent buckets. A burst would otherwise miss the cache for each packet,
-/// both when it leaves and when it is acknowledged.
+/// both when it is sent and when it is acknowledged.
 const RUN: u32 = 8;
 
 #[derive(Clone, Copy, Debug)]

@@ -36,7 +36,7 @@ impl Pacer {
         self.drained_at = self.drained_at.min(latest);
     }
 
-    /// Returns when more may leave, for a sender that may be a `burst` ahead of its rate.
+    /// Returns when more may be sent, by a sender that may be a `burst` ahead of its rate.
     pub(crate) fn ready_at(&self, burst: Duration) -> Instant {
         self.drained_at.saturating_sub(burst)
     }

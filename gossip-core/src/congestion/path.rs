@@ -1,6 +1,15 @@
 //! The path to one peer: its congestion window, and the detection of losses.
 //!
 //! A packet is lost once a later one is acknowledged and it has had its RTT (RACK, RFC 8985), or after a probe timeout.
+//!
+//! Consecutive timeouts restrict the path step by step. An ack ends all of these states.
+//!
+//! | Timeouts | State | Effect |
+//! | --- | --- | --- |
+//! | 1 | | Two fragments may be in flight. |
+//! | 2 | [silent](Path::is_silent) | One fragment may be in flight, and delegated packets move to other relays. |
+//! | 5 | [may be unreachable](Path::may_be_unreachable) | Other members' interactive packets no longer queue. |
+//! | 5, over 1 s | [unreachable](Path::is_unreachable) | The queue is dropped, and no packets queue. |
 
 use core::time::Duration;
 
@@ -19,54 +28,75 @@ use crate::Instant;
 use crate::util::backoff::Backoff;
 use crate::util::hash::HashKey;
 
-/// The longest timeout that backoff leads to, unless the minimum RTO is long.
+/// The longest timeout that backoff leads to, unless the minimum RTO is long. With more, a path recovers later from an
+/// outage. With less, retransmissions add more load to a full link.
 const MAX_BACKOFF: Micros = SECOND;
 
 /// Extra timeout for the first fragments of a burst: other senders may have filled the peer's queue in the same moment.
+/// With less, fragments that are only queued are retransmitted. With more, a real loss stalls the payload for longer.
 const COLD_START_GRACE: Micros = 300 * MILLISECOND;
 
-/// Time without an ack after which a burst is a cold start.
+/// Time without an ack after which a burst is a cold start. With less, a steady sender also waits longer for lost
+/// fragments.
 const COLD_AFTER: Micros = SECOND;
 
-/// Time beyond an RTT without an ack after which a peer gets the initial window again (RFC 5681), and the number of
-/// fragments in that. The peer may have crashed, and all senders may begin at once.
+/// Time beyond an RTT without an ack after which a peer gets the initial window again (RFC 5681). The peer may have
+/// crashed, and all senders may begin at once. With less, short pauses cost throughput.
 const RESTART_AFTER: Micros = 200 * MILLISECOND;
+
+/// Number of fragments in that window. Ten from each sender overflow a slow downlink, and are wasted on a crashed peer.
+/// With fewer, a short payload takes another RTT.
 const RESTART_WINDOW: u64 = 6;
 
-/// Numbers of consecutive timeouts after which a peer is silent and loses its duties, and after which its queue is
-/// dropped.
+/// Number of consecutive timeouts after which a peer is silent. With fewer, each lost ack reassigns a group, which then
+/// gets duplicates. With more, the group of a crashed relay waits longer.
 const SILENT_TIMEOUTS: u8 = 2;
+
+/// Number of consecutive timeouts after which a peer may be unreachable. With fewer, heavy loss drops packets for live
+/// peers. With more, streams pause for longer after a crash.
 const UNREACHABLE_TIMEOUTS: u8 = 5;
 
-/// Minimum silence before a peer is unreachable. With a short RTT, many timeouts expire while a burst is still queued.
+/// Minimum silence before a peer is unreachable. With a short RTT, five timeouts pass while a burst is still queued on
+/// the link. Dropping the queue then would let publishers escape backpressure, and their messages would expire.
 const UNREACHABLE_AFTER: Micros = SECOND;
 
-/// Time after its last timeout for which a silent peer gets no duty. Then it gets one at a time.
+/// Time after its last timeout for which a silent peer is avoided as a relay. It then gets one packet at a time. With
+/// less, a crashed peer delays more messages. With more, a recovered peer stays unused.
 const SILENT_HOLD_DOWN: Micros = 3 * SECOND;
 
-/// Time for which an ack says something about the load of its peer.
+/// Time after its last ack for which a peer counts as in use, and its queueing delay adds to its cost. An avoided peer
+/// sends no acks, so with more it stays avoided for longer. With less, a slow peer is soon tried again.
 pub(super) const LOAD_LIFETIME: Micros = 10 * SECOND;
 
-/// Backlog of a peer, beyond two RTTs, that blocks no publisher.
+/// A peer's backlog, beyond two RTTs, that does not count as an overload. With less, relays run idle before the
+/// publisher's next packets arrive. With more, messages spend longer in their queues.
 const TOLERATED_BACKLOG: Micros = 250 * MILLISECOND;
 
-/// Number of packets in flight to a peer that has not proven its address.
+/// Number of packets in flight to a peer that has not proven its address. With more, a false address draws more traffic
+/// to its victim. With fewer, a burst waits for a ping sooner.
 const MAX_UNVERIFIED: usize = 5;
 
-/// Time for which a queueing delay must persist at the minimum window until it counts as part of the minimum RTT.
+/// Time for which a queueing delay must persist at the minimum window until it counts as part of the minimum RTT. With
+/// less, a real queue passes for a longer route. With more, the path starves for longer after its route has changed.
 const RAISE_MIN_RTT_AFTER: Micros = 5 * SECOND;
 
-/// Bytes, and further windows, that may be queued for a peer until its requests are refused. Slow start soon sends
-/// these, while a refused peer waits for a timeout.
-const MAX_ANSWER_BYTES: u64 = 96 << 10;
-const ANSWER_WINDOWS: u64 = 8;
+/// Bytes, and further windows, that may be queued for a peer before its requests are refused. With less, the second
+/// response of a fetch finds the queue full during slow start, and the peer waits for a timeout. With more, one
+/// requester takes more of the sender's capacity.
+const MAX_RESPONSE_BACKLOG: u64 = 96 << 10;
+const RESPONSE_WINDOWS: u64 = 8;
 
-/// Time, beyond an RTT for each of these windows, for which one response is sent. On a congested path, repair
-/// then pauses until the peer requests more.
+/// Time, beyond an RTT for each of these windows, for which one response is sent. On a congested path, repair then
+/// pauses until the peer requests more. With more, the peer also fetches the rest elsewhere, and the duplicates keep
+/// the link full.
 const MAX_RESPONSE_TIME: Micros = SECOND;
 
-/// The burst of the rate limit of answers.
-const ANSWER_BURST: Duration = Duration::from_secs(2);
+/// The burst of the rate limit on responses. With less, a peer catches up more slowly after an outage. With more, one
+/// requester can take more of the uplink at once.
+const RESPONSE_BURST: Duration = Duration::from_secs(2);
+
+/// Maximum number of times that a timeout doubles.
+const MAX_DOUBLINGS: u8 = 8;
 
 /// The priorities with which a path is in the sender's ready queue. Entries with any other priority are stale.
 #[derive(Clone, Debug, Default)]
@@ -86,7 +116,7 @@ pub(super) struct Path<T> {
     pub(super) window: CongestionWindow,
     pub(super) queue: Queue<T>,
     pub(super) scheduled: Scheduled,
-    /// The last own interactive message that was queued here.
+    /// The sequence number of the last own interactive message that was queued here.
     pub(super) last_own: u32,
     /// When such messages began to queue here, and the bytes that all peers had acknowledged by then.
     pub(super) queued_since: Instant,
@@ -94,8 +124,8 @@ pub(super) struct Path<T> {
     pub(super) is_verified: bool,
     pinged_at: Option<Instant>,
     pub(super) load: ReportedLoad,
-    /// The rate limit of answers to its requests.
-    answer_pacer: Pacer,
+    /// The rate limit on responses to its requests.
+    response_pacer: Pacer,
     /// When the current response was queued, and when its first packet left.
     response_queued: Instant,
     response_began: Instant,
@@ -135,7 +165,7 @@ impl<T: Copy> Path<T> {
             is_verified: false,
             pinged_at: None,
             load: ReportedLoad::default(),
-            answer_pacer: Pacer::default(),
+            response_pacer: Pacer::default(),
             used_at: Instant::ORIGIN,
             timer: None,
             rtt: RttEstimator::default(),
@@ -169,7 +199,7 @@ impl<T: Copy> Path<T> {
     /// Returns whether the path is empty, and has no rate limit to enforce and no sign of a fault to remember.
     pub(super) fn is_disposable(&self, now: Instant) -> bool {
         let is_healthy = self.timeouts == 0 && !self.black_hole.is_suspected();
-        self.is_empty() && is_healthy && self.answer_pacer.ready_at(Duration::ZERO) <= now
+        self.is_empty() && is_healthy && self.response_pacer.ready_at(Duration::ZERO) <= now
     }
 
     pub(super) fn is_silent(&self) -> bool {
@@ -206,32 +236,37 @@ impl<T: Copy> Path<T> {
         let CongestionWindow { datagram_size, size, in_flight, .. } = self.window;
         let headroom = if is_bulk || self.is_silent() { 0 } else { datagram_size };
         let has_room = in_flight < self.in_flight_limit(now, is_bulk) + headroom;
+        // If a lower limit has stopped the packet, the window is not full, and must not grow.
         if !has_room && in_flight >= size {
             self.window.on_limited();
         }
         has_room && (self.is_verified || self.sent_packets.len() < MAX_UNVERIFIED)
     }
 
-    /// Counts `bytes` that the peer has asked for against its `rate`. Returns whether it may have them.
-    pub(super) fn admit_answer(&mut self, now: Instant, bytes: u64, rate: u32) -> bool {
-        let is_loaded = self.queue.bytes > MAX_ANSWER_BYTES + ANSWER_WINDOWS * self.window.size;
-        !is_loaded && self.answer_pacer.admit(now, bytes, rate.into(), ANSWER_BURST)
+    /// Charges requested `bytes` to the peer's `rate`. Returns whether they may be sent.
+    pub(super) fn admit_response(&mut self, now: Instant, bytes: u64, rate: u32) -> bool {
+        let is_loaded =
+            self.queue.bytes > MAX_RESPONSE_BACKLOG + RESPONSE_WINDOWS * self.window.size;
+        !is_loaded && self.response_pacer.admit(now, bytes, rate.into(), RESPONSE_BURST)
     }
 
-    /// Returns whether a packet whose turn has come may leave. The rest of a slow response is dropped, because the peer
-    /// may have turned elsewhere.
-    pub(super) fn take_turn(&mut self, now: Instant, packet: &Packet<T>) -> bool {
+    /// Returns whether to drop a dequeued packet because its response has taken too long. The peer may have turned
+    /// elsewhere.
+    pub(super) fn cuts_off_response(&mut self, now: Instant, packet: &Packet<T>) -> bool {
         if !packet.is_repair || packet.tries > 0 {
-            return true;
+            return false;
         }
+        // The packets of one response were queued at the same time.
         if core::mem::replace(&mut self.response_queued, packet.since) != packet.since {
             self.response_began = now;
         }
-        let limit = MAX_RESPONSE_TIME + ANSWER_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
-        micros_between(self.response_began, now) <= limit
+        let limit =
+            MAX_RESPONSE_TIME + RESPONSE_WINDOWS * self.rtt.min.unwrap_or(0).min(SECOND / 4);
+        micros_between(self.response_began, now) > limit
     }
 
-    /// Returns the cost of giving the peer a duty.
+    /// Returns the cost of delegating to the peer. Its delay adds up three queues: this path's, the peer's downlink,
+    /// and the backlog that the peer reports.
     pub(super) fn cost(&self, now: Instant, uplink: &Uplink) -> Cost {
         let CongestionWindow { datagram_size, in_flight, queueing_delay, acked_at, .. } =
             self.window;
@@ -242,6 +277,7 @@ impl<T: Copy> Path<T> {
         let downlink = queueing_delay.max(latest).saturating_sub(uplink.window.queueing_delay);
         let downlink = if micros_between(acked_at, now) < LOAD_LIFETIME { downlink } else { 0 };
         let delay = local + downlink + self.load.backlog(now);
+        // Requiring an empty path limits the retry to one packet, instead of a whole burst.
         let may_retry =
             self.is_empty() && micros_between(self.last_timeout_at, now) >= SILENT_HOLD_DOWN;
         Cost {
@@ -252,7 +288,7 @@ impl<T: Copy> Path<T> {
         }
     }
 
-    /// Returns until when the peer reports more backlog than it needs to keep its link busy.
+    /// Returns until when the peer is lagging, or reports more backlog than it needs to keep its link busy.
     pub(super) fn overloaded_until(&self) -> Instant {
         self.load.overloaded_until(TOLERATED_BACKLOG + 2 * self.rtt.min.unwrap_or(0).min(SECOND))
     }
@@ -296,8 +332,8 @@ impl<T: Copy> Path<T> {
         self.backoff = 0;
     }
 
-    /// Updates both windows by the ack of a packet and the latest RTT. Returns the part of that RTT which has turned
-    /// out not to be this member's own queueing, if any.
+    /// Updates both windows with the ack of a packet and the latest RTT. Returns the part of that RTT which a probe has
+    /// shown not to be this member's own queueing, if any.
     pub(super) fn on_ack(
         &mut self,
         now: Instant,
@@ -308,6 +344,7 @@ impl<T: Copy> Path<T> {
         let rtt = self.rtt.latest;
         // The delay of a single peer may be its own, and would make a healthy path look congested.
         let shared = uplink.latest_delay.min(uplink.other_delay).max(uplink.window.queueing_delay);
+        // All acks so far were ambiguous, so there is no RTT sample yet.
         if rtt == 0 {
             return None;
         }
@@ -337,6 +374,7 @@ impl<T: Copy> Path<T> {
         let is_minimal =
             |window: &CongestionWindow| window.size <= 2 * MINIMUM_WINDOW * window.datagram_size;
         let delay = self.window.queueing_delay;
+        // A smaller uplink window could still remove a delay that all paths share.
         let is_own =
             !is_minimal(&uplink.window) && delay < uplink.window.queueing_delay + LONG_DELAY;
         if !is_minimal(&self.window) || delay < LONG_DELAY || is_own {
@@ -354,7 +392,8 @@ impl<T: Copy> Path<T> {
         let (_, &Sent { packet: Packet { class, tries, .. }, number, at }) =
             self.sent_packets.oldest()?;
         let is_bulk = class.is_bulk();
-        if self.window.largest_acked > number {
+        let is_overtaken = self.window.largest_acked > number;
+        if is_overtaken {
             return Some(after(at, self.rtt.loss_delay()));
         }
         // While acks for earlier packets arrive, this one may be in a queue that is draining.
@@ -364,9 +403,9 @@ impl<T: Copy> Path<T> {
         let rto = self.rtt.probe_timeout().max(uplink.min_rto);
         let timeout = if is_bulk { rto * 3 / 2 } else { rto };
         // A few timeouts in a row are common under heavy loss, and an interactive packet is cheap to repeat.
-        let prompt_tries = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
-        // A duty moves from path to path, so each packet also has a backoff of its own.
-        let doublings = self.backoff.max(tries).saturating_sub(prompt_tries);
+        let tries_without_backoff = if is_bulk { SILENT_TIMEOUTS } else { 2 * SILENT_TIMEOUTS };
+        // A delegated packet moves from path to path, so each packet also has a backoff of its own.
+        let doublings = self.backoff.max(tries).saturating_sub(tries_without_backoff);
         let longest = MAX_BACKOFF.max(4 * uplink.min_rto);
         let mut wait = backed_off(timeout, doublings).min(longest).max(timeout);
         // Fragments that have overflowed a queue together must not return together.
@@ -387,12 +426,15 @@ impl<T: Copy> Path<T> {
         uplink: &mut Uplink,
     ) -> Option<(Packet<T>, Loss)> {
         let Sent { packet, number, at } = self.remove(self.sent_packets.oldest()?.0, uplink)?;
+        // Only the loss of a large packet can indicate a small path MTU.
         if packet.bytes() > self.window.datagram_size / 2 {
             self.black_hole.on_large_loss(packet.bytes);
         }
+        // No later packet has overtaken it, so its ack may still come and prove the timeout spurious.
         if self.window.largest_acked < number {
             self.last_lost = Some((packet.id, at));
         }
+        // Only a loss amid acks counts towards the loss rate. Silence restricts the path through `timeouts` instead.
         if self.window.acked_at > at {
             self.window.on_loss();
             uplink.window.on_loss();
@@ -416,7 +458,6 @@ impl<T: Copy> Path<T> {
     }
 }
 
-/// Doubles a timeout up to eight times.
 fn backed_off(timeout: Micros, doublings: u8) -> Micros {
-    timeout * Micros::from(Backoff::new(doublings.min(8)).factor())
+    timeout * Micros::from(Backoff::new(doublings.min(MAX_DOUBLINGS)).factor())
 }

@@ -10,7 +10,9 @@ use super::{Micros, Packet, SECOND, micros_between};
 use crate::Instant;
 use crate::util::queue::grow;
 
-/// Time by which packets for other peers must have overtaken a bulk packet until it is late.
+/// Time by which packets for other peers must have overtaken a bulk packet before it is late. At half of this, the peer
+/// counts as [behind](Queue::is_behind). With less, a brief stall reorders a peer's payloads. With more, a slow peer
+/// gets parts of all payloads for longer.
 const LATE_AFTER: Micros = 5 * SECOND;
 
 #[derive(Clone, Debug)]
@@ -39,7 +41,8 @@ impl<T: Copy> Queue<T> {
         self.interactive.len() + self.bulk.len() + self.late.len()
     }
 
-    /// Returns whether other peers are well ahead: `newest_served` is when their last bulk packet was queued.
+    /// Returns whether other peers are well ahead of this one. `newest_served` is when their last bulk packet was
+    /// queued.
     pub(super) fn is_behind(&self, newest_served: Instant) -> bool {
         let mut heads = [self.interactive.front(), self.bulk.front()].into_iter().flatten();
         !self.late.is_empty()
@@ -52,7 +55,8 @@ impl<T: Copy> Queue<T> {
         if !packet.is_bulk() {
             self.own_interactive += packet.own_bytes();
         }
-        // Behind the late packets, it would expire and leave its payload incomplete.
+        // Behind the late packets, a retransmission would expire and leave its payload incomplete. A hash of zero keeps
+        // the queue sorted.
         if packet.is_bulk() && packet.tries > 0 && !self.late.is_empty() {
             return self.late.push_front(Packet { payload_hash: 0, ..packet });
         }
@@ -62,6 +66,7 @@ impl<T: Copy> Queue<T> {
         if packet.tries > 0 {
             queue.push_front(packet);
         } else if queue.back().is_some_and(|last| last.is_repair && yields(last)) {
+            // Queued repairs yield to a first transmission.
             queue.insert(queue.partition_point(|other| !yields(other)), packet);
         } else {
             queue.push_back(packet);
@@ -73,7 +78,7 @@ impl<T: Copy> Queue<T> {
         if is_bulk { self.late.front().or(self.bulk.front()) } else { self.interactive.front() }
     }
 
-    /// Takes the next interactive or bulk packet.
+    /// Takes the next interactive or bulk packet. Bulk packets that have become late are sorted by payload first.
     pub(super) fn pop(&mut self, is_bulk: bool, newest_served: Instant) -> Option<Packet<T>> {
         let packet = if is_bulk {
             while self
@@ -94,7 +99,7 @@ impl<T: Copy> Queue<T> {
         Some(packet)
     }
 
-    /// Takes some of the packets, in their order.
+    /// Removes the packets that match a predicate, and returns them in order.
     pub(super) fn take(&mut self, is_taken: &dyn Fn(&Packet<T>) -> bool) -> Vec<Packet<T>> {
         let mut taken = Vec::new();
         for queue in [&mut self.interactive, &mut self.late, &mut self.bulk] {

@@ -10,6 +10,10 @@ use super::{Load, Loss, Micros, Packet, PacketId, micros, micros_between};
 use crate::Instant;
 use crate::util::queue;
 
+/// Number of transmissions of a bulk packet before a silent peer loses it. An overflowing queue often drops both a
+/// burst of fragments and its first retransmission. With more, a crashed relay holds up its group for longer.
+const BULK_TRIES: u8 = 3;
+
 impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Brings the loss detection timer of a path forward, or stops it.
     pub(super) fn set_timer(&mut self, index: usize) {
@@ -45,12 +49,13 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             path.on_rtt(micros(rtt));
         }
         for (index_in_message, id) in ids.enumerate() {
+            // The other acks may be repetitions, so their timing shows nothing.
+            let is_latest = index_in_message == 0;
             let slot = self.remove_outstanding(peer, id);
             let path = &mut self.paths[index].1;
             let Some(sent) = slot.and_then(|it| path.remove(it, &mut self.uplink)) else {
-                // The other acks may be repetitions.
-                if let Some((_, sent_at)) =
-                    path.last_lost.take_if(|lost| lost.0 == id && index_in_message == 0)
+                // The ack of a packet that has timed out shows that the timeout was spurious.
+                if let Some((_, sent_at)) = path.last_lost.take_if(|lost| lost.0 == id && is_latest)
                     && self.late_peer.replace(peer) != Some(peer)
                 {
                     self.uplink
@@ -61,7 +66,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             };
             on_acked(&sent.packet);
             self.own.acked += sent.packet.bytes();
-            if index_in_message == 0 && rtt.is_none() && sent.packet.tries == 1 {
+            // The ack of a retransmitted packet could be for either transmission (Karn's algorithm).
+            if is_latest && rtt.is_none() && sent.packet.tries == 1 {
                 path.on_rtt(micros(*rtt.insert(now.saturating_duration_since(sent.at))));
             }
             if let Some(external_delay) = path.on_ack(now, &sent, &mut self.uplink) {
@@ -69,6 +75,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             }
         }
         self.paths[index].1.load = ReportedLoad::new(now, load);
+        // An ack without load cannot start an overload, but it can end one.
         if load != Load::NONE || self.overloaded_until.is_some() {
             self.update_overload(now);
         }
@@ -87,7 +94,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Notes that the host has removed a peer. The duties that are queued for it return.
+    /// Drops the queue of a removed peer. [`Self::poll_lost`] returns its delegated packets.
     pub(crate) fn on_peer_removed(&mut self, peer: P) {
         if let Ok(index) = self.find(peer) {
             self.reclaim_queued(index, &|_| true);
@@ -105,26 +112,30 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             let Ok(index) = self.find(peer) else { continue };
             let path = &mut self.paths[index].1;
             path.timer = None;
-            let before = (path.is_silent(), path.is_unreachable());
+            let was_silent = path.is_silent();
+            let was_unreachable = path.is_unreachable();
+            // Acks only bring the timer forward, so it may fire early.
             let is_due = path.loss_time(&self.uplink).is_some_and(|due| due <= now);
             let lost = if is_due { path.declare_oldest_lost(now, &mut self.uplink) } else { None };
-            match (path.is_silent(), path.is_unreachable()) {
-                after if after == before => {}
-                (_, true) => self.reclaim_queued(index, &|_| true),
-                (_, false) => self.reclaim_queued(index, &|packet| packet.has_duty),
+            if path.is_unreachable() && !was_unreachable {
+                self.reclaim_queued(index, &|_| true);
+            } else if path.is_silent() && !was_silent {
+                // Other members depend on these packets, and another relay can take them.
+                self.reclaim_queued(index, &|packet| packet.has_duty);
             }
             self.set_timer(index);
             self.schedule(index);
             if let Some((mut packet, loss)) = lost {
                 self.remove_outstanding(peer, packet.id);
-                // It has had its turn, and is not late for having waited for an ack.
+                // The wait for an ack must not make the packet count as late in its next queue.
                 packet.since = packet.since.max(self.newest_served);
                 return Some((peer, packet, loss));
             }
         }
     }
 
-    /// Takes some of the packets that wait for a peer. Those with a duty return to the host.
+    /// Removes the matching packets from a peer's queue. The delegated ones return to the host, and the rest are
+    /// dropped.
     pub(super) fn reclaim_queued(&mut self, index: usize, is_taken: &dyn Fn(&Packet<T>) -> bool) {
         let peer = self.paths[index].0;
         for packet in self.paths[index].1.queue.take(is_taken) {
@@ -136,9 +147,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Returns whether another peer should get the duty of a lost packet. If only the ack was lost, a whole group then
-    /// gets the message twice. That is worth it for a small message on a link with room, and where the peer is silent
-    /// or its downlink is full.
+    /// Returns whether a lost delegated packet should go to another relay. If only the ack was lost, a whole group then
+    /// gets the message twice. That is worth it for a small message on a link with room, and if the peer is silent or
+    /// slow.
     pub(crate) fn should_hand_over(
         &self,
         now: Instant,
@@ -147,8 +158,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         loss: Loss,
     ) -> bool {
         let is_cheap = !packet.is_bulk() && self.backlog == 0;
-        // An overflowing queue often drops both a burst of fragments and its first retransmission.
-        let has_another_try = packet.is_bulk() && packet.tries < 3;
+        let has_another_try = packet.is_bulk() && packet.tries < BULK_TRIES;
         if self.is_silent(peer) && !has_another_try {
             return true;
         }

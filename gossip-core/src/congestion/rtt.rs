@@ -3,20 +3,25 @@
 use super::{MILLISECOND, Micros};
 use crate::util::rtt::RttFilter;
 
-/// The shortest timeout.
+/// The shortest timeout. With less, delayed acks and late timers cause spurious retransmissions. With more, a fast
+/// network recovers from a loss later.
 const MIN_TIMEOUT: Micros = 10 * MILLISECOND;
 
-/// Time for which a peer may delay an ack.
+/// Time for which a peer may delay an ack. It must exceed the real delay, or a delayed ack looks like a loss.
 const MAX_ACK_DELAY: Micros = 2 * MILLISECOND;
+
+/// A mean of more than this many times a new sample has measured a pause, and is discarded. With a lower factor, the
+/// estimate would also forget real queues.
+const PAUSE_FACTOR: u64 = 16;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RttEstimator {
     /// The RTT without any queue.
     pub(super) min: Option<Micros>,
-    /// Both are zero until the first sample.
+    /// The last sample, or zero before the first.
     pub(super) latest: Micros,
     filter: RttFilter,
-    /// The host's timeout, which counts until then.
+    /// The host's timeout, which applies until the first sample.
     pub(super) initial_timeout: Micros,
 }
 
@@ -24,8 +29,7 @@ impl RttEstimator {
     /// Notes an RTT that no retransmission makes ambiguous.
     pub(super) fn update(&mut self, rtt: Micros) {
         let rtt = rtt.max(1);
-        // A sample far below the mean shows that the mean has measured a pause.
-        if self.smoothed() == 0 || self.smoothed() > 16 * rtt.max(MIN_TIMEOUT) {
+        if self.smoothed() == 0 || self.smoothed() > PAUSE_FACTOR * rtt.max(MIN_TIMEOUT) {
             self.filter = RttFilter { smoothed: rtt, variation: rtt / 4 };
         }
         self.filter.update(rtt);

@@ -1,4 +1,10 @@
-//! The sender: all packets that wait or are in flight, and the order in which peers take turns.
+//! The sender: all packets that are queued or in flight, and the order in which peers take turns.
+//!
+//! Each packet is stored once, in the queue or among the sent packets of its peer's [`Path`], and [`Outstanding`] finds
+//! it by its ack. A path with queued packets is in the `ready` heap, unless its own window blocks it. A blocked path
+//! therefore delays no other peer, whereas a blocked [`Uplink`] stops all of them.
+//!
+//! [`recovery`](super::recovery) and [`backpressure`](super::backpressure) hold the other methods of [`Sender`].
 
 use alloc::boxed::Box;
 use alloc::collections::{BinaryHeap, VecDeque};
@@ -17,11 +23,16 @@ use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{BroadcastConfig, Instant, time};
 
-/// Bytes of the journal's window for each packet that may wait or be in flight. What finds no room comes by request.
+/// The sender has room for one packet per this many bytes of `broadcast.window_bytes`. With more, it refuses packets
+/// sooner, and their receivers must request them. With fewer, its queues take more memory.
 const BYTES_PER_PACKET: usize = 256;
 
-/// A sender frees its idle paths early if it has more than one for this many packets of its capacity.
+/// A sender frees its idle paths early if it has more than one for this many packets of its capacity. That saves memory
+/// on small devices, but a freed path has to measure its RTT and window again.
 const PACKETS_PER_PATH: usize = 8;
+
+/// Number of sweeps in a packet's lifetime. Each visits all queued packets, and expired ones stay until the next.
+const SWEEPS_PER_LIFETIME: u32 = 32;
 
 /// The packets of one member. Its host names peers by a `P`, and routes packets by a `T`.
 #[derive(Clone, Debug)]
@@ -29,15 +40,15 @@ pub(crate) struct Sender<P, T> {
     pub(super) uplink: Uplink,
     /// Number of packets that may wait or be in flight. One peer takes a quarter at most.
     pub(super) capacity: usize,
-    /// By peer.
+    /// Sorted by peer.
     pub(super) paths: Vec<(P, Box<Path<T>>)>,
     pub(super) outstanding: Outstanding<P>,
     /// The peers that are ready to send: interactive packets first, then the one that has waited longest.
     pub(super) ready: BinaryHeap<Reverse<(bool, Instant, P)>>,
     pub(super) timers: Deadlines<P>,
-    /// Queued packets that were reclaimed from silent peers.
+    /// Delegated packets that were taken out of a queue, and have yet to return to the host.
     pub(super) unsent: VecDeque<(P, Packet<T>)>,
-    /// When the newest packet that has had its turn was queued.
+    /// When the newest packet that has left a queue was queued. A peer whose packets are much older is behind.
     pub(super) newest_served: Instant,
     /// Number of packets in flight.
     pub(super) in_flight: usize,
@@ -47,9 +58,10 @@ pub(crate) struct Sender<P, T> {
     /// How long a new packet would wait.
     pub(super) backlog: Micros,
     pub(super) backlog_updated_at: Instant,
-    /// Until when most peers report an overload.
+    /// Until when publishing pauses, because most peers report an overload or no peer takes packets.
     pub(super) overloaded_until: Option<Instant>,
-    /// The last peer that acknowledged a packet after its timeout. One slow peer must not slow down all paths.
+    /// The last peer that acknowledged a packet after its timeout. Its next late ack is ignored, because one slow peer
+    /// must not raise the timeouts of all paths.
     pub(super) late_peer: Option<P>,
     swept_at: Instant,
 }
@@ -110,7 +122,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         index
     }
 
-    /// Returns whether half of the room for packets is taken.
+    /// Returns whether half of the capacity is in use.
     pub(crate) fn is_half_full(&self) -> bool {
         self.outstanding.len() >= self.capacity / 2
     }
@@ -134,13 +146,15 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             self.capacity
         };
         let is_full = self.outstanding.len() >= room || path.queue.len() >= self.capacity / 4;
-        // Own and bulk packets must queue for backpressure to work. Others would only slow the recovery from a crash.
-        let is_given_up = if packet.is_own || packet.is_bulk() {
+        // Own and bulk packets must keep queueing during a short silence, or publishers would escape backpressure.
+        // Queueing the others would only slow the recovery from a crash.
+        let is_unreachable = if packet.is_own || packet.is_bulk() {
             path.is_unreachable()
         } else {
             path.may_be_unreachable()
         };
-        if is_full || (is_given_up && !path.is_empty()) {
+        // An unreachable peer gets one packet at a time, whose ack would show that it is back.
+        if is_full || (is_unreachable && !path.is_empty()) {
             return false;
         }
         if !path.is_established() {
@@ -167,9 +181,9 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
     }
 
-    /// Returns the next packet that leaves now, and counts it as in flight.
+    /// Returns the next packet to send now, and counts it as in flight.
     ///
-    /// One that `is_wanted` refuses is dropped: its message or its peer is gone.
+    /// A packet is dropped if `is_wanted` returns `false`, because its message or its peer is gone.
     pub(crate) fn poll_transmit(
         &mut self,
         now: Instant,
@@ -178,6 +192,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.uplink.paced_until = None;
         while let Some(&Reverse((is_bulk, priority, peer))) = self.ready.peek() {
             let index = self.find(peer).ok();
+            // An entry is stale if its path was freed, or was scheduled again with an earlier priority.
             let is_current =
                 |index: &usize| *self.paths[*index].1.scheduled.get_mut(is_bulk) == Some(priority);
             let Some(index) = index.filter(is_current) else {
@@ -186,6 +201,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             };
             let path = &mut self.paths[index].1;
             let is_ready = path.queue.peek(is_bulk).is_some() && path.can_send(now, is_bulk);
+            // The uplink blocks all paths alike, so this one keeps its place.
             if is_ready && !self.uplink.can_send(now, is_bulk) {
                 break;
             }
@@ -195,7 +211,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             if !is_ready {
                 continue;
             }
-            // A standing queue must not overtake bulk packets, or they would starve.
+            // A standing queue of direct copies must not overtake older bulk packets, or they would expire.
             let is_bulk = is_bulk
                 || (self.own.batching.is_bypassing(now)
                     && path.queue.peek(true).is_some_and(|it| it.priority() < priority));
@@ -203,10 +219,11 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
                 continue;
             };
             self.own.queued[packet.class as usize] -= packet.own_bytes();
+            // An interactive packet that overtakes others does not show how far the queues have advanced.
             if is_bulk || self.ready.is_empty() {
                 self.newest_served = self.newest_served.max(packet.since);
             }
-            let is_sent = path.take_turn(now, &packet)
+            let is_sent = !path.cuts_off_response(now, &packet)
                 && is_wanted(peer, &packet)
                 && self.send(now, index, &mut packet);
             self.schedule(index);
@@ -222,13 +239,13 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     /// Puts a packet in flight, unless the ack of an earlier try has come meanwhile.
     fn send(&mut self, now: Instant, index: usize, packet: &mut Packet<T>) -> bool {
         let (peer, path) = &mut self.paths[index];
-        // An ack may have come for the same message without this duty.
+        // An ack for an undelegated copy of the same message must not cancel the delegation.
         if packet.has_duty && packet.tries == 0 {
             self.outstanding.insert((*peer, packet.id), packet.is_own);
         }
         let Some(slot) = self.outstanding.slot_mut((*peer, packet.id)) else { return false };
         packet.tries = packet.tries.saturating_add(1);
-        // The same message may be in flight with another duty. One ack covers both, and gives no RTT sample.
+        // The same message may be in flight for another group. One ack covers both, and gives no RTT sample.
         if slot.is_some() {
             packet.tries = packet.tries.max(2);
         }
@@ -242,7 +259,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         true
     }
 
-    /// Forgets a packet that was taken out of its queue, and does not leave.
+    /// Forgets a packet that was taken out of its queue unsent, unless another copy with its id is in flight.
     pub(super) fn drop_queued(&mut self, peer: P, id: PacketId) {
         if self.outstanding.slot_mut((peer, id)).is_some_and(|slot| slot.is_none()) {
             self.remove_outstanding(peer, id);
@@ -256,7 +273,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         slot
     }
 
-    /// Returns whether the answer to a ping would let a peer have more.
+    /// Returns whether the ack of a ping would raise a peer's limit, because the peer is unverified or silent.
     pub(crate) fn awaits_ping_ack(&self, peer: P) -> bool {
         self.path(peer).is_some_and(|path| !path.is_verified || path.is_silent())
     }
@@ -270,7 +287,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.schedule(index);
     }
 
-    /// Notes that one end of a path has a new address. A longer route must not be taken for a queue.
+    /// Resets the minimum RTT, because one end of the path has a new address. A longer route would look like a queue.
     pub(crate) fn on_new_route(&mut self, peer: P) {
         if let Ok(index) = self.find(peer) {
             self.paths[index].1.rtt.min = None;
@@ -279,7 +296,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
 
     /// Drops the packets that have waited for a `lifetime`, and frees the paths that were idle for half of one.
     pub(crate) fn sweep(&mut self, now: Instant, lifetime: Duration) {
-        if now < self.swept_at + lifetime / 32 || self.paths.is_empty() {
+        if now < self.swept_at + lifetime / SWEEPS_PER_LIFETIME || self.paths.is_empty() {
             return;
         }
         self.swept_at = now;
@@ -288,19 +305,20 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         }
         self.unsent.retain(|(_, packet)| packet.since + lifetime > now);
         self.paths.retain(|(_, path)| !path.is_empty() || now < path.used_at + lifetime / 2);
+        // Free the memory of all tables, and measure the uplink afresh.
         if self.paths.is_empty() {
             let uplink = Uplink::new(self.uplink.window.datagram_size, self.uplink.min_rto);
             *self = Self::with_capacity(uplink, self.capacity, self.outstanding.secret);
         }
     }
 
-    /// Returns when to poll for lost packets and for those that may leave.
+    /// Returns when to call [`Self::poll_lost`] and [`Self::poll_transmit`].
     pub(crate) fn next_timeout(&self) -> Option<Instant> {
         let unsent = self.unsent.front().map(|(_, packet)| packet.since);
         time::earliest([self.timers.next(), self.uplink.paced_until, self.overloaded_until, unsent])
     }
 
-    /// Gives all peers more time, since this member has just paused.
+    /// Extends all timeouts by a pause of this member, during which it could not read acks.
     pub(crate) fn postpone(&mut self, pause: Duration) {
         self.timers.postpone(pause, |()| ());
         self.paths.iter_mut().for_each(|(_, path)| path.postpone(micros(pause)));
@@ -326,7 +344,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.find(peer).is_ok_and(|index| self.paths[index].1.needs_ping(now))
     }
 
-    /// Returns once whether a peer asks for messages, and loses all large packets.
+    /// Returns `true` once per detected black hole: the peer sends requests, but loses all large packets.
     pub(crate) fn take_black_hole(&mut self, peer: P) -> bool {
         self.find(peer).is_ok_and(|index| self.paths[index].1.black_hole.take_detected())
     }
@@ -335,8 +353,8 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         self.path(peer).map_or_else(Cost::default, |path| path.cost(now, &self.uplink))
     }
 
-    /// Queues a packet that a peer has asked for, unless it is on its way. Returns `false` if the peer has enough to
-    /// wait for, or asks for more than a `rate` in bytes per second.
+    /// Queues a packet that a peer has requested, unless it is already outstanding. Returns `false` if the peer's queue
+    /// is full, or if it exceeds a `rate` in bytes per second.
     pub(crate) fn answer(
         &mut self,
         now: Instant,
@@ -350,14 +368,14 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         if self.is_outstanding(peer, packet.id) {
             return true;
         }
-        self.paths[index].1.admit_answer(now, packet.bytes(), rate)
+        self.paths[index].1.admit_response(now, packet.bytes(), rate)
             && self.push(now, peer, Packet { is_repair: true, ..packet }, estimate)
     }
 
-    /// Counts `bytes` that a peer has asked for against its `rate`. Returns whether it may have them.
+    /// Charges requested `bytes` to a peer's `rate`. Returns whether they may be sent.
     pub(crate) fn admit_answer(&mut self, now: Instant, peer: P, bytes: u64, rate: u32) -> bool {
         let index = self.path_or_insert(now, peer);
-        self.paths[index].1.admit_answer(now, bytes, rate)
+        self.paths[index].1.admit_response(now, bytes, rate)
     }
 
     #[cfg(test)]

@@ -6,31 +6,40 @@
 use super::Micros;
 use crate::Instant;
 
-/// Datagrams in the initial window and in the smallest one.
+/// Datagrams in the initial window and in the smallest one, as in RFC 9002.
 pub(super) const INITIAL_WINDOW: u64 = 10;
 pub(super) const MINIMUM_WINDOW: u64 = 2;
 
-/// Bytes in the largest window.
+/// Bytes in the largest window. It caps the throughput at this much per RTT.
 const MAX_WINDOW_BYTES: u64 = 8 << 20;
 
-/// Number of acks in the shortest round.
+/// Number of acks in the shortest round. A round counts its least delay, so with fewer, one delayed ack passes for a
+/// queue. With more, a small window takes several RTTs to react.
 const MIN_SAMPLES: u32 = 4;
 
-/// Number of rounds in a row without a queue after which slow start resumes.
+/// Number of rounds in a row without a queue after which slow start resumes. With fewer, a brief lull makes the window
+/// overshoot. With more, it is slow to use freed bandwidth.
 const UNCONGESTED_ROUNDS: u8 = 3;
 
 /// The fixed-point scale of loss rates: this value is 100%.
 const LOSS_SCALE: u32 = 1 << 16;
 
-/// Loss rate that suggests a queue too shallow for the target, and the one that only congestion explains.
+/// Number of packets over which the loss rate is averaged. With half as many, a single loss exceeds [`SOME_LOSS`].
+const LOSS_SAMPLES: u32 = 64;
+
+/// Loss rate that suggests a queue too shallow for the target. With more, such a queue keeps overflowing. With less,
+/// random loss lowers the target too.
 const SOME_LOSS: u32 = LOSS_SCALE * 3 / 100;
+
+/// Loss rate that only congestion explains. It must be well above 20%, because the controller is meant to keep its
+/// throughput at that much random loss.
 const HEAVY_LOSS: u32 = LOSS_SCALE / 3;
 
 /// Bytes that the target delay may stand for. More overflow the buffers of sockets.
 const MAX_QUEUED: u64 = 32 << 10;
 
 /// Queueing delay that jitter and delayed acks leave in the least of a round's samples. On a fast link it would stand
-/// for more bytes than may queue.
+/// for more bytes than may queue. With more, a real queue on such a link goes unseen.
 const DELAY_NOISE: Micros = 300;
 
 /// Bytes of a window above which slow start adds only an eighth in each round (as in RFC 3742). The first sign of a
@@ -117,7 +126,7 @@ impl CongestionWindow {
 
     /// Notes that a packet was lost while others arrived.
     pub(super) fn on_loss(&mut self) {
-        self.loss_rate += (LOSS_SCALE - self.loss_rate) / 64;
+        self.loss_rate += (LOSS_SCALE - self.loss_rate) / LOSS_SAMPLES;
         self.round.has_lost = true;
     }
 
@@ -126,7 +135,7 @@ impl CongestionWindow {
         let &Sample { number, next_number, rtt, queueing_delay, .. } = sample;
         self.largest_acked = self.largest_acked.max(number);
         self.acked_at = sample.now;
-        self.loss_rate -= self.loss_rate.div_ceil(64);
+        self.loss_rate -= self.loss_rate.div_ceil(LOSS_SAMPLES);
         if self.rtt == 0 {
             self.rtt = rtt.max(1);
             self.round.last = next_number;
@@ -154,6 +163,7 @@ impl CongestionWindow {
     /// Sets the size at the end of a round.
     fn resize(&mut self, target: Micros, is_competing: bool) {
         let Round { max_in_flight, is_limited, has_lost, .. } = self.round;
+        // The bytes that were in flight, how many of them were in a queue, and how many may be.
         let used = max_in_flight.clamp(self.size / 2, self.size);
         let queued =
             used * self.queueing_delay.saturating_sub(DELAY_NOISE).min(self.rtt) / self.rtt;
@@ -161,11 +171,15 @@ impl CongestionWindow {
         let allowed =
             (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM_WINDOW * self.datagram_size;
         let is_lossy = self.loss_rate > HEAVY_LOSS;
+        let size_after_loss = used * 7 / 10;
         let size = match queued.checked_sub(allowed) {
-            // An uplink also overflows while packets wait only for the windows of their paths.
-            Some(_) if is_lossy || (is_competing && has_lost) => used * 7 / 10,
+            // This applies even to a window that is not full: an uplink also overflows while packets wait only for the
+            // windows of their paths.
+            Some(_) if is_lossy || (is_competing && has_lost) => size_after_loss,
+            // Otherwise, a round that did not fill the window shows nothing about its size.
             _ if !is_limited => self.size,
-            _ if is_lossy => used * 7 / 10,
+            _ if is_lossy => size_after_loss,
+            // Additive increase, like the loss-based flow that fills the queue.
             Some(_) if is_competing => self.size + self.datagram_size,
             Some(excess) => used - excess / 2,
             None => self.size + (allowed - queued) / 2,
