@@ -1,6 +1,10 @@
 //! Age reports, which close the holes that are too old to fill.
 //!
-//! No signature covers an age, so a report from an untrusted peer counts only once a second peer has confirmed it.
+//! A head or a copy is an age report if its number has expired or predates this member's start. Expired numbers become
+//! a gap, and earlier history is skipped silently.
+//!
+//! No signature covers an age, so a report from an untrusted peer counts only once a second peer has confirmed it. One
+//! lying relay could otherwise hide a message from this member.
 
 use alloc::boxed::Box;
 use core::time::Duration;
@@ -95,6 +99,7 @@ impl<P: Copy + Eq> Journal<P> {
             Some(&(reporter, earlier)) if reporter != peer => Some(earlier),
             _ => None,
         };
+        // Remember this report, unless another peer's earlier report covers it.
         if earlier.is_none_or(|earlier| earlier.upto.sequence < report.upto.sequence) {
             want.unconfirmed_report = Some(Box::new((peer, report)));
         }
@@ -120,6 +125,7 @@ impl<P: Copy + Eq> Journal<P> {
         if predates_start {
             self.skip_history(host, name, skipped, upto.continuation_count);
         }
+        // Even a report of history leaves a gap if it has expired, and reaches above a deliverable message.
         if !predates_start || self.window.has_expired(host.now(), upto.published) {
             self.give_up_through(host, name, upto, LossCause::Expired);
         }

@@ -47,6 +47,7 @@ impl<P: Copy + Eq> Journal<P> {
         let mut spans = Vec::<Span>::new();
         let mut next = 0;
         let mut is_first_served = false;
+        // Start after the messages that are too old.
         let mut from = origin.last_of_age(now, max_age).map_or(0, |kept| kept.sequence + 1);
         'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
             let is_open = ask.is_open() && supports_heads;
@@ -55,6 +56,7 @@ impl<P: Copy + Eq> Journal<P> {
             for kept in origin.kept.range(from..end) {
                 let sequence = kept.sequence;
                 let cost = kept.payload.len() + overhead;
+                // The first inline copy may exceed the remaining budget, so that each response makes progress.
                 if cost > *budget && (*budget == 0 || !spans.is_empty()) {
                     next = sequence;
                     break 'asks;
@@ -82,6 +84,7 @@ impl<P: Copy + Eq> Journal<P> {
         }
         *budget = budget.saturating_sub(overhead);
         spans.reverse();
+        // The head tells the requester whether its first missing message is too old, or whether to ask another peer.
         let head = (supports_heads && !is_first_served).then_some(max_age);
         let next = if supports_heads { next } else { 0 };
         let is_empty = spans.is_empty() && head.is_none() && next == 0;

@@ -44,6 +44,10 @@ impl Author {
         Author { id, epoch, nonce, credentials }
     }
 
+    pub(super) fn is_signed(&self) -> bool {
+        !self.credentials.is_empty()
+    }
+
     pub(crate) fn generation(&self) -> Generation {
         (self.epoch, self.nonce)
     }
@@ -64,6 +68,7 @@ impl AuthorRef<'_> {
 
     /// Checks that the credentials belong to the id, and that this member admits it.
     pub(crate) fn admit(self, proofs: Option<&Proofs>) -> Result<(), Refusal> {
+        // A signed member requires the id's own key, and an unsigned member requires that there is none.
         if self.key().map(|key| key.id()) != proofs.map(|_| self.id) {
             return Err(Refusal::Forged);
         }

@@ -9,8 +9,12 @@ use super::seen::Span;
 use crate::Instant;
 use crate::wire::{Bytes, Writer};
 
-/// Maximum size of the response to one request or comparison.
+/// Maximum size of the response to one request or comparison. With less, catching up takes more RTTs. With more, one
+/// small request causes a longer burst.
 pub(crate) const MAX_RESPONSE_BYTES: usize = 64 << 10;
+
+/// A low estimate of the number of heads in a datagram.
+const HEADS_PER_DATAGRAM: usize = 4;
 
 /// An outgoing message that is not yet encoded. The requester needs only messages younger than `max_age` milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,10 +54,11 @@ impl JournalDraft {
     /// Returns a rough upper bound on the number of datagrams that this draft fills.
     pub(crate) fn datagrams(&self) -> usize {
         let items = match self {
-            Self::Heads { origins, .. } => origins.len() / 4,
+            Self::Heads { origins, .. } => origins.len() / HEADS_PER_DATAGRAM,
             Self::Answer { spans, .. } => spans.iter().map(|span| span.len() as usize).sum(),
             _ => 1,
         };
+        // A full datagram has about 1 KiB.
         items.clamp(1, MAX_RESPONSE_BYTES >> 10)
     }
 }
@@ -93,6 +98,7 @@ impl<P: Copy + Eq> Journal<P> {
                     span.first += 1;
                     spans.pop_if(|span| span.first > span.last);
                 }
+                // The head and the continuation follow the copies, in that order.
                 head.take_if(|max_age| self.write_head(now, origin, *max_age, writer));
                 let next = HeadsMessage::Next { origin, sequence };
                 let is_written =

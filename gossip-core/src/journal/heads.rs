@@ -23,12 +23,23 @@ use crate::Instant;
 use crate::util::hash::HashKey;
 use crate::wire::{Items, Writer};
 
-/// Once all peers have agreed on the sum for a window, only one in this many pings and acks carries it.
+/// Once all peers have agreed on the sum for a window, only one in this many pings and acks carries it. A lower value
+/// adds idle traffic, and a higher one delays finding a loss that no member has noticed.
 const IDLE_SUM_INTERVAL: u64 = 8;
 
 /// A difference that survives this many comparisons is compared only at that interval from then on. Permanent
-/// differences arise where members accept different messages.
+/// differences arise where members accept different messages. With fewer, a difference that takes several responses is
+/// resolved slowly. With more, a permanent one costs more traffic.
 const COMPARISONS_BEFORE_BACKOFF: u8 = 16;
+
+/// Number of distinct differences that are counted. A forgotten one is compared at the full rate again.
+const MAX_DIFFERENCES: usize = 16;
+
+/// Timeouts between two comparisons. With fewer, a member fetches the same heads again while they are in flight.
+const COMPARISON_INTERVAL: u32 = 4;
+
+/// The age, in reorder delays, from which a head's message is requested immediately. A younger one may be in flight.
+const OVERDUE_DELAYS: u32 = 4;
 
 /// Approximate size of a head, excluding its credentials and proof.
 const HEAD_BYTES: usize = 48;
@@ -54,7 +65,8 @@ impl Schedule {
     fn count_difference(&mut self, difference: u32) -> bool {
         let known = self.differences.iter().position(|(known, _)| *known == difference);
         let count = known.map_or(0, |position| self.differences.remove(position).1);
-        self.differences.truncate(usize::from(COMPARISONS_BEFORE_BACKOFF) - 1);
+        self.differences.truncate(MAX_DIFFERENCES - 1);
+        // The count wraps to the threshold, so that the backoff continues.
         let next_count = count.checked_add(1).unwrap_or(COMPARISONS_BEFORE_BACKOFF);
         self.differences.insert(0, (difference, next_count));
         count < COMPARISONS_BEFORE_BACKOFF || count.is_multiple_of(COMPARISONS_BEFORE_BACKOFF)
@@ -143,7 +155,7 @@ impl<P: Copy + Eq> Journal<P> {
         {
             return None;
         }
-        self.schedule.next_comparison = now + 4 * host.timeout();
+        self.schedule.next_comparison = now + COMPARISON_INTERVAL * host.timeout();
         Some(JournalDraft::Buckets { salt: self.next_random() as u8, max_age: self.max_age(host) })
     }
 
@@ -167,6 +179,7 @@ impl<P: Copy + Eq> Journal<P> {
         max_age: u32,
         writer: &mut Writer<'_>,
     ) {
+        /// Bytes that are reserved for the message's header and its other fields.
         const OVERHEAD: usize = 24;
         let count = self.origins_in_sum().count().min(writer.room().saturating_sub(OVERHEAD) / 2);
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..count.clamp(1, MAX_BUCKETS)];
@@ -180,6 +193,7 @@ impl<P: Copy + Eq> Journal<P> {
     /// Returns as many heads from the differing buckets as fit in a response. Origins with retained messages go first.
     fn on_buckets(&self, salt: u8, max_age: u32, hashes: Items<'_, 2>) -> Option<JournalDraft> {
         let buckets = &mut [[0; 2]; MAX_BUCKETS][..hashes.0.len() / 2];
+        // XORing this member's hashes into the peer's leaves zero in each bucket that agrees.
         for (bucket, theirs) in buckets.iter_mut().zip(hashes.iter()) {
             *bucket = theirs;
         }
@@ -232,6 +246,10 @@ impl<P: Copy + Eq> Journal<P> {
     }
 
     /// Handles a peer's head. If `may_ask` is set, it may return a request to send to that peer.
+    ///
+    /// A head carries two numbers. `last` reveals a hole if this member lacks it. `old` is the highest number that the
+    /// peer will not serve, and its age decides whether the holes up to it are history, lost, or still worth
+    /// requesting.
     pub(crate) fn on_head(
         &mut self,
         host: &mut impl Host,
@@ -251,36 +269,44 @@ impl<P: Copy + Eq> Journal<P> {
             self.window.insert(Origin::new(now, name, head.author.into_owned()));
         }
         let (floor, highest) = self.window.update(&name, |origin| {
+            // A head within the horizon's margin stays in the sum if any member keeps it there, so that sums converge.
             origin.is_in_sum |= is_within_horizon && origin.head.sequence == last.sequence;
             origin.record_head(now, last, head.proof);
+            // A relay's eviction proves nothing, because the origin retains its messages separately. Without the flag,
+            // `old` only exceeds a request's maximum age, which may be stale.
             if from.is_origin && head.is_dropped {
                 origin.dropped_by_origin = origin.dropped_by_origin.max(old.sequence);
             }
             (origin.seen.floor(), origin.seen.highest())
         })?;
+        // If `last` is too old, it covers `old` as well.
         let report = [last, old].into_iter().find_map(|dated| self.age_report(now, dated, floor));
-        let is_accepted = report.is_none_or(|report| self.on_age_report(host, name, report, from));
+        let is_age_confirmed =
+            report.is_none_or(|report| self.on_age_report(host, name, report, from));
+        // Closing the holes may have adopted the head, but a retired head must stay out of the sum.
         if !is_within_horizon {
             self.window
                 .update(&name, |origin| origin.is_in_sum &= origin.head.sequence != last.sequence);
         }
-        if is_accepted && old.sequence > 0 {
+        if is_age_confirmed && old.sequence > 0 {
             // Any history has been skipped by now, so the remaining holes are real losses.
             self.give_up_dropped(host, name);
         }
-        // A recent message may still be in flight.
-        let is_overdue = Duration::from_millis(head.last.age) >= 4 * host.reorder_delay();
-        let wait = if !is_accepted {
+        let is_overdue =
+            Duration::from_millis(head.last.age) >= OVERDUE_DELAYS * host.reorder_delay();
+        let wait = if !is_age_confirmed {
             self.confirmation_delay(host)
         } else if is_overdue && may_ask {
             Duration::ZERO
         } else {
             host.reorder_delay()
         };
+        // Whether the peer can serve a number above all that this member has received.
         let has_more = last.sequence > highest.max(old.sequence);
         let floor = self.window.get(&name)?.seen.floor();
         if let Some(want) = self.wants.get_mut(&name) {
-            want.on_head(from.peer, has_more, may_ask && old.sequence > floor);
+            let has_evicted = may_ask && old.sequence > floor;
+            want.on_head(from.peer, has_more, has_evicted);
         }
         let source = if has_more { from.peer } else { None };
         self.request_missing(host, name, source, wait)

@@ -21,6 +21,10 @@ use super::{Host, Journal};
 use crate::Instant;
 use crate::wire::Writer;
 
+/// The window's length in margins. With a smaller margin, members would take each other's estimates of one horizon for
+/// a later one. With a larger one, more messages after a horizon are skipped.
+const MARGINS_PER_WINDOW: i64 = 16;
+
 /// The times before which a member guarantees nothing, in microseconds on its own clock.
 #[derive(Clone, Debug)]
 pub(super) struct Horizon {
@@ -37,7 +41,7 @@ pub(super) struct Horizon {
 impl Horizon {
     pub(super) fn new(now: Instant, window: Duration) -> Self {
         let now = now.as_signed_micros();
-        let margin = window.as_micros() as i64 / 16;
+        let margin = window.as_micros() as i64 / MARGINS_PER_WINDOW;
         Self { retired_before: None, deliver_since: now, warned: now, margin }
     }
 
@@ -58,6 +62,7 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn on_sleep(&mut self, millis: u64) {
         let Horizon { retired_before, deliver_since, warned, .. } = &mut self.horizon;
         for time in retired_before.iter_mut().chain([deliver_since, warned]) {
+            // The lower bound leaves room for later subtractions.
             *time = time.saturating_add(published_at(Instant::ORIGIN, millis)).max(i64::MIN / 2);
         }
     }
@@ -73,6 +78,7 @@ impl<P: Copy + Eq> Journal<P> {
         if self.window.origins().len() < host.limits().max_origins as usize {
             return true;
         }
+        // Only a retired origin can be removed for good. Peers would send any other head again.
         if !self.window.least_active().is_some_and(Origin::is_evictable) {
             self.adopt_horizon(host, self.window.retention.as_millis() as u64);
         }
@@ -89,11 +95,14 @@ impl<P: Copy + Eq> Journal<P> {
         let now = host.now();
         let horizon = &mut self.horizon;
         let at = published_at(now, age);
-        if !self.window.has_expired(now, at) || Some(at - horizon.margin) < horizon.retired_before {
+        let is_known = Some(at - horizon.margin) < horizon.retired_before;
+        if is_known || !self.window.has_expired(now, at) {
             return;
         }
         horizon.retired_before = Some(at);
         horizon.deliver_since = horizon.deliver_since.max(at + horizon.margin);
+        // Retired heads no longer reveal losses, so the application is warned, unless an earlier warning covers that
+        // time.
         if horizon.warned < horizon.deliver_since {
             horizon.warned = now.as_signed_micros();
             for &topic in &self.topics {

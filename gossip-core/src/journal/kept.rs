@@ -15,7 +15,8 @@ use crate::congestion::{Class, Packet, PacketId};
 use crate::signed::{Signature, digest};
 use crate::wire::Rest;
 
-/// Memory that a retained message is charged for in addition to its payload.
+/// Memory that a retained message is charged for in addition to its payload. It must cover a [`KeptMessage`], or empty
+/// messages would exceed the window's byte limit.
 pub(crate) const KEPT_OVERHEAD: usize = 112;
 const _: () = assert!(size_of::<KeptMessage>() <= KEPT_OVERHEAD);
 

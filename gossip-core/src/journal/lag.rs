@@ -8,12 +8,16 @@ use core::time::Duration;
 
 use crate::Instant;
 
-/// The half-life of the lag in milliseconds.
+/// The half-life of the lag in milliseconds. With less, members request copies that are still queued. With more, repair
+/// stays slow after the queues have drained.
 const HALF_LIFE_MILLIS: u64 = 1_200;
 
-/// The age in milliseconds above which a copy is late, and the time for which its receiver is then lagging. With the
-/// lag's half-life instead, publishers would wait for seconds after the queues have drained.
+/// The age in milliseconds above which a copy is late. Its receiver then reports an overload, so with less, publishers
+/// pause for ordinary queues. With more, they fill the relays' queues for longer.
 const LATE_AGE_MILLIS: u32 = 2_000;
+
+/// Time after a late copy for which its receiver is lagging. If that followed the lag's half-life, publishers would
+/// idle for seconds after the queues have drained.
 const LAGGING_HOLD: Duration = Duration::from_millis(300);
 
 /// One and a half times the greatest recent age of pushed copies, in milliseconds.

@@ -22,20 +22,25 @@ use crate::util::small_vec;
 use crate::wire::Writer;
 use crate::wire::kind::HAVE;
 
-/// Maximum number of origins in a node's summary.
+/// Maximum number of origins in a node's summary. With fewer, a lost message takes more pings to find. More make each
+/// ping larger.
 const MAX_HAVES: usize = 16;
 
-/// Number of recent arrivals whose origins are considered first for that summary.
+/// Number of recent arrivals whose origins are considered first for that summary. It bounds the work for each ping.
 const MAX_RECENT: usize = 64;
 
-/// Number of held messages and fragments that a member skips to find one to announce.
+/// Number of held messages and fragments that a member skips to find one to announce. With fewer, a run of unvalidated
+/// messages hides the accepted ones before it.
 const MAX_SKIPPED_HELD: usize = 1_024;
 
 /// Filter size per origin, which gives one false positive in sixteen.
 const BYTES_PER_ORIGIN: usize = 2;
+
+/// Maximum size of the filter. With more origins, false positives delay the discovery of a loss.
 const MAX_FILTER_BYTES: usize = 512;
 
-/// Number of messages before its first received one that a new member requests at a time.
+/// Number of messages before its first received one that a new member requests at a time. With more, it fetches more
+/// history that it never delivers. With fewer, catching up takes more requests.
 const MAX_BACKLOG: u64 = 32;
 
 /// A swarm member's summary: the newest message of each recent origin, as a Bloom filter with one hash. Each summary

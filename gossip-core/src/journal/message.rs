@@ -227,7 +227,8 @@ pub(crate) struct MessageCopy<'a> {
 }
 
 impl<'a> MessageCopy<'a> {
-    /// Maximum encoded size, excluding the payload and the signature.
+    /// Maximum encoded size, excluding the payload and the signature. The terms are the origin, the flags, three
+    /// numbers, the age, the hops, the topic, the fragment, the span, the payload's length and the continuation count.
     pub(crate) const OVERHEAD: usize = 4 + 4 + 1 + 3 * 9 + 5 + 1 + 4 + (9 + 3 + 3) + 8 + 3 + 2 * 9;
 
     /// Reads a copy, or returns `None` if it is malformed. Unknown trailing bytes are ignored.
@@ -493,6 +494,7 @@ fn write_origin(bytes: &mut [u8], origin: OriginName) {
 
 /// Writes a message with as many of the leading `items` as fit.
 pub(crate) fn write_items<const N: usize>(writer: &mut Writer<'_>, kind: u8, items: &[[u8; N]]) {
+    // The length of the items takes up to two bytes.
     let room = writer.room().saturating_sub(crate::wire::HEADER + 2) / N;
     let fitting = &items[..items.len().min(room)];
     if !fitting.is_empty() {

@@ -1,5 +1,9 @@
 //! Requests for missing messages.
 //!
+//! Each origin with holes has one [`Want`], with a timer. Copies, heads and haves that reveal a hole
+//! [schedule](Journal::schedule_request) it. When it fires, [`Journal::poll_request`] first gives up the overdue holes,
+//! and then requests the rest, with exponential backoff. The `Want` ends with the last hole.
+//!
 //! A request lists whole holes, and is padded to a third of a full datagram plus a ping. It goes first to the member
 //! that revealed a later message, and then in turn to the origin and to other members. Its maximum age is the
 //! requester's uptime plus 1/48 of `broadcast.hold` (at least two timeouts), capped at `broadcast.window`.
@@ -22,20 +26,29 @@ use super::want::Want;
 use super::{Host, Journal};
 use crate::util::backoff::Backoff;
 
-/// Maximum number of holes in a request, if the datagram has room for them.
+/// Maximum number of holes in a request, if the datagram has room for them. It is part of the protocol: a responder
+/// takes a request with this many for a truncated one.
 pub(super) const MAX_HOLES_PER_REQUEST: usize = 48;
 
-/// Number of unanswered requests after which an update about an origin no longer brings the timer forward.
+/// Number of unanswered requests after which an update about an origin no longer brings the timer forward. With more, a
+/// stream of updates defeats the backoff. With fewer, a new source waits for the backoff sooner.
 const EAGER_TRIES: u8 = 8;
 
-/// Minimum number of requests within `hold`, so that a reconnected member fetches messages before they expire.
+/// Minimum number of requests within `hold`. With fewer, messages expire before a reconnected member has found a peer
+/// that has them. With more, a hole that nobody can fill costs more requests.
 const TRIES_PER_HOLD: u32 = 48;
 
-/// Maximum number of times that the request interval doubles.
+/// Maximum number of times that the request interval doubles. [`TRIES_PER_HOLD`] also limits the interval.
 const MAX_DOUBLINGS: u8 = 6;
 
-/// Number of requests for an origin that is known only from a [`Have`].
+/// Number of requests for an origin that is known only from a [`Have`]. With more, an invented origin costs more
+/// traffic. With fewer, a real one is more often left to the comparison of heads.
 const UNKNOWN_ORIGIN_TRIES: u8 = 6;
+
+/// One peer's haves of unknown origins may take one in this many pending requests, but at least [`MIN_PEER_SHARE`].
+/// With a larger share, fewer lying peers can lock out the rest.
+const PEER_SHARES: usize = 16;
+const MIN_PEER_SHARE: usize = 4;
 
 impl<P: Copy + Eq> Journal<P> {
     /// Returns the maximum age in milliseconds of the messages that this member needs, with slack for an unknown RTT.
@@ -49,12 +62,13 @@ impl<P: Copy + Eq> Journal<P> {
         (host.hold() / TRIES_PER_HOLD).max(2 * host.timeout())
     }
 
-    /// Returns the extra time for which copies may be in flight.
+    /// Returns the extra time for which copies may be in flight. The cap leaves most of `hold` for requests.
     fn lateness(&self, host: &impl Host) -> Duration {
         self.lateness.get(host.now()).min(host.hold() / 8)
     }
 
-    /// Records that the last request for an origin has stayed within this member's zone.
+    /// Records that the last request for an origin has stayed within this member's zone. The lateness of a congested
+    /// link between sites must not slow down such requests.
     pub(crate) fn on_request_in_zone(&mut self, host: &impl Host, name: Name) {
         if let Some(want) = self.wants.get_mut(&name) {
             want.is_in_zone = true;
@@ -68,6 +82,7 @@ impl<P: Copy + Eq> Journal<P> {
     pub(crate) fn stalled_rounds(&self, host: &impl Host, want: &Want<P>) -> u64 {
         let since =
             self.zone_progress_at.clamp(want.progress_at, want.progress_at + host.hold() / 3);
+        // The cap gives each member of a zone a turn to bypass its gateway before the messages expire.
         let round =
             (2 * self.max_request_interval(host)).max(self.lateness(host)).min(host.hold() / 16);
         host.now().saturating_duration_since(since).as_micros() as u64
@@ -88,6 +103,7 @@ impl<P: Copy + Eq> Journal<P> {
             return None;
         };
         let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
+        // The timer fires at the latest when the oldest hole is overdue.
         let (at, want) = known.unwrap_or((noticed + host.hold(), Want::new(host.now())));
         let due = want.response_deadline.max(host.now() + wait);
         let at = if want.tries < EAGER_TRIES { at.min(due) } else { at };
@@ -109,8 +125,10 @@ impl<P: Copy + Eq> Journal<P> {
     pub(super) fn on_arrival(&mut self, host: &impl Host, name: Name, from: Option<P>) {
         // A new hole does not wait for the backoff of older holes.
         let newest = self.window.get(&name).and_then(|origin| origin.seen.holes().next_back());
-        let is_old = newest.is_some_and(|(_, noticed)| noticed != host.now());
-        if let Some(want) = self.wants.get_mut(&name).filter(|want| is_old && want.announced == 0) {
+        let has_no_new_hole = newest.is_some_and(|(_, noticed)| noticed != host.now());
+        if let Some(want) =
+            self.wants.get_mut(&name).filter(|want| has_no_new_hole && want.announced == 0)
+        {
             want.source = from.or(want.source);
         } else if let Some(want) = self.schedule_request(host, name, from, host.reorder_delay()) {
             want.announced = 0;
@@ -130,6 +148,7 @@ impl<P: Copy + Eq> Journal<P> {
         // A peer whose age report is unconfirmed would only repeat it.
         let is_unconfirmed =
             want.unconfirmed_report.as_deref().is_some_and(|&(reporter, _)| Some(reporter) == from);
+        // A response in progress is not interrupted, because a second peer would send the same copies again.
         let is_due = wait.is_zero()
             && from.is_some()
             && want.response_deadline <= host.now()
@@ -161,8 +180,10 @@ impl<P: Copy + Eq> Journal<P> {
         let source = Some(from);
         let announced = have.high;
         let share = || self.wants.values().filter(|want| want.source == source).count();
-        let has_room =
-            || self.wants.len() < self.max_pending && share() < (self.max_pending / 16).max(4);
+        let has_room = || {
+            self.wants.len() < self.max_pending
+                && share() < (self.max_pending / PEER_SHARES).max(MIN_PEER_SHARE)
+        };
         let known = self.wants.entry(&name).map(|(at, want)| (at, want.clone()));
         match known.or_else(|| has_room().then_some((now + wait, Want::new(now)))) {
             Some((at, want)) => self.wants.set(name, at, Want { source, announced, ..want }),
@@ -193,12 +214,14 @@ impl<P: Copy + Eq> Journal<P> {
             self.give_up_overdue(host, name);
             let backoff = Backoff::new(want.tries.saturating_sub(1).min(MAX_DOUBLINGS));
             let interval = backoff.delay(2 * host.timeout()).min(self.max_request_interval(host));
+            // The timer also fires for overdue holes, while the last response may still be arriving.
             let is_early = now < want.response_deadline;
             let mut due = if is_early { want.response_deadline } else { now + interval };
             if let Some(origin) = self.window.get(&name) {
                 let Some(noticed) = origin.first_noticed() else { continue };
                 due = due.min(noticed + host.hold());
             } else if want.announced == 0 || want.tries >= UNKNOWN_ORIGIN_TRIES {
+                // The origin was removed, or nobody has served it. Only a have vouched for it, so there is no gap.
                 continue;
             }
             self.wants.set(name, due, want.clone());
@@ -223,20 +246,25 @@ impl<P: Copy + Eq> Journal<P> {
         let from = core::mem::take(&mut want.next);
         let mut spans = Vec::new();
         match self.window.get(&name) {
+            // The origin is known only from a have.
             None => spans.push(Span { first: want.announced, last: want.announced }),
             Some(origin) if self.window.has_room_for(origin, host.limits().window_bytes) => {
                 let mut missing = origin.missing(from, host.now(), lag, host.timeout());
                 for span in missing.by_ref().take(self.format.max_holes) {
                     spans.push(span);
+                    // An open range already covers all later holes.
                     if Ask::of(name, span).is_open() {
                         break;
                     }
                 }
                 want.next = missing.next().map_or(0, |span| span.first);
-                if origin.deliver_from <= origin.seen.floor() {
+                // Nothing above a deliverable message predates this member, however old it claims to be.
+                let needs_all_ages = origin.deliver_from <= origin.seen.floor();
+                if needs_all_ages {
                     max_age = self.window.retention.as_millis() as u32;
                 }
             }
+            // Other origins go first in a full window.
             Some(_) => {}
         }
         want.requested = Span { first: spans.first()?.first, last: spans.last()?.last };

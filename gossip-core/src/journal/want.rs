@@ -18,9 +18,9 @@ pub(crate) struct Want<P> {
     pub(crate) responder: Option<P>,
     /// When the first missing message last arrived, or the requests began.
     pub(super) progress_at: Instant,
-    /// The number of consecutive heads whose senders no longer retain that message.
+    /// The number of consecutive heads whose senders no longer retain the first missing message.
     pub(crate) evictions: u8,
-    /// How late the answer to the last request may be, in milliseconds.
+    /// How late the response to the last request may be, in milliseconds.
     pub(super) lateness: u16,
     /// Whether that request stayed within a zone.
     pub(super) is_in_zone: bool,
@@ -32,6 +32,7 @@ pub(crate) struct Want<P> {
     pub(crate) level: u8,
     /// The numbers that the last request covered.
     pub(super) requested: Span,
+    /// Until when the response to the last request may still arrive. No timer sends another request before then.
     pub(super) response_deadline: Instant,
     /// The number at which the next request starts. If the holes do not fit in one request, requests cycle through
     /// them.

@@ -35,7 +35,7 @@ impl Origin {
 
     /// Returns a message as a head if this member can prove it. The placeholder of a refused message has no signature.
     pub(super) fn provable(&self, kept: &KeptMessage) -> Option<DatedSequence> {
-        (kept.signature.is_some() || self.author.credentials.is_empty()).then(|| kept.dated())
+        (kept.signature.is_some() || !self.author.is_signed()).then(|| kept.dated())
     }
 
     /// Records a peer's head. This member adopts it only once the message has arrived or been given up, so that it
@@ -48,6 +48,7 @@ impl Origin {
         } else if let Some(peer_head) = &mut self.peer_head
             && peer_head.head.sequence <= head.sequence
         {
+            // Of the times that peers report, the latest counts.
             peer_head.head.published = peer_head.head.published.max(head.published);
         }
     }

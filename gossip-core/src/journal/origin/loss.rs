@@ -1,4 +1,7 @@
 //! Determines which payloads and topics a range of lost sequence numbers affects.
+//!
+//! A lost number reveals nothing about its message, so this reasons from the messages on both sides of the hole. In
+//! doubt it reports a loss, because a false gap is allowed and a silent loss is not.
 
 use alloc::vec::Vec;
 
@@ -7,7 +10,8 @@ use crate::journal::kept::KeptMessage;
 use crate::journal::seen::Span;
 use crate::journal::topic::Topic;
 
-/// Number of retained messages that a node searches on each side of a hole for a fragment.
+/// Number of retained messages that are searched for a fragment on each side of a hole. With fewer, small messages
+/// between fragments cause more false gaps. With more, each lost hole takes longer.
 const MAX_FRAGMENT_DISTANCE: usize = 64;
 
 impl Origin {
@@ -17,6 +21,7 @@ impl Origin {
         if is_gap {
             self.known_at_gap = self.highest_known();
         } else if !self.follows_loss(lost) {
+            // An earlier gap covers only the losses directly after it.
             self.known_at_gap = 0;
         }
         self.last_lost = self.last_lost.max(lost.last);
@@ -63,21 +68,28 @@ impl Origin {
         let dropped =
             self.dropped_fragments.iter().copied().rfind(|part| sequence_of(part) < lost.first);
         let before = before.into_iter().chain(dropped).max_by_key(sequence_of);
-        let missing = match (before, after) {
+        let missing_fragments = match (before, after) {
+            // The hole lies between two fragments of one payload.
             (Some((base, before)), Some((same, after))) if base == same => {
                 after.index.saturating_sub(before.index + 1)
             }
+            // The payload after the hole began before it.
             (_, Some((base, after))) if base < lost.first => after.index.saturating_sub(1),
+            // The payload before the hole lacks its end.
             (Some((_, before)), _) => before.count - 1 - before.index,
             _ => 0,
         };
-        // The payload may have started in the previous gap. In signed mode a false count must hide nothing, so that gap
-        // covers only the numbers that existed when it was reported.
-        let is_covered = self.author.credentials.is_empty() || lost.last <= self.known_at_gap;
-        // Small messages may have been sent between the fragments of a lost payload.
-        let is_interleaved = self.author.credentials.is_empty()
-            && before.map_or(0, |part| sequence_of(&part)) < self.last_lost;
-        lost.len() <= missing.into() || (self.follows_loss(lost) && is_covered) || is_interleaved
+        if lost.len() <= missing_fragments.into() {
+            return true;
+        }
+        // No known payload explains the hole, but one may have started in the previous gap.
+        if self.author.is_signed() {
+            // A forged count must hide nothing, so that gap covers only the numbers that existed when it was reported.
+            return self.follows_loss(lost) && lost.last <= self.known_at_gap;
+        }
+        // Small messages may lie between the fragments of a lost payload.
+        let previous_fragment = before.map_or(0, |part| sequence_of(&part));
+        self.follows_loss(lost) || previous_fragment < self.last_lost
     }
 
     /// Returns whether `lost` directly follows the previous loss.

@@ -10,8 +10,8 @@ use crate::journal::topic::{Order, Topic};
 use crate::util::queue::trim;
 use crate::{Instant, NodeId};
 
-/// Maximum number of blocked entries on other topics that are scanned after an arrival. The request timer releases any
-/// messages beyond them.
+/// Maximum number of blocked entries on other topics that are scanned after an arrival. With more, each arrival behind
+/// a hole costs more. With fewer, more messages wait for the request timer, which releases those beyond the limit.
 const MAX_SKIPPED: usize = 32;
 
 impl Origin {
@@ -45,7 +45,7 @@ impl Origin {
     /// Delivers the unblocked messages in order, starting at `from`.
     ///
     /// The scan stops at the first blocked message on the same topic as `from`, or at any blocked message if there is
-    /// only one topic.
+    /// only one topic. With several topics, a `from` of zero scans the whole queue.
     pub(crate) fn release(
         &mut self,
         now: Instant,
@@ -67,6 +67,8 @@ impl Origin {
                 self.waiting_bytes -= entry.bytes;
                 self.queue[position].is_delivered = true;
             }
+            // An unordered message keeps its entry until its predecessor is done, so that later ordered messages wait
+            // for that too.
             if self.queue[position].is_delivered && is_next {
                 self.queue.remove(position);
                 continue;

@@ -8,6 +8,19 @@
 //!
 //! Messages start in the order in which they were accepted, because the application already knows their numbers. One
 //! payload is fragmented at a time, and small messages on other topics leave between its fragments.
+//!
+//! # Backpressure
+//!
+//! The host computes the [`Room`] from congestion control and flow control. [`Publisher::poll`] releases only the
+//! pieces that it allows, so any bottleneck fills the buffer, until [`Publisher::push`] refuses a message.
+//!
+//! | State | `push` accepts | Until |
+//! | --- | --- | --- |
+//! | Burst | whatever fits | a message is refused. |
+//! | Blocked | what can leave immediately | the buffer is empty and there is room. The host then emits `Ready`. |
+//! | Recovering | what can leave immediately | [`BURST_INTERVAL`] passes without a refusal, or nothing is in flight. |
+//!
+//! In each state, a busy topic must not lock out the others, so `push` has two exceptions for them.
 
 mod numbering;
 #[cfg(test)]
@@ -30,15 +43,23 @@ use crate::congestion::{Class, HEADER_BYTES};
 use crate::util::queue;
 
 /// Number of pieces at which the buffer is full. Applications rely on a burst of 512 fragments and 256 small messages.
+/// With more, a burst delays the publisher's other topics for longer.
 const CAPACITY: usize = 768;
 
-/// Number of pieces up to which the buffer is [short](Offer::is_buffer_short) on any link.
+/// Maximum number of buffered urgent messages, which are accepted beyond the capacity.
+const MAX_URGENT: usize = 2 * CAPACITY;
+
+/// Number of pieces up to which the buffer is [short](Offer::is_buffer_short) on any link. With more, topics that take
+/// turns keep a longer standing queue. With fewer, they get no turn on a slow link.
 const SHORT_PIECES: usize = 16;
 
-/// Time without backpressure after which a publisher that is never idle may fill the buffer again.
+/// Time without backpressure after which a publisher that is never idle may fill the buffer again. With less, a
+/// saturating publisher refills it at once, and the queue stands. With more, a later burst is refused.
 const BURST_INTERVAL: Duration = Duration::from_millis(100);
 
-/// While the publisher batches, one in this many messages stays interactive if its topic is at least as sparse.
+/// While the publisher batches, one in this many messages stays interactive if its topic is at least as sparse. With
+/// less, more messages are uploaded several times on a full uplink. With more, a quiet topic queues at the relays more
+/// often.
 const SPARSE_DISTANCE: u64 = 64;
 
 /// A message that the application wants to publish.
@@ -73,7 +94,7 @@ pub(crate) struct Room {
     pub(crate) next_fragment: bool,
 }
 
-/// A message of one datagram, or a fragment. Its host must [number](Numbering::number) it before it polls again.
+/// An unfragmented message, or a fragment. Its host must [number](Numbering::number) it before it polls again.
 pub(crate) struct Piece {
     topic: Topic,
     order: Order,
@@ -196,6 +217,9 @@ impl Publisher {
 
     /// Accepts a message and returns its number, or returns `None` to apply backpressure. `is_idle` means that no
     /// earlier message is in flight.
+    ///
+    /// A message is accepted if it can start now, or if it is part of a burst that fits. Failing that, it is accepted
+    /// as an *urgent* small message that only other topics' large payloads hold up, or within another topic's [turn].
     pub(crate) fn push(
         &mut self,
         now: Instant,
@@ -206,6 +230,7 @@ impl Publisher {
         if is_idle {
             self.next_burst = now;
         }
+        // The previous burst is over.
         if self.is_empty() {
             self.headroom_pieces = 0;
             self.headroom_bytes = 0;
@@ -217,6 +242,7 @@ impl Publisher {
         let capacity =
             max_buffered.map_or(CAPACITY, |bytes| (bytes as usize).div_ceil(fragment_size));
         let uses_headroom = pieces == 1 && self.headroom_bytes < offer.headroom;
+        // The test ignores the new message's size, so the last payload may exceed the capacity.
         let fits =
             self.pieces < capacity.min(CAPACITY) + self.headroom_pieces.min(self.queue.len());
         let is_burst = !self.is_blocked && self.next_burst <= now;
@@ -259,6 +285,8 @@ impl Publisher {
         Some(number)
     }
 
+    /// Returns whether a message may leave now. A small one must not overtake a payload on its own topic, and only one
+    /// payload is fragmented at a time.
     fn may_start(&self, topic: Topic, pieces: usize, room: Room) -> bool {
         match pieces {
             1 => {
@@ -274,7 +302,7 @@ impl Publisher {
         let buffered = self.large().map(|large| &large.message).into_iter().chain(&self.queue);
         let mut payloads = buffered.filter(|message| message.pieces > 1);
         self.has_fragments()
-            && self.urgent < 2 * CAPACITY
+            && self.urgent < MAX_URGENT
             && payloads.all(|message| message.topic != topic)
     }
 
@@ -292,8 +320,10 @@ impl Publisher {
     /// Returns the next piece for which there is room.
     pub(crate) fn poll(&mut self, now: Instant, room: Room) -> Option<Piece> {
         let may_start = self.queue.front().is_some_and(|next| {
-            let has_turn = self.large.is_none() || next.number <= self.numbering.next_message();
-            has_turn && self.may_start(next.topic, next.pieces as usize, room)
+            // While continuations are not counted, the number that a message was promised lies after all fragments.
+            let is_number_due =
+                self.large.is_none() || next.number <= self.numbering.next_message();
+            is_number_due && self.may_start(next.topic, next.pieces as usize, room)
         });
         let piece = if may_start {
             self.start_next(now, room.small == Some(Class::Batched))?
@@ -339,7 +369,8 @@ impl Publisher {
         Some(piece)
     }
 
-    /// Returns whether the application should retry as soon as there is room.
+    /// Returns whether the application should retry as soon as there is room. Retrying before the buffer is empty would
+    /// keep a standing queue.
     pub(crate) fn awaits_room(&self) -> bool {
         self.is_blocked && self.is_empty()
     }

@@ -10,7 +10,9 @@ use crate::journal::origin::Origin;
 use crate::journal::seen::SequenceInfo;
 use crate::journal::topic::Topic;
 
-/// Maximum number of topics whose last sequence number is remembered, as the predecessor of their next message.
+/// Maximum number of topics whose last sequence number is remembered, as the predecessor of their next message. The
+/// next message on a forgotten topic waits for older messages on all topics. A higher limit makes each lookup scan
+/// longer.
 const MAX_TOPICS: usize = 1_024;
 
 /// The sequence numbers that one generation of a member has used.

@@ -5,13 +5,15 @@
 
 use crate::journal::topic::Topic;
 
-/// Bytes that a message counts besides its payload.
+/// Bytes that a message counts besides its payload. Without them, a turn would admit any number of empty messages.
 const OVERHEAD: usize = 64;
 
-/// Unused credit that the next turn inherits. One ack makes room for several short turns in a row.
+/// Unused credit that the next turn inherits. One ack makes room for several short turns in a row. With less, a larger
+/// message of another topic never fits. With more, one topic saves up for a longer burst.
 const MAX_CARRY: usize = 16 << 10;
 
-/// Number of buckets into which topics are hashed, as in stochastic fair queueing.
+/// Number of buckets into which topics are hashed, as in stochastic fair queueing. Topics in one bucket have one share
+/// between them.
 const BUCKETS: usize = 16;
 
 #[derive(Clone, Debug, Default)]
