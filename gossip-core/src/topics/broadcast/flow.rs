@@ -1,8 +1,12 @@
 //! Flow control: when pieces may leave this node's send buffer.
 //!
-//! Fragments are limited by flow control and congestion control, but one leaves at least every eighth of
-//! `broadcast.window`, because members drop a payload that has stopped growing. They are also limited to
-//! `repair.bytes_per_second` if that is below 1 MiB/s, or if a member of minor version 0 is live.
+//! Fragments need *credit*: the bytes of unconfirmed fragments must stay within this node's share of a receiver's
+//! window. Receivers do not advertise a window, so the node assumes that theirs equals its own, and divides half of it
+//! among the origins that it sees sending fragments. Each [stability check](super::stability) returns credit.
+//!
+//! Fragments are also limited by congestion control, but one leaves at least every eighth of `broadcast.window`,
+//! because members drop a payload that has stopped growing. They are limited to `repair.bytes_per_second` if that is
+//! below 1 MiB/s, or if a member of minor version 0 is live.
 //!
 //! Small messages are limited by congestion control, and with a small window on a low-bandwidth link also by flow
 //! control.
@@ -46,7 +50,7 @@ pub(super) struct Flow {
     /// In bytes per second.
     pub(super) rate_limit: Option<u32>,
     pacer: Pacer,
-    /// Maximum number of unconfirmed bytes in fragments. It is recomputed at `next_tick`.
+    /// The credit: the maximum number of unconfirmed bytes in fragments. It is recomputed at `next_tick`.
     pub(super) in_flight_limit: usize,
     next_tick: Instant,
     /// When the last fragment left.
@@ -101,6 +105,7 @@ impl Broadcast {
         let is_within_rate = self.flow.pacer.ready_at(Duration::ZERO) <= cx.now;
         Room {
             small: self.sender.room_for_small(cx.now).filter(|_| self.has_small_credit()),
+            // A first fragment needs no credit, which is computed only for a payload in progress.
             first_fragment: has_room,
             next_fragment: ((has_room && has_credit) || is_due) && is_within_rate,
         }
@@ -148,6 +153,7 @@ impl Broadcast {
             let is_known = flow.sent_at.is_some_and(|at| at + STREAM_IDLE_TIMEOUT > cx.now);
             let is_early = !is_known && large.len() > EARLY_FRAGMENT_THRESHOLD;
             flow.next_tick = if is_early { cx.now + timeout::for_any_member(cx) } else { cx.now };
+            // The rest of the payload waits for the next tick, which computes its credit.
             flow.in_flight_limit = 0;
         }
         if let Some(rate) = flow.rate_limit {

@@ -17,6 +17,44 @@
 //! An outgoing message passes through [`publish`], [`flow`], [`delegate`] and [`encode`], and stays in [`retention`]
 //! until it is confirmed or expires. Incoming messages enter at [`handle`]. [`repair`] and [`source`] fetch missing
 //! ones.
+//!
+//! # Backpressure
+//!
+//! A message passes through two buffers and a queue at its origin. Each fills when its feedback is late.
+//!
+//! ```text
+//! publish -> send buffer -> queue of a peer -> in flight -> relays -> all members
+//!                 |                               (acks)            (stability checks)
+//!                 +-> retransmit buffer, until confirmed or expired
+//! ```
+//!
+//! [`Broadcast::publish`] never waits. It returns `Busy` if the [send buffer](crate::journal::publisher) refuses the
+//! message, or if the [retransmit buffer](retention) could not hold it. [`Broadcast::report_ready`] emits `Ready` once
+//! the send buffer is empty and all limits have room. A driver makes its own `publish` wait by queueing the message and
+//! retrying.
+//!
+//! [`Broadcast::room`] decides what may leave the send buffer. Two feedback loops limit it:
+//!
+//! - **[Congestion control](crate::congestion) protects the links**, and sees only the first hop. Queueing delay in the
+//!   acks shrinks the congestion windows, so own packets queue, and the sender reports no room. The same happens while
+//!   most relays report an overload in their acks.
+//! - **[Flow control](flow) protects the receivers' buffers**, end to end. A message is *unconfirmed* until a
+//!   [stability check](stability) has covered it, or it expires. Unconfirmed fragments use up credit, and all
+//!   unconfirmed messages fill the retransmit buffer.
+//!
+//! The effect depends on what is slow:
+//!
+//! - If it is **the uplink or most relays**, the publisher slows down to their rate.
+//! - If it is **one relay**, less loaded members take over. A relay never waits: if its queues are full it drops
+//!   copies, and their receivers request them.
+//! - If it is **one receiver**, that member keeps a stability check open, and the publisher stalls once its credit or
+//!   its retransmit buffer is used up. After five probe intervals the check ends without the member, which gets gaps
+//!   for the messages that are dropped before it fetches them.
+//! - If it is **a subscribing application**, the publisher never notices, because nodes acknowledge and confirm on
+//!   arrival. The application is told of the loss if its queue overflows.
+//!
+//! Swarms share the send buffer and congestion control, but have a rate limit instead of stability checks. They never
+//! wait for a slow member.
 
 mod copy_acks;
 mod delegate;

@@ -49,10 +49,12 @@ impl Broadcast {
             payload,
             fragment_size: fragment_size(cx),
             counts_continuations: !has_legacy_member,
+            // Without credit, a burst of large payloads gets no buffer. With a rate limit, it gets one second's worth.
             max_buffered: if is_large && self.exceeds_credit(cx) { Some(0) } else { rate_limit },
             headroom: HEADROOM_PER_RELAY * (peers / 3).clamp(1, MAX_HEADROOM_RELAYS),
             is_buffer_short: self.sender.can_send_within(self.publisher.bytes, SHORT_BUFFER),
         };
+        // Unconfirmed messages cannot be dropped, so a slow member blocks the publisher here.
         if !self.can_retain(cx, offer.pieces()) {
             self.publisher.is_blocked = true;
             return Err(CommandError::Busy);
@@ -174,7 +176,8 @@ impl Broadcast {
         Outcome::Accepted
     }
 
-    /// Emits `Ready` once a blocked application may publish again, unless this node is leaving.
+    /// Emits `Ready` once a blocked application may publish again, unless this node is leaving. The event does not say
+    /// for which message, so there must be room for both a small one and a fragmented one.
     pub(super) fn report_ready<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         if self.publisher.awaits_room()
             && !self.retention.is_leaving

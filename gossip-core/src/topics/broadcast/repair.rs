@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use super::delegate::{estimate, packet};
-use super::source::is_neighbour;
+use super::source::is_neighbor;
 use super::{Broadcast, Outcome, timeout};
 use crate::journal::answer::Disposition;
 use crate::journal::author::Author;
@@ -92,7 +92,7 @@ impl Broadcast {
     pub(super) fn send_requests<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         while let Some((name, request, want)) = self.journal.poll_request(cx) {
             let Some(to) = self.choose_source(cx, name, want) else { continue };
-            if is_neighbour(cx.table, &to) {
+            if is_neighbor(cx.table, &to) {
                 self.journal.on_request_in_zone(cx, name);
             }
             // In signed mode, responses from behind a NAT are attributed only after the member has answered a ping.

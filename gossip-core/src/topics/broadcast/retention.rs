@@ -106,7 +106,8 @@ impl Broadcast {
         self.journal.window.own().into_iter().flat_map(move |own| own.kept.tail(number + 1))
     }
 
-    /// Handles the end of a stability check for the messages up to `high`.
+    /// Handles the end of a stability check for the messages up to `high`. They count as confirmed even if it timed
+    /// out, so that a slow member cannot block this node indefinitely.
     pub(super) fn confirm<A: Address>(&mut self, cx: &mut Context<'_, A>, high: u64) {
         self.advance_confirmed(high);
         self.drop_own(cx);
@@ -166,6 +167,7 @@ impl Broadcast {
         if is_old {
             self.retention.legacy_checked = self.publisher.numbering.last;
         }
+        // A check starts when an eighth of a limit is used, so that it can end before the publisher has to wait.
         is_leaving
             || unconfirmed_bytes > room / 8
             || self.retention.unconfirmed > MAX_UNCONFIRMED / 8

@@ -41,12 +41,12 @@ impl Broadcast {
         let is_near = |id: &NodeId| !table.is_remote(id);
         let candidates = gateway::candidates(table, Group::Topics);
         let importer = candidates[usize::from(want.turn / 2) % rank(&candidates, own)];
-        let neighbours = || {
+        let neighbors = || {
             let members = table.gateways(table.own_zone(), Group::Topics);
             members.map(|member| member.id).filter(|id| *id != own)
         };
         let preferred = origin.filter(is_near).unwrap_or(importer);
-        want.among(is_near).choose(Some(preferred), salt, neighbours(), neighbours().count())
+        want.among(is_near).choose(Some(preferred), salt, neighbors(), neighbors().count())
     }
 
     /// Returns whether this node may request an origin's messages from a member that has announced them.
@@ -105,7 +105,7 @@ impl Broadcast {
 }
 
 /// Returns whether a member shares this node's zone, which is one of several.
-pub(super) fn is_neighbour<A: Address>(table: &Table<A>, member: &NodeId) -> bool {
+pub(super) fn is_neighbor<A: Address>(table: &Table<A>, member: &NodeId) -> bool {
     table.own_zone() != Zone::NONE && table.zones.is_multi_zone() && !table.is_remote(member)
 }
 
