@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn burst_is_followed_by_an_even_flow_that_yields_to_copies() {
+    fn rate_limit_allows_a_burst_and_yields_to_broadcasts() {
         let mut queue = queue(16);
         let mut sent = |from: u64, to: u64, congested| {
             let mut sent = 0;
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn destinations_share_bytes_whatever_they_request() {
+    fn destinations_get_equal_bytes_regardless_of_datagram_size() {
         let mut queue = queue(8_192);
         // One destination has many short datagrams, one has a few, and one has long ones.
         for (to, count, weight) in [(0, 500, 1), (1, 20, 10), (2, 20, 20)] {

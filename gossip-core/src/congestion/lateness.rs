@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_lasting_delay_counts_in_full_and_it_fades() {
+    fn lateness_grows_stepwise_and_decays() {
         let at = |millis: u64| Instant::from_micros(millis * MILLISECOND);
         let second = Duration::from_secs(1);
         let mut lateness = Lateness::default();

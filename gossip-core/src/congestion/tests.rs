@@ -119,7 +119,7 @@ fn packet_is_lost_once_a_later_one_is_acknowledged() {
 }
 
 #[test]
-fn silent_peer_gets_two_packets_and_then_loses_its_duties() {
+fn silent_peer_gets_two_packets_and_then_loses_its_delegated_ones() {
     let mut bench = Bench::new();
     bench.push_bulk(0, 11);
     assert_eq!(bench.sent().len(), 6);
@@ -131,7 +131,7 @@ fn silent_peer_gets_two_packets_and_then_loses_its_duties() {
 }
 
 #[test]
-fn queue_of_a_near_peer_survives_a_second_of_timeouts() {
+fn queue_survives_a_second_of_timeouts_at_a_short_rtt() {
     let mut bench = Bench::new();
     bench.push_bulk(0, 1);
     bench.sent();
@@ -150,7 +150,7 @@ fn queue_of_a_near_peer_survives_a_second_of_timeouts() {
 }
 
 #[test]
-fn queue_for_a_lagging_peer_is_no_backlog() {
+fn queue_for_a_lagging_peer_does_not_count_as_backlog() {
     for is_lagging in [false, true] {
         let mut bench = Bench::new();
         bench.push_bulk(0, 200);
@@ -206,12 +206,12 @@ fn ambiguous_ack_gives_no_rtt_sample() {
 }
 
 #[test]
-fn ack_of_an_answer_does_not_cancel_a_duty_that_waits() {
+fn ack_of_a_response_does_not_cancel_a_queued_delegation() {
     let mut bench = Bench::new();
-    let duty = bench.packet(true);
-    bench.push(0, Packet { has_duty: false, ..duty });
+    let delegated = bench.packet(true);
+    bench.push(0, Packet { has_duty: false, ..delegated });
     bench.push_bulk(0, 5);
-    bench.push(0, duty);
+    bench.push(0, delegated);
     assert_eq!(bench.sent().len(), 6);
     bench.wait(40);
     bench.ack(0, Load::NONE, &[1]);
@@ -219,7 +219,7 @@ fn ack_of_an_answer_does_not_cancel_a_duty_that_waits() {
 }
 
 #[test]
-fn silent_peer_is_tried_again_with_one_duty() {
+fn silent_peer_is_retried_with_one_delegated_packet() {
     let mut bench = Bench::new();
     for _ in 0..2 {
         bench.push_bulk(0, 1);
@@ -305,7 +305,7 @@ fn batching_publisher() -> Bench {
 }
 
 #[test]
-fn only_bulk_packets_of_other_publishers_excuse_slow_relays() {
+fn only_bulk_packets_of_other_publishers_count_as_relay_throughput() {
     for is_bulk in [false, true] {
         let mut bench = batching_publisher();
         for _ in 0..500 {

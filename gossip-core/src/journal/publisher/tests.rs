@@ -92,7 +92,7 @@ fn buffer_accepts_a_burst_but_no_standing_queue() {
 }
 
 #[test]
-fn other_topics_fill_up_a_turn_by_bytes_and_a_busy_one_leaves_room() {
+fn topics_share_a_turn_by_bytes_without_starvation() {
     let mut publisher = Publisher::default();
     let large = offer("a", &[0; 10_000]);
     publisher.push(NOW, large, OPEN, true).unwrap();

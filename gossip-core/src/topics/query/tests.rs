@@ -333,7 +333,7 @@ fn flood_of_large_calls_leaves_room_for_other_topics() {
 }
 
 #[test]
-fn undelivered_answers_leave_room_for_other_members() {
+fn undelivered_responses_leave_room_for_other_members() {
     let mut world = World::new(Config::lan(), 20);
     let mut queries = queries();
     let large = alloc::vec![7; 1 << 20];

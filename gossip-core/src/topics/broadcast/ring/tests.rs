@@ -32,7 +32,7 @@ fn parts_cover_a_range_that_wraps_around() {
 }
 
 #[test]
-fn nearest_skips_this_node_and_departed() {
+fn nearest_skips_this_node_and_departed_members() {
     let mut world = World::new(Config::lan(), 3);
     let ring = |world: &World| {
         let nearest = |sixteenths| {

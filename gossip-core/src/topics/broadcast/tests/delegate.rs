@@ -188,7 +188,7 @@ fn silent_member_is_avoided_for_a_while() {
 }
 
 #[test]
-fn only_member_of_a_part_gets_seven_copies() {
+fn sole_member_of_a_part_gets_six_retransmissions() {
     let mut bench = Bench::new(1);
     assert_eq!(publish(&mut bench, b"x"), [(id(1), Part::Leaf)]);
     for _ in 1..7 {
@@ -204,7 +204,7 @@ fn only_member_of_a_part_gets_seven_copies() {
 }
 
 #[test]
-fn unacknowledged_bytes_bound_what_a_node_publishes() {
+fn publish_is_busy_while_too_much_is_unacknowledged() {
     let mut bench = Bench::new(5);
     let payload = [7; 1_000];
     let publish = |bench: &mut Bench| {

@@ -63,7 +63,7 @@ fn head_triggers_a_request_for_all_unexpired_messages() {
 }
 
 #[test]
-fn young_messages_are_a_gap_once_their_origin_has_dropped_them() {
+fn unexpired_messages_are_a_gap_once_their_origin_has_dropped_them() {
     for (sender, reports) in [(1, vec![Gap(2, 3)]), (2, vec![])] {
         let mut bench = long_running(Config::lan());
         assert_eq!(bench.reports([bench.copy(1), bench.copy(4)]), [delivered(1)]);

@@ -234,7 +234,7 @@ fn message_that_ends_a_hole_is_accepted_at_the_hole_limit() {
 }
 
 #[test]
-fn false_count_hides_no_gap() {
+fn false_continuation_count_does_not_hide_a_gap() {
     let mut bench = Bench::new(3);
     let [one, four] = [bench.copy(1), with_continuations(bench.copy(4), 2)];
     assert_eq!(bench.reports([one, four]), [delivered(1)]);
