@@ -163,6 +163,7 @@ pub struct KeysConfig {
     /// long as it is among the most recent `max / 9` removals (about 14,000 by default).
     ///
     /// Presets: 1 h.
+    #[doc(alias = "tombstone")]
     pub grace: Duration,
     /// The wall clock skew between two members above which they report
     /// [`ClockDiffers`](crate::DetectorEvent::ClockDiffers). Range: 0 to 30 days. Presets: 60 s.
@@ -181,6 +182,7 @@ pub struct BroadcastConfig {
     /// A member that is unreachable for longer gets a [gap](crate::TopicEvent::Gap).
     ///
     /// Presets: 30 s.
+    #[doc(alias = "retention")]
     pub window: Duration,
     /// The size of the retransmit buffer in bytes. Range: 4 KiB to 2^40.
     ///

@@ -75,7 +75,7 @@ struct Setup {
     key_ring: KeyRing,
 }
 
-/// Construction.
+/// **Construction**: creating a node with all protocols, or with some.
 impl<A: Address> Node<A> {
     /// Creates a node with all protocols attached. Use [`builder`](Self::builder) to attach only some.
     ///
@@ -145,6 +145,7 @@ impl<A: Address> NodeBuilder<A> {
     /// - To rotate a key, add the new key, then promote it, and then remove the old key.
     /// - To enable encryption, add the key, then set the mode to `Prefer`, and then to `Require`. From `Prefer`
     ///   onwards, a member without the key or without this protocol is cut off.
+    #[doc(alias = "encryption")]
     pub fn seal(mut self) -> Self {
         self.seal = Some(|node, setup| {
             let State { config, table, .. } = &node.membership.state;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 
 use super::route;
-use crate::id::ShortId;
+
 use crate::member::message::Record;
 use crate::membership::Membership;
 use crate::membership::context::State;
@@ -13,23 +13,20 @@ use crate::transport::requests::{Delivered, InFlight};
 use crate::transport::source::{Reply, Source, Via};
 use crate::util::log::debug;
 use crate::wire::kind::{KEY_WANT, RECORD, WIDE_RECORD};
-use crate::wire::{Channel, ENVELOPE, ReadError, SEALED, Unsealed};
-use crate::{
-    Address, ConnectionOutcome, Instant, Member, Node, Reject, RequestId, SealKeyId, SealMode,
-    Stats,
-};
+use crate::wire::{Channel, ReadError, Unsealed};
+use crate::{Address, ConnectionOutcome, Instant, Node, Reject, RequestId, Stats};
 
 /// The maximum datagram length on any network.
 const MAX_DATAGRAM: usize = 65_535;
 
 /// An accepted datagram or frame.
-struct Opened<'b> {
-    content: Unsealed<'b>,
+pub(super) struct Opened<'b> {
+    pub(super) content: Unsealed<'b>,
     /// One bit for each of the first 128 messages, set if the message is a member record that is already known.
     known: u128,
 }
 
-/// Inputs, which the driver calls when a packet arrives or a deadline passes.
+/// **Inputs**: what the driver calls when a packet arrives or a deadline passes.
 impl<A: Address> Node<A> {
     /// Handles a datagram received from `from`.
     ///
@@ -169,42 +166,6 @@ impl<A: Address> Node<A> {
         Ok(())
     }
 
-    /// Handles the `reply` of the seed `from` to a `request` from [`join_frame`](Self::join_frame).
-    ///
-    /// # Errors
-    ///
-    /// Returns the same errors as [`handle_datagram`](Self::handle_datagram).
-    pub fn handle_join_reply(
-        &mut self,
-        now: Instant,
-        from: &A,
-        request: &[u8],
-        reply: &mut [u8],
-    ) -> Result<(), Reject> {
-        self.advance(now);
-        let tag =
-            request.last_chunk().filter(|_| request[0] == SEALED).copied().unwrap_or_default();
-        let opened = self.open(reply, self.config().requests.max_frame, Channel::Reply(tag))?;
-        let table = &self.membership.state.table;
-        let mut source = Source::new(table, from, &opened.content, Via::Reply);
-        let mut reply = Reply::new(&source, 0, Vec::new());
-        self.receive(&opened, &mut source, &mut reply);
-        self.run_effects();
-        Ok(())
-    }
-
-    /// Reports that the connection for the request `id` was [accepted](ConnectionOutcome::Accepted) or
-    /// [refused](ConnectionOutcome::Refused).
-    ///
-    /// This input is optional. It lets the failure detector tell a stalled process from a crashed one; see
-    /// [`DetectorConfig::connection_evidence`](crate::DetectorConfig::connection_evidence). Call it as soon as `connect`
-    /// returns, before any TLS handshake, and only for a new connection. The request stays in flight, so follow a
-    /// refusal with [`retry_request`](Self::retry_request). The node infers the other outcomes.
-    #[inline(never)]
-    pub fn handle_connection(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
-        self.command(now, |base, _| base.on_connection(id, outcome));
-    }
-
     /// Reports that the request `id` failed, for example because the connection was refused or reset.
     ///
     /// This does nothing if the request is not in flight.
@@ -234,72 +195,11 @@ impl<A: Address> Node<A> {
         });
     }
 
-    /// Reports that the node at `from` belongs to another cluster or uses another protocol version.
-    ///
-    /// A join through that address then fails with [`JoinError::OtherCluster`](crate::JoinError::OtherCluster). A
-    /// driver with a stream transport can detect such a node by sending it an [`empty_frame`](Self::empty_frame).
-    pub fn handle_foreign(&mut self, from: &A) {
-        self.membership.on_foreign(&from.clone().canonical());
-    }
-
-    /// Checks the first bytes of an incoming frame, so that a driver can close an unwanted connection without reading
-    /// the rest.
-    ///
-    /// Pass at least 13 bytes, because a shorter prefix may not be enough to reject the frame. Passing this check does
-    /// not authenticate the frame.
-    ///
-    /// # Errors
-    ///
-    /// - [`Reject::Cluster`] if the frame belongs to another cluster.
-    /// - [`Reject::Unsealed`] if it is plaintext and this node requires encryption.
-    /// - [`Reject::UnknownKey`] if it is encrypted with a key that this node does not have.
-    pub fn check_frame(&self, start: &[u8]) -> Result<(), Reject> {
-        let Some((envelope, marks)) = start.split_first_chunk::<ENVELOPE>() else { return Ok(()) };
-        if envelope[1..5] != self.membership.state.transport.mark.tag {
-            return Err(Reject::Cluster);
-        }
-        if envelope[0] != SEALED {
-            let is_refused = self.seal_mode() == SealMode::Require;
-            return if is_refused { Err(Reject::Unsealed) } else { Ok(()) };
-        }
-        match marks.first_chunk() {
-            Some(&id)
-                if !self.attached.seal.get().is_some_and(|seal| seal.holds(SealKeyId(id))) =>
-            {
-                Err(Reject::UnknownKey(SealKeyId(id)))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Returns the peer that the first 17 bytes of a frame name as its sender, for per-peer limits.
-    ///
-    /// Returns `None` if the sender is unknown, the bytes fail [`check_frame`](Self::check_frame), or the frame is
-    /// encrypted for another node. The result is not authenticated until [`handle_request`](Self::handle_request) has
-    /// accepted the frame: anyone who has observed a peer's traffic can copy these bytes.
-    #[must_use]
-    pub fn frame_sender(&self, start: &[u8]) -> Option<&Member<A>> {
-        self.check_frame(start).ok()?;
-        let sender = ShortId(u32::from_le_bytes(*start.first_chunk::<ENVELOPE>()?.last_chunk()?));
-        let table = &self.membership.state.table;
-        if start[0] == SEALED {
-            // The nonce follows the key id, and begins with the target tag.
-            let target_tag = start.get(ENVELOPE + size_of::<SealKeyId>()..)?.first_chunk()?;
-            if !table.is_for_this_node(u32::from_le_bytes(*target_tag)) {
-                return None;
-            }
-        }
-        if sender == table.local().short {
-            return None;
-        }
-        self.member(&table.by_short(sender)?.member.id)
-    }
-
     /// Decrypts and validates a whole datagram or frame before any of it is handled, so that a rejected packet has no
     /// effect. Counts the records that are skipped as already known.
     // This and `receive` have several callers, but without inlining every datagram would pay for the calls.
     #[inline(always)]
-    fn open<'b>(
+    pub(super) fn open<'b>(
         &mut self,
         bytes: &'b mut [u8],
         max_len: usize,
@@ -340,7 +240,12 @@ impl<A: Address> Node<A> {
 
     /// Handles all messages of a datagram or request.
     #[inline(always)]
-    fn receive(&mut self, opened: &Opened<'_>, source: &mut Source<'_, A>, reply: &mut Reply) {
+    pub(super) fn receive(
+        &mut self,
+        opened: &Opened<'_>,
+        source: &mut Source<'_, A>,
+        reply: &mut Reply,
+    ) {
         if source.is_verified
             && let Some(id) = source.member
         {

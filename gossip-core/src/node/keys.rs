@@ -46,6 +46,7 @@ impl<A> Clone for Keys<'_, A> {
 
 impl<A> Copy for Keys<'_, A> {}
 
+/// **Reading**: entries, limits and the state of replication.
 impl<'a, A: Address> Keys<'a, A> {
     /// Returns the entry for a key owned by `owner`.
     #[must_use]
@@ -142,13 +143,6 @@ impl<'a, A: Address> Keys<'a, A> {
         Ok(())
     }
 
-    /// Returns the name of a setting, such as `keys.max`, that made the last [`Node::restore_shared_keys`] skip keys,
-    /// or `None` if all keys fitted.
-    #[must_use]
-    pub fn restore_limit(self) -> Option<&'static str> {
-        Some(self.store()?.restore_limit?.setting())
-    }
-
     /// Returns whether this node [refuses keys](crate::KeyEvent::Refused) from its peers.
     #[must_use]
     pub fn is_refusing(self) -> bool {
@@ -163,12 +157,6 @@ impl<'a, A: Address> Keys<'a, A> {
         self.store().map_or(0, |store| store.records.fingerprint())
     }
 
-    /// Returns a fingerprint of only the shared keys and their tombstones.
-    #[must_use]
-    pub fn shared_fingerprint(self) -> u64 {
-        self.store().map_or(0, |store| store.shared_fingerprint)
-    }
-
     /// Returns whether the store has converged, meaning that peers have this node's writes and this node has theirs.
     ///
     /// This is the case if the last few peers had an identical store and no rumour is active. It is also the case if
@@ -176,6 +164,7 @@ impl<'a, A: Address> Keys<'a, A> {
     /// writing, that comparison runs every 25 [anti-entropy intervals](crate::RepairConfig::interval) (5 s by default).
     /// If this node itself writes continuously, use [`Node::keys_barrier`] instead.
     #[must_use]
+    #[doc(alias = "converged")]
     pub fn is_settled(self) -> bool {
         self.is_complete_and(|keys| keys.are_keys_settled(&self.0.membership))
     }
@@ -219,12 +208,6 @@ impl<'a, A: Address> Keys<'a, A> {
         self.is_complete_and(|keys| keys.has_passed(&self.0.membership, barrier))
     }
 
-    /// Returns whether keys are still quarantined by [`Node::quarantine_shared_keys`].
-    #[must_use]
-    pub fn has_quarantine(self) -> bool {
-        self.store().is_some_and(|store| store.quarantine.is_some())
-    }
-
     /// Returns whether the node refuses no keys and meets a condition. A node without a store always does.
     fn is_complete_and(self, condition: impl FnOnce(&ReplicatedKeys) -> bool) -> bool {
         self.0.attached.keys.get().is_none_or(|keys| !keys.is_refusing() && condition(keys))
@@ -253,7 +236,30 @@ impl<'a, A: Address> Keys<'a, A> {
     }
 }
 
-/// The key-value store. If it is not attached, commands return [`CommandError::NotAttached`] and reads find nothing.
+/// **Hooks for drivers**: the state that a driver needs to maintain a keys file.
+impl<A: Address> Keys<'_, A> {
+    /// Returns the name of a setting, such as `keys.max`, that made the last [`Node::restore_shared_keys`] skip keys,
+    /// or `None` if all keys fitted.
+    #[must_use]
+    pub fn restore_limit(self) -> Option<&'static str> {
+        Some(self.store()?.restore_limit?.setting())
+    }
+
+    /// Returns whether keys are still quarantined by [`Node::quarantine_shared_keys`].
+    #[must_use]
+    pub fn has_quarantine(self) -> bool {
+        self.store().is_some_and(|store| store.quarantine.is_some())
+    }
+
+    /// Returns a fingerprint of only the shared keys and their tombstones.
+    #[must_use]
+    pub fn shared_fingerprint(self) -> u64 {
+        self.store().map_or(0, |store| store.shared_fingerprint)
+    }
+}
+
+/// **Key-value store**: writing, syncing and saving keys. If the store is not attached, commands return
+/// [`CommandError::NotAttached`] and reads find nothing.
 impl<A: Address> Node<A> {
     /// Returns a read-only view of the key-value store.
     #[must_use]
@@ -294,6 +300,7 @@ impl<A: Address> Node<A> {
     ///   specific limit.
     /// - [`CommandError::KeyFrozen`] if the shared key has a forged timestamp that no write can exceed.
     /// - [`CommandError::Stopped`] if this node has stopped.
+    #[doc(alias = "ttl")]
     pub fn set_key(
         &mut self,
         now: Instant,
@@ -358,23 +365,6 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Appends one page of the output of [`export_shared_keys`](Self::export_shared_keys) to `bytes`.
-    ///
-    /// Pass 0 as `place` for the first page. Returns the `place` of the next page, or `None` after the last page. The
-    /// node may keep running between pages.
-    pub fn export_shared_page(
-        &self,
-        now: Instant,
-        place: usize,
-        bytes: &mut Vec<u8>,
-    ) -> Option<usize> {
-        self.attached.keys.get()?.store().save_shared(
-            now.max(self.membership.state.now),
-            place,
-            bytes,
-        )
-    }
-
     /// Restores exported shared keys, and returns the number of records added, including tombstones.
     ///
     /// Call this after [`set_wall_clock`](Self::set_wall_clock) and before the node joins. `away` is the time since the
@@ -398,26 +388,7 @@ impl<A: Address> Node<A> {
         self.command_keys(now, |keys, base| keys.restore_shared_keys(base, bytes, away))?
     }
 
-    /// Holds back the keys of a legacy export from replication until the node has checked that the cluster has not
-    /// removed them.
-    ///
-    /// This applies only to exports from 0.1.0, which have no version history. Returns whether any keys
-    /// were quarantined. `written_at` is the time of the export in Unix milliseconds.
-    ///
-    /// Call this unless you know that the export is younger than [`KeysConfig::grace`](crate::KeysConfig::grace). Call
-    /// it after [`restore_shared_keys`](Self::restore_shared_keys) and before the node joins, and repeat it with the
-    /// same bytes after every restart until [`Keys::has_quarantine`] returns `false`.
-    ///
-    /// Quarantined keys remain readable locally. If the cluster has one of them in the same version and was running
-    /// after the export, the node drops the keys that the cluster does not have and reports them in
-    /// [`KeyEvent::Dropped`](crate::KeyEvent::Dropped). Any other cluster receives all the keys, including removed
-    /// ones. That is the case if it started empty or from an earlier export, or has since changed or removed every key.
-    pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
-        self.command_keys(now, |keys, base| keys.quarantine_shared_keys(base, bytes, written_at))
-            .unwrap_or(false)
-    }
-
-    fn command_keys<T>(
+    pub(super) fn command_keys<T>(
         &mut self,
         now: Instant,
         command: impl FnOnce(&mut ReplicatedKeys, &mut Membership<A>) -> T,
@@ -430,7 +401,7 @@ impl<A: Address> Node<A> {
     }
 }
 
-/// The wall clock, which orders writes to shared keys.
+/// **Wall clock**: the time that orders writes to shared keys.
 impl<A: Address> Node<A> {
     /// Sets the wall clock, in milliseconds since the Unix epoch.
     ///

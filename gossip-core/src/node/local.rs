@@ -61,6 +61,7 @@ impl<A> Local<A> {
 
     /// Sets the keyring, which the node uses to encrypt and authenticate its traffic.
     #[must_use]
+    #[doc(alias = "encryption")]
     pub fn key_ring(self, keys: impl Into<KeyRing>) -> Self {
         Self { key_ring: keys.into(), ..self }
     }

@@ -1,17 +1,16 @@
 //! The membership API of a node.
 
+use alloc::vec::Vec;
 use core::time::Duration;
 
-use alloc::vec::Vec;
-
 use crate::membership::Membership;
-use crate::transport::slots::{MAX_PER_CLASS, Traffic, Usage};
+use crate::transport::slots::{Traffic, Usage};
 use crate::{
-    Address, Bottleneck, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId,
-    SendId, Stats, Verdict,
+    Address, CommandError, Config, Delivery, Instant, JoinId, Member, Node, NodeId, SendId, Stats,
+    Verdict,
 };
 
-/// Joining and leaving.
+/// **Joining and leaving**: finding the cluster through seeds, and stopping.
 impl<A: Address> Node<A> {
     /// Joins a cluster by contacting all `seeds` concurrently, and then fetches the member list.
     ///
@@ -62,34 +61,6 @@ impl<A: Address> Node<A> {
         self.membership.seeds.awaited(&self.membership.state.table)
     }
 
-    /// Returns whether a [`join`](Self::join) still waits for a response from any of its seeds.
-    #[must_use]
-    pub fn has_pending_join(&self) -> bool {
-        self.membership.seeds.unanswered().next().is_some()
-    }
-
-    /// Iterates over the seeds that have responded in the joins in progress, each with the id of the node that did.
-    ///
-    /// A seed that is not that node's address may be a load balancer.
-    pub fn responsive_seeds(&self) -> impl Iterator<Item = (&A, NodeId)> {
-        self.membership.seeds.answered()
-    }
-
-    /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.
-    ///
-    /// Until a seed responds, the node then tells members that join through it that it is still joining, as it does
-    /// for unresponsive addresses. See [`Keys::is_caught_up`](crate::Keys::is_caught_up).
-    pub fn expect_seeds(&mut self, are_expected: bool) {
-        self.membership.expect_seeds(are_expected);
-    }
-
-    /// Sets whether the driver still tries the backends of a load balancer with [`join_frame`](Self::join_frame).
-    ///
-    /// Meanwhile, for up to `join.timeout`, the node does not form a new cluster with the newcomers that it has met.
-    pub fn expect_backends(&mut self, are_expected: bool) {
-        self.membership.seeds.expects_backends = are_expected;
-    }
-
     /// Starts a graceful leave, so that other members see this node as having left rather than failed.
     ///
     /// The node first waits until its reliable sends and calls have finished, all live members have its published
@@ -128,7 +99,7 @@ impl<A: Address> Node<A> {
     }
 }
 
-/// The member list.
+/// **Members**: this node's current view of the member list.
 impl<A: Address> Node<A> {
     /// Returns an iterator over all known members, including this node and **including members that are dead or have
     /// left**.
@@ -193,6 +164,7 @@ impl<A: Address> Node<A> {
     /// rumour or catch-up is in progress. A node with no peers and no join in progress also counts as converged. Clock
     /// skew is not considered; see [`is_clock_wrong`](Self::is_clock_wrong).
     #[must_use]
+    #[doc(alias = "converged")]
     pub fn is_settled(&self) -> bool {
         self.membership.is_settled()
     }
@@ -210,12 +182,13 @@ impl<A: Address> Node<A> {
     ///
     /// - [`CommandError::UnknownMember`] if the member is not known.
     /// - [`CommandError::Live`] if the member is this node, or is still live and this node is not isolated.
+    #[doc(alias = "prune")]
     pub fn forget(&mut self, now: Instant, id: NodeId) -> Result<(), CommandError> {
         self.command(now, |base, protocols| base.forget(protocols, id))
     }
 }
 
-/// The local node's record, health and statistics.
+/// **This node**: its record, health and counters.
 impl<A: Address> Node<A> {
     /// Returns this node's own entry in the member list.
     #[must_use]
@@ -344,7 +317,7 @@ impl<A: Address> Node<A> {
     }
 }
 
-/// Direct messages to one member.
+/// **Direct messages**: best-effort and reliable delivery to one member.
 impl<A: Address> Node<A> {
     /// Sends `payload` to another member, which receives it as
     /// [`MessageEvent::Received`](crate::MessageEvent::Received).
@@ -431,43 +404,5 @@ impl<A: Address> Node<A> {
     /// Returns [`CommandError::RequestsDisabled`] for [`Delivery::Request`] if requests are disabled.
     pub fn max_payload(&self, delivery: Delivery) -> Result<usize, CommandError> {
         delivery.max_payload(self.config())
-    }
-
-    /// Returns the limit that a new reliable send to `to` should wait for, or `None` if it can start now.
-    ///
-    /// The limits are 16 requests in flight to one member, and three quarters of
-    /// [`max_in_flight`](crate::RequestsConfig::max_in_flight) in total. Beyond that total, a member can use the
-    /// [reserve](Self::enable_request_reserve), or else another eighth for its only request. [`send`](Self::send)
-    /// does not enforce these limits. [`send_reliable`](Self::send_reliable) and [`call`](Self::call) do, but count the
-    /// 16 for each size class.
-    #[must_use]
-    pub fn request_bottleneck(&self, to: NodeId) -> Option<Bottleneck> {
-        let slots = &self.membership.state.transport.requests.slots;
-        slots.find_for(to, slots.of_member(to).len() < MAX_PER_CLASS).err()
-    }
-
-    /// Allows 192 requests beyond [`max_in_flight`](crate::RequestsConfig::max_in_flight), for members that have few
-    /// in flight.
-    ///
-    /// Calls and reliable sends to healthy members then continue while a hundred others are unresponsive. The adapters
-    /// enable the reserve. This does nothing if `max_in_flight` is below its preset of 64.
-    pub fn enable_request_reserve(&mut self) {
-        self.membership.state.transport.requests.slots.enable_reserve();
-    }
-
-    /// Sets whether this node rejects incoming reliable sends, in order to apply backpressure.
-    ///
-    /// The senders get [`MessageEvent::Refused`](crate::MessageEvent::Refused). A node acknowledges a payload as soon
-    /// as it is in the node's own event queue. A driver that moves events into bounded queues should therefore call
-    /// this before each [`handle_request`](Self::handle_request), with `true` if those queues are full.
-    pub fn refuse_payloads(&mut self, refuses: bool) {
-        self.membership.refuses_payloads = refuses;
-    }
-
-    /// Sets whether the application still has data to send, for example after [`CommandError::Busy`].
-    ///
-    /// [`leave`](Self::leave) waits until the backlog is cleared, within its timeout.
-    pub fn set_backlog(&mut self, now: Instant, has_backlog: bool) {
-        self.command(now, |base, _| base.has_backlog = has_backlog);
     }
 }

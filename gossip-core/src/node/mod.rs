@@ -18,6 +18,8 @@ mod topics;
 
 mod seal;
 
+mod hooks;
+
 mod attached;
 #[cfg(any(test, feature = "inspect"))]
 pub(crate) mod decode;

@@ -6,12 +6,9 @@ use super::route;
 use crate::transport::draft::Draft;
 use crate::transport::outbox::verifying_ping;
 use crate::wire::{Channel, Protection, SealTag, Sent, Writer};
-use crate::{
-    Address, Event, Instant, Node, NodeId, Request, RequestId, RequestInfo, SealMode, Stats,
-    Transmit,
-};
+use crate::{Address, Event, Instant, Node, NodeId, Request, SealMode, Stats, Transmit};
 
-/// Outputs, which the driver drains after inputs and commands.
+/// **Outputs**: what the driver drains after inputs and commands.
 impl<A: Address> Node<A> {
     /// Encodes the next outgoing datagram into `buf` and returns it.
     ///
@@ -66,15 +63,6 @@ impl<A: Address> Node<A> {
         Some(request)
     }
 
-    /// Describes the request `id`, for a driver that pools connections.
-    ///
-    /// Returns `None` once the request has ended, for example because its member died. The driver can then close its
-    /// connection before the deadline.
-    #[must_use]
-    pub fn request_info(&self, id: RequestId) -> Option<RequestInfo> {
-        self.membership.state.transport.requests.info(id)
-    }
-
     /// Returns the oldest queued event, if any.
     #[must_use = "an event is returned once"]
     pub fn poll_event(&mut self) -> Option<Event<A>> {
@@ -92,32 +80,6 @@ impl<A: Address> Node<A> {
     pub fn poll_timeout(&self) -> Option<Instant> {
         debug_assert_eq!(self.next_deadline, self.compute_deadline());
         self.next_deadline
-    }
-
-    /// Returns a request frame with no messages, for testing whether a node belongs to this cluster.
-    ///
-    /// A node of this cluster replies to the frame, and any other node rejects it. See
-    /// [`handle_foreign`](Self::handle_foreign).
-    #[must_use]
-    pub fn empty_frame(&mut self) -> Vec<u8> {
-        self.frame_for_seed(&mut [])
-    }
-
-    /// Returns a request frame that joins the cluster of whichever node receives it.
-    ///
-    /// A load balancer sends all datagrams of one node to the same backend, which may be that node itself or another
-    /// newcomer. A new connection can reach another backend. Pass the reply to
-    /// [`handle_join_reply`](Self::handle_join_reply).
-    #[must_use]
-    pub fn join_frame(&mut self) -> Vec<u8> {
-        self.frame_for_seed(&mut [self.membership.seeds.draft().into()])
-    }
-
-    fn frame_for_seed(&mut self, drafts: &mut [Draft]) -> Vec<u8> {
-        let mut frame = Vec::new();
-        let own = self.local().address().clone();
-        self.write_frame(&mut frame, &own, None, None, Channel::Request, drafts);
-        frame
     }
 
     /// Writes the next datagram. Returns its destination and length.

@@ -9,7 +9,7 @@ use super::Node;
 use crate::member::ranking::{Ranking, Scores};
 use crate::{Address, Member, Status};
 
-/// Sharding work across members.
+/// **Sharding**: assigning work to members by rendezvous hashing.
 impl<A: Address> Node<A> {
     /// Returns the member responsible for `key`, chosen by rendezvous hashing.
     ///
@@ -109,6 +109,7 @@ impl<'a, 't, A: Address, F: FnMut(&Member<A>) -> bool> Owners<'a, 't, A, F> {
     /// Keeps only the members for which `fits` returns `true`, without changing their order.
     ///
     /// The predicate is called lazily, on only as many members as are needed to find the owners.
+    #[doc(alias = "filter")]
     pub fn among(
         self,
         mut fits: impl FnMut(&Member<A>) -> bool,
@@ -122,6 +123,7 @@ impl<'a, 't, A: Address, F: FnMut(&Member<A>) -> bool> Owners<'a, 't, A, F> {
     ///
     /// The best member for each value ranks before the second-best member for any value. Two owners therefore share a
     /// value only if there are more owners than values. Members without the tag are treated as sharing one value.
+    #[doc(alias = "spread")]
     pub fn apart(self, tag: &'t str) -> Self {
         Self { apart: Some(tag), ..self }
     }

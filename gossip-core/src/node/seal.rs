@@ -8,7 +8,8 @@ use crate::membership::Membership;
 use crate::seal::Seal;
 use crate::{Address, Instant, Node, SealError, SealKey, SealKeyId, SealKeyStatus, SealMode};
 
-/// Encryption. If it is not attached, commands return [`SealError::NotAttached`] and the keyring is empty.
+/// **Encryption** (`seal` in the API): managing the keyring. If encryption is not attached, commands return
+/// [`SealError::NotAttached`] and the keyring is empty.
 impl<A: Address> Node<A> {
     /// Returns the encryption keys in this node's keyring, starting with the primary key.
     #[must_use]

@@ -8,12 +8,11 @@ use crate::topics::Topics;
 use crate::topics::query::call::max_call;
 use crate::topics::query::max_query_payload;
 use crate::{
-    Address, Bottleneck, CommandError, Instant, Node, NodeId, Order, QueryId, QuestionId, Targets,
-    Topic,
+    Address, CommandError, Instant, Node, NodeId, Order, QueryId, QuestionId, Targets, Topic,
 };
 
-/// Publish/subscribe. If topics are not attached, commands return [`CommandError::NotAttached`] and the other methods
-/// do nothing.
+/// **Publish/subscribe**: broadcasting to all members. If topics are not attached, commands return
+/// [`CommandError::NotAttached`] and the other methods do nothing.
 impl<A: Address> Node<A> {
     /// Publishes a message to all members, and returns its sequence number.
     ///
@@ -68,26 +67,6 @@ impl<A: Address> Node<A> {
         }
     }
 
-    /// Returns the next event if it is a topic message, without copying the payload.
-    ///
-    /// Returns `None` if the queue is empty or the next event is of another kind. For maximum throughput, call this
-    /// before each [`poll_event`](Self::poll_event). It is optional, because `poll_event` returns any message that you
-    /// do not take here.
-    #[cfg(target_has_atomic = "ptr")]
-    #[must_use = "a message is returned once"]
-    pub fn poll_message(&mut self) -> Option<crate::TopicMessage> {
-        use crate::events::Report;
-
-        let events = &mut self.membership.state.events;
-        let Report::Message(..) = events.peek()? else { return None };
-        let Report::Message(origin, whole) = events.pop()? else { return None };
-        let topic = whole.topic;
-        let sequence = whole.number;
-        let hops = whole.hops;
-        let payload = whole.payload.into_shared();
-        Some(crate::TopicMessage { topic, origin, sequence, hops, payload })
-    }
-
     fn command_topics<T>(
         &mut self,
         now: Instant,
@@ -102,7 +81,7 @@ impl<A: Address> Node<A> {
     }
 }
 
-/// Queries and calls, which are part of the topics protocol.
+/// **Queries and calls**: requests with responses. They are part of the topics protocol.
 impl<A: Address> Node<A> {
     /// Sends a query to `targets`. The responses and the outcome are reported as [`QueryEvent`](crate::QueryEvent)s.
     ///
@@ -150,6 +129,7 @@ impl<A: Address> Node<A> {
     /// - [`CommandError::Busy`] if a [concurrency limit](Self::call_bottleneck) has been reached. Retry after a call or
     ///   a request finishes.
     /// - [`CommandError::Stopped`] if this node has stopped.
+    #[doc(alias = "rpc")]
     pub fn call(
         &mut self,
         now: Instant,
@@ -163,31 +143,6 @@ impl<A: Address> Node<A> {
         self.command_topics(now, |topics, cx| {
             topics.queries.call(cx, to, topic, payload, timeout, checked_at)
         })
-    }
-
-    /// Returns the concurrency limit that a [call](Self::call) of `len` bytes must wait for, or `None` if it can start
-    /// now.
-    ///
-    /// Calls larger than [`max_question`](Self::max_question) use a stream, and are subject to additional limits:
-    ///
-    /// | Scope | All calls | Calls over a stream |
-    /// | --- | --- | --- |
-    /// | one topic on one member | a window of up to 96 open calls | 4 MiB of open calls |
-    /// | one member | 128 open calls | [16 requests or 1 MiB](Self::send_reliable) in flight per size class |
-    /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
-    ///
-    /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and less than
-    /// about twice their usual time. It at least halves when responses arrive too late. Once any topic exceeds 32, each
-    /// may have at most three calls for every unused one of the 128.
-    #[must_use]
-    pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
-        let requests = &self.membership.state.transport.requests;
-        self.attached
-            .topics
-            .get()?
-            .queries
-            .free_slot(self.membership.state.now, self.config(), requests, to, topic, len)
-            .err()
     }
 
     /// Returns the maximum payload size of a [query](Self::query), and of a call that is sent as a datagram.
@@ -240,20 +195,6 @@ impl<A: Address> Node<A> {
         if let Some(topics) = self.attached.topics.get_mut() {
             topics.queries.refuse(topic);
         }
-    }
-
-    /// Returns whether the sender of a query or call is still waiting for this node's response.
-    ///
-    /// An overloaded application can use this to skip work that is no longer needed.
-    #[must_use]
-    pub fn is_question_open(&self, now: Instant, question: &QuestionId) -> bool {
-        self.attached.topics.get().is_some_and(|topics| topics.queries.is_open(now, question))
-    }
-
-    /// Returns when the sender of a query or call stops waiting, or `None` if this node no longer has the query.
-    #[must_use]
-    pub fn question_deadline(&self, question: &QuestionId) -> Option<Instant> {
-        self.attached.topics.get()?.queries.deadline(question)
     }
 
     /// Responds to a query or call.

@@ -9,7 +9,7 @@ use crate::member::zone::label::Zone;
 use crate::member::zone::rtts::between;
 use crate::{Address, Member, NodeId, Status};
 
-/// RTT estimates, based on zones.
+/// **Latency**: RTT estimates, based on zones.
 impl<A: Address> Node<A> {
     /// Returns the estimated RTT between any two members, without sending any packets.
     ///

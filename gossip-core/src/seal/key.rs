@@ -65,6 +65,7 @@ impl Suite {
 ///
 /// Encryption provides no forward secrecy: a stolen key decrypts all traffic that was recorded under it.
 #[derive(Clone)]
+#[doc(alias = "encryption")]
 pub struct SealKey {
     id: SealKeyId,
     suite: Suite,

@@ -77,6 +77,7 @@ impl FromStr for SealMode {
 /// assert_eq!(text.parse(), Ok(ring));
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[doc(alias = "encryption")]
 pub struct KeyRing {
     /// The primary key is the first one.
     pub(crate) keys: Vec<SealKey>,

@@ -1,0 +1,311 @@
+//! The methods of a node that only a full-featured driver needs.
+
+use alloc::vec::Vec;
+
+use crate::id::ShortId;
+use crate::transport::draft::Draft;
+use crate::transport::slots::MAX_PER_CLASS;
+use crate::transport::source::{Reply, Source, Via};
+use crate::wire::{Channel, ENVELOPE, SEALED};
+use crate::{
+    Address, Bottleneck, ConnectionOutcome, Instant, Member, Node, NodeId, QuestionId, Reject,
+    RequestId, RequestInfo, SealKeyId, SealMode, Topic,
+};
+
+/// **Hooks for drivers**: connection handling, backpressure, seed discovery and the keys file. An application rarely
+/// calls these, and a minimal driver needs none of them.
+impl<A: Address> Node<A> {
+    /// Describes the request `id`, for a driver that pools connections.
+    ///
+    /// Returns `None` once the request has ended, for example because its member died. The driver can then close its
+    /// connection before the deadline.
+    #[must_use]
+    pub fn request_info(&self, id: RequestId) -> Option<RequestInfo> {
+        self.membership.state.transport.requests.info(id)
+    }
+
+    /// Reports that the connection for the request `id` was [accepted](ConnectionOutcome::Accepted) or
+    /// [refused](ConnectionOutcome::Refused).
+    ///
+    /// This input is optional. It lets the failure detector tell a stalled process from a crashed one; see
+    /// [`DetectorConfig::connection_evidence`](crate::DetectorConfig::connection_evidence). Call it as soon as
+    /// `connect` returns, before any TLS handshake, and only for a new connection. The request stays in flight, so
+    /// follow a refusal with [`retry_request`](Self::retry_request). The node infers the other outcomes.
+    #[inline(never)]
+    pub fn handle_connection(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
+        self.command(now, |base, _| base.on_connection(id, outcome));
+    }
+
+    /// Checks the first bytes of an incoming frame, so that a driver can close an unwanted connection without reading
+    /// the rest.
+    ///
+    /// Pass at least 13 bytes, because a shorter prefix may not be enough to reject the frame. Passing this check does
+    /// not authenticate the frame.
+    ///
+    /// # Errors
+    ///
+    /// - [`Reject::Cluster`] if the frame belongs to another cluster.
+    /// - [`Reject::Unsealed`] if it is plaintext and this node requires encryption.
+    /// - [`Reject::UnknownKey`] if it is encrypted with a key that this node does not have.
+    pub fn check_frame(&self, start: &[u8]) -> Result<(), Reject> {
+        let Some((envelope, marks)) = start.split_first_chunk::<ENVELOPE>() else { return Ok(()) };
+        if envelope[1..5] != self.membership.state.transport.mark.tag {
+            return Err(Reject::Cluster);
+        }
+        if envelope[0] != SEALED {
+            let is_refused = self.seal_mode() == SealMode::Require;
+            return if is_refused { Err(Reject::Unsealed) } else { Ok(()) };
+        }
+        match marks.first_chunk() {
+            Some(&id)
+                if !self.attached.seal.get().is_some_and(|seal| seal.holds(SealKeyId(id))) =>
+            {
+                Err(Reject::UnknownKey(SealKeyId(id)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the peer that the first 17 bytes of a frame name as its sender, for per-peer limits.
+    ///
+    /// Returns `None` if the sender is unknown, the bytes fail [`check_frame`](Self::check_frame), or the frame is
+    /// encrypted for another node. The result is not authenticated until [`handle_request`](Self::handle_request) has
+    /// accepted the frame: anyone who has observed a peer's traffic can copy these bytes.
+    #[must_use]
+    pub fn frame_sender(&self, start: &[u8]) -> Option<&Member<A>> {
+        self.check_frame(start).ok()?;
+        let sender = ShortId(u32::from_le_bytes(*start.first_chunk::<ENVELOPE>()?.last_chunk()?));
+        let table = &self.membership.state.table;
+        if start[0] == SEALED {
+            // The nonce follows the key id, and begins with the target tag.
+            let target_tag = start.get(ENVELOPE + size_of::<SealKeyId>()..)?.first_chunk()?;
+            if !table.is_for_this_node(u32::from_le_bytes(*target_tag)) {
+                return None;
+            }
+        }
+        if sender == table.local().short {
+            return None;
+        }
+        self.member(&table.by_short(sender)?.member.id)
+    }
+
+    /// Returns a request frame with no messages, for testing whether a node belongs to this cluster.
+    ///
+    /// A node of this cluster replies to the frame, and any other node rejects it. See
+    /// [`handle_foreign`](Self::handle_foreign).
+    #[must_use]
+    pub fn empty_frame(&mut self) -> Vec<u8> {
+        self.frame_for_seed(&mut [])
+    }
+
+    /// Reports that the node at `from` belongs to another cluster or uses another protocol version.
+    ///
+    /// A join through that address then fails with [`JoinError::OtherCluster`](crate::JoinError::OtherCluster). A
+    /// driver with a stream transport can detect such a node by sending it an [`empty_frame`](Self::empty_frame).
+    pub fn handle_foreign(&mut self, from: &A) {
+        self.membership.on_foreign(&from.clone().canonical());
+    }
+
+    /// Returns the limit that a new reliable send to `to` should wait for, or `None` if it can start now.
+    ///
+    /// The limits are 16 requests in flight to one member, and three quarters of
+    /// [`max_in_flight`](crate::RequestsConfig::max_in_flight) in total. Beyond that total, a member can use the
+    /// [reserve](Self::enable_request_reserve), or else another eighth for its only request. [`send`](Self::send)
+    /// does not enforce these limits. [`send_reliable`](Self::send_reliable) and [`call`](Self::call) do, but count the
+    /// 16 for each size class.
+    #[must_use]
+    pub fn request_bottleneck(&self, to: NodeId) -> Option<Bottleneck> {
+        let slots = &self.membership.state.transport.requests.slots;
+        slots.find_for(to, slots.of_member(to).len() < MAX_PER_CLASS).err()
+    }
+
+    /// Returns the concurrency limit that a [call](Self::call) of `len` bytes must wait for, or `None` if it can start
+    /// now.
+    ///
+    /// Calls larger than [`max_question`](Self::max_question) use a stream, and are subject to additional limits:
+    ///
+    /// | Scope | All calls | Calls over a stream |
+    /// | --- | --- | --- |
+    /// | one topic on one member | a window of up to 96 open calls | 4 MiB of open calls |
+    /// | one member | 128 open calls | [16 requests or 1 MiB](Self::send_reliable) in flight per size class |
+    /// | this node | 1,024 open calls | the [request limit](Self::request_bottleneck) |
+    ///
+    /// A window starts at 32, and grows while responses take less than two thirds of their timeouts and less than
+    /// about twice their usual time. It at least halves when responses arrive too late. Once any topic exceeds 32, each
+    /// may have at most three calls for every unused one of the 128.
+    #[must_use]
+    pub fn call_bottleneck(&self, to: NodeId, topic: Topic, len: usize) -> Option<Bottleneck> {
+        let requests = &self.membership.state.transport.requests;
+        self.attached
+            .topics
+            .get()?
+            .queries
+            .free_slot(self.membership.state.now, self.config(), requests, to, topic, len)
+            .err()
+    }
+
+    /// Allows 192 requests beyond [`max_in_flight`](crate::RequestsConfig::max_in_flight), for members that have few
+    /// in flight.
+    ///
+    /// Calls and reliable sends to healthy members then continue while a hundred others are unresponsive. The adapters
+    /// enable the reserve. This does nothing if `max_in_flight` is below its preset of 64.
+    pub fn enable_request_reserve(&mut self) {
+        self.membership.state.transport.requests.slots.enable_reserve();
+    }
+
+    /// Sets whether this node rejects incoming reliable sends, in order to apply backpressure.
+    ///
+    /// The senders get [`MessageEvent::Refused`](crate::MessageEvent::Refused). A node acknowledges a payload as soon
+    /// as it is in the node's own event queue. A driver that moves events into bounded queues should therefore call
+    /// this before each [`handle_request`](Self::handle_request), with `true` if those queues are full.
+    pub fn refuse_payloads(&mut self, refuses: bool) {
+        self.membership.refuses_payloads = refuses;
+    }
+
+    /// Sets whether the application still has data to send, for example after
+    /// [`CommandError::Busy`](crate::CommandError::Busy).
+    ///
+    /// [`leave`](Self::leave) waits until the backlog is cleared, within its timeout.
+    pub fn set_backlog(&mut self, now: Instant, has_backlog: bool) {
+        self.command(now, |base, _| base.has_backlog = has_backlog);
+    }
+
+    /// Returns whether the sender of a query or call is still waiting for this node's response.
+    ///
+    /// An overloaded application can use this to skip work that is no longer needed.
+    #[must_use]
+    pub fn is_question_open(&self, now: Instant, question: &QuestionId) -> bool {
+        self.attached.topics.get().is_some_and(|topics| topics.queries.is_open(now, question))
+    }
+
+    /// Returns when the sender of a query or call stops waiting, or `None` if this node no longer has the query.
+    #[must_use]
+    pub fn question_deadline(&self, question: &QuestionId) -> Option<Instant> {
+        self.attached.topics.get()?.queries.deadline(question)
+    }
+
+    /// Returns the next event if it is a topic message, without copying the payload.
+    ///
+    /// Returns `None` if the queue is empty or the next event is of another kind. For maximum throughput, call this
+    /// before each [`poll_event`](Self::poll_event). It is optional, because `poll_event` returns any message that you
+    /// do not take here.
+    #[cfg(target_has_atomic = "ptr")]
+    #[must_use = "a message is returned once"]
+    pub fn poll_message(&mut self) -> Option<crate::TopicMessage> {
+        use crate::events::Report;
+
+        let events = &mut self.membership.state.events;
+        let Report::Message(..) = events.peek()? else { return None };
+        let Report::Message(origin, whole) = events.pop()? else { return None };
+        let topic = whole.topic;
+        let sequence = whole.number;
+        let hops = whole.hops;
+        let payload = whole.payload.into_shared();
+        Some(crate::TopicMessage { topic, origin, sequence, hops, payload })
+    }
+
+    /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.
+    ///
+    /// Until a seed responds, the node then tells members that join through it that it is still joining, as it does
+    /// for unresponsive addresses. See [`Keys::is_caught_up`](crate::Keys::is_caught_up).
+    pub fn expect_seeds(&mut self, are_expected: bool) {
+        self.membership.expect_seeds(are_expected);
+    }
+
+    /// Returns whether a [`join`](Self::join) still waits for a response from any of its seeds.
+    #[must_use]
+    pub fn has_pending_join(&self) -> bool {
+        self.membership.seeds.unanswered().next().is_some()
+    }
+
+    /// Iterates over the seeds that have responded in the joins in progress, each with the id of the node that did.
+    ///
+    /// A seed that is not that node's address may be a load balancer.
+    pub fn responsive_seeds(&self) -> impl Iterator<Item = (&A, NodeId)> {
+        self.membership.seeds.answered()
+    }
+
+    /// Sets whether the driver still tries the backends of a load balancer with [`join_frame`](Self::join_frame).
+    ///
+    /// Meanwhile, for up to `join.timeout`, the node does not form a new cluster with the newcomers that it has met.
+    pub fn expect_backends(&mut self, are_expected: bool) {
+        self.membership.seeds.expects_backends = are_expected;
+    }
+
+    /// Returns a request frame that joins the cluster of whichever node receives it.
+    ///
+    /// A load balancer sends all datagrams of one node to the same backend, which may be that node itself or another
+    /// newcomer. A new connection can reach another backend. Pass the reply to
+    /// [`handle_join_reply`](Self::handle_join_reply).
+    #[must_use]
+    pub fn join_frame(&mut self) -> Vec<u8> {
+        self.frame_for_seed(&mut [self.membership.seeds.draft().into()])
+    }
+
+    /// Handles the `reply` of the seed `from` to a `request` from [`join_frame`](Self::join_frame).
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`handle_datagram`](Self::handle_datagram).
+    pub fn handle_join_reply(
+        &mut self,
+        now: Instant,
+        from: &A,
+        request: &[u8],
+        reply: &mut [u8],
+    ) -> Result<(), Reject> {
+        self.advance(now);
+        let tag =
+            request.last_chunk().filter(|_| request[0] == SEALED).copied().unwrap_or_default();
+        let opened = self.open(reply, self.config().requests.max_frame, Channel::Reply(tag))?;
+        let table = &self.membership.state.table;
+        let mut source = Source::new(table, from, &opened.content, Via::Reply);
+        let mut reply = Reply::new(&source, 0, Vec::new());
+        self.receive(&opened, &mut source, &mut reply);
+        self.run_effects();
+        Ok(())
+    }
+
+    /// Appends one page of the output of [`export_shared_keys`](Self::export_shared_keys) to `bytes`.
+    ///
+    /// Pass 0 as `place` for the first page. Returns the `place` of the next page, or `None` after the last page. The
+    /// node may keep running between pages.
+    pub fn export_shared_page(
+        &self,
+        now: Instant,
+        place: usize,
+        bytes: &mut Vec<u8>,
+    ) -> Option<usize> {
+        self.attached.keys.get()?.store().save_shared(
+            now.max(self.membership.state.now),
+            place,
+            bytes,
+        )
+    }
+
+    /// Holds back the keys of a legacy export from replication until the node has checked that the cluster has not
+    /// removed them.
+    ///
+    /// This applies only to exports from 0.1.0, which have no version history. Returns whether any keys
+    /// were quarantined. `written_at` is the time of the export in Unix milliseconds.
+    ///
+    /// Call this unless you know that the export is younger than [`KeysConfig::grace`](crate::KeysConfig::grace). Call
+    /// it after [`restore_shared_keys`](Self::restore_shared_keys) and before the node joins, and repeat it with the
+    /// same bytes after every restart until [`Keys::has_quarantine`](crate::Keys::has_quarantine) returns `false`.
+    ///
+    /// Quarantined keys remain readable locally. If the cluster has one of them in the same version and was running
+    /// after the export, the node drops the keys that the cluster does not have and reports them in
+    /// [`KeyEvent::Dropped`](crate::KeyEvent::Dropped). Any other cluster receives all the keys, including removed
+    /// ones. That is the case if it started empty or from an earlier export, or has since changed or removed every key.
+    pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
+        self.command_keys(now, |keys, base| keys.quarantine_shared_keys(base, bytes, written_at))
+            .unwrap_or(false)
+    }
+
+    fn frame_for_seed(&mut self, drafts: &mut [Draft]) -> Vec<u8> {
+        let mut frame = Vec::new();
+        let own = self.local().address().clone();
+        self.write_frame(&mut frame, &own, None, None, Channel::Request, drafts);
+        frame
+    }
+}
