@@ -18,7 +18,7 @@ const MAX_SHUFFLED: usize = 64;
 impl<A: Address> Table<A> {
     /// Returns the number of live peers in a group to which this node belongs.
     pub(crate) fn peer_count(&self, group: Group) -> usize {
-        self.groups.get(group).map_or(self.live_slots().len(), Trie::len)
+        self.groups.get(group).map_or(self.live_count(), Trie::len)
     }
 
     /// Iterates over the live peers in a group, in an arbitrary but reproducible order.

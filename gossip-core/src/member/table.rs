@@ -8,7 +8,7 @@ use super::addresses::Addresses;
 use super::annotations::{Annotation, Annotations};
 use super::groups::Groups;
 use super::zone::index::{Placement, Zones};
-use super::{Claim, Member, Meta, Slot, Status};
+use super::{Claim, Member, Meta, Phase, Slot, Status};
 use crate::id::ShortId;
 use crate::replica::{Records, grow, only};
 use crate::signed::BoxedProofs;
@@ -86,6 +86,19 @@ impl<A: Address> Table<A> {
         self.slot(LOCAL)
     }
 
+    pub(crate) fn local_id(&self) -> NodeId {
+        self.local().member.id
+    }
+
+    pub(crate) fn local_claim(&self) -> &Claim<A, Meta> {
+        &self.local().member.claim
+    }
+
+    /// Returns whether this node has announced that it has left.
+    pub(crate) fn has_left(&self) -> bool {
+        self.local_claim().phase == Phase::Left
+    }
+
     /// Returns the target tag of this generation of this node.
     pub(crate) fn local_tag(&self) -> u32 {
         self.local_tag
@@ -108,6 +121,11 @@ impl<A: Address> Table<A> {
     /// Returns the target tag of a member's generation.
     pub(crate) fn target_tag(&self, id: &NodeId, incarnation: Incarnation) -> u32 {
         self.cluster.target_tag(id, incarnation)
+    }
+
+    /// Returns the target tag of a member's current generation.
+    pub(crate) fn generation_tag(&self, member: &Member<A>) -> u32 {
+        self.target_tag(&member.id, member.incarnation())
     }
 
     /// Returns the nonce of a stateless ping. An ack with it proves that the member receives at its claimed address.
@@ -239,7 +257,7 @@ impl<A: Address> Table<A> {
     pub(crate) fn of_generation(&self, short: ShortId, generation_tag: u32) -> Option<&Member<A>> {
         let shown = self.records.all_by_short(short).filter(|slot| !slot.is_hidden());
         let mut members = shown.map(|slot| &slot.member);
-        members.find(|member| self.target_tag(&member.id, member.incarnation()) == generation_tag)
+        members.find(|member| self.generation_tag(member) == generation_tag)
     }
 
     /// Returns the member with this short id, if it is the only one.
@@ -261,6 +279,11 @@ impl<A: Address> Table<A> {
     /// Returns the live members except this node, in an arbitrary but reproducible order.
     pub(crate) fn live(&self) -> impl ExactSizeIterator<Item = &Slot<A>> {
         self.live.iter().map(|&slot| self.slot(slot))
+    }
+
+    /// Returns the number of live members except this node.
+    pub(crate) fn live_count(&self) -> usize {
+        self.live.len()
     }
 
     /// Returns the slots of the live members except this node, in the order of [`live`](Self::live).

@@ -6,7 +6,7 @@ use super::Membership;
 use super::protocol::{Notice, Protocols};
 use crate::id::encoded_len;
 use crate::member::limits::{max_address, max_meta};
-use crate::member::{Accusation, Level, Phase};
+use crate::member::{Accusation, Level};
 use crate::transport::draft::Draft;
 use crate::transport::requests::RequestKind;
 use crate::{Address, CommandError, JoinId, NodeId, Tags};
@@ -89,7 +89,7 @@ impl<A: Address> Membership<A> {
 
     pub(crate) fn set_address(&mut self, address: A) -> Result<(), CommandError> {
         // The next claim may still carry the previous metadata.
-        let meta_len = self.meta().len().max(self.state.table.local().member.claim.meta.len());
+        let meta_len = self.meta().len().max(self.state.table.local_claim().meta.len());
         let limit = max_address(&self.state.config, meta_len);
         if encoded_len(&address) > limit {
             return Err(CommandError::TooLarge { limit });
@@ -125,7 +125,7 @@ impl<A: Address> Membership<A> {
     }
 
     pub(crate) fn ensure_running(&self) -> Result<(), CommandError> {
-        if self.state.is_stopped || self.state.table.local().member.claim.phase == Phase::Left {
+        if self.state.is_stopped || self.state.table.has_left() {
             Err(CommandError::Stopped)
         } else {
             Ok(())

@@ -57,7 +57,7 @@ impl<A: Address> State<A> {
     }
 
     pub(crate) fn log_prefix(&self) -> Prefix {
-        Prefix { now: self.now, node: self.table.local().member.id }
+        Prefix { now: self.now, node: self.table.local_id() }
     }
 }
 
@@ -122,7 +122,7 @@ impl<A> Context<'_, A> {
     where
         A: Address,
     {
-        self.ping_once(with, Some(self.table.local().member.id));
+        self.ping_once(with, Some(self.table.local_id()));
     }
 
     /// Reports an event to the application. Returns whether the queue had room.
@@ -141,7 +141,7 @@ impl<A> Context<'_, A> {
     where
         A: Address,
     {
-        Prefix { now: self.now, node: self.table.local().member.id }
+        Prefix { now: self.now, node: self.table.local_id() }
     }
 
     /// Returns whether the event queue has room for a deferrable payload, and for an urgent one after it.

@@ -111,7 +111,7 @@ impl Gateway {
             wait.candidates.clone_from(&candidates);
             wait.restart_at(0);
         }
-        let rank = candidates.iter().position(|id| *id == cx.table.local().member.id);
+        let rank = candidates.iter().position(|id| *id == cx.table.local_id());
         let jitter =
             cx.table.local().short.0 % cx.table.zones.size(cx.table.own_zone()).max(1) as u32;
         let wait_timeouts =

@@ -163,7 +163,7 @@ impl<A: Address> Membership<A> {
     }
 
     pub(crate) fn local_id(&self) -> NodeId {
-        self.state.table.local().member.id
+        self.state.table.local_id()
     }
 
     pub(crate) fn detector(&self) -> &FailureDetector {
@@ -176,7 +176,7 @@ impl<A: Address> Membership<A> {
 
     /// Returns whether the last few peers had the same table, and no join, rumour or catch-up is in progress.
     pub(crate) fn is_settled(&self) -> bool {
-        self.replication.is_settled(self.state.table.live().len()) && self.seeds.is_idle()
+        self.replication.is_settled(self.state.table.live_count()) && self.seeds.is_idle()
     }
 
     pub(crate) fn is_joining(&self) -> bool {
@@ -190,7 +190,7 @@ impl<A: Address> Membership<A> {
 
     /// Returns whether the last few peers had the same members as this node.
     pub(crate) fn has_all_members(&self) -> bool {
-        self.replication.reconciler.is_settled(self.state.table.live().len())
+        self.replication.reconciler.is_settled(self.state.table.live_count())
     }
 
     /// Records a packet from a verified member, or a reply to a request.

@@ -79,7 +79,7 @@ impl<A: Address> Membership<A> {
             state.stats.members.implausible += 1;
             return;
         }
-        if *id == state.table.local().member.id {
+        if *id == state.table.local_id() {
             let condition = self.condition();
             reply.own_record |= self.claim.on_record(&mut self.state, claim, accusation, condition);
             return;

@@ -103,7 +103,7 @@ impl<A: Address> Membership<A> {
     fn ping(&mut self, to: NodeId, nonce: u32, attach: Option<NodeId>, ring: Option<u8>) {
         self.state.table.cache_slot(&to);
         if let Some(slot) = self.state.table.get(&to) {
-            let target_tag = self.state.table.target_tag(&to, slot.member.incarnation());
+            let target_tag = self.state.table.generation_tag(&slot.member);
             let address = slot.member.claim.address.clone();
             let ping = DetectorDraft::Ping { nonce, target_tag, attach, ring };
             self.cx().enqueue(address, Some(to), Draft::Detector(ping));

@@ -129,7 +129,7 @@ impl<A: Address> Context<'_, A> {
     pub(crate) fn ping_back(&mut self, id: &NodeId, source: &Source<'_, A>, reply: &mut Reply) {
         let table = self.table;
         let Some(slot) = table.get(id) else { return };
-        let target_tag = table.target_tag(id, slot.member.incarnation());
+        let target_tag = table.generation_tag(&slot.member);
         let is_claimed = slot.member.claim.address == *source.address;
         let nonce =
             if is_claimed { table.cookie(id, 0) } else { table.source_cookie(source.address) };

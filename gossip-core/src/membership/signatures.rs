@@ -135,7 +135,7 @@ impl<A: Address> Membership<A> {
 
     /// Returns whether this node refutes an accusation that no node has signed.
     fn should_refute_unsigned(&mut self) -> bool {
-        let is_up = self.state.table.local().member.claim.phase == Phase::Up;
+        let is_up = self.state.table.local_claim().phase == Phase::Up;
         let proofs = self.state.table.proofs.as_mut();
         is_up && proofs.is_some_and(|proofs| proofs.should_refute_unsigned(self.state.now))
     }
@@ -147,9 +147,8 @@ impl<A: Address> Membership<A> {
         mut standing: Standing,
         reply: &mut Reply,
     ) -> Option<Standing> {
-        let ours = self.state.table.local().member.incarnation();
-        let has_left = self.state.table.local().member.claim.phase == Phase::Left;
-        if standing.incarnation > ours || (standing.left && !has_left) {
+        let ours = self.state.table.local_claim().incarnation;
+        if standing.incarnation > ours || (standing.left && !self.state.table.has_left()) {
             reply.own_record = true;
             return None;
         }

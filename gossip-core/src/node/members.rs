@@ -129,7 +129,7 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn live_peer_count(&self) -> usize {
         let table = &self.membership.state.table;
-        table.live().len() - table.presumed_count()
+        table.live_count() - table.presumed_count()
     }
 
     /// Returns the evidence that a member is suspect or dead: who suspected it, when, and how this node's own probe

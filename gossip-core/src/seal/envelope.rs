@@ -97,9 +97,7 @@ impl<A: Address> Envelopes<A> for Seal {
         let table = &state.table;
         let mark = state.transport.mark;
         let slot = to.and_then(|id| table.get(&id));
-        let generation_tag = |slot: &Slot<A>| {
-            (slot.short, table.target_tag(&slot.member.id, slot.member.incarnation()))
-        };
+        let generation_tag = |slot: &Slot<A>| (slot.short, table.generation_tag(&slot.member));
         let receiver = Receiver {
             member: slot.map(generation_tag),
             place: slot.map_or(0, |slot| session_selector(table, &slot.member, address)),

@@ -241,7 +241,7 @@ impl Seal {
         {
             self.rotation.implicit_key = None;
         }
-        if !self.is_automatic || base.state.table.live().len() == 0 {
+        if !self.is_automatic || base.state.table.live_count() == 0 {
             return;
         }
         let accepted = self.newest().filter(|id| self.members_lacking(base, *id).next().is_none());

@@ -266,7 +266,7 @@ impl<A: Address> Outbox<A> {
 pub(crate) fn verifying_ping<A: Address>(table: &Table<A>, Slot { member, .. }: &Slot<A>) -> Draft {
     Draft::Detector(DetectorDraft::Ping {
         nonce: table.cookie(&member.id, 0),
-        target_tag: table.target_tag(&member.id, member.incarnation()),
+        target_tag: table.generation_tag(member),
         attach: None,
         ring: None,
     })

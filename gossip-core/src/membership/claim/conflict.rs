@@ -14,7 +14,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use super::{OwnClaim, own_id, own_incarnation};
+use super::{OwnClaim, own_incarnation};
 use crate::membership::context::State;
 use crate::membership::effect::Effect;
 use crate::transport::draft::{DetectorDraft, Draft};
@@ -256,7 +256,7 @@ impl<A: Address> OwnClaim<A> {
         duplicate.next_ping = state.now + state.config.detector.probe_timeout;
         let address = duplicate.address.clone();
         let nonce = duplicate.nonce;
-        let target_tag = state.table.target_tag(&own_id(state), duplicate.incarnation);
+        let target_tag = state.table.target_tag(&state.table.local_id(), duplicate.incarnation);
         self.conflicts.duplicate = Some(duplicate);
         let ping = DetectorDraft::Ping { nonce, target_tag, attach: None, ring: None };
         state.cx().push(Effect::SendTo { address, draft: Draft::Detector(ping) });

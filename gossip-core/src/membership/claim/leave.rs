@@ -8,7 +8,7 @@
 
 use alloc::vec::Vec;
 
-use super::{OwnClaim, own_id};
+use super::OwnClaim;
 use crate::member::{Phase, Slot};
 use crate::membership::context::State;
 use crate::membership::effect::Effect;
@@ -71,8 +71,9 @@ impl<A: Address> OwnClaim<A> {
     }
 
     pub(crate) fn set_draining(&mut self, state: &mut State<A>, is_draining: bool) {
-        let has_left = state.table.local().member.claim.phase == Phase::Left;
-        if !has_left && let Some(leave_stage) = &mut self.leave_stage {
+        if !state.table.has_left()
+            && let Some(leave_stage) = &mut self.leave_stage
+        {
             leave_stage.is_draining = is_draining;
             self.advance_leave(state);
         }
@@ -143,7 +144,7 @@ impl<A: Address> OwnClaim<A> {
         if !is_acked && leave_stage.deadline() > state.now {
             return;
         }
-        if state.table.local().member.claim.phase == Phase::Left {
+        if state.table.has_left() {
             self.leave_stage = None;
             state.cx().push(Effect::Leave);
         } else {
@@ -156,7 +157,7 @@ impl<A: Address> OwnClaim<A> {
     fn announce_leave(&mut self, state: &mut State<A>) {
         let Some(leave_stage) = &mut self.leave_stage else { return };
         leave_stage.next_announcement = state.now + state.config.rumors.interval;
-        let start = self.rng.below(state.table.live().len());
+        let start = self.rng.below(state.table.live_count());
         let (before, after) = state.table.live_slots().split_at(start);
         let live = after.iter().chain(before).map(|slot| state.table.records.slot(*slot));
         let has_staying = state.table.live().any(is_staying);
@@ -166,7 +167,7 @@ impl<A: Address> OwnClaim<A> {
         };
         let peers = live.filter(is_eligible).map(|slot| slot.member.id).take(2 * ACKS_NEEDED);
         let peers: Vec<NodeId> = peers.collect();
-        let own = own_id(state);
+        let own = state.table.local_id();
         let salt = salt(state);
         for to in peers {
             let nonce = state.table.cookie(&to, salt);
@@ -187,7 +188,7 @@ fn has_enough_acks<A: Address>(state: &State<A>, acked_by: &[NodeId]) -> bool {
     }
     let healthy = |slot: &&Slot<A>| slot.status().is_healthy();
     let needed = state.table.live().filter(healthy).take(ACKS_NEEDED).count();
-    acked_by.len() >= needed.max(state.table.live().len().min(1))
+    acked_by.len() >= needed.max(state.table.live_count().min(1))
 }
 
 fn is_staying<A: Address>(slot: &Slot<A>) -> bool {
@@ -195,5 +196,5 @@ fn is_staying<A: Address>(slot: &Slot<A>) -> bool {
 }
 
 fn salt<A: Address>(state: &State<A>) -> u8 {
-    if state.table.local().member.claim.phase == Phase::Left { LEFT_SALT } else { LEAVING_SALT }
+    if state.table.has_left() { LEFT_SALT } else { LEAVING_SALT }
 }

@@ -22,7 +22,7 @@ use super::context::State;
 use super::effect::Effect;
 use crate::member::{Accusation, Claim, Meta, Phase};
 use crate::util::rng::Rng;
-use crate::{Address, Incarnation, Instant, NodeId, time};
+use crate::{Address, Incarnation, Instant, time};
 
 /// Minimum time between two calls of [`OwnClaim::begin_generation`] that succeed.
 const MIN_GENERATION_AGE: Duration = Duration::from_secs(10);
@@ -64,7 +64,7 @@ impl<A: Address> OwnClaim<A> {
     }
 
     pub(crate) fn set_address(&mut self, state: &mut State<A>, address: A) {
-        if state.table.local().member.claim.address != address {
+        if state.table.local_claim().address != address {
             let own = own_incarnation(state);
             self.bump_incarnation(state, own, |claim| claim.address = address);
         }
@@ -83,7 +83,7 @@ impl<A: Address> OwnClaim<A> {
 
     /// Returns this node's metadata, including a pending change.
     pub(crate) fn meta<'a>(&'a self, state: &'a State<A>) -> &'a [u8] {
-        self.pending_meta.as_ref().unwrap_or(&state.table.local().member.claim.meta)
+        self.pending_meta.as_ref().unwrap_or(&state.table.local_claim().meta)
     }
 
     pub(crate) fn has_pending_meta(&self) -> bool {
@@ -96,7 +96,7 @@ impl<A: Address> OwnClaim<A> {
         if condition.is_cut_off || self.damping.is_held_down() {
             return;
         }
-        let known = &state.table.local().member.claim.meta;
+        let known = &state.table.local_claim().meta;
         if let Some(meta) = self.pending_meta.take().filter(|meta| meta != known) {
             let own = own_incarnation(state);
             self.bump_incarnation(state, own, |claim| claim.meta = meta);
@@ -111,7 +111,7 @@ impl<A: Address> OwnClaim<A> {
         condition: LocalCondition,
     ) -> bool {
         let is_recent = |at| state.now.saturating_duration_since(at) < MIN_GENERATION_AGE;
-        let is_up = state.table.local().member.claim.phase == Phase::Up;
+        let is_up = state.table.local_claim().phase == Phase::Up;
         let must_wait = condition.is_cut_off || self.damping.is_held_down() || !is_up;
         if must_wait || self.generation_started_at.is_some_and(is_recent) {
             return false;
@@ -132,7 +132,7 @@ impl<A: Address> OwnClaim<A> {
         accusation: Option<&Accusation>,
         condition: LocalCondition,
     ) -> bool {
-        let ours = &state.table.local().member.claim;
+        let ours = &state.table.local_claim();
         let theirs = claim.incarnation;
         if claim.order(ours).is_le() {
             return accusation
@@ -162,8 +162,8 @@ impl<A: Address> OwnClaim<A> {
             state.stats.members.implausible += 1;
             return false;
         }
-        let has_left = state.table.local().member.claim.phase == Phase::Left;
-        let is_false_leave = incarnation == ours && left && !has_left;
+
+        let is_false_leave = incarnation == ours && left && !state.table.has_left();
         let is_same_generation = incarnation.generation() == ours.generation();
         if is_false_leave || (incarnation > ours && (left || is_same_generation)) {
             self.supersede(state, incarnation);
@@ -198,16 +198,16 @@ impl<A: Address> OwnClaim<A> {
     ) {
         let Some(next) = next else {
             state.stats.local.unrefutable += 1;
-            let address = state.table.local().member.claim.address.clone();
+            let address = state.table.local_claim().address.clone();
             return self.report_conflict(state, address, false);
         };
         let now = state.now;
-        let before = state.table.local().member.claim.address.clone();
+        let before = state.table.local_claim().address.clone();
         state.table.claim(now, |claim| {
             claim.incarnation = next;
             change(claim);
         });
-        if state.table.local().member.claim.address != before {
+        if state.table.local_claim().address != before {
             self.conflicts.add_former_address(before);
         }
         state.cx().push(Effect::SpreadOwn);
@@ -229,10 +229,6 @@ impl<A: Address> OwnClaim<A> {
     }
 }
 
-fn own_id<A: Address>(state: &State<A>) -> NodeId {
-    state.table.local().member.id
-}
-
 fn own_incarnation<A: Address>(state: &State<A>) -> Incarnation {
-    state.table.local().member.incarnation()
+    state.table.local_claim().incarnation
 }

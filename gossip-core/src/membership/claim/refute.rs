@@ -97,7 +97,7 @@ impl<A: Address> OwnClaim<A> {
     ) -> bool {
         let accused = accusation.incarnation;
         let ours = own_incarnation(state);
-        let phase = state.table.local().member.claim.phase;
+        let phase = state.table.local_claim().phase;
         if accused.generation() != ours.generation() || phase == Phase::Left {
             return false;
         }
@@ -189,6 +189,6 @@ impl<A: Address> OwnClaim<A> {
 
 /// Returns whether an accusation has enough live accusers for a verdict.
 fn is_supported<A: Address>(state: &State<A>, accusation: &Accusation) -> bool {
-    let needed = ACCUSERS_NEEDED.min(state.table.live().len());
+    let needed = ACCUSERS_NEEDED.min(state.table.live_count());
     state.table.live_accusers(accusation).count() >= needed
 }

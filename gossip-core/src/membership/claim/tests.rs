@@ -7,7 +7,7 @@ use super::*;
 use crate::member::{Level, Status};
 use crate::membership::testing::{World, claim, id};
 use crate::transport::draft::{DetectorDraft, Draft};
-use crate::{Config, Epoch, Event, LocalEvent, OnConflict};
+use crate::{Config, Epoch, Event, LocalEvent, NodeId, OnConflict};
 
 /// The condition of a healthy node.
 const HEALTHY: LocalCondition = LocalCondition { is_degraded: false, is_cut_off: false };

@@ -102,7 +102,7 @@ impl FailureDetector {
     /// Probes a live member after an unsigned verdict, at most once per probe interval. Its accusers and its monitors
     /// may all be gone.
     pub(crate) fn on_unsigned_death<A: Address>(&mut self, cx: &mut Context<'_, A>, id: NodeId) {
-        let is_peer = cx.table.local().member.id != id;
+        let is_peer = cx.table.local_id() != id;
         if is_peer
             && cx.table.is_live(&id)
             && self.next_unsigned_probe <= cx.now
@@ -141,7 +141,7 @@ impl FailureDetector {
 /// In a signed cluster, an accuser counts only if it is live and has been known for a suspicion timeout, so that an
 /// attacker cannot corroborate itself with fresh identities.
 fn is_supported<A: Address>(cx: &Context<'_, A>, accusation: &Accusation) -> bool {
-    let peers = cx.table.live().len();
+    let peers = cx.table.live_count();
     let mut live_accusers = cx.table.live_accusers(accusation);
     if let Some(proofs) = &cx.table.proofs {
         let min_age = min_suspicion_timeout(cx);

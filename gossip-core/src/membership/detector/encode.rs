@@ -82,7 +82,7 @@ fn write_attached<A: Address>(
     id: Option<NodeId>,
 ) {
     if let Some(slot) = id.and_then(|id| cx.table.get(&id)) {
-        let is_own = slot.member.id == cx.table.local().member.id;
+        let is_own = slot.member.id == cx.table.local_id();
         let is_rumor = is_own && slot.member.claim.phase != Phase::Up;
         let round = if is_rumor { 0 } else { NOT_A_RUMOR };
         let written = write_record_or_bare(writer, cx.table, slot, round, cx.now);

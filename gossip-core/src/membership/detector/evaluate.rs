@@ -33,7 +33,7 @@ impl FailureDetector {
             || cx.table.live().filter(|slot| slot.member.id != id && slot.status().is_healthy());
         // After a mass crash, the reachable members are the survivors.
         let reachable = healthy().filter(|slot| is_reachable(cx, slot)).take(QUORUM_SIZE).count();
-        if !self.quorum.is_met(suspicion.heard_at, id, reachable, cx.table.live().len()) {
+        if !self.quorum.is_met(suspicion.heard_at, id, reachable, cx.table.live_count()) {
             return Evaluation::CutOff;
         }
         let max_wait = cx.config.detector.probe_interval * SINGLE_ACCUSER_INTERVALS;

@@ -84,7 +84,7 @@ impl<A: Address> Membership<A> {
             && (members_differ || keys_differ)
         {
             // Anti-entropy will exceed the amplification limit, so verify the sender now.
-            let target_tag = table.target_tag(&member.id, member.incarnation());
+            let target_tag = table.generation_tag(member);
             ping_back = Some((table.cookie(&member.id, 0), target_tag));
         }
         // A sender that is listed as departed or at another address must learn so, to refute it.

@@ -213,7 +213,7 @@ impl FailureDetector {
                 }
             }
         }
-        if cx.table.live().len() == 0 {
+        if cx.table.live_count() == 0 {
             // No member is left whose answers would measure this node's health.
             cx.timing.health.improve(u8::MAX);
         }
@@ -266,7 +266,7 @@ impl FailureDetector {
         let silence = self.quorum.last_heard().map(|at| state.now.saturating_duration_since(at));
         let max_silence = state.config.detector.probe_interval * SILENT_INTERVALS;
         let is_silent = silence.is_some_and(|silence| silence > max_silence);
-        self.search.is_searching() || (is_silent && state.table.live().len() > 0)
+        self.search.is_searching() || (is_silent && state.table.live_count() > 0)
     }
 
     /// Records a ping from this node's monitor in `ring`. Returns the time until that monitor should ping again.

@@ -159,7 +159,7 @@ impl Search {
         for id in refused.drain(..) {
             cx.push(Effect::PresumeDead { id, connection: ConnectionOutcome::Refused });
         }
-        let peers = cx.table.live().len();
+        let peers = cx.table.live_count();
         let has_timed_out =
             cx.config.detector.isolation_timeout.is_some_and(|timeout| *since + timeout <= cx.now);
         if has_timed_out && *pings >= PASSES * peers && cx.table.presumed_count() < peers {
@@ -171,7 +171,7 @@ impl Search {
 
     /// Pings up to `count` of the members that this node is looking for.
     fn ping_next<A: Address>(&mut self, cx: &mut Context<'_, A>, count: usize) {
-        let peers = cx.table.live().len();
+        let peers = cx.table.live_count();
         let missing = if self.is_searching() { peers } else { cx.table.presumed_count() };
         for _ in 0..count.min(missing) {
             let Some(to) = self.next_missing(cx) else { return };

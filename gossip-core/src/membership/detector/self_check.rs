@@ -101,7 +101,7 @@ impl FailureDetector {
             return true;
         }
         let is_current = probe.connectivity_epoch == self.search.connectivity_epoch();
-        let peers = cx.table.live().len();
+        let peers = cx.table.live_count();
         let are_enough_silent = is_current && self.self_checks.on_silence(probe.target.id, peers);
         let lacks_nacks = probe.health_penalty > 0;
         if are_enough_silent || (lacks_nacks && self.self_checks.running.is_none()) {
@@ -132,7 +132,7 @@ impl FailureDetector {
     pub(super) fn on_self_check_timeout<A: Address>(&mut self, cx: &mut Context<'_, A>) {
         let expired = self.self_checks.running.take_if(|self_check| self_check.until <= cx.now);
         let Some(self_check) = expired else { return };
-        if self.self_checks.are_enough_silent(cx.table.live().len()) {
+        if self.self_checks.are_enough_silent(cx.table.live_count()) {
             self.search.start(cx);
         }
         for probe in self_check.probes {

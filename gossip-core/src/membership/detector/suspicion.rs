@@ -432,7 +432,7 @@ impl FailureDetector {
 /// stuck on an unrelated link, but the pings of a large cluster would flood the suspect.
 fn trusts_rumor<A: Address>(cx: &Context<'_, A>) -> bool {
     !cx.rules.verifies_verdicts
-        || (cx.table.live().len() >= LARGE_CLUSTER && !cx.timing.backoff.is_alert(cx.now))
+        || (cx.table.live_count() >= LARGE_CLUSTER && !cx.timing.backoff.is_alert(cx.now))
 }
 
 pub(super) fn announce_suspicion<A: Address>(

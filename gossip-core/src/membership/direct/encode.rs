@@ -18,8 +18,7 @@ impl DirectDraft {
     ) {
         match *self {
             Self::Payload { target_tag, ref bytes, number, sequence } => {
-                let from =
-                    sequence.map_or(Sender::Id(cx.table.local().member.id), Sender::Sequence);
+                let from = sequence.map_or(Sender::Id(cx.table.local_id()), Sender::Sequence);
                 writer.put(from.kind(), &Payload { from, target_tag, bytes, number });
             }
             Self::Ack { nonce } => {

@@ -47,7 +47,7 @@ impl<A: Address> Membership<A> {
             return;
         };
         let from = slot.member.id;
-        let generation_tag = self.state.table.target_tag(&from, slot.member.incarnation());
+        let generation_tag = self.state.table.generation_tag(&slot.member);
         let is_verified = slot.is_verified();
         if source.via == Via::Datagram && !is_verified {
             if !self.payload_limits.take(self.state.now, source.address) {

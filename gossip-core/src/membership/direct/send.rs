@@ -60,7 +60,7 @@ impl<A: Address> Membership<A> {
             return Err(CommandError::NotLive);
         }
         let address = member.address().clone();
-        let target_tag = self.state.table.target_tag(&to, member.incarnation());
+        let target_tag = self.state.table.generation_tag(member);
         let id = self.state.transport.requests.next_send();
         let bytes = Vec::from(payload);
         let accepted = match delivery {

@@ -40,7 +40,7 @@ impl JoinDraft {
                 writer.pad(cx.config.datagram_budget / AMPLIFICATION + 1);
             }
             Self::Welcome { nonce, admitted } => {
-                let id = cx.table.local().member.id;
+                let id = cx.table.local_id();
                 let mut keys = keys.filter(|_| admitted).unwrap_or_default();
                 if admitted && seeds.is_waiting(cx) && keys.status != JoinStatus::Waiting {
                     keys.status = JoinStatus::Waiting;

@@ -134,10 +134,10 @@ impl<A: Address> Seeds<A> {
     /// contacts the new ones immediately, unless a join does.
     pub(crate) fn set(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) {
         let known = core::mem::replace(&mut self.configured, addresses);
-        if cx.table.live().len() > 0 {
+        if cx.table.live_count() > 0 {
             return;
         }
-        let own = cx.table.local().member.claim.address.clone();
+        let own = cx.table.local_claim().address.clone();
         let joining = Vec::from_iter(self.unanswered().cloned());
         let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
         for seed in self.configured.iter().filter(is_new) {
@@ -166,7 +166,7 @@ impl<A: Address> Seeds<A> {
     /// Returns the seeds that keep this node from having joined.
     pub(crate) fn awaited(&self, table: &Table<A>) -> Vec<A> {
         let is_needed = |seed: &&A| !self.is_admitted || !self.hints.contains(seed);
-        let is_searching = !self.is_welcomed || table.live().len() == 0;
+        let is_searching = !self.is_welcomed || table.live_count() == 0;
         let absent = self.others(table).filter(|seed| {
             is_searching && !table.at_address(seed).any(|slot| slot.status().is_live())
         });
@@ -185,7 +185,7 @@ impl<A: Address> Seeds<A> {
         if self.expects_backends {
             return true;
         }
-        if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live().len() == 0 {
+        if self.wait_deadline.is_some_and(|end| end <= cx.now) || cx.table.live_count() == 0 {
             return false;
         }
         let is_listed = |seed: &A| cx.table.at_address(seed).next().is_some();
@@ -234,7 +234,7 @@ impl<A: Address> Seeds<A> {
     fn others(&self, table: &Table<A>) -> impl Iterator<Item = &A> {
         let asked = self.joins.iter().flat_map(|join| &join.seeds).map(|seed| &seed.address);
         let all = asked.chain(&self.configured).chain(&self.silent);
-        let own = &table.local().member.claim.address;
+        let own = &table.local_claim().address;
         all.filter(move |seed| *seed != own && !self.aliases.contains(seed))
     }
 
@@ -273,7 +273,7 @@ impl<A: Address> Seeds<A> {
     }
 
     pub(crate) fn on_welcome(&mut self, cx: &mut Context<'_, A>, welcome: Welcome) {
-        let is_own = welcome.id == cx.table.local().member.id;
+        let is_own = welcome.id == cx.table.local_id();
         let is_rejoin = welcome.nonce == !self.nonce;
         let mut seeds = self.joins.iter_mut().flat_map(|join| &mut join.seeds);
         let mut hint = None;
@@ -419,7 +419,7 @@ impl<A: Address> Seeds<A> {
             if self.is_waiting(cx) {
                 interval = interval.min(cx.config.detector.probe_interval);
             }
-            if cx.table.live().len() == 0 {
+            if cx.table.live_count() == 0 {
                 // Without jitter, nodes that start together would overflow the same queue at each retry.
                 interval = interval / 2 + self.rng.within(interval);
             }
@@ -431,7 +431,7 @@ impl<A: Address> Seeds<A> {
 
 /// Returns the time between two attempts, which is shorter for a node without a live peer.
 fn retry_interval<A: Address>(cx: &Context<'_, A>) -> Duration {
-    let alone = cx.table.live().len() == 0;
+    let alone = cx.table.live_count() == 0;
     let interval = cx.config.join.reconnect_interval;
     if alone { interval.min(cx.config.detector.probe_interval) } else { interval }
 }

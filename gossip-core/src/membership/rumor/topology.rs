@@ -62,7 +62,7 @@ impl<'a, A: Address> Topology<'a, A> {
     /// Returns whether this node is among the first `ranks` gateways of its zone.
     pub(super) fn is_gateway(&self, ranks: usize) -> bool {
         let mut gateways = (0..ranks).filter_map(|rank| self.gateway(self.zone?, rank));
-        gateways.any(|member| member.id == self.table.local().member.id)
+        gateways.any(|member| member.id == self.table.local_id())
     }
 
     /// Returns an upper bound of the number of members in a tier, this node included.
@@ -88,7 +88,7 @@ impl<'a, A: Address> Topology<'a, A> {
         }
         let (_, slots) = &zones.all()[zones.number(own)?];
         let member = &self.table.records.slot(slots.slots_from(index).next()?).member;
-        let is_peer = member.is_live_in(self.group) && member.id != self.table.local().member.id;
+        let is_peer = member.is_live_in(self.group) && member.id != self.table.local_id();
         is_peer.then_some(member)
     }
 

@@ -86,7 +86,7 @@ pub(crate) fn is_overdue<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> boo
     let accusers = slot.member.accusers();
     cx.rules.uses_connections
         && slot.status() == Status::Suspect
-        && accusers >= ACCUSERS_NEEDED.min(cx.table.live().len())
+        && accusers >= ACCUSERS_NEEDED.min(cx.table.live_count())
         && slot.absence(cx.now) + announce_delay(cx) >= suspicion_timeout(cx, accusers)
 }
 
@@ -127,7 +127,7 @@ fn lifeguard_timeout<A: Address>(
     floor: Duration,
     accusers: usize,
 ) -> Duration {
-    let cluster_size = cx.table.live().len() + 1;
+    let cluster_size = cx.table.live_count() + 1;
     // The scale is at least one, as in memberlist.
     let log10 = (log2(cluster_size) * FIXED_LOG10_2 / FIXED_ONE).max(FIXED_ONE);
     let min = floor.max(cx.timing.suspicion_timeout() * log10 / FIXED_ONE);

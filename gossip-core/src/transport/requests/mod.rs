@@ -304,7 +304,7 @@ impl Requests {
             let request = self.in_flight.get_mut(&id)?;
             request.frame_number = Some(frame_number);
             let Some(Slot { member, .. }) = table.get(&request.to) else { continue };
-            let draft = request.kind.take_draft(table.target_tag(&member.id, member.incarnation()));
+            let draft = request.kind.take_draft(table.generation_tag(member));
             let to = member.claim.address.clone();
             let deadline = request.deadline;
             return Some((Request { id, to, deadline }, member.id, draft));

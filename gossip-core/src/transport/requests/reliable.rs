@@ -116,7 +116,7 @@ impl Requests {
             if let RequestKind::Payload(send) = &mut request.kind {
                 let status = table
                     .member(&to)
-                    .filter(|it| table.target_tag(&to, it.incarnation()) == send.target_tag)
+                    .filter(|it| table.generation_tag(it) == send.target_tag)
                     .map(|member| member.status());
                 let is_live = status.is_some_and(Status::is_live);
                 let is_attempting = request.frame_number.is_some();
