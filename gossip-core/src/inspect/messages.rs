@@ -9,29 +9,28 @@ use core::net::SocketAddr;
 use super::fields::{Fields, SIGNATURE};
 use super::{Message, broadcast, swarm};
 use crate::id::ShortId;
-use crate::keys::message as store;
-use crate::keys::message::KeysMessage;
+
+use crate::keys::message::{self as store, KeysMessage};
 use crate::keys::store::sequence::KeyWriter;
-use crate::member::message::MemberMessage;
-use crate::member::{Accusation, Claim, Group, message as member};
-use crate::membership::claim::message as claim;
-use crate::membership::claim::message::ClaimMessage;
-use crate::membership::detector::message as detector;
-use crate::membership::detector::message::DetectorMessage;
-use crate::membership::direct::message as direct;
-use crate::membership::direct::message::DirectMessage;
-use crate::membership::join::message as join;
-use crate::membership::join::message::JoinMessage;
-use crate::membership::repair::message as repair;
-use crate::membership::repair::message::RepairMessage;
+use crate::member::message::{MemberMessage, Record};
+use crate::member::{Accusation, Claim, Group};
+
+use crate::membership::claim::message::Standing;
+
+use crate::membership::detector::message::{self as detector, DetectorMessage};
+use crate::membership::direct::message::{Payload, Sender};
+
+use crate::membership::join::message::{self as join, JoinMessage};
+
+use crate::membership::repair::message::{self as repair, RepairMessage};
 use crate::membership::rumor::message::RumorMessage;
 use crate::node::decode::{Message as Read, check, messages};
-use crate::replica::{Advert, Set, Want};
-use crate::seal::message::SealMessage;
+use crate::replica::{Advert, Set};
+
 use crate::signed::RecordProof;
 use crate::swarm::wire::Message as SwarmMessage;
-use crate::topics::query::message as query;
-use crate::topics::query::message::QueryMessage;
+
+use crate::topics::query::message::{self as query, QueryMessage};
 use crate::wire::ReadError;
 use crate::wire::keys::{
     ClockReading, HistoryPosition, Import, ImportStatus, PieceWant, Sequence, ValuePosition,
@@ -78,10 +77,8 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
             }
         }
         Read::Detector(message) => of_detector(fields, message),
-        Read::Member(MemberMessage::Record(it)) => {
-            record(fields, it, kind == WIDE_RECORD);
-        }
-        Read::Member(MemberMessage::Want(want)) => wanted(fields, "member", want),
+        Read::Member(MemberMessage::Record(it)) => record(fields, it, kind == WIDE_RECORD),
+        Read::Member(MemberMessage::Want(want)) => fields.shorts("member", want.iter()),
         Read::Rumor(RumorMessage::Adverts(set, items)) => {
             fields.items(
                 items.iter().map(Advert::from_bytes),
@@ -106,11 +103,11 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
                 fields.hash("referral", referral.0);
             }
         }
-        Read::Direct(DirectMessage::Payload(it)) => {
-            let direct::Payload { from, target_tag, bytes, number } = it;
+        Read::Direct(it) => {
+            let Payload { from, target_tag, bytes, number } = it;
             match from {
-                direct::Sender::Id(id) => fields.id("sender", &id),
-                direct::Sender::Sequence(sequence) => {
+                Sender::Id(id) => fields.id("sender", &id),
+                Sender::Sequence(sequence) => {
                     fields.fixed("slot", 8, sequence.slot);
                     fields.fixed("sequence number", 8, sequence.number);
                 }
@@ -121,8 +118,8 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
                 fields.fixed("number", 2, number);
             }
         }
-        Read::Claim(ClaimMessage::Standing(it)) => {
-            let claim::Standing { incarnation, left, accused } = it;
+        Read::Claim(it) => {
+            let Standing { incarnation, left, accused } = it;
             fields.incarnation(incarnation);
             fields.flag("left", left);
             fields.flag("accused", accused.is_some());
@@ -150,7 +147,7 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
             fields.flag("declined", declined);
             fields.bytes("payload", payload);
         }
-        Read::Seal(SealMessage::KeyShare(share)) => {
+        Read::Seal(share) => {
             fields.choice("cipher", &["", "XChaCha20-Poly1305", "AES-256-GCM-SIV"]);
             let id = share.key().map(|key| key.id().to_string());
             fields.secret("key", 32, id.as_deref().unwrap_or("of an unknown cipher"));
@@ -192,8 +189,8 @@ fn digest_of_keys(fields: &mut Fields<'_>, keys: u32) {
     }
 }
 
-fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is_wide: bool) {
-    let member::Record { round, age, id, claim, accusation, trailer } = record;
+fn record(fields: &mut Fields<'_>, record: Record<SocketAddr, &[u8]>, is_wide: bool) {
+    let Record { round, age, id, claim, accusation, trailer } = record;
     let Claim { incarnation, phase, versions: [min, max], address, meta } = claim;
     fields.fixed("round", 1, round);
     fields.varint("age in ms", age);
@@ -229,10 +226,6 @@ fn record(fields: &mut Fields<'_>, record: member::Record<SocketAddr, &[u8]>, is
     }
 }
 
-fn wanted(fields: &mut Fields<'_>, name: &'static str, want: Want<'_>) {
-    fields.shorts(name, want.iter());
-}
-
 fn of_repair(fields: &mut Fields<'_>, message: RepairMessage<'_>) {
     match message {
         RepairMessage::Sync(sync) => {
@@ -265,7 +258,7 @@ fn of_repair(fields: &mut Fields<'_>, message: RepairMessage<'_>) {
 fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
     match message {
         KeysMessage::Key(record) => key(fields, record, None),
-        KeysMessage::Want(want) => wanted(fields, "key", want),
+        KeysMessage::Want(want) => fields.shorts("key", want.iter()),
         KeysMessage::History(it) => {
             let store::HistoryPage { keys, digest, is_answer, place, extracts } = it;
             fields.fixed("fingerprint of the keys", 8, keys);

@@ -1,9 +1,9 @@
 //! Dispatch of membership messages to the components that decode, handle and encode them.
 
 use super::Membership;
-use super::claim::message::ClaimMessage;
+use super::claim::message::Standing;
 use super::detector::message::DetectorMessage;
-use super::direct::message::DirectMessage;
+use super::direct::message::Payload;
 use super::join::message::JoinMessage;
 use super::protocol::Protocols;
 use super::repair::message::RepairMessage;
@@ -27,8 +27,8 @@ enum Message<'a, A> {
     Rumor(RumorMessage<'a>),
     Repair(RepairMessage<'a>),
     Join(JoinMessage),
-    Direct(DirectMessage<'a>),
-    Claim(ClaimMessage),
+    Direct(Payload<'a>),
+    Claim(Standing),
 }
 
 impl<'a, A: Address> Message<'a, A> {
@@ -42,8 +42,8 @@ impl<'a, A: Address> Message<'a, A> {
                 RepairMessage::read(kind, body).map(|(_, message)| Self::Repair(message))
             }
             JOIN_KINDS => JoinMessage::read(kind, body).map(Self::Join),
-            DIRECT_KINDS => DirectMessage::read(kind, body).map(Self::Direct),
-            CLAIM_KINDS => ClaimMessage::read(kind, body).map(Self::Claim),
+            DIRECT_KINDS => Payload::read(kind, body).map(Self::Direct),
+            CLAIM_KINDS => Standing::read(kind, body).map(Self::Claim),
             _ => Err(ReadError::Unknown),
         }
     }
@@ -84,10 +84,10 @@ impl<A: Address> Membership<A> {
                 }
             }
             Message::Join(message) => self.on_join_message(message, source, reply),
-            Message::Direct(DirectMessage::Payload(payload)) => {
+            Message::Direct(payload) => {
                 self.on_payload(payload, source, reply);
             }
-            Message::Claim(ClaimMessage::Standing(standing)) => {
+            Message::Claim(standing) => {
                 let filtered = if self.is_signed() {
                     self.filter_standing(standing, reply)
                 } else {

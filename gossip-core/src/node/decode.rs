@@ -4,14 +4,14 @@
 use crate::journal::message::BroadcastMessage;
 use crate::keys::message::KeysMessage;
 use crate::member::message::{MemberMessage, Record};
-use crate::membership::claim::message::ClaimMessage;
+use crate::membership::claim::message::Standing;
 use crate::membership::detector::message::DetectorMessage;
-use crate::membership::direct::message::DirectMessage;
+use crate::membership::direct::message::Payload;
 use crate::membership::join::message::JoinMessage;
 use crate::membership::repair::message::RepairMessage;
 use crate::membership::rumor::message::RumorMessage;
 use crate::replica::Set;
-use crate::seal::message::SealMessage;
+use crate::seal::message::KeyShare;
 use crate::topics::query::message::QueryMessage;
 use crate::wire::ReadError;
 use crate::wire::kind::{
@@ -29,12 +29,12 @@ pub(crate) enum Message<'a, A> {
     Rumor(RumorMessage<'a>),
     Repair(Set, RepairMessage<'a>),
     Join(JoinMessage),
-    Direct(DirectMessage<'a>),
-    Claim(ClaimMessage),
+    Direct(Payload<'a>),
+    Claim(Standing),
     Store(KeysMessage<'a>),
     Broadcast(BroadcastMessage<'a>),
     Query(QueryMessage<'a>),
-    Seal(SealMessage),
+    Seal(KeyShare),
     /// A message of a kind that this version skips.
     Unknown,
 }
@@ -50,12 +50,12 @@ impl<'a, A: Address> Message<'a, A> {
                 RepairMessage::read(kind, body).map(|(set, message)| Self::Repair(set, message))
             }
             JOIN_KINDS => JoinMessage::read(kind, body).map(Self::Join),
-            DIRECT_KINDS => DirectMessage::read(kind, body).map(Self::Direct),
-            CLAIM_KINDS => ClaimMessage::read(kind, body).map(Self::Claim),
+            DIRECT_KINDS => Payload::read(kind, body).map(Self::Direct),
+            CLAIM_KINDS => Standing::read(kind, body).map(Self::Claim),
             KEY_KINDS => KeysMessage::read(kind, body).map(Self::Store),
             BROADCAST_KINDS => BroadcastMessage::read(kind, body).map(Self::Broadcast),
             QUERY_KINDS => QueryMessage::read(kind, body).map(Self::Query),
-            SEAL_KINDS => SealMessage::read(kind, body).map(Self::Seal),
+            SEAL_KINDS => KeyShare::read(kind, body).map(Self::Seal),
             _ if kind == PADDING => Ok(Self::Padding),
             _ => Err(ReadError::Unknown),
         }

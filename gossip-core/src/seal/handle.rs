@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::key::SealKey;
-use super::message::{KeyShare, SealMessage};
+use super::message::KeyShare;
 use super::ring::{SealError, SealMode};
 use super::{Announcement, KeyringEntry, Seal};
 use crate::events::seal::SealEvent;
@@ -199,28 +199,6 @@ impl Seal {
         }
     }
 
-    /// Takes a key from another member, if the message was encrypted.
-    pub(crate) fn on_seal_message<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        message: SealMessage,
-        source: &Source<'_, A>,
-    ) {
-        let SealMessage::KeyShare(share) = message;
-        let is_sealed = matches!(source.protection, Protection::Sealed(_));
-        if !is_sealed || source.member.is_none() {
-            return;
-        }
-        let Some(key) = share.key() else {
-            return;
-        };
-        let id = key.id();
-        if self.would_learn(id) && self.add(key).is_ok() {
-            base.emit(Event::Seal(SealEvent::KeyLearned { id }));
-            self.on_keyring_changed(base);
-        }
-    }
-
     /// Announces the keys again if there was no space. Promotes a new key if all members accepted it now and
     /// two probe intervals ago.
     pub(crate) fn rotate_keys<A: Address>(&mut self, base: &mut Membership<A>) {
@@ -268,9 +246,10 @@ fn live_peers<A: Address>(base: &Membership<A>) -> impl Iterator<Item = &Member<
 
 impl<A: Address> Protocol<A> for Seal {
     fn check(&self, kind: u8, body: &[u8]) -> Result<(), ReadError> {
-        SealMessage::read(kind, body).map(drop)
+        KeyShare::read(kind, body).map(drop)
     }
 
+    /// Learns a key from another member, if the message was encrypted.
     fn on_message(
         &mut self,
         base: &mut Membership<A>,
@@ -279,8 +258,16 @@ impl<A: Address> Protocol<A> for Seal {
         source: &Source<'_, A>,
         _: &mut Reply,
     ) {
-        if let Ok(message) = SealMessage::read(kind, body) {
-            self.on_seal_message(base, message, source);
+        let is_sealed = matches!(source.protection, Protection::Sealed(_));
+        if !is_sealed || source.member.is_none() {
+            return;
+        }
+        let Ok(share) = KeyShare::read(kind, body) else { return };
+        let Some(key) = share.key() else { return };
+        let id = key.id();
+        if self.would_learn(id) && self.add(key).is_ok() {
+            base.emit(Event::Seal(SealEvent::KeyLearned { id }));
+            self.on_keyring_changed(base);
         }
     }
 

@@ -1,26 +1,13 @@
 //! The message that shares an encryption key.
 
+use core::fmt;
+
 use serde::Serialize;
 use zeroize::Zeroize;
 
 use super::key::{SealKey, Suite};
+use crate::wire::ReadError;
 use crate::wire::kind::KEY_SHARE;
-use crate::wire::{ReadError, Reader};
-
-/// A message about encryption keys.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum SealMessage {
-    KeyShare(KeyShare),
-}
-
-impl SealMessage {
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
-        match kind {
-            KEY_SHARE => KeyShare::read(body).map(Self::KeyShare).ok_or(ReadError::Malformed),
-            _ => Err(ReadError::Unknown),
-        }
-    }
-}
 
 /// A shareable key, for a member that lacks it.
 #[derive(Clone, PartialEq, Eq, Serialize)]
@@ -30,9 +17,12 @@ pub(crate) struct KeyShare {
 }
 
 impl KeyShare {
-    fn read(body: &[u8]) -> Option<Self> {
-        let mut reader = Reader(body);
-        Some(Self { suite: reader.byte()?, secret: reader.array()? })
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
+        if kind != KEY_SHARE {
+            return Err(ReadError::Unknown);
+        }
+        let [suite, secret @ ..] = *body.first_chunk::<33>().ok_or(ReadError::Malformed)?;
+        Ok(Self { suite, secret })
     }
 
     pub(crate) fn of(key: &SealKey) -> Self {
@@ -52,8 +42,8 @@ impl Drop for KeyShare {
     }
 }
 
-impl core::fmt::Debug for KeyShare {
-    fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+impl fmt::Debug for KeyShare {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("KeyShare")
     }
 }

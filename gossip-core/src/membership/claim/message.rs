@@ -5,22 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::Incarnation;
 use crate::member::{Level, Member, Phase};
 use crate::wire::kind::STANDING;
-use crate::wire::{ReadError, Reader};
-
-/// A message about the receiver's own claim.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ClaimMessage {
-    Standing(Standing),
-}
-
-impl ClaimMessage {
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
-        match kind {
-            STANDING => Standing::read(body).map(Self::Standing).ok_or(ReadError::Malformed),
-            _ => Err(ReadError::Unknown),
-        }
-    }
-}
+use crate::wire::{ReadError, take};
 
 /// The receiver's *standing*: the sender's view of it. At most 22 bytes, so that it fits where a record with its
 /// address and metadata may not.
@@ -42,7 +27,10 @@ impl Standing {
         }
     }
 
-    fn read(body: &[u8]) -> Option<Self> {
-        Reader(body).value()
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Result<Self, ReadError> {
+        match kind {
+            STANDING => take(body),
+            _ => Err(ReadError::Unknown),
+        }
     }
 }

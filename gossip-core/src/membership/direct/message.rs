@@ -6,25 +6,6 @@ use crate::NodeId;
 use crate::wire::kind::{PAYLOAD, SEQUENCED_PAYLOAD};
 use crate::wire::{ReadError, Reader, SendSequence};
 
-/// A message between applications.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum DirectMessage<'a> {
-    Payload(Payload<'a>),
-}
-
-impl<'a> DirectMessage<'a> {
-    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
-        let mut reader = Reader(body);
-        let from = match kind {
-            PAYLOAD => reader.array().map(NodeId).map(Sender::Id),
-            SEQUENCED_PAYLOAD => SendSequence::read(&mut reader).map(Sender::Sequence),
-            _ => return Err(ReadError::Unknown),
-        };
-        let payload = from.and_then(|from| Payload::read(from, reader));
-        payload.map(Self::Payload).ok_or(ReadError::Malformed)
-    }
-}
-
 /// How a payload names its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
@@ -43,6 +24,7 @@ impl Sender {
     }
 }
 
+/// A message between applications.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Payload<'a> {
     pub(crate) from: Sender,
@@ -57,7 +39,18 @@ pub(crate) struct Payload<'a> {
 }
 
 impl<'a> Payload<'a> {
-    fn read(from: Sender, mut reader: Reader<'a>) -> Option<Self> {
+    pub(crate) fn read(kind: u8, body: &'a [u8]) -> Result<Self, ReadError> {
+        let mut reader = Reader(body);
+        let from = match kind {
+            PAYLOAD => reader.array().map(NodeId).map(Sender::Id),
+            SEQUENCED_PAYLOAD => SendSequence::read(&mut reader).map(Sender::Sequence),
+            _ => return Err(ReadError::Unknown),
+        };
+        from.and_then(|from| Self::read_fields(from, reader)).ok_or(ReadError::Malformed)
+    }
+
+    /// Reads the fields that follow the sender.
+    fn read_fields(from: Sender, mut reader: Reader<'a>) -> Option<Self> {
         let target_tag = reader.fixed32()?;
         let len = usize::try_from(reader.varint()?).ok()?;
         let bytes = reader.slice(len)?;

@@ -25,16 +25,16 @@ use crate::keys::store::sequence::KeyWriter;
 use crate::keys::store::{KeyMerge, OwnWriter, Store, WriterId};
 use crate::member::message::{MemberMessage, write_record};
 use crate::member::{Accusation, Claim, Level, Member, Meta, Phase, Table};
-use crate::membership::claim::message::{ClaimMessage, Standing};
+use crate::membership::claim::message::Standing;
 use crate::membership::detector::message::{
     Ack, DetectorMessage, IndirectAck, Nack, Ping, PingRequest,
 };
-use crate::membership::direct::message::{DirectMessage, Payload, Sender};
+use crate::membership::direct::message::{Payload, Sender};
 use crate::membership::join::message::{Join, JoinMessage, JoinStatus, KeysStatus, Welcome};
 use crate::membership::repair::message::{Digests, RepairMessage, Roots, Sync, SyncEnd};
 use crate::membership::rumor::message::{RumorMessage, write_advert_list};
 use crate::replica::{Advert, Entry, Set, View, Want};
-use crate::seal::message::{KeyShare, SealMessage};
+use crate::seal::message::KeyShare;
 use crate::topics::query::message::{Answer, Call, QueryMessage, Question};
 use crate::util::hash::{ClusterMark, HashKey};
 use crate::wire::keys::{
@@ -505,15 +505,15 @@ fn vector_payload() {
     let vector = include_str!("../../../tests/vectors/payload.hex");
     let payload =
         Payload { from: Sender::Id(ALICE), target_tag: 0x4847_4645, bytes: b"hello", number: 0 };
-    check_put(vector, PAYLOAD, &payload, Message::Direct(DirectMessage::Payload(payload)));
+    check_put(vector, PAYLOAD, &payload, Message::Direct(payload));
     let vector = include_str!("../../../tests/vectors/payload_with_number.hex");
     let payload = Payload { number: 0x0201, ..payload };
-    check_put(vector, PAYLOAD, &payload, Message::Direct(DirectMessage::Payload(payload)));
+    check_put(vector, PAYLOAD, &payload, Message::Direct(payload));
     let vector = include_str!("../../../tests/vectors/sequenced_payload.hex");
     let from =
         Sender::Sequence(crate::wire::SendSequence { slot: 0x3426_de33_0403_0201, number: 300 });
     let payload = Payload { from, number: 0, ..payload };
-    check_put(vector, from.kind(), &payload, Message::Direct(DirectMessage::Payload(payload)));
+    check_put(vector, from.kind(), &payload, Message::Direct(payload));
 }
 
 #[test]
@@ -521,7 +521,7 @@ fn vector_standing() {
     let vector = include_str!("../../../tests/vectors/standing.hex");
     let standing =
         Standing { incarnation: incarnation(300), left: false, accused: Some(Level::Dead) };
-    let message = Message::Claim(ClaimMessage::Standing(standing));
+    let message = Message::Claim(standing);
     check_put(vector, STANDING, &standing, message);
 }
 
@@ -576,7 +576,7 @@ fn vector_reader_skips_trailing_bytes() {
 fn vector_key_share() {
     let vector = include_str!("../../../tests/vectors/key_share.hex");
     let share = KeyShare::of(&SealKey::new(Suite::default(), [7; 32]));
-    check_put(vector, KEY_SHARE, &share, Message::Seal(SealMessage::KeyShare(share.clone())));
+    check_put(vector, KEY_SHARE, &share, Message::Seal(share.clone()));
 }
 
 /// The hashes that all nodes of a cluster must agree on.
@@ -626,8 +626,8 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Repair(set, RepairMessage::Digests(body)) => writer.put(set.kind(DIGESTS), body),
         Message::Join(JoinMessage::Join(body)) => writer.put(JOIN, body),
         Message::Join(JoinMessage::Welcome(body)) => writer.put(WELCOME, body),
-        Message::Direct(DirectMessage::Payload(body)) => writer.put(body.from.kind(), body),
-        Message::Claim(ClaimMessage::Standing(body)) => writer.put(STANDING, body),
+        Message::Direct(body) => writer.put(body.from.kind(), body),
+        Message::Claim(body) => writer.put(STANDING, body),
         Message::Store(KeysMessage::Key(record)) => writer.put(KEY, record),
         Message::Store(KeysMessage::Want(body)) => writer.put(KEY_WANT, body),
         Message::Store(KeysMessage::History(body)) => writer.put(HISTORY, body),
@@ -656,7 +656,7 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         }
         Message::Query(QueryMessage::Question(body)) => writer.put(QUESTION, body),
         Message::Query(QueryMessage::Answer(body)) => writer.put(ANSWER, body),
-        Message::Seal(SealMessage::KeyShare(body)) => writer.put(KEY_SHARE, body),
+        Message::Seal(body) => writer.put(KEY_SHARE, body),
         Message::Unknown => writer.put(UNKNOWN, &[0xe1_u8]),
     }
 }
@@ -764,12 +764,7 @@ fn every_message<'a>(
             }),
         ),
         Message::Repair(set, RepairMessage::SyncEnd(SyncEnd { digest, more: flag })),
-        Message::Direct(DirectMessage::Payload(Payload {
-            from: Sender::Id(id),
-            target_tag,
-            bytes,
-            number: 7,
-        })),
+        Message::Direct(Payload { from: Sender::Id(id), target_tag, bytes, number: 7 }),
         Message::Repair(
             set,
             RepairMessage::Roots(Roots { digests: [nonce.to_le_bytes().as_chunks().0[0]; 16] }),
@@ -782,11 +777,11 @@ fn every_message<'a>(
                 digests: [digest.to_le_bytes(); 16],
             }),
         ),
-        Message::Claim(ClaimMessage::Standing(Standing {
+        Message::Claim(Standing {
             incarnation: record_incarnation,
             left: flag,
             accused: flag.then_some(Level::Dead),
-        })),
+        }),
         Message::Store(KeysMessage::Key(owned)),
         Message::Store(KeysMessage::Key(shared)),
         Message::Store(KeysMessage::Want(Want { items: Items(bytes) })),
