@@ -43,16 +43,12 @@ impl Seal {
     /// Returns the key that members without an announcement accept: the one that this node holds alone, or did before a
     /// rotation. Otherwise they could not have been members.
     pub(crate) fn implicit_key(&self) -> Option<SealKeyId> {
-        if self.needs_negotiation() {
-            self.rotation.implicit_key
-        } else {
-            Some(self.secrets.first()?.key.id())
-        }
+        if self.needs_negotiation() { self.rotation.implicit_key } else { self.key_ids().next() }
     }
 
     /// Returns what this node announces.
     pub(crate) fn announcement(&self) -> impl Iterator<Item = u8> {
-        let ids = self.secrets.iter().flat_map(|entry| entry.key.id().0);
+        let ids = self.key_ids().flat_map(|id| id.0);
         [self.mode as u8].into_iter().chain(ids)
     }
 }

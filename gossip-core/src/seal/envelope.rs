@@ -1,7 +1,7 @@
 //! The envelopes of a node's datagrams and frames: encrypted, or with a checksum.
 
 use super::{Announcement, HEAD, Receiver, Seal};
-use crate::member::{Slot, Table};
+use crate::member::Table;
 use crate::membership::context::State;
 use crate::wire::{Channel, Envelope, Protection, SEAL_TAG, SEALED, SealTag, Unsealed};
 use crate::{Address, Member, NodeId, Reject, wire};
@@ -97,9 +97,8 @@ impl<A: Address> Envelopes<A> for Seal {
         let table = &state.table;
         let mark = state.transport.mark;
         let slot = to.and_then(|id| table.get(&id));
-        let generation_tag = |slot: &Slot<A>| (slot.short, table.generation_tag(&slot.member));
         let receiver = Receiver {
-            member: slot.map(generation_tag),
+            member: slot.map(|slot| (slot.short, table.generation_tag(&slot.member))),
             place: slot.map_or(0, |slot| session_selector(table, &slot.member, address)),
             announced: match to {
                 Some(id) if self.needs_negotiation() => Announcement::of(table, &id),

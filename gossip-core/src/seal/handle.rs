@@ -1,7 +1,6 @@
 //! Encryption as a protocol on top of membership: the rotation of keys, and the checks before a step of it.
 
 use alloc::vec::Vec;
-use core::time::Duration;
 
 use super::key::SealKey;
 use super::message::KeyShare;
@@ -43,12 +42,12 @@ impl Seal {
             last_used: entry.last_used,
             missing: self.members_lacking(base, entry.key.id()).map(Member::id).collect(),
         };
-        self.secrets().iter().enumerate().map(status).collect()
+        self.secrets.iter().enumerate().map(status).collect()
     }
 
     /// Returns the mode: [`SealMode::Plain`] without any.
     pub(crate) fn effective_mode(&self) -> SealMode {
-        if self.is_off() { SealMode::Plain } else { self.mode() }
+        if self.is_off() { SealMode::Plain } else { self.mode }
     }
 
     pub(crate) fn promote_checked<A: Address>(
@@ -57,8 +56,7 @@ impl Seal {
         id: SealKeyId,
         force: bool,
     ) -> Result<(), SealError> {
-        let is_known = self.secrets().iter().any(|entry| entry.key.id() == id);
-        if is_known
+        if self.holds(id)
             && !force
             && let Some((members, first)) = count_members(self.members_lacking(base, id))
         {
@@ -73,7 +71,7 @@ impl Seal {
         id: SealKeyId,
         force: bool,
     ) -> Result<(), SealError> {
-        let is_spare = self.secrets().iter().skip(1).any(|entry| entry.key.id() == id);
+        let is_spare = self.position(id).is_some_and(|index| index > 0);
         if is_spare
             && !force
             && let Some((members, first)) = count_members(
@@ -93,7 +91,7 @@ impl Seal {
     ) -> Result<(), SealError> {
         let plain = |member: &&Member<A>| {
             let seals =
-                Announcement::of(&base.state.table, &member.id()).is_some_and(Announcement::seals);
+                Announcement::of(&base.state.table, &member.id).is_some_and(Announcement::seals);
             !(seals && self.shares_key(base, member, None))
         };
         if mode == SealMode::Require
@@ -130,24 +128,6 @@ impl Seal {
         }
     }
 
-    /// Starts announcing if a member needs negotiation, or is too old to understand an implicit keyring.
-    pub(crate) fn on_announcement<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        member: &NodeId,
-    ) {
-        if self.is_off() || self.rotation.announces {
-            return;
-        }
-        let is_old = |slot: &Slot<A>| !slot.member.claim.supports_implicit_keyring();
-        if Announcement::of(&base.state.table, member).is_some_and(Announcement::needs_negotiation)
-            || base.state.table.get(member).is_some_and(is_old)
-        {
-            self.rotation.announces = true;
-            self.on_keyring_changed(base);
-        }
-    }
-
     /// Returns whether a member accepts a key, by its announcement or implicitly.
     fn accepts<A: Address>(
         &self,
@@ -155,7 +135,7 @@ impl Seal {
         member: &Member<A>,
         key: SealKeyId,
     ) -> bool {
-        match Announcement::of(&base.state.table, &member.id()) {
+        match Announcement::of(&base.state.table, &member.id) {
             Some(announced) => announced.accepts(key),
             None => self.implicit_key() == Some(key),
         }
@@ -168,8 +148,7 @@ impl Seal {
         member: &Member<A>,
         besides: Option<SealKeyId>,
     ) -> bool {
-        let mut others = self.secrets().iter().map(|entry| entry.key.id());
-        others.any(|id| Some(id) != besides && self.accepts(base, member, id))
+        self.key_ids().any(|id| Some(id) != besides && self.accepts(base, member, id))
     }
 
     /// Returns the live members that may lack a key.
@@ -179,56 +158,6 @@ impl Seal {
         key: SealKeyId,
     ) -> impl Iterator<Item = &'a Member<A>> {
         live_peers(base).filter(move |member| !self.accepts(base, member, key))
-    }
-
-    /// Appends the shareable keys that the receiver has not announced, if the datagram is encrypted.
-    pub(crate) fn write_key_shares<A: Address>(
-        &self,
-        base: &Membership<A>,
-        writer: &mut Writer<'_>,
-        receiver: Option<NodeId>,
-    ) {
-        if !writer.is_sealed() || self.keys_to_share().next().is_none() {
-            return;
-        }
-        let announced = receiver.and_then(|id| Announcement::of(&base.state.table, &id));
-        for key in self.keys_to_share() {
-            if announced.is_some_and(|announced| !announced.accepts(key.id())) {
-                writer.put(KEY_SHARE, &KeyShare::of(key));
-            }
-        }
-    }
-
-    /// Announces the keys again if there was no space. Promotes a new key if all members accepted it now and
-    /// two probe intervals ago.
-    pub(crate) fn rotate_keys<A: Address>(&mut self, base: &mut Membership<A>) {
-        let pause: Duration = 2 * base.state.config.detector.probe_interval;
-        if self.is_off() || !self.rotation.is_due(base.state.now, pause) {
-            return;
-        }
-        let own = base.state.table.annotation(&base.local_id(), Annotation::Keyring);
-        if self.rotation.announces
-            && !own.is_some_and(|own| own.iter().copied().eq(self.announcement()))
-        {
-            self.on_keyring_changed(base);
-        }
-        let has_announced =
-            |member: &Member<A>| Announcement::of(&base.state.table, &member.id()).is_some();
-        if self.rotation.implicit_key.is_some()
-            && (!self.needs_negotiation() || live_peers(base).all(has_announced))
-        {
-            self.rotation.implicit_key = None;
-        }
-        if !self.is_automatic || base.state.table.live_count() == 0 {
-            return;
-        }
-        let accepted = self.newest().filter(|id| self.members_lacking(base, *id).next().is_none());
-        if let Some(id) = self.rotation.confirm(accepted)
-            && self.promote(id).is_ok()
-        {
-            base.emit(Event::Seal(SealEvent::KeyPromoted { id }));
-            self.on_keyring_changed(base);
-        }
     }
 }
 
@@ -271,16 +200,56 @@ impl<A: Address> Protocol<A> for Seal {
         }
     }
 
+    /// Starts announcing if a member needs negotiation, or is too old to understand an implicit keyring.
     fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
-        if let Notice::Annotated { id, annotation: Annotation::Keyring } = notice {
-            self.on_announcement(base, id);
+        let Notice::Annotated { id: member, annotation: Annotation::Keyring } = notice else {
+            return;
+        };
+        if self.is_off() || self.rotation.announces {
+            return;
+        }
+        let is_old = |slot: &Slot<A>| !slot.member.claim.supports_implicit_keyring();
+        if Announcement::of(&base.state.table, member).is_some_and(Announcement::needs_negotiation)
+            || base.state.table.get(member).is_some_and(is_old)
+        {
+            self.rotation.announces = true;
+            self.on_keyring_changed(base);
         }
     }
 
+    /// Announces the keys again if there was no space. Promotes a new key if all members accepted it now and
+    /// two probe intervals ago.
     fn on_timeout(&mut self, base: &mut Membership<A>) {
-        self.rotate_keys(base);
+        let pause = 2 * base.state.config.detector.probe_interval;
+        if self.is_off() || !self.rotation.is_due(base.state.now, pause) {
+            return;
+        }
+        let own = base.state.table.annotation(&base.local_id(), Annotation::Keyring);
+        if self.rotation.announces
+            && !own.is_some_and(|own| own.iter().copied().eq(self.announcement()))
+        {
+            self.on_keyring_changed(base);
+        }
+        let has_announced =
+            |member: &Member<A>| Announcement::of(&base.state.table, &member.id).is_some();
+        if self.rotation.implicit_key.is_some()
+            && (!self.needs_negotiation() || live_peers(base).all(has_announced))
+        {
+            self.rotation.implicit_key = None;
+        }
+        if !self.is_automatic || base.state.table.live_count() == 0 {
+            return;
+        }
+        let accepted = self.newest.filter(|id| self.members_lacking(base, *id).next().is_none());
+        if let Some(id) = self.rotation.confirm(accepted)
+            && self.promote(id).is_ok()
+        {
+            base.emit(Event::Seal(SealEvent::KeyPromoted { id }));
+            self.on_keyring_changed(base);
+        }
     }
 
+    /// Appends the shareable keys that the receiver has not announced, if the datagram is encrypted.
     fn piggyback(
         &mut self,
         base: &mut Membership<A>,
@@ -288,6 +257,14 @@ impl<A: Address> Protocol<A> for Seal {
         _: bool,
         writer: &mut Writer<'_>,
     ) {
-        self.write_key_shares(base, writer, to);
+        if !writer.is_sealed() || self.keys_to_share().next().is_none() {
+            return;
+        }
+        let announced = to.and_then(|id| Announcement::of(&base.state.table, &id));
+        for key in self.keys_to_share() {
+            if announced.is_some_and(|announced| !announced.accepts(key.id())) {
+                writer.put(KEY_SHARE, &KeyShare::of(key));
+            }
+        }
     }
 }

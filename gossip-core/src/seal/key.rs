@@ -121,6 +121,12 @@ impl SealKey {
         &self.secret
     }
 
+    /// Returns a value that displays the secret in the form that [`FromStr`] parses.
+    #[must_use]
+    pub fn reveal(&self) -> Revealed<'_> {
+        Revealed(self)
+    }
+
     /// Returns the key of the cipher, which is used for nothing else.
     pub(super) fn cipher_key(&self) -> Zeroizing<[u8; 32]> {
         let mut key = Zeroizing::new([0; 32]);
@@ -178,8 +184,7 @@ impl FromStr for SealKey {
 fn read_secret(text: &str) -> Option<Zeroizing<[u8; 32]>> {
     let mut secret = Zeroizing::new([0; 32]);
     if text.len() == 64 {
-        for (byte, digits) in secret.iter_mut().zip(text.as_bytes().chunks_exact(2)) {
-            let [high, low] = *digits else { return None };
+        for (byte, &[high, low]) in secret.iter_mut().zip(text.as_bytes().as_chunks().0) {
             let digit = |digit: u8| char::from(digit).to_digit(16);
             *byte = (digit(high)? << 4 | digit(low)?) as u8;
         }
@@ -194,14 +199,6 @@ fn read_secret(text: &str) -> Option<Zeroizing<[u8; 32]>> {
 /// Returned by [`SealKey::reveal`].
 #[derive(Clone, Copy)]
 pub struct Revealed<'a>(&'a SealKey);
-
-impl SealKey {
-    /// Returns a value that displays the secret in the form that [`FromStr`] parses.
-    #[must_use]
-    pub fn reveal(&self) -> Revealed<'_> {
-        Revealed(self)
-    }
-}
 
 impl Display for Revealed<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

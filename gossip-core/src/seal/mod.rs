@@ -177,18 +177,18 @@ impl Seal {
         &self.secrets
     }
 
-    /// Returns the key that was added last and has never been the primary one.
-    pub(crate) fn newest(&self) -> Option<SealKeyId> {
-        self.newest
-    }
-
     /// Returns whether a key is in the keyring.
     pub(crate) fn holds(&self, id: SealKeyId) -> bool {
         self.position(id).is_some()
     }
 
     fn position(&self, id: SealKeyId) -> Option<usize> {
-        self.secrets.iter().position(|entry| entry.key.id() == id)
+        self.key_ids().position(|held| held == id)
+    }
+
+    /// Iterates over the ids of the keys, the primary one first.
+    fn key_ids(&self) -> impl Iterator<Item = SealKeyId> {
+        self.secrets.iter().map(|entry| entry.key.id())
     }
 
     /// Draws new nonces, after the memory of this process was copied or restored.
@@ -300,7 +300,7 @@ impl Seal {
 
     /// Returns the key for a receiver, or `None` for plaintext.
     fn choose_key(&mut self, receiver: Receiver<'_>, channel: Channel) -> Option<SealKeyId> {
-        let primary = self.secrets.first()?.key.id();
+        let primary = self.key_ids().next()?;
         if self.mode == SealMode::Plain {
             return None;
         }
@@ -322,10 +322,9 @@ impl Seal {
             // The operator has added the key on all members before the promotion.
             return answered.or(Some(primary));
         }
-        let announced = receiver.announced.and_then(|announced| {
-            let own_ids = || self.secrets.iter().map(|entry| entry.key.id());
-            own_ids().find(|id| announced.accepts(*id))
-        });
+        let announced = receiver
+            .announced
+            .and_then(|announced| self.key_ids().find(|id| announced.accepts(*id)));
         let last_used = || {
             let (short, _) = receiver.member?;
             self.peer_keys.get(&short).copied().filter(is_held)
@@ -442,11 +441,7 @@ impl Header {
 
     fn of(head: &[u8; HEAD]) -> Self {
         let [_, _, _, _, _, a, b, c, d, e, f, g, h, nonce @ ..] = *head;
-        Self {
-            sender: ShortId(u32::from_le_bytes([a, b, c, d])),
-            key: SealKeyId([e, f, g, h]),
-            nonce,
-        }
+        Self { sender: ShortId::from_bytes([a, b, c, d]), key: SealKeyId([e, f, g, h]), nonce }
     }
 }
 

@@ -245,10 +245,10 @@ fn ring_changes_keep_a_primary_key() {
         |alice: &Seal| -> Vec<_> { alice.secrets.iter().map(|entry| entry.key.id()).collect() };
     alice.add(key(2)).unwrap();
     assert_eq!(alice.add(key(2)), Err(SealError::Known));
-    assert_eq!(alice.newest(), Some(key(2).id()));
+    assert_eq!(alice.newest, Some(key(2).id()));
     alice.promote(key(2).id()).unwrap();
     assert_eq!(entry(&alice), [key(2).id(), key(1).id()]);
-    assert_eq!(alice.newest(), None);
+    assert_eq!(alice.newest, None);
     assert_eq!(alice.remove(key(2).id()), Err(SealError::Primary));
     alice.remove(key(1).id()).unwrap();
     assert!(!alice.would_learn(key(1).id()), "a removed key is not learned again");
