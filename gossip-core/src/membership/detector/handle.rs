@@ -26,19 +26,16 @@ impl<A: Address> Membership<A> {
             DetectorMessage::Ack(ack) => self.on_ack(protocols, ack, source, reply),
             DetectorMessage::PingRequest(request) => self.on_ping_request(request, source),
             DetectorMessage::IndirectAck(ack) => {
-                if let Some(relay) = source.member {
-                    let nonce = relay_nonce(&self.state.table, &relay, ack.nonce);
-                    if let Some(id) =
-                        self.detector.on_indirect_ack(&mut self.state.cx(), relay, nonce)
-                    {
-                        self.detector.on_answer(&mut self.state.cx(), id);
-                    }
+                let Some(relay) = source.member else { return };
+                let cx = &mut self.state.cx();
+                let nonce = relay_nonce(cx.table, &relay, ack.nonce);
+                if let Some(id) = self.detector.on_indirect_ack(cx, relay, nonce) {
+                    self.detector.on_answer(cx, id);
                 }
             }
             DetectorMessage::Nack(nack) => {
-                if let Some(relay) = source.member {
-                    self.detector.on_nack(&self.state.table, relay, nack.nonce);
-                }
+                let Some(relay) = source.member else { return };
+                self.detector.on_nack(&self.state.table, relay, nack.nonce);
             }
         }
     }
@@ -143,7 +140,7 @@ impl<A: Address> Membership<A> {
         let cx = &mut self.state.cx();
         let probed = self.detector.on_ack(cx, ack.nonce, via_stream, appointment);
         if let Some(id) = probed {
-            self.detector.ping_other_groups(&mut self.state.cx(), &id);
+            self.detector.ping_other_groups(cx, &id);
             protocols.notify(self, Notice::Probed { id });
         }
         let probed = probed.or_else(|| {
@@ -161,9 +158,10 @@ impl<A: Address> Membership<A> {
             }
             return;
         };
-        self.detector.on_heard(&mut self.state.cx(), id);
-        self.detector.on_reached(&mut self.state.cx());
-        self.detector.on_answer(&mut self.state.cx(), id);
+        let cx = &mut self.state.cx();
+        self.detector.on_heard(cx, id);
+        self.detector.on_reached(cx);
+        self.detector.on_answer(cx, id);
         let was_verified = self.state.table.is_verified(&id);
         let now = self.state.now;
         let table = &mut self.state.table;

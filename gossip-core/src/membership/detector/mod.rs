@@ -158,10 +158,7 @@ impl FailureDetector {
     }
 
     pub(crate) fn blocked_member(&self) -> Option<NodeId> {
-        match &self.schedule {
-            Schedule::Shuffled(_) => None,
-            Schedule::Rings(rings) => rings.blocked_member(),
-        }
+        self.schedule.rings()?.blocked_member()
     }
 
     /// Returns a random replacement for the `due` target: for one probe in eight, because a member's monitors may all
@@ -192,7 +189,9 @@ impl FailureDetector {
         self.suspicions.postpone(pause, |suspicion| suspicion.postpone(pause));
         self.self_checks.postpone(pause);
         self.search.postpone(pause);
-        self.schedule.postpone(pause);
+        if let Some(rings) = self.schedule.rings_mut() {
+            rings.postpone(pause);
+        }
     }
 
     /// Handles a change to a member's status or accusation.
@@ -239,7 +238,12 @@ impl FailureDetector {
     pub(crate) fn on_verified<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
         cx.paths.on_unverified(true);
         if let Some(slot) = cx.table.get(id) {
-            self.schedule.on_verified(cx, &mut self.rng, slot);
+            // A verified member may displace a monitored one.
+            if let Some(rings) = self.schedule.rings_mut()
+                && slot.status().is_healthy()
+            {
+                rings.consider_monitoring(cx, &mut self.rng, slot);
+            }
             self.suspect_replaced(cx, slot);
         }
     }
@@ -254,8 +258,9 @@ impl FailureDetector {
     /// Returns whether this node has its own evidence that it was recently slow, paused or unreachable. Returns `false`
     /// while the node is isolated.
     pub(crate) fn is_degraded<A>(&self, state: &State<A>) -> bool {
+        let round = rings::round_duration(&state.config);
         let is_unpinged =
-            self.schedule.time_since_pinged(state.now) > rings::round_duration(&state.config);
+            self.schedule.rings().is_some_and(|rings| rings.time_since_pinged(state.now) > round);
         let is_degraded =
             is_unpinged || self.search.is_searching() || state.timing.health.is_degraded(state.now);
         is_degraded && !self.is_isolated()
@@ -271,12 +276,8 @@ impl FailureDetector {
 
     /// Records a ping from this node's monitor in `ring`. Returns the time until that monitor should ping again.
     pub(crate) fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
-        match &mut self.schedule {
-            Schedule::Rings(rings) if ring < RINGS => {
-                Some(rings.appointment(cx.now, cx.config.detector.probe_interval, ring))
-            }
-            _ => None,
-        }
+        let rings = self.schedule.rings_mut()?;
+        (ring < RINGS).then(|| rings.appointment(cx.now, cx.config.detector.probe_interval, ring))
     }
 
     /// For each protocol that the `probed` member does not run, pings a random member that does. Digests travel on
@@ -305,7 +306,7 @@ impl FailureDetector {
             self.suspicions.next(),
             Some(self.schedule.next_timeout()),
             self.self_checks.next_timeout(),
-            self.search.next_timeout(),
+            self.search.next_round,
         ])
     }
 

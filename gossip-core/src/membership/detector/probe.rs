@@ -320,7 +320,9 @@ impl FailureDetector {
         if let Some(rtt) = rtt {
             cx.paths.on_rtt_sample(rtt);
         }
-        if self.schedule.on_ack(cx, probe.target, rtt, appointment, via_stream) {
+        if let Some(rings) = self.schedule.rings_mut()
+            && rings.on_ack(cx, probe.target, rtt, appointment, via_stream)
+        {
             cx.push(Effect::Report(DetectorEvent::DatagramsBlocked { id }));
         }
         self.clear_evidence(cx, &id);

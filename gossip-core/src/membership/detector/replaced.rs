@@ -1,7 +1,5 @@
 //! Detection of a replaced member: another member responds at its address.
 
-use alloc::vec::Vec;
-
 use super::FailureDetector;
 use super::suspicion::{Suspicion, announce_suspicion};
 use crate::member::Slot;
@@ -19,12 +17,9 @@ impl FailureDetector {
         let is_replaced =
             |slot: &&Slot<A>| slot.member.id != new.member.id && slot.status().is_live();
         let at_address = cx.table.at_address(&new.member.claim.address);
-        let replaced = at_address.filter(is_replaced).take(MAX_REPLACED);
-        let replaced: Vec<_> =
-            replaced.map(|slot| (slot.member.id, slot.member.incarnation())).collect();
-        for (id, incarnation) in replaced {
+        for slot in at_address.filter(is_replaced).take(MAX_REPLACED) {
             cx.stats.detector.members_replaced += 1;
-            self.suspect_immediately(cx, id, incarnation);
+            self.suspect_immediately(cx, slot.member.id, slot.member.incarnation());
         }
     }
 

@@ -1,11 +1,9 @@
 //! The probe schedule: fixed monitors on `rings` by default, or SWIM's shuffled round-robin.
 
 use alloc::boxed::Box;
-use core::time::Duration;
 
 use super::rings::Rings;
 use super::target::ProbeTarget;
-use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::membership::round_robin::RoundRobin;
 use crate::util::rng::Rng;
@@ -23,6 +21,20 @@ impl Schedule {
         match config.detector.kind {
             DetectorKind::Swim => Self::Shuffled(Shuffled::new(now, config, rng)),
             DetectorKind::Rings => Self::Rings(Box::new(Rings::new(now, config, rng))),
+        }
+    }
+
+    pub(super) fn rings(&self) -> Option<&Rings> {
+        match self {
+            Self::Shuffled(_) => None,
+            Self::Rings(rings) => Some(rings),
+        }
+    }
+
+    pub(super) fn rings_mut(&mut self) -> Option<&mut Rings> {
+        match self {
+            Self::Shuffled(_) => None,
+            Self::Rings(rings) => Some(rings),
         }
     }
 
@@ -75,55 +87,11 @@ impl Schedule {
         }
     }
 
-    /// Handles a member's first ack, after which it may displace a monitored member.
-    pub(super) fn on_verified<A: Address>(
-        &mut self,
-        cx: &Context<'_, A>,
-        rng: &mut Rng,
-        slot: &Slot<A>,
-    ) {
-        if let Self::Rings(rings) = self
-            && slot.status().is_healthy()
-        {
-            rings.consider_monitoring(cx, rng, slot);
-        }
-    }
-
-    /// Handles an ack. Returns whether to report datagrams to the target as blocked.
-    pub(super) fn on_ack<A>(
-        &mut self,
-        cx: &Context<'_, A>,
-        target: ProbeTarget,
-        rtt: Option<Duration>,
-        appointment: Option<Duration>,
-        via_stream: bool,
-    ) -> bool {
-        match self {
-            Self::Shuffled(_) => false,
-            Self::Rings(rings) => rings.on_ack(cx, target, rtt, appointment, via_stream),
-        }
-    }
-
     /// Returns a member as the target of an unscheduled probe.
     pub(super) fn target(&self, id: NodeId) -> ProbeTarget {
         match self {
             Self::Shuffled(_) => ProbeTarget::unmonitored(id),
             Self::Rings(rings) => rings.target(id),
-        }
-    }
-
-    /// Returns the time since a monitor last pinged this node; zero without rings.
-    pub(super) fn time_since_pinged(&self, now: Instant) -> Duration {
-        match self {
-            Self::Shuffled(_) => Duration::ZERO,
-            Self::Rings(rings) => rings.time_since_pinged(now),
-        }
-    }
-
-    pub(super) fn postpone(&mut self, pause: Duration) {
-        match self {
-            Self::Shuffled(_) => {}
-            Self::Rings(rings) => rings.postpone(pause),
         }
     }
 }

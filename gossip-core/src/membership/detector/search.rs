@@ -63,7 +63,7 @@ enum Connectivity {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Search {
     state: Connectivity,
-    next_round: Option<Instant>,
+    pub(super) next_round: Option<Instant>,
     connectivity_epoch: u32,
     /// The position in the list of live members.
     cursor: usize,
@@ -85,10 +85,6 @@ impl Search {
     /// this node was cut off.
     pub(super) fn connectivity_epoch(&self) -> u32 {
         self.connectivity_epoch
-    }
-
-    pub(super) fn next_timeout(&self) -> Option<Instant> {
-        self.next_round
     }
 
     pub(super) fn postpone(&mut self, pause: Duration) {

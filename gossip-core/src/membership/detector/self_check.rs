@@ -36,7 +36,7 @@ pub(super) struct SelfChecks {
 }
 
 /// A self-check in progress.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct SelfCheck {
     until: Instant,
     /// The deferred probes.
@@ -123,9 +123,7 @@ impl FailureDetector {
             cx.ping_once(to, None);
         }
         let until = cx.now + ack_timeout(cx, Rtt::UNKNOWN) * cx.timing.health_factor();
-        let probes =
-            self.self_checks.running.take().map_or(Vec::new(), |self_check| self_check.probes);
-        self.self_checks.running = Some(SelfCheck { until, probes });
+        self.self_checks.running.get_or_insert_default().until = until;
     }
 
     /// Fails an expired self-check: worsens local health, and starts a search if enough members are silent.

@@ -8,7 +8,6 @@ use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::{Probe, RETRY_BIT};
-use super::schedule::Schedule;
 use super::target::ProbeTarget;
 use crate::member::Change;
 use crate::membership::context::Context;
@@ -154,7 +153,7 @@ impl FailureDetector {
         if !backoff.is_alert(cx.now) {
             // Suspects are not monitored, and may be the most distant members.
             if self.suspicions.len() == 0
-                && let Schedule::Rings(rings) = &self.schedule
+                && let Some(rings) = self.schedule.rings()
                 && let Some(longest) = rings.longest_rtt()
             {
                 backoff.set_usual_rtt(longest);

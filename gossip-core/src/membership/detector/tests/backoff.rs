@@ -220,6 +220,7 @@ fn prompt_acks_do_not_count_while_three_members_are_suspected() {
     }
 }
 
+/// The backoff begins before any RTT is known, so the acks are prompt by the jitter allowance alone.
 #[test]
 fn each_prompt_ack_releases_a_ping_to_the_member_of_the_last_signal() {
     let (mut world, mut detector) = at_level(4);
@@ -231,18 +232,6 @@ fn each_prompt_ack_releases_a_ping_to_the_member_of_the_last_signal() {
         detector.on_ack(&mut world.cx(), nonce, false, None);
     }
     assert_eq!((world.effects(), world.timing.backoff.level()), (vec![], 0));
-}
-
-#[test]
-fn fast_acks_end_a_backoff_that_began_before_any_rtt_was_known() {
-    let (mut world, mut detector) = at_level(1);
-    detector.probe(&mut world.cx(), ProbeTarget::unmonitored(id(2)));
-    for _ in 0..8 {
-        let (_, nonce) = target_of(&world.effects());
-        world.wait(2);
-        detector.on_ack(&mut world.cx(), nonce, false, None);
-    }
-    assert_eq!(world.timing.backoff.level(), 0);
 }
 
 #[test]
