@@ -24,10 +24,6 @@ impl<A: Address> Membership<A> {
         self.seeds.set(&mut self.state.cx(), seeds);
     }
 
-    pub(crate) fn expect_seeds(&mut self, are_expected: bool) {
-        self.seeds.are_expected = are_expected;
-    }
-
     pub(crate) fn leave(&mut self, protocols: &mut Protocols<'_, A>) {
         if self.state.is_stopped {
             return;

@@ -107,24 +107,6 @@ impl<A> Context<'_, A> {
         self.push(Effect::Send { to, draft: draft.into() });
     }
 
-    /// Sends a stateless ping, which has no timeout and no retries. It carries the record of `attach`.
-    pub(crate) fn ping_once(&mut self, to: NodeId, attach: Option<NodeId>)
-    where
-        A: Address,
-    {
-        let nonce = self.table.cookie(&to, 0);
-        self.push(Effect::Ping { to, nonce, attach, ring: None });
-    }
-
-    /// Pings a member, so that both see the other's digest. The ping carries this node's own record, since
-    /// the member may not know it yet.
-    pub(crate) fn compare_digests(&mut self, with: NodeId)
-    where
-        A: Address,
-    {
-        self.ping_once(with, Some(self.table.local_id()));
-    }
-
     /// Reports an event to the application. Returns whether the queue had room.
     pub(crate) fn emit(&mut self, event: Event<A>) -> bool {
         self.report(Report::Event(event))
@@ -137,15 +119,26 @@ impl<A> Context<'_, A> {
         kept
     }
 
-    pub(crate) fn log_prefix(&self) -> Prefix
-    where
-        A: Address,
-    {
-        Prefix { now: self.now, node: self.table.local_id() }
-    }
-
     /// Returns whether the event queue has room for a deferrable payload, and for an urgent one after it.
     pub(crate) fn has_event_headroom(&self) -> bool {
         self.events.has_headroom(2 * self.config.requests.max_frame)
+    }
+}
+
+impl<A: Address> Context<'_, A> {
+    /// Sends a stateless ping, which has no timeout and no retries. It carries the record of `attach`.
+    pub(crate) fn ping_once(&mut self, to: NodeId, attach: Option<NodeId>) {
+        let nonce = self.table.cookie(&to, 0);
+        self.push(Effect::Ping { to, nonce, attach, ring: None });
+    }
+
+    /// Pings a member, so that both see the other's digest. The ping carries this node's own record, since
+    /// the member may not know it yet.
+    pub(crate) fn compare_digests(&mut self, with: NodeId) {
+        self.ping_once(with, Some(self.table.local_id()));
+    }
+
+    pub(crate) fn log_prefix(&self) -> Prefix {
+        Prefix { now: self.now, node: self.table.local_id() }
     }
 }

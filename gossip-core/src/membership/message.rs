@@ -84,9 +84,7 @@ impl<A: Address> Membership<A> {
                 }
             }
             Message::Join(message) => self.on_join_message(message, source, reply),
-            Message::Direct(payload) => {
-                self.on_payload(payload, source, reply);
-            }
+            Message::Direct(payload) => self.on_payload(payload, source, reply),
             Message::Claim(standing) => {
                 let filtered = if self.is_signed() {
                     self.filter_standing(standing, reply)

@@ -141,7 +141,7 @@ impl<A: Address> Membership<A> {
             replication: Replication::new(entropy, Set::Members),
             claim: OwnClaim::new(entropy),
             seeds: Seeds::new(now, &config, entropy),
-            payload_limits: RateLimiter::new(table.secret),
+            payload_limits: RateLimiter::new(),
             recent_payloads: DedupCache::default(),
             delivered_payloads: DeliveredPayloads::new(&config, table.secret),
             review_sends: |_, _| {},
@@ -207,11 +207,6 @@ impl<A: Address> Membership<A> {
     /// Asks a member for a welcome, as if it were a seed. [`Notice::Joined`] follows its answer.
     pub(crate) fn rejoin(&mut self, through: NodeId) {
         self.seeds.send_join(&mut self.state.cx(), through);
-    }
-
-    /// Records that a node of another cluster or version is at this address.
-    pub(crate) fn on_foreign(&mut self, address: &A) {
-        self.seeds.on_foreign(address);
     }
 
     pub(crate) fn next_timeout(&self) -> Option<Instant> {

@@ -79,7 +79,7 @@ impl<A: Address> Membership<A> {
             state.stats.members.implausible += 1;
             return;
         }
-        if *id == state.table.local_id() {
+        if *id == own.id {
             let condition = self.condition();
             reply.own_record |= self.claim.on_record(&mut self.state, claim, accusation, condition);
             return;
@@ -107,7 +107,9 @@ impl<A: Address> Membership<A> {
                 if let Some(proofs) = &mut state.table.proofs {
                     proofs.remove(id);
                 }
-                self.on_refused(full);
+                if full {
+                    self.on_table_full();
+                }
             }
             Merge::Changed(change) => {
                 state.stats.members.records_learned += 1;
@@ -234,13 +236,11 @@ impl<A: Address> Membership<A> {
         }
     }
 
-    /// Counts a newcomer that the table refused. Reports a full table once.
-    fn on_refused(&mut self, full: bool) {
-        if full {
-            self.state.stats.members.refused += 1;
-            if !core::mem::replace(&mut self.table_full_reported, true) {
-                self.emit(Event::Member(MemberEvent::TableFull));
-            }
+    /// Counts a newcomer that a full table refused, and reports that once.
+    fn on_table_full(&mut self) {
+        self.state.stats.members.refused += 1;
+        if !core::mem::replace(&mut self.table_full_reported, true) {
+            self.emit(Event::Member(MemberEvent::TableFull));
         }
     }
 

@@ -103,7 +103,7 @@ impl<A: Address> Node<A> {
     /// A join through that address then fails with [`JoinError::OtherCluster`](crate::JoinError::OtherCluster). A
     /// driver with a stream transport can detect such a node by sending it an [`empty_frame`](Self::empty_frame).
     pub fn handle_foreign(&mut self, from: &A) {
-        self.membership.on_foreign(&from.clone().canonical());
+        self.membership.seeds.on_foreign(&from.clone().canonical());
     }
 
     /// Returns the limit that a new reliable send to `to` should wait for, or `None` if it can start now.
@@ -209,7 +209,7 @@ impl<A: Address> Node<A> {
     /// Until a seed responds, the node then tells members that join through it that it is still joining, as it does
     /// for unresponsive addresses. See [`Keys::is_caught_up`](crate::Keys::is_caught_up).
     pub fn expect_seeds(&mut self, are_expected: bool) {
-        self.membership.expect_seeds(are_expected);
+        self.membership.seeds.are_expected = are_expected;
     }
 
     /// Returns whether a [`join`](Self::join) still waits for a response from any of its seeds.

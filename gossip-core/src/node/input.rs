@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use super::route;
-
 use crate::member::message::Record;
 use crate::membership::Membership;
 use crate::membership::context::State;
@@ -50,7 +49,7 @@ impl<A: Address> Node<A> {
             self.open(datagram, MAX_DATAGRAM, Channel::Datagram).inspect_err(|reject| {
                 debug!(self.membership.state, "rejecting a datagram from {from:?}: {reject}");
                 if matches!(reject, Reject::Cluster | Reject::UnknownKey(_) | Reject::Version(_)) {
-                    self.membership.on_foreign(&from);
+                    self.membership.seeds.on_foreign(&from);
                 }
             })?;
         let state = &mut self.membership.state;

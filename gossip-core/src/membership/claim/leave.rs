@@ -100,9 +100,8 @@ impl<A: Address> OwnClaim<A> {
         let others_leave = state.table.live().any(|slot| slot.member.claim.phase != Phase::Up);
         let waits = phase == Phase::Left && others_leave;
         let earliest_end = if waits { end.min(now + state.config.rumors.interval) } else { now };
-        let acked_by = Vec::new();
         self.leave_stage = Some(LeaveStage {
-            acked_by,
+            acked_by: Vec::new(),
             started_at,
             end,
             drain_end,
@@ -157,21 +156,21 @@ impl<A: Address> OwnClaim<A> {
     fn announce_leave(&mut self, state: &mut State<A>) {
         let Some(leave_stage) = &mut self.leave_stage else { return };
         leave_stage.next_announcement = state.now + state.config.rumors.interval;
-        let start = self.rng.below(state.table.live_count());
-        let (before, after) = state.table.live_slots().split_at(start);
-        let live = after.iter().chain(before).map(|slot| state.table.records.slot(*slot));
-        let has_staying = state.table.live().any(is_staying);
+        let salt = salt(state);
+        let mut cx = state.cx();
+        let table = cx.table;
+        let start = self.rng.below(table.live_count());
+        let (before, after) = table.live_slots().split_at(start);
+        let live = after.iter().chain(before).map(|slot| table.records.slot(*slot));
+        let has_staying = table.live().any(is_staying);
         let is_eligible = |slot: &&Slot<A>| {
             let is_acked = leave_stage.acked_by.contains(&slot.member.id);
             !is_acked && (is_staying(slot) || !has_staying)
         };
-        let peers = live.filter(is_eligible).map(|slot| slot.member.id).take(2 * ACKS_NEEDED);
-        let peers: Vec<NodeId> = peers.collect();
-        let own = state.table.local_id();
-        let salt = salt(state);
-        for to in peers {
-            let nonce = state.table.cookie(&to, salt);
-            state.cx().push(Effect::Ping { to, nonce, attach: Some(own), ring: None });
+        for slot in live.filter(is_eligible).take(2 * ACKS_NEEDED) {
+            let to = slot.member.id;
+            let nonce = table.cookie(&to, salt);
+            cx.push(Effect::Ping { to, nonce, attach: Some(table.local_id()), ring: None });
         }
     }
 }

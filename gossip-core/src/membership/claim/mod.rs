@@ -201,9 +201,8 @@ impl<A: Address> OwnClaim<A> {
             let address = state.table.local_claim().address.clone();
             return self.report_conflict(state, address, false);
         };
-        let now = state.now;
         let before = state.table.local_claim().address.clone();
-        state.table.claim(now, |claim| {
+        state.table.claim(state.now, |claim| {
             claim.incarnation = next;
             change(claim);
         });

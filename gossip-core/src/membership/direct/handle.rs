@@ -50,7 +50,8 @@ impl<A: Address> Membership<A> {
         let generation_tag = self.state.table.generation_tag(&slot.member);
         let is_verified = slot.is_verified();
         if source.via == Via::Datagram && !is_verified {
-            if !self.payload_limits.take(self.state.now, source.address) {
+            let hash = self.state.table.address_hash(source.address);
+            if !self.payload_limits.take(self.state.now, hash) {
                 self.state.stats.direct.payloads_limited += 1;
                 return;
             }

@@ -63,7 +63,7 @@ pub(crate) struct Seeds<A> {
     /// Whether the next attempt goes to a seed, if there is a choice.
     prefers_seed: bool,
     /// Whether the driver has seeds that it may not have resolved yet.
-    pub(super) are_expected: bool,
+    pub(crate) are_expected: bool,
     /// Whether the driver still tries the backends of a load balancer.
     pub(crate) expects_backends: bool,
     /// Whether a seed has admitted this node, or the node has turned out to be its only seed.
@@ -137,9 +137,9 @@ impl<A: Address> Seeds<A> {
         if cx.table.live_count() > 0 {
             return;
         }
-        let own = cx.table.local_claim().address.clone();
+        let own = &cx.table.local_claim().address;
         let joining = Vec::from_iter(self.unanswered().cloned());
-        let is_new = |seed: &&A| **seed != own && !known.contains(seed) && !joining.contains(seed);
+        let is_new = |seed: &&A| *seed != own && !known.contains(seed) && !joining.contains(seed);
         for seed in self.configured.iter().filter(is_new) {
             cx.push(join_effect(seed, self.nonce));
             self.next_reconnect = self.next_reconnect.min(cx.now + retry_interval(cx));
@@ -252,12 +252,11 @@ impl<A: Address> Seeds<A> {
 
     pub(crate) fn join(&mut self, cx: &mut Context<'_, A>, addresses: Vec<A>) -> JoinId {
         let own = &cx.table.local().member;
-        let rng = &mut self.rng;
         let seeds = addresses.into_iter().map(|address| {
             let admitted_by = (address == own.claim.address).then_some(own.id);
             Seed {
                 address,
-                nonce: rng.next_u32(),
+                nonce: self.rng.next_u32(),
                 admitted_by,
                 error: JoinError::NoAnswer,
                 is_forgotten: false,
