@@ -484,15 +484,15 @@ impl Config {
             datagram_budget: 1_200,
             leave_timeout: Duration::from_secs(5),
             on_conflict: OnConflict::Report,
-            members: MembersConfig { max: 1 << 17, retention: Duration::from_secs(3_600) },
+            members: MembersConfig { max: 1 << 17, retention: HOUR },
             keys: KeysConfig {
                 max: 1 << 17,
                 max_bytes: 256 << 20,
                 max_per_member: 1_024,
                 max_bytes_per_member: 4 << 20,
                 max_value: 1 << 20,
-                grace: Duration::from_secs(3_600),
-                max_clock_drift: Duration::from_secs(60),
+                grace: HOUR,
+                max_clock_drift: MINUTE,
             },
             broadcast: BroadcastConfig {
                 max_payload: 1 << 20,
@@ -675,7 +675,7 @@ impl Config {
     /// Returns the final part of a retention period, which no peer can shorten, so that this node has time to spread
     /// the record.
     pub(crate) fn min_spread_time(&self, retention: Duration) -> Duration {
-        (retention / 8).min(Duration::from_secs(60)).max(10 * self.rumors.interval)
+        (retention / 8).min(MINUTE).max(10 * self.rumors.interval)
     }
 
     /// Checks that every setting is within its valid range.

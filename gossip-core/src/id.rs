@@ -1,7 +1,7 @@
 //! Node ids, addresses, epochs and incarnations.
 
 use core::fmt::{self, Debug, Display};
-use core::net::{IpAddr, SocketAddr, SocketAddrV4};
+use core::net::{IpAddr, SocketAddr};
 use core::str::FromStr;
 
 use serde::de::{DeserializeOwned, Error as _};
@@ -166,10 +166,7 @@ pub trait Address: Clone + Ord + Debug + Serialize + DeserializeOwned {
 /// are meaningless on another host. Unspecified, multicast and broadcast addresses and port 0 are not assignable.
 impl Address for SocketAddr {
     fn canonical(self) -> Self {
-        match self.ip().to_canonical() {
-            IpAddr::V4(ip) => Self::V4(SocketAddrV4::new(ip, self.port())),
-            ip @ IpAddr::V6(_) => Self::new(ip, self.port()),
-        }
+        Self::new(self.ip().to_canonical(), self.port())
     }
 
     fn is_assignable(&self) -> bool {
@@ -316,8 +313,11 @@ impl Display for Incarnation {
 
 /// A keyed hash of a [`NodeId`] in four bytes, which names the node on the wire. Two nodes may share
 /// one, so a lookup by it is a hint, and no decision rests on it alone.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) struct ShortId(pub(crate) u32);
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+#[serde(transparent)]
+pub(crate) struct ShortId(#[serde(with = "postcard::fixint::le")] pub(crate) u32);
 
 impl ShortId {
     /// Reads a short id from a list of them.
@@ -328,18 +328,6 @@ impl ShortId {
 
 /// A list of short ids. A few of them, the usual case, need no heap.
 pub(crate) type ShortIds = SmallVec<[ShortId; 4]>;
-
-impl Serialize for ShortId {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        postcard::fixint::le::serialize(&self.0, serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for ShortId {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        postcard::fixint::le::deserialize(deserializer).map(Self)
-    }
-}
 
 /// The id of an encryption key ([`SealKey`](crate::SealKey)).
 ///

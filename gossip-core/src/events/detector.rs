@@ -76,7 +76,7 @@ impl Display for DetectorEvent {
             }
             Self::ClockDiffers { id, ahead } => {
                 let seconds = ahead.unsigned_abs() / 1_000;
-                let side = side(*ahead);
+                let side = if *ahead < 0 { "behind" } else { "ahead of" };
                 write!(f, "the clock of {id:.8} is {seconds} s {side} the local clock")
             }
             Self::LargeDatagramsLost { id } => {
@@ -89,8 +89,4 @@ impl Display for DetectorEvent {
             }
         }
     }
-}
-
-fn side(ahead: i64) -> &'static str {
-    if ahead < 0 { "behind" } else { "ahead of" }
 }

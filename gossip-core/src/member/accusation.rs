@@ -111,7 +111,7 @@ impl<'de> Deserialize<'de> for Accusers {
             return Err(D::Error::custom("accusers"));
         }
         for chunk in chunks {
-            let id = ShortId(u32::from_le_bytes(*chunk));
+            let id = ShortId::from_bytes(*chunk);
             if accusers.as_slice().last() >= Some(&id) {
                 return Err(D::Error::custom("order of the accusers"));
             }

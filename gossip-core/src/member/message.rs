@@ -158,7 +158,7 @@ fn write_with_steps<A: Address>(
         for &epoch in &steps {
             let incarnation = Incarnation { epoch, ..claim.incarnation };
             let step = Claim { incarnation, ..claim.bare() };
-            writer.put(RECORD, &(round, age, id, &step, Option::<&Accusation>::None));
+            writer.put(RECORD, &(round, age, id, &step, None::<&Accusation>));
         }
         if writer.put(RECORD, &(round, age, id, claim, accusation)) {
             return true;
@@ -186,6 +186,6 @@ pub(crate) fn write_record_or_bare<A: Address>(
     let Member { id, claim, .. } = &slot.member;
     let age = millis(slot.age(now));
     let proof = table.proofs.as_ref().map(|proofs| proofs.bare_proof_bytes(id, &claim.meta));
-    let bare = (round, age, id, claim.bare(), Option::<&Accusation>::None);
+    let bare = (round, age, id, claim.bare(), None::<&Accusation>);
     writer.put(RECORD, &(bare, Rest(&proof.unwrap_or_default())))
 }

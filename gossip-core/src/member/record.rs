@@ -12,7 +12,7 @@ use alloc::boxed::Box;
 use core::cmp::Ordering;
 use core::fmt::{self, Display};
 
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use smallvec::SmallVec;
 
 use super::accusation::{Accusation, Level};
@@ -45,12 +45,8 @@ pub(crate) struct Claim<A, M> {
     pub(crate) phase: Phase,
     pub(crate) versions: [u8; 2],
     pub(crate) address: A,
-    #[serde(serialize_with = "as_bytes")]
+    #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) meta: M,
-}
-
-fn as_bytes<S: Serializer>(bytes: &impl AsRef<[u8]>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_bytes(bytes.as_ref())
 }
 
 impl<A: Ord, M: AsRef<[u8]>> Claim<A, M> {

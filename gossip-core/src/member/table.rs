@@ -2,6 +2,7 @@
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use core::hash::BuildHasher;
 use core::time::Duration;
 
 use super::addresses::Addresses;
@@ -133,10 +134,8 @@ impl<A: Address> Table<A> {
     pub(crate) fn cookie(&self, id: &NodeId, salt: u8) -> u32 {
         let mut bytes = [0; 96];
         let address = self.get(id).map(|slot| &slot.member.claim.address);
-        match postcard::to_slice(&(salt, id, address), &mut bytes) {
-            Ok(bytes) => self.secret.hash(bytes) as u32,
-            Err(_) => 0,
-        }
+        let bytes = postcard::to_slice(&(salt, id, address), &mut bytes);
+        bytes.map_or(0, |bytes| self.secret.hash(bytes) as u32)
     }
 
     /// Returns the nonce of a ping to a source address that no member claims. The answer validates only that address.
@@ -166,9 +165,7 @@ impl<A: Address> Table<A> {
         change(&mut member.claim);
         debug_assert!(member.claim.incarnation >= before, "incarnations never decrease");
         member.drop_stale_accusation();
-        let id = member.id;
-        let incarnation = member.incarnation();
-        self.local_tag = self.cluster.target_tag(&id, incarnation);
+        self.local_tag = self.generation_tag(&self.local().member);
         self.reindex(LOCAL);
         self.sign(now);
     }
@@ -329,7 +326,7 @@ impl<A: Address> Table<A> {
     pub(crate) fn evict_for(&mut self, for_id: &NodeId) -> Option<(NodeId, bool)> {
         const MAX_SCANNED: usize = 64;
         let slots = self.records.slot_count();
-        let start = self.secret.table_hash(self.cluster.short(for_id)) as usize % slots;
+        let start = self.secret.hash_one(self.cluster.short(for_id)) as usize % slots;
         let order = (0..slots.min(MAX_SCANNED)).map(|step| (start + step) % slots);
         let keep_priority = |slot: &Slot<A>| match (slot.status(), slot.is_verified()) {
             _ if slot.expired => Some((0, slot.departed_at)),
@@ -344,11 +341,11 @@ impl<A: Address> Table<A> {
             Some((keep_priority(slot)?, index as u32))
         });
         let (_, slot) = known.min()?;
-        let Slot { member, expired, .. } = self.slot(slot);
-        let id = member.id;
-        let live = member.record_status().is_live();
-        let expired = *expired;
-        let was_shown = self.slot(slot).is_shown();
+        let evicted = self.slot(slot);
+        let id = evicted.member.id;
+        let live = evicted.status().is_live();
+        let expired = evicted.expired;
+        let was_shown = evicted.is_shown();
         self.expiry.remove(&id);
         self.remove(slot, live);
         if !expired {

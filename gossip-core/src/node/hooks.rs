@@ -74,7 +74,7 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn frame_sender(&self, start: &[u8]) -> Option<&Member<A>> {
         self.check_frame(start).ok()?;
-        let sender = ShortId(u32::from_le_bytes(*start.first_chunk::<ENVELOPE>()?.last_chunk()?));
+        let sender = ShortId::from_bytes(*start.first_chunk::<ENVELOPE>()?.last_chunk()?);
         let table = &self.membership.state.table;
         if start[0] == SEALED {
             // The nonce follows the key id, and begins with the target tag.
@@ -197,11 +197,13 @@ impl<A: Address> Node<A> {
         let events = &mut self.membership.state.events;
         let Report::Message(..) = events.peek()? else { return None };
         let Report::Message(origin, whole) = events.pop()? else { return None };
-        let topic = whole.topic;
-        let sequence = whole.number;
-        let hops = whole.hops;
-        let payload = whole.payload.into_shared();
-        Some(crate::TopicMessage { topic, origin, sequence, hops, payload })
+        Some(crate::TopicMessage {
+            topic: whole.topic,
+            origin,
+            sequence: whole.number,
+            hops: whole.hops,
+            payload: whole.payload.into_shared(),
+        })
     }
 
     /// Sets whether the node has seeds whose addresses may not be known yet, such as unresolved DNS names.

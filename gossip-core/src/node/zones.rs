@@ -33,9 +33,8 @@ impl<A: Address> Node<A> {
             [_, true] => self.membership.detector().rtt(one),
             _ => None,
         };
-        measured.or_else(|| {
-            self.zone_rtt(members.map(|member| self.membership.state.table.zone_from_tag(member)))
-        })
+        let table = &self.membership.state.table;
+        measured.or_else(|| between(table, members.map(|member| table.zone_from_tag(member))))
     }
 
     /// Returns the members that are up and match `fits`, nearest first.
@@ -56,23 +55,20 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn nearest(&self, mut fits: impl FnMut(&Member<A>) -> bool) -> Vec<&Member<A>> {
         let own = self.local().id;
-        let here = self.membership.state.table.zone_from_tag(self.local());
+        let table = &self.membership.state.table;
+        let here = table.zone_from_tag(self.local());
         let scores = Scores::of(own.as_bytes());
         let up = self.candidates().filter(|member| member.status() == Status::Up);
         let mut members: Vec<_> = up.filter(|member| fits(member)).collect();
         members.sort_by_cached_key(|member| {
-            let zone = self.membership.state.table.zone_from_tag(member);
+            let zone = table.zone_from_tag(member);
             let shares = |is_same: bool| is_same && here != Zone::NONE;
             let group =
                 [member.id == own, shares(zone == here), shares(zone.region() == here.region())];
             let rtt =
-                self.membership.detector().rtt(&member.id).or_else(|| self.zone_rtt([here, zone]));
+                self.membership.detector().rtt(&member.id).or_else(|| between(table, [here, zone]));
             (group.map(|is_in| !is_in), rtt.unwrap_or(Duration::MAX), scores.get(&member.id))
         });
         members
-    }
-
-    fn zone_rtt(&self, zones: [Zone; 2]) -> Option<Duration> {
-        between(&self.membership.state.table, zones)
     }
 }

@@ -47,7 +47,7 @@ const MAX_TRACKED: usize = 512;
 #[derive(Clone, Debug)]
 pub(crate) struct Unverified(Vec<Entry>);
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Entry {
     key: u32,
     sent: u8,
@@ -63,17 +63,6 @@ struct Entry {
 }
 
 impl Entry {
-    const NEW: Self = Self {
-        key: 0,
-        sent: 0,
-        copies: 0,
-        pings: 0,
-        may_ping: false,
-        total: 0,
-        next: Instant::ORIGIN,
-        is_validated: false,
-    };
-
     /// Takes the next datagram that the backoff allows.
     fn back_off(&mut self, now: Instant, is_copy: bool) -> Allowance {
         let may_ping = core::mem::take(&mut self.may_ping);
@@ -120,7 +109,7 @@ pub(crate) enum Allowance {
 impl Unverified {
     pub(crate) fn new(max_members: u32) -> Self {
         let tracked = (max_members as usize).clamp(MIN_TRACKED, MAX_TRACKED);
-        Self(alloc::vec![Entry::NEW; tracked])
+        Self(alloc::vec![Entry::default(); tracked])
     }
 
     /// Takes the next datagram for the address with this hash, if it may get one.
@@ -128,7 +117,7 @@ impl Unverified {
         let (bucket, key) = self.bucket(hash);
         let known = &mut self.0[bucket];
         if known.key != key {
-            *known = Entry { key, next: now, ..Entry::NEW };
+            *known = Entry { key, next: now, ..Entry::default() };
         }
         if known.total == QUOTA {
             known.sent = known.sent.max(INITIAL_ALLOWANCE - 1);
@@ -175,7 +164,7 @@ impl Unverified {
     /// Notes that the address with this hash has answered a ping that went there.
     pub(crate) fn validate(&mut self, hash: u64) {
         let (bucket, key) = self.bucket(hash);
-        self.0[bucket] = Entry { key, is_validated: true, ..Entry::NEW };
+        self.0[bucket] = Entry { key, is_validated: true, ..Entry::default() };
     }
 
     pub(crate) fn is_validated(&self, hash: u64) -> bool {

@@ -67,11 +67,6 @@ impl HashKey {
         hasher
     }
 
-    /// Returns the hash of a short id for hash tables.
-    pub(crate) fn table_hash(self, short: ShortId) -> u64 {
-        self.hash_one(short)
-    }
-
     /// Returns the tag that marks the datagrams of this cluster.
     pub(crate) fn tag(self) -> [u8; 4] {
         (self.hash(b"gossip") as u32).to_le_bytes()

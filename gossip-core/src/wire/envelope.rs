@@ -62,8 +62,8 @@ impl Envelope {
 /// Opens an envelope with a check. Returns the sender's short id and the messages.
 pub(crate) fn open(bytes: &[u8], mark: ClusterMark) -> Result<(ShortId, &[u8]), Reject> {
     let (checked, check) = bytes.split_last_chunk::<CHECKSUM>().ok_or(Reject::TooShort)?;
-    let (envelope, messages) = checked.split_at_checked(ENVELOPE).ok_or(Reject::TooShort)?;
-    let [head, a, b, c, d, e, f, g, h] = *envelope else { return Err(Reject::TooShort) };
+    let (envelope, messages) = checked.split_first_chunk::<ENVELOPE>().ok_or(Reject::TooShort)?;
+    let [head, a, b, c, d, e, f, g, h] = *envelope;
     if head >> 4 != VERSION {
         return Err(Reject::Version(head >> 4));
     }
@@ -76,7 +76,7 @@ pub(crate) fn open(bytes: &[u8], mark: ClusterMark) -> Result<(ShortId, &[u8]), 
     if *check != mark.check(checked) {
         return Err(Reject::Damaged);
     }
-    Ok((ShortId(u32::from_le_bytes([e, f, g, h])), messages))
+    Ok((ShortId::from_bytes([e, f, g, h]), messages))
 }
 
 /// Splits messages into kinds and bodies. The iterator ends after an error.

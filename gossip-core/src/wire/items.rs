@@ -18,7 +18,7 @@ pub(crate) struct Bytes<'a>(pub(crate) &'a [u8]);
 
 impl Serialize for Bytes<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serialize_bytes(self.0, serializer)
+        serializer.serialize_bytes(self.0)
     }
 }
 
@@ -35,8 +35,8 @@ impl Serialize for Rest<'_> {
 
 /// Writes bytes at once, for fields with derived code, which writes one after the other.
 pub(crate) fn serialize_bytes<S: Serializer>(
-    bytes: &[u8],
+    bytes: &impl AsRef<[u8]>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    serializer.serialize_bytes(bytes)
+    serializer.serialize_bytes(bytes.as_ref())
 }

@@ -26,6 +26,15 @@ enum Buffer<'b> {
     Frame(&'b mut Vec<u8>),
 }
 
+impl Buffer<'_> {
+    fn bytes_mut(&mut self) -> &mut [u8] {
+        match self {
+            Self::Datagram(bytes) => bytes,
+            Self::Frame(bytes) => bytes,
+        }
+    }
+}
+
 /// Writer of an envelope and of the messages that fit into it.
 pub(crate) struct Writer<'b> {
     buffer: Buffer<'b>,
@@ -64,20 +73,9 @@ impl<'b> Writer<'b> {
 
     /// Begins with the header of the envelope. The messages have the same room with each envelope.
     fn begin(mut buffer: Buffer<'b>, budget: usize, envelope: Envelope, own: ShortId) -> Self {
-        let space = match &mut buffer {
-            Buffer::Datagram(bytes) => &mut **bytes,
-            Buffer::Frame(bytes) => bytes,
-        };
-        let len = envelope.begin(space, own);
+        let len = envelope.begin(buffer.bytes_mut(), own);
         let max_limit = len + capacity(budget);
         Self { buffer, len, limit: max_limit, max_limit, sent: Sent::new(), envelope }
-    }
-
-    fn bytes_mut(&mut self) -> &mut [u8] {
-        match &mut self.buffer {
-            Buffer::Datagram(bytes) => bytes,
-            Buffer::Frame(bytes) => bytes,
-        }
     }
 
     /// Returns the number of bytes written, with those that follow the messages.
@@ -137,10 +135,9 @@ impl<'b> Writer<'b> {
     /// Does the work of [`put`](Self::put), once for all types of bodies.
     fn put_with(&mut self, kind: u8, body: Body<'_>) -> bool {
         let start = self.len;
-        let limit = self.limit;
         loop {
-            let bytes = self.bytes_mut();
-            let end = limit.min(bytes.len());
+            let bytes = self.buffer.bytes_mut();
+            let end = self.limit.min(bytes.len());
             if let Some(written) = encode(&mut bytes[start..end], kind, body) {
                 self.len = start + written;
                 self.count(kind);
@@ -192,7 +189,7 @@ impl<'b> Writer<'b> {
             bytes.resize(end, 0);
         }
         if let Envelope::Check(mark) = self.envelope {
-            let bytes = self.bytes_mut();
+            let bytes = self.buffer.bytes_mut();
             let check = mark.check(&bytes[..len]);
             bytes[len..end].copy_from_slice(&check);
         }

@@ -47,7 +47,7 @@ impl<'a> Sync<'a> {
 
     pub(crate) fn iter(self) -> impl Iterator<Item = (ShortId, u32)> + 'a {
         self.items.iter().map(|[a, b, c, d, e, f, g, h]| {
-            (ShortId(u32::from_le_bytes([a, b, c, d])), u32::from_le_bytes([e, f, g, h]))
+            (ShortId::from_bytes([a, b, c, d]), u32::from_le_bytes([e, f, g, h]))
         })
     }
 }
