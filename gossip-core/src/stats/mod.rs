@@ -2,31 +2,21 @@
 
 pub(crate) mod broadcast;
 pub(crate) mod counters;
-mod detector;
-mod direct;
-mod join;
 mod keys;
-mod local;
-mod member;
-mod proofs;
+mod membership;
 mod query;
-mod repair;
-mod rumor;
-mod seal;
+mod security;
 
 pub use broadcast::{BroadcastMessages, BroadcastStats};
 use counters::counters;
-pub use detector::{DetectorMessages, DetectorStats};
-pub use direct::{DirectMessages, DirectStats};
-pub use join::JoinMessages;
 pub use keys::{KeyMessages, KeyStats};
-pub use local::{ClaimMessages, LocalStats};
-pub use member::{MemberMessages, MemberStats};
-pub use proofs::ProofStats;
+pub use membership::{
+    ClaimMessages, DetectorMessages, DetectorStats, DirectMessages, DirectStats, JoinMessages,
+    LocalStats, MemberMessages, MemberStats, RepairMessages, RepairStats, RumorMessages,
+    RumorStats,
+};
 pub use query::{QueryMessages, QueryStats};
-pub use repair::{RepairMessages, RepairStats};
-pub use rumor::{RumorMessages, RumorStats};
-pub use seal::{SealMessages, SealStats};
+pub use security::{ProofStats, SealMessages, SealStats};
 
 use crate::Reject;
 use crate::wire::kind::{

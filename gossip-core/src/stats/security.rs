@@ -1,4 +1,4 @@
-//! Encryption counters.
+//! Counters of encryption and signatures.
 
 use super::counters::{counters, message_counters};
 use crate::wire::kind::KEY_SHARE;
@@ -22,5 +22,21 @@ message_counters! {
     SealMessages {
         /// Encryption keys shared with another member.
         gift = KEY_SHARE,
+    }
+}
+
+counters! {
+    /// Signature counters. They remain zero unless the node is in signed mode.
+    ProofStats {
+        /// Valid signatures.
+        valid,
+        /// Member records, keys and messages rejected because they were unsigned.
+        missing,
+        /// Member records, suspicions, keys and messages rejected because of an invalid signature.
+        forged,
+        /// New members rejected by this node's `Admission` policy.
+        not_admitted,
+        /// Suspicions and death reports ignored because no known member had signed them.
+        unfounded,
     }
 }
