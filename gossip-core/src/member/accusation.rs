@@ -9,7 +9,7 @@ use crate::Incarnation;
 use crate::id::ShortId;
 
 /// The severity of an accusation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Level {
     Suspect,
     Dead,
@@ -18,7 +18,7 @@ pub(crate) enum Level {
 }
 
 /// A report by other nodes that they could not reach one incarnation of a member.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Accusation {
     pub(crate) incarnation: Incarnation,
     pub(crate) level: Level,
@@ -60,7 +60,7 @@ impl Accusation {
 
 /// The four smallest short ids among all accusers, in ascending order. This bottom-k sketch of a union is itself a
 /// semilattice. Four are enough for the minimum suspicion timeout.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Accusers {
     ids: [ShortId; Self::MAX],
     len: u8,

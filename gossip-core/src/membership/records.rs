@@ -48,7 +48,7 @@ impl<A: Address> Membership<A> {
 
     /// Merges a received record. May add a record to the reply: this node's refutation, or a departure that the sender
     /// has missed.
-    pub(crate) fn apply_record(
+    fn apply_record(
         &mut self,
         protocols: &mut Protocols<'_, A>,
         record: &Record<A, &[u8]>,

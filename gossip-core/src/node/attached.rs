@@ -69,7 +69,7 @@ impl<P, A> Attached<P, A> {
 }
 
 /// Identifies an optional protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum ProtocolId {
     Keys,
     Topics,

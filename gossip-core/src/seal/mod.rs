@@ -104,7 +104,7 @@ pub(crate) struct KeyringEntry {
     pub(crate) key: SealKey,
     cipher: Cipher,
     /// When bytes encrypted with it last came.
-    pub(crate) last_used: Option<Instant>,
+    last_used: Option<Instant>,
 }
 
 impl KeyringEntry {
@@ -197,7 +197,7 @@ impl Seal {
     }
 
     /// Returns whether this node refuses plaintext from this sender.
-    pub(crate) fn refuses_plain(&self, sender: ShortId) -> bool {
+    fn refuses_plain(&self, sender: ShortId) -> bool {
         match self.mode {
             _ if self.is_off() => false,
             SealMode::Plain => false,
@@ -276,7 +276,7 @@ impl Seal {
     }
 
     /// Returns whether the key or encryption of what this node sends depends on the receiver.
-    pub(crate) fn needs_negotiation(&self) -> bool {
+    fn needs_negotiation(&self) -> bool {
         self.mode != SealMode::Require || self.secrets.len() > 1
     }
 
@@ -375,7 +375,7 @@ impl Seal {
 
     /// Returns the keys to pass on: the primary one and the newest, if they are shareable. An older one may
     /// be on its way out.
-    pub(crate) fn keys_to_share(&self) -> impl Iterator<Item = &SealKey> {
+    fn keys_to_share(&self) -> impl Iterator<Item = &SealKey> {
         let is_current = |(index, entry): &(usize, &KeyringEntry)| {
             *index == 0 || Some(entry.key.id()) == self.newest
         };
@@ -385,7 +385,7 @@ impl Seal {
     }
 
     /// Returns whether this node would learn a key from another member.
-    pub(crate) fn would_learn(&self, id: SealKeyId) -> bool {
+    fn would_learn(&self, id: SealKeyId) -> bool {
         self.learns
             && !self.holds(id)
             && !self.removed.contains(&id)
@@ -415,7 +415,7 @@ impl Seal {
     }
 
     /// Moves on to a later mode.
-    pub(crate) fn set_mode(&mut self, mode: SealMode) -> Result<(), SealError> {
+    fn set_mode(&mut self, mode: SealMode) -> Result<(), SealError> {
         if self.is_off() {
             return Err(SealError::NoKey);
         }

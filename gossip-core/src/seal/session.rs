@@ -70,7 +70,7 @@ impl Session {
 }
 
 /// The parts of a received nonce.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct NonceParts {
     /// The generation of the receiver.
     pub(super) target: u32,

@@ -14,7 +14,7 @@ pub(crate) mod outbox;
 pub(crate) mod requests;
 pub(crate) mod slots;
 pub(crate) mod source;
-pub(crate) mod unverified;
+mod unverified;
 pub(crate) mod window;
 
 use alloc::vec::Vec;

@@ -37,7 +37,7 @@ pub(crate) struct Outgoing<A> {
 
 impl<A: PartialEq> Outgoing<A> {
     /// Takes over a later datagram if both can leave together. Returns whether it did.
-    pub(crate) fn absorb(&mut self, later: &Self) -> bool {
+    fn absorb(&mut self, later: &Self) -> bool {
         let (Draft::Broadcast(draft), Draft::Broadcast(more)) = (&mut self.draft, &later.draft)
         else {
             return false;
@@ -58,7 +58,7 @@ pub(crate) struct Outbox<A> {
     /// All that is in none of the other queues, and overtakes them.
     pub(crate) control: VecDeque<Outgoing<A>>,
     /// Broadcasts, queries and their answers.
-    pub(crate) broadcasts: VecDeque<Outgoing<A>>,
+    broadcasts: VecDeque<Outgoing<A>>,
     /// Bulk traffic that waits for its rate limit.
     pub(crate) background: Background<A, Outgoing<A>>,
     /// The addresses that have never answered.

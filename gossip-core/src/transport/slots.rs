@@ -53,7 +53,7 @@ pub(crate) enum SlotKind {
 }
 
 /// What a request carries.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) enum Traffic {
     Protocol,
     Call,

@@ -28,7 +28,7 @@ use crate::{Address, Incarnation, Instant, time};
 const MIN_GENERATION_AGE: Duration = Duration::from_secs(10);
 
 /// The failure detector's assessment of this node.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LocalCondition {
     /// Whether this node has its own evidence that it was recently slow, paused or unreachable.
     pub(crate) is_degraded: bool,
@@ -132,7 +132,7 @@ impl<A: Address> OwnClaim<A> {
         accusation: Option<&Accusation>,
         condition: LocalCondition,
     ) -> bool {
-        let ours = &state.table.local_claim();
+        let ours = state.table.local_claim();
         let theirs = claim.incarnation;
         if claim.order(ours).is_le() {
             return accusation
@@ -162,7 +162,6 @@ impl<A: Address> OwnClaim<A> {
             state.stats.members.implausible += 1;
             return false;
         }
-
         let is_false_leave = incarnation == ours && left && !state.table.has_left();
         let is_same_generation = incarnation.generation() == ours.generation();
         if is_false_leave || (incarnation > ours && (left || is_same_generation)) {

@@ -275,7 +275,7 @@ impl FailureDetector {
     }
 
     /// Records a ping from this node's monitor in `ring`. Returns the time until that monitor should ping again.
-    pub(crate) fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
+    fn appointment<A>(&mut self, cx: &Context<'_, A>, ring: u8) -> Option<Duration> {
         let rings = self.schedule.rings_mut()?;
         (ring < RINGS).then(|| rings.appointment(cx.now, cx.config.detector.probe_interval, ring))
     }

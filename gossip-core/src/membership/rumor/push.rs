@@ -25,7 +25,7 @@ const DIRECT_BYTES: u32 = 16 * 1_024;
 const REFILL_ROUNDS: u32 = 3;
 
 /// How this node pushes a rumour in one tier.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Route {
     /// To every peer, at this age.
     Direct { age: u8 },

@@ -26,7 +26,7 @@ const DIRECT_RTOS: u32 = 3;
 const MAX_FIRST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The schedule of a probe that gets no ack.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct ProbeTiming {
     /// Number of direct pings.
     pub(crate) pings: u8,
