@@ -206,7 +206,7 @@ mod tests {
     use crate::Config;
 
     #[test]
-    fn texts_have_the_values_of_the_presets() {
+    fn error_messages_quote_the_preset_limits() {
         for Config { keys, requests, queues, broadcast, .. } in
             [Config::lan(), Config::wan(), Config::local()]
         {

@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn node_ids_survive_text() {
+    fn node_ids_round_trip_through_text() {
         let id = NodeId::from_u128(0x0123_4567_89ab_cdef_0123_4567_89ab_cdef);
         assert_eq!(id.to_string().parse(), Ok(id));
         assert_eq!("01234567-89ab-cdef-0123-456789abcdef".parse(), Ok(id));

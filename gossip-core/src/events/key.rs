@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn event_takes_one_line() {
+    fn key_event_is_displayed_on_one_line() {
         let owner = NodeId::from_u128(7 << 96);
         let key = Box::from(&b"service/web"[..]);
         let changed = KeyEvent::Changed { owner: Some(owner), key };

@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn queue_bounds_bytes_of_payloads() {
+    fn queue_limits_total_payload_size() {
         let mut queue = Queue::new(100, 10);
         let from = NodeId::from_u128(0);
         let message = || Event::Message(MessageEvent::Received { from, payload: [7; 6].into() });
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn single_things_are_singular() {
+    fn display_uses_the_singular_for_a_count_of_one() {
         let topic = Topic::new("deploy");
         let origin = NodeId::from_u128(7 << 96);
         let gap = TopicEvent::Gap { topic, origin, first: 3, last: 3 };
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn join_counts_addresses() {
+    fn join_display_counts_addresses() {
         let finished = |count| {
             let outcomes = (0..count).map(|address| (address, Err(JoinError::NoAnswer))).collect();
             JoinEvent::Finished { id: JoinId(0), outcomes }.to_string()

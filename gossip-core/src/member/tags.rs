@@ -155,7 +155,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn tags_survive_encoding(pairs in prop::collection::vec((word(), word()), 0..8)) {
+        fn tags_round_trip_through_metadata(pairs in prop::collection::vec((word(), word()), 0..8)) {
             let tags: Tags = pairs.into_iter().collect();
             let meta = tags.to_meta();
             prop_assert!(super::pairs(&meta).eq(tags.iter()));

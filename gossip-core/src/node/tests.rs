@@ -210,7 +210,7 @@ fn fifth_accuser_spreads_no_rumour() {
 }
 
 #[test]
-fn stranger_gets_at_most_triple_its_bytes() {
+fn unknown_source_gets_at_most_three_times_its_bytes() {
     let mut node = taught(300, datagrams_only());
     let whole = Sync { first: ShortId(0), last: ShortId(u32::MAX), items: Items(&[]) };
     let floods: [&dyn Fn(&mut Writer<'_>) -> bool; 3] = [
@@ -383,7 +383,7 @@ fn requests_and_replies_count_as_contact() {
 }
 
 #[test]
-fn leaving_ends_join_and_tells_seed() {
+fn leaving_ends_the_join_and_notifies_the_seed() {
     let mut node = node(0, Config::lan());
     node.join(at(0), [9]);
     drain(&mut node, at(0));
@@ -399,7 +399,7 @@ fn leaving_ends_join_and_tells_seed() {
 }
 
 #[test]
-fn foreign_datagram_tells_of_other_cluster() {
+fn foreign_datagram_reveals_another_cluster() {
     for foreign in [Reject::Cluster, Reject::Version(7), Reject::Damaged] {
         let mut node = node(0, Config::lan());
         node.join(at(0), [9]);
@@ -440,7 +440,7 @@ fn empty_frame_is_answered_in_own_cluster() {
 }
 
 #[test]
-fn leaver_tells_suspected_members() {
+fn leaver_notifies_suspected_members() {
     let mut node = taught(1, Config::lan().with(|config| config.leave_timeout = Duration::ZERO));
     let accusation = Accusation::new(claim(1, 0).incarnation, Level::Suspect, ShortId(1));
     let mut datagram = forge(&node, 1, |writer| put_record(writer, 1, Some(&accusation)));
@@ -569,7 +569,7 @@ fn trouble(node: &mut Node<u32>, now: Instant) {
 }
 
 #[test]
-fn repeated_deaths_lengthen_absence() {
+fn repeated_deaths_lengthen_the_hold_down() {
     let mut node = taught(5, Config::lan());
     let mut now = at(1_000);
     let mut absences = Vec::new();
@@ -604,7 +604,7 @@ fn repeated_deaths_lengthen_absence() {
 }
 
 #[test]
-fn absence_outlasts_suspicions_and_new_metadata() {
+fn hold_down_outlasts_suspicions_and_new_metadata() {
     let mut node = taught(5, Config::lan());
     trouble(&mut node, at(1_000));
     for _ in 0..2 {
@@ -646,7 +646,7 @@ fn refutes_suspicion(node: &mut Node<u32>, now: Instant) -> bool {
 }
 
 #[test]
-fn unreachable_node_stays_away_until_it_is_pinged() {
+fn unreachable_node_delays_refutations_until_it_is_pinged() {
     let mut node = taught(5, Config::lan());
     let refuted = [1_000, 11_000, 21_000].map(|millis| {
         ping_in_ring(&mut node, at(millis), Ping::BACK);

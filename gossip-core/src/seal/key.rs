@@ -226,7 +226,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_survive_text() {
+    fn keys_round_trip_through_text() {
         let key = SealKey::new(Suite::default(), *b"a key of exactly thirty-two byte");
         let text = key.reveal().to_string();
         assert_eq!(text, "YSBrZXkgb2YgZXhhY3RseSB0aGlydHktdHdvIGJ5dGU=");

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn refusal_names_one_of_its_members() {
+    fn error_names_an_affected_member() {
         let first = NodeId::from_u128(7 << 96);
         assert_eq!(
             [1, 2].map(|members| format!("{}", SealError::NotAccepted { members, first })),
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn ring_is_read_from_lines() {
+    fn keyring_is_parsed_from_lines() {
         let lines = [1, 2].map(|byte| format!("{}", key(byte).reveal()));
         let text = format!("# primary\n{}\n\n  {}\n", lines[0], lines[1]);
         assert_eq!(text.parse(), Ok(KeyRing::new([key(1), key(2)]).unwrap()));
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn ring_refuses_ninth_and_double_keys() {
+    fn keyring_rejects_a_ninth_key_and_duplicates() {
         assert_eq!(KeyRing::new((0..9).map(key)), Err(SealError::Full));
         assert_eq!(KeyRing::new([key(1), key(1)]), Err(SealError::Known));
     }

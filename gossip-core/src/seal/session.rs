@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn sessions_that_follow_each_other_differ() {
+    fn consecutive_sessions_differ() {
         let mut session = Session::new(&[7; 32], b"node");
         session.datagrams = FRAME - 3;
         let [last, next] = [(); 2].map(|()| NonceParts::read(&session.next(5, 2, false)));

@@ -97,7 +97,7 @@ fn every_changed_byte_is_refused() {
 }
 
 #[test]
-fn bytes_open_once_and_on_their_way() {
+fn packet_decrypts_once_and_only_on_its_channel() {
     let mut alice = seal(key(7));
     let request = sealed(&mut alice, bob(), Channel::Request);
     let tag = *request.last_chunk().unwrap();
@@ -122,7 +122,7 @@ fn bytes_open_once_and_on_their_way() {
 
 /// A node keeps a window for few sessions. Each restart of a member, and each other member, has one.
 #[test]
-fn recorded_bytes_are_refused_after_many_sessions() {
+fn replay_is_rejected_after_many_sessions() {
     for (channel, max_members, others) in
         [(Channel::Datagram, 16, 200), (Channel::Request, 10_000, 3_000)]
     {
@@ -153,7 +153,7 @@ fn recorded_bytes_are_refused_after_many_sessions() {
 }
 
 #[test]
-fn bytes_for_another_generation_are_not_ours() {
+fn packet_for_another_generation_is_flagged() {
     let mut alice = seal(key(7));
     for member in [None, Some((BOB, LIFE + 1))] {
         let receiver = Receiver { member, ..Receiver::default() };
@@ -163,14 +163,14 @@ fn bytes_for_another_generation_are_not_ours() {
 }
 
 #[test]
-fn foreign_key_is_named() {
+fn rejection_names_the_unknown_key() {
     let mut bytes = sealed(&mut seal(key(7)), bob(), Channel::Datagram);
     let refused = open(&mut seal(key(8)), &mut bytes, Channel::Datagram).map(|_| ());
     assert_eq!(refused, Err(Reject::UnknownKey(key(7).id())));
 }
 
 #[test]
-fn receiver_decides_on_key() {
+fn key_selection_depends_on_the_receiver() {
     let ids = |keys: &[u8]| -> Vec<u8> {
         [2].into_iter().chain(keys.iter().flat_map(|&byte| key(byte).id().0)).collect()
     };
@@ -192,7 +192,7 @@ fn receiver_decides_on_key() {
 }
 
 #[test]
-fn modes_refuse_and_seal_by_steps() {
+fn stricter_modes_encrypt_more_and_reject_plaintext() {
     let mut alice = seal(KeyRing::from(key(7)).mode(SealMode::Plain));
     assert_eq!(alice.choose_key(bob(), Channel::Datagram), None);
     assert!(!alice.refuses_plain(BOB));
@@ -217,7 +217,7 @@ fn modes_refuse_and_seal_by_steps() {
 }
 
 #[test]
-fn current_keys_are_passed_on_to_learners() {
+fn current_keys_are_shared_with_learning_nodes() {
     let mut alice = seal(KeyRing::from(key(1).shareable()));
     let keys_to_share =
         |alice: &Seal| -> Vec<_> { alice.keys_to_share().map(SealKey::id).collect() };
@@ -239,7 +239,7 @@ fn late_numbers_do_not_overflow() {
 }
 
 #[test]
-fn ring_changes_keep_a_primary_key() {
+fn keyring_changes_keep_a_primary_key() {
     let mut alice = seal(KeyRing::from(key(1)).learning());
     let entry =
         |alice: &Seal| -> Vec<_> { alice.secrets.iter().map(|entry| entry.key.id()).collect() };

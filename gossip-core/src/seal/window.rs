@@ -184,7 +184,7 @@ mod tests {
     proptest! {
         /// No number passes twice, and each of the last ones passes once.
         #[test]
-        fn window_equals_set_of_numbers(steps in prop::collection::vec(0u64..400, 1..200)) {
+        fn window_behaves_like_a_set(steps in prop::collection::vec(0u64..400, 1..200)) {
             let mut windows = Windows::<4>::new(1, 1, HashKey::new(1, 2));
             let mut seen = BTreeSet::new();
             let mut highest = 0;
@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn replay_passes_only_where_the_memory_admits_a_gap() {
+    fn replay_passes_only_for_sessions_reported_as_forgotten() {
         let mut windows = Windows::<4>::new(10, 50, HashKey::new(1, 2));
         let at = Instant::from_micros;
         for session in 0..300 {

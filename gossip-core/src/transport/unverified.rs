@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn copies_go_on_after_other_datagrams_stop() {
+    fn copies_continue_after_other_datagrams_stop() {
         let mut unverified = Unverified::new(1_000);
         let mut taken = |class| unverified.take(Instant::ORIGIN, 7, class);
         (0..INITIAL_ALLOWANCE).for_each(|_| assert_ne!(taken(Class::Other), Allowance::Nothing));
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn packet_earns_one_ping_once_the_quota_is_spent() {
+    fn packet_allows_one_ping_once_the_quota_is_spent() {
         for class in [Class::Answer, Class::Copy, Class::Other] {
             let mut unverified = Unverified::new(1_000);
             let mut pings = 0;

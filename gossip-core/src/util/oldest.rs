@@ -31,7 +31,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn time_is_that_after_sorting(micros in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..40)) {
+        fn nth_time_matches_sorting(micros in prop::collection::vec(prop_oneof![0..9u64, any::<u64>()], 1..40)) {
             let times: Vec<_> = micros.into_iter().map(Instant::from_micros).collect();
             let mut sorted = times.clone();
             sorted.sort_unstable();

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn machines_draw_independently() {
+    fn streams_draw_independently() {
         let draw = |stream| Rng::new(&[7; 32], stream).next_u64();
         assert_eq!(draw("probe"), draw("probe"));
         assert_ne!(draw("probe"), draw("rumor"));

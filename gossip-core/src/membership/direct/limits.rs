@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn source_sends_burst_then_even_flow() {
+    fn source_gets_a_burst_and_then_a_steady_rate() {
         let mut limits = RateLimiter::new();
         let mut taken = |source: u64, from: u64, to: u64| {
             let times = (from..to).map(|millis| Instant::from_micros(1_000 * millis));

@@ -1,7 +1,7 @@
 //! The vectors of `tests/vectors`, which pin every byte of the wire.
 
 mod keys;
-mod laws;
+mod properties;
 
 use alloc::vec::Vec;
 use core::net::SocketAddr;
@@ -349,7 +349,7 @@ fn vector_roots() {
 }
 
 #[test]
-fn vector_folds() {
+fn vector_digests() {
     let vector = include_str!("../../../tests/vectors/digests.hex");
     let digests = core::array::from_fn(|fold| [0, 1, 2, 3].map(|byte| 4 * fold as u8 + byte));
     let digests = Digests { first: ShortId(0xa300_0000), digits: 2, digests };

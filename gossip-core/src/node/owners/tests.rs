@@ -98,7 +98,7 @@ fn shares_follow_weights() {
 }
 
 #[test]
-fn filter_sees_few_members() {
+fn filter_is_evaluated_lazily() {
     let node = cluster(1_000, |_| []);
     let mut seen = 0;
     let tenth = |member: &Member<u32>| {
@@ -111,7 +111,7 @@ fn filter_sees_few_members() {
 
 proptest! {
     #[test]
-    fn choice_equals_sorting_all(
+    fn lazy_ranking_matches_a_full_sort(
         key: [u8; 4], members in 1..200u32, zones in 1..5u32, every in 1..4u32, count in 0..9usize,
     ) {
         let node = cluster(members, |index| [("zone", format!("{}", index % zones))]);

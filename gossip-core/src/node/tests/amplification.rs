@@ -55,7 +55,7 @@ fn only_a_verified_member_gets_requests_beyond_the_amplification_limit() {
 }
 
 #[test]
-fn unverified_member_with_another_sum_gets_a_ping_with_its_ack() {
+fn unverified_member_with_differing_heads_gets_a_ping_with_its_ack() {
     let mut node = taught(1, Config::lan());
     let table = &node.membership.state.table;
     let target_tag = table.target_tag(&id(0), node.local().incarnation());
@@ -76,7 +76,7 @@ fn unverified_member_with_another_sum_gets_a_ping_with_its_ack() {
 
 #[cfg(feature = "signed")]
 #[test]
-fn ping_for_another_sum_has_room_with_encryption() {
+fn ping_for_differing_heads_fits_with_encryption() {
     let key = crate::SealKey::new(crate::Suite::default(), [7; 32]);
     let config = datagrams_only();
     let mut cluster = cluster::Cluster::with(&config, 2, |_, local| local.key_ring(key.clone()));
@@ -103,7 +103,7 @@ fn ping_for_another_sum_has_room_with_encryption() {
 }
 
 #[test]
-fn validated_address_draws_no_request_to_another_address() {
+fn validated_address_triggers_no_request_to_another_address() {
     let mut node = taught(1, Config::lan());
     let state = &mut node.membership.state;
     state.transport.outbox.unverified.validate(state.table.address_hash(&99));
@@ -141,7 +141,7 @@ fn large_datagrams(is_genuine: bool, datagram: impl Fn(&Node<u32>, u32) -> Vec<u
 }
 
 #[test]
-fn spoofed_packets_draw_a_bounded_number_of_datagrams() {
+fn spoofed_packets_trigger_a_bounded_number_of_datagrams() {
     for repeats in [1, 10] {
         let question = |node: &Node<u32>, round| {
             let id = round / repeats;
@@ -159,7 +159,7 @@ fn spoofed_packets_draw_a_bounded_number_of_datagrams() {
 }
 
 #[test]
-fn question_from_behind_a_nat_earns_a_ping_once_the_quota_is_spent() {
+fn query_from_behind_a_nat_triggers_a_ping_once_the_quota_is_spent() {
     let mut node = taught(1, datagrams_only());
     let mut ask = |id| {
         let topic = Topic::new("declined");

@@ -22,7 +22,7 @@ fn hear(node: &mut Node<u32>, index: u32, claim: &Claim<u32, Meta>) {
 }
 
 #[test]
-fn live_members_leave_out_departed_ones() {
+fn live_members_excludes_departed_members() {
     let mut node = taught(2, Config::lan());
     let left = node.membership.state.now;
     hear(&mut node, 1, &Claim { phase: Phase::Left, ..claim(1, 1) });
@@ -81,7 +81,7 @@ fn node_sends_nothing_to_itself() {
 }
 
 #[test]
-fn update_tells_all_parts_that_changed() {
+fn update_reports_every_changed_property() {
     let mut node = taught(1, Config::lan());
     events(&mut node);
     let mut updates = |known: Claim<u32, Meta>, text: &str| {
@@ -137,7 +137,7 @@ fn tags_change_one_by_one() {
 }
 
 #[test]
-fn tags_of_absent_node_add_up() {
+fn tag_changes_accumulate_during_a_hold_down() {
     let mut node = taught(5, Config::lan());
     trouble(&mut node, at(1_000));
     for _ in 0..2 {
@@ -151,7 +151,7 @@ fn tags_of_absent_node_add_up() {
 }
 
 #[test]
-fn key_that_lives_longer_is_no_news() {
+fn extending_a_ttl_emits_no_event() {
     let mut node = node(0, Config::lan());
     for (seconds, news) in [(10, 1), (20, 0)] {
         let ttl = Some(Duration::from_secs(seconds));
@@ -194,7 +194,7 @@ fn node_owns_nothing_after_shutdown() {
 }
 
 #[test]
-fn announcement_of_the_first_release_ends_the_silence() {
+fn keyring_is_announced_if_a_peer_predates_implicit_keyrings() {
     for (versions, announcements) in [([0, 1], 0), ([0, 0], 1)] {
         let key = SealKey::new(Suite::default(), [1; 32]);
         let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).key_ring(key);

@@ -64,7 +64,7 @@ fn burst_of_small_messages_fills_datagrams() {
 }
 
 #[test]
-fn unverified_member_gets_its_receipts_together() {
+fn acks_to_an_unverified_member_are_batched() {
     let mut nodes = pair([BUDGET; 2]);
     nodes[1] = node(1, datagrams_only());
     let own = nodes[0].local().clone();
@@ -84,7 +84,7 @@ fn single_message_waits_for_no_other() {
 }
 
 #[test]
-fn receipts_for_a_large_datagram_take_several_small_ones() {
+fn acks_for_a_large_datagram_span_several_small_datagrams() {
     let mut nodes = pair([9_000, 512]);
     publish(&mut nodes[0], 200, 1);
     assert_eq!(carry(&mut nodes, 0).len(), 1);

@@ -101,7 +101,7 @@ fn answers_to(node: &mut Node<u32>, kind: u8, body: &impl Serialize) -> usize {
 
 /// Somebody may write the address of the member into datagrams, to direct the answers there.
 #[test]
-fn datagram_full_of_questions_gets_few_answers() {
+fn responses_per_datagram_are_limited() {
     let mut node = taught(30, Config::lan());
     assert!(node.membership.state.table.verify(at(1), &id(1), &1));
     node.set_key(at(2), Scope::Shared, b"large", &[7; 50_000], None).unwrap();

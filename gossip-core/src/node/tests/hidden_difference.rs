@@ -30,7 +30,7 @@ pub(super) fn colliding_metas(member: u32) -> [u32; 2] {
 }
 
 #[test]
-fn records_with_one_version_are_exchanged_whole() {
+fn records_with_colliding_versions_are_exchanged_in_full() {
     let metas = colliding_metas(9);
     let config = Config::lan().with(|config| {
         config.detector.probe_interval = Duration::from_secs(60);
@@ -57,7 +57,7 @@ fn records_with_one_version_are_exchanged_whole() {
 }
 
 #[test]
-fn equal_list_earns_whole_records_once() {
+fn matching_version_list_triggers_one_full_exchange() {
     let mut node = taught(300, datagrams_only());
     assert!((5..=6).all(|index| node.membership.state.table.verify(at(1), &id(index), &index)));
     let slot = node.membership.state.table.get(&id(9)).unwrap();

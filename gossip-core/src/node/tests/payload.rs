@@ -41,7 +41,7 @@ fn slot_must_belong_to_the_sender() {
 }
 
 #[test]
-fn payload_for_another_life_is_refused() {
+fn payload_for_another_generation_is_refused() {
     let mut node = taught(1, Config::lan());
     let target_tag = node.membership.state.table.target_tag(&id(0), node.local().incarnation());
     for (target_tag, expected) in [(target_tag + 1, vec![]), (target_tag, vec![id(1)])] {
@@ -54,7 +54,7 @@ fn payload_for_another_life_is_refused() {
 }
 
 #[test]
-fn payload_counts_from_its_member_only() {
+fn payload_is_accepted_only_from_its_sender() {
     let mut node = taught(2, Config::lan());
     // The address, the sender in the envelope, and the member that the payload names.
     let lies = [(2, 1, 1), (1, 2, 1), (1, 1, 2), (2, 2, 1), (1, 0, 0), (0, 0, 0), (9, 9, 9)];
@@ -70,7 +70,7 @@ fn payload_counts_from_its_member_only() {
 }
 
 #[test]
-fn request_delivers_payload_of_envelopes_member_only() {
+fn stream_payload_must_match_the_sender_in_the_envelope() {
     let mut node = taught(2, Config::lan());
     for (sender, from, taken) in [(2, 1, false), (9, 9, false), (1, 1, true)] {
         let mut frame = payload(&node, sender, from);
@@ -108,7 +108,7 @@ fn unverified_source_is_limited_until_it_answers() {
 }
 
 #[test]
-fn refused_payload_may_come_again() {
+fn rate_limited_payload_is_accepted_on_retry() {
     let mut node = taught(1, Config::lan());
     for (millis, first, expected) in [(2, 1, 64), (12, 65, 1), (22, 65, 0)] {
         for number in first..=65 {

@@ -112,7 +112,7 @@ fn do_lists_pass_barrier(to: Option<usize>) -> bool {
 }
 
 #[test]
-fn redirected_lists_end_no_sweep() {
+fn redirected_version_lists_do_not_pass_a_barrier() {
     assert!(do_lists_pass_barrier(Some(RECEIVER)));
     assert!(!do_lists_pass_barrier(None));
 }

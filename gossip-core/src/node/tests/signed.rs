@@ -78,7 +78,7 @@ fn one_member_cannot_forge_a_death() {
 
 /// Two accusers suffice if the accused does not answer.
 #[test]
-fn death_takes_signatures_of_known_members() {
+fn death_requires_signatures_of_known_members() {
     let mut cluster = Cluster::new();
     cluster.down.push(VICTIM);
     cluster.run_for(2_500);
@@ -98,7 +98,7 @@ fn death_takes_signatures_of_known_members() {
 
 /// The liar takes over the id of a member that left, returns a dead one, and reports a leave as a crash.
 #[test]
-fn departed_members_stay_as_they_are() {
+fn records_of_departed_members_cannot_be_forged() {
     let mut cluster = Cluster::new();
     let before = cluster.claim(2);
     let now = cluster.now;
@@ -176,7 +176,7 @@ fn known_records_are_not_checked_again() {
 }
 
 #[test]
-fn wrong_signature_ends_the_checks_of_a_datagram() {
+fn invalid_signature_stops_verification_of_a_datagram() {
     let mut cluster = Cluster::new();
     let mut lie = cluster.claim(VICTIM);
     lie.incarnation.number += 1;
@@ -193,7 +193,7 @@ fn wrong_signature_ends_the_checks_of_a_datagram() {
 }
 
 #[test]
-fn wrong_accuser_ends_the_checks_of_a_record() {
+fn invalid_accuser_signature_stops_verification_of_a_record() {
     let mut cluster = Cluster::of(6, |index, local| local.signed(Identity::new([index; 32])));
     let accusers = [1, 2, 3, 5].map(|by| (cluster.nodes[by].own_id(), [9; 64]));
     cluster.accuse(VICTIM, Level::Dead, &accusers);
@@ -235,7 +235,7 @@ fn refused_records_cost_one_check() {
 
 /// The full member list has no capacity for a departed member, and for one live one.
 #[test]
-fn full_table_takes_a_live_member_behind_a_departed_one() {
+fn full_table_admits_a_live_member_after_refusing_a_departed_one() {
     let config = datagrams_only().with(|config| config.members.max = 5);
     let identify = |index, local: Local<u32>| local.signed(Identity::new([index; 32]));
     let mut cluster = Cluster::with(&config, LIAR + 1, identify);
@@ -257,7 +257,7 @@ fn full_table_takes_a_live_member_behind_a_departed_one() {
 }
 
 #[test]
-fn signed_node_checks_its_own_description() {
+fn signed_node_validates_its_budget_and_admission() {
     let start = |config: Config, identity: Identity| {
         let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).signed(identity);
         Node::new(Instant::ORIGIN, local, config, [0; 32]).err()
@@ -273,7 +273,7 @@ fn signed_node_checks_its_own_description() {
 }
 
 #[test]
-fn conflict_takes_a_second_holder_of_the_key() {
+fn conflict_requires_a_second_holder_of_the_key() {
     let mut cluster = Cluster::new();
     let mut copy = cluster.nodes[VICTIM].clone();
     copy.set_address(cluster.now, ELSEWHERE).unwrap();

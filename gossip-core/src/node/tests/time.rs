@@ -16,7 +16,7 @@ fn throttled(node: &mut Node<u32>, begin: Instant) -> Vec<(u64, Event<u32>)> {
 }
 
 #[test]
-fn late_driver_extends_no_time_limit_of_the_application() {
+fn late_driver_does_not_extend_application_timeouts() {
     let mut node = taught(1, Config::lan());
     let config = node.config().clone();
     let seconds = |limit: Duration| limit.as_secs()..=limit.as_secs() + 1;
@@ -45,7 +45,7 @@ fn late_driver_extends_no_time_limit_of_the_application() {
 }
 
 #[test]
-fn what_waits_when_a_node_leaves_ends() {
+fn leaving_finishes_queries_and_later_joins() {
     let mut node = taught(1, Config::lan());
     let limit = Duration::from_secs(3_600);
     node.query(at(2), Topic::new("disk"), b"free?", &Targets::Random(1), limit).unwrap();
@@ -62,7 +62,7 @@ fn what_waits_when_a_node_leaves_ends() {
 }
 
 #[test]
-fn nothing_is_due_after_the_end_of_time() {
+fn no_timer_is_due_after_the_last_instant() {
     for config in [Config::lan(), Config::lan().swim()] {
         let mut node = taught(5, config);
         node.join(at(2), [9]);

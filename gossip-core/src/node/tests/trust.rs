@@ -36,7 +36,7 @@ fn claims_beyond_last_epoch_are_refused() {
 }
 
 #[test]
-fn lies_at_last_epoch_are_surpassed_everywhere() {
+fn forged_claims_beyond_the_maximum_epoch_are_superseded_everywhere() {
     let mut node = taught(3, Config::lan());
     let mut informed = taught(3, Config::lan());
     let mut others = [informed_by(&mut informed), self::node(8, Config::lan())];
@@ -101,7 +101,7 @@ pub(super) fn exchange(nodes: &mut [Node<u32>; 2], from: u32, now: Instant) {
 }
 
 #[test]
-fn subject_hears_of_greater_claims_whatever_their_size() {
+fn member_learns_of_greater_claims_regardless_of_their_size() {
     for (phase, meta, epoch) in [
         (Phase::Left, 400, 1),
         (Phase::Up, 400, 1),
@@ -131,7 +131,7 @@ fn subject_hears_of_greater_claims_whatever_their_size() {
 }
 
 #[test]
-fn lesser_claim_from_another_address_is_told_at_once() {
+fn stale_claim_from_another_address_is_corrected_immediately() {
     let mut nodes = pair(8);
     let mut past = claim(0, 0);
     past.incarnation.epoch = Epoch::new(3).unwrap();
@@ -177,7 +177,7 @@ fn death_without_known_accusers_is_a_suspicion() {
 }
 
 #[test]
-fn only_relays_that_were_asked_can_vouch() {
+fn indirect_acks_count_only_from_relays_that_were_asked() {
     let mut node = taught(9, datagrams_only());
     (1..=9)
         .for_each(|index| assert!(node.membership.state.table.verify(at(1), &id(index), &index)));

@@ -90,7 +90,7 @@ fn messages_of_another_member_are_refused() {
 }
 
 #[test]
-fn head_takes_the_signature_of_its_origin() {
+fn head_requires_the_signature_of_its_origin() {
     let topic = Topic::new("news");
     let mut cluster = Cluster::new();
     cluster.nodes[WITNESS].subscribe(topic);

@@ -30,7 +30,7 @@ fn check_gone(cluster: &mut Cluster, recorded: &[u8]) {
 }
 
 #[test]
-fn removed_key_of_a_live_member_stays_away() {
+fn removed_key_of_a_live_member_does_not_reappear() {
     let config = datagrams_only().with(|config| config.keys.grace = Duration::from_secs(1));
     let identify = |index, local: Local<u32>| local.signed(Identity::new([index; 32]));
     let mut cluster = Cluster::with(&config, LIAR + 1, identify);
@@ -43,7 +43,7 @@ fn removed_key_of_a_live_member_stays_away() {
 }
 
 #[test]
-fn ended_lease_of_a_dead_member_stays_away() {
+fn expired_key_of_a_dead_member_does_not_reappear() {
     let mut cluster = Cluster::new();
     let recorded = recorded(&mut cluster, Some(Duration::from_secs(5)));
     cluster.down.push(VICTIM);

@@ -72,7 +72,7 @@ fn lie(cluster: &mut Cluster, rng: &mut Rng) {
 }
 
 #[test]
-fn random_lies_change_no_other_member() {
+fn random_forgeries_change_no_other_member() {
     let formed = Cluster::new();
     let mut forged = 0;
     let mut refuted = 0;

@@ -51,7 +51,7 @@ fn restart_witness(cluster: &mut Cluster) {
 
 /// The origin sends from the address that it claims, and then from another one. No other member can confirm the ages.
 #[test]
-fn newcomer_misses_nothing_from_before_its_start() {
+fn newcomer_reports_no_gap_for_messages_before_its_start() {
     for is_translated in [false, true] {
         let identify = |index, local: Local<u32>| local.signed(Identity::new([index; 32]));
         let mut cluster = Cluster::of(3, identify);

@@ -84,7 +84,7 @@ fn member_cannot_use_up_the_numbers_of_answers_through_a_nat() {
 }
 
 #[test]
-fn second_return_to_an_image_repeats_no_nonce() {
+fn restoring_a_snapshot_twice_repeats_no_nonce() {
     let key = SealKey::new(Suite::default(), [7; 32]);
     let cluster = Cluster::of(2, |_, local| local.key_ring(key.clone()));
     let drawn = [1_700_000_000_000, 1_700_000_000_001].map(|wall_clock| {

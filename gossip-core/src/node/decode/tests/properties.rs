@@ -1,4 +1,4 @@
-//! The laws of writing and reading messages.
+//! Property tests of encoding and decoding.
 
 use proptest::prelude::*;
 
@@ -85,8 +85,8 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Takes the steps and checks the laws of the writer after each. Returns the number of messages.
-fn check_laws(writer: &mut Writer<'_>, steps: &[Step], most: usize) -> usize {
+/// Takes the steps and checks the writer's invariants after each. Returns the number of messages.
+fn check_invariants(writer: &mut Writer<'_>, steps: &[Step], most: usize) -> usize {
     let bytes = [7; 17_000];
     let mut limit = most;
     let mut count = 0;
@@ -178,7 +178,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
+    fn arbitrary_bytes_are_decoded_or_rejected(bytes in prop::collection::vec(any::<u8>(), 0..300)) {
         let readable = check::<SocketAddr>(&bytes, |_| false).is_ok();
         let count = read_all::<SocketAddr>(&bytes).len();
         prop_assert!(!readable || (count == 0) == bytes.is_empty());
@@ -193,7 +193,7 @@ proptest! {
         let mut buf = [0; 40_000];
         let most = budget - SEAL + CHECKSUM;
         let mut writer = Writer::datagram(&mut buf, budget, STAMP, SENDER);
-        let count = check_laws(&mut writer, &steps, most);
+        let count = check_invariants(&mut writer, &steps, most);
         let (len, _) = writer.finish();
         prop_assert!(len <= most);
         prop_assert!(buf[most..].iter().all(|&byte| byte == 0), "no byte behind the budget");
@@ -209,7 +209,7 @@ proptest! {
     ) {
         let mut frame = std::vec![9; 50_000];
         let mut writer = Writer::frame(&mut frame, limit, STAMP, SENDER);
-        let count = check_laws(&mut writer, &steps, limit - SEAL + CHECKSUM);
+        let count = check_invariants(&mut writer, &steps, limit - SEAL + CHECKSUM);
         let (len, _) = writer.finish();
         prop_assert_eq!(frame.len(), len);
         let body = open(&frame, STAMP).unwrap().1;
@@ -219,7 +219,7 @@ proptest! {
 }
 
 #[test]
-fn bad_envelope_names_its_fault() {
+fn invalid_envelope_reports_the_reason() {
     let mut buf = [0; 256];
     let (len, _) = Writer::datagram(&mut buf, 256, STAMP, SENDER).finish();
     assert_eq!(open(&buf[..len], STAMP), Ok((SENDER, &[][..])));
