@@ -152,19 +152,19 @@ impl<'a> Fields<'a> {
         self.fixed("flags", 1, if set.is_empty() { "none" } else { &set });
     }
 
-    /// Takes a byte that stands for a variant of an enum.
+    /// Takes a byte that encodes an enum variant.
     pub(super) fn variant(&mut self, name: &'static str, value: impl Debug) {
         self.fixed(name, 1, format!("{value:?}").to_lowercase());
     }
 
-    /// Takes a byte that stands for one of some words.
+    /// Takes a byte that is an index into `words`.
     pub(super) fn choice(&mut self, name: &'static str, words: &[&'static str]) {
         let number = self.rest().first().copied().unwrap_or_default();
         let word = words.get(usize::from(number)).copied();
         self.fixed(name, 1, word.map_or_else(|| format!("unknown: {number}"), ToOwned::to_owned));
     }
 
-    /// Takes a secret, which nothing shows.
+    /// Takes a secret, without recording its bytes.
     pub(super) fn secret(&mut self, name: &'static str, len: usize, value: impl Display) {
         self.take(len);
         self.list.push(Field::new(name, &[], value));
@@ -192,7 +192,7 @@ impl<'a> Fields<'a> {
         self.long("metadata", meta, tags.unwrap_or_else(|| text(meta)));
     }
 
-    /// Takes a point in the lives of a node.
+    /// Takes the epoch, nonce and number of an incarnation.
     pub(super) fn incarnation(&mut self, Incarnation { epoch, nonce, number }: Incarnation) {
         self.varint("epoch", epoch.get());
         self.hash("nonce of the life", nonce);

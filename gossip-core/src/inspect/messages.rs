@@ -1,6 +1,6 @@
 //! The names of the fields of each message. The node's reader has read their values.
 //!
-//! The compiler asks for a line about each new message and field.
+//! The patterns are exhaustive, so a new message or field does not compile until it is named here.
 
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -9,27 +9,20 @@ use core::net::SocketAddr;
 use super::fields::{Fields, SIGNATURE};
 use super::{Message, broadcast, swarm};
 use crate::id::ShortId;
-
 use crate::keys::message::{self as store, KeysMessage};
 use crate::keys::store::sequence::KeyWriter;
 use crate::member::message::{MemberMessage, Record};
 use crate::member::{Accusation, Claim, Group};
-
 use crate::membership::claim::message::Standing;
-
 use crate::membership::detector::message::{self as detector, DetectorMessage};
 use crate::membership::direct::message::{Payload, Sender};
-
 use crate::membership::join::message::{self as join, JoinMessage};
-
 use crate::membership::repair::message::{self as repair, RepairMessage};
 use crate::membership::rumor::message::RumorMessage;
 use crate::node::decode::{Message as Read, check, messages};
 use crate::replica::{Advert, Set};
-
 use crate::signed::RecordProof;
 use crate::swarm::wire::Message as SwarmMessage;
-
 use crate::topics::query::message::{self as query, QueryMessage};
 use crate::wire::ReadError;
 use crate::wire::keys::{

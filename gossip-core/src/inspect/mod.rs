@@ -46,7 +46,7 @@ pub struct Content {
 /// A decoder that knows a cluster's name and encryption keys.
 #[derive(Debug)]
 pub struct Inspector {
-    /// The marks of the cluster and of the swarm with its name, open and signed.
+    /// The tags and checksum keys of the cluster and the swarm with this name, both unsigned and signed.
     stamps: Option<[ClusterMark; 4]>,
     seal: Seal,
 }
@@ -93,12 +93,12 @@ impl Inspector {
         content
     }
 
-    /// Returns the marks to validate the bytes with, preferring those that match the cluster tag.
+    /// Returns the tag and checksum key to validate the bytes with, preferring a tag that matches.
     fn mark(&self, bytes: &[u8]) -> Option<ClusterMark> {
         self.stamps?.into_iter().max_by_key(|mark| bytes.get(1..5) == Some(&mark.tag))
     }
 
-    /// Returns why a node of the cluster refuses the marks of these bytes, if it does.
+    /// Returns why a node of the cluster would reject the tag or checksum of these bytes, if it would.
     fn refused(&self, bytes: &[u8]) -> Option<Reject> {
         let mark = self.mark(bytes)?;
         if bytes.first() == Some(&SEALED) {

@@ -27,7 +27,7 @@ impl<'a> Announcement<'a> {
         self.0.get(1..).is_some_and(|ids| ids.as_chunks().0.contains(&id.0))
     }
 
-    /// Returns whether the member may have to know what others accept: it has several keys, or reads plain datagrams.
+    /// Returns whether the member needs the announcements of others: it has several keys, or accepts plaintext.
     pub(crate) fn needs_negotiation(self) -> bool {
         self.0.first() != Some(&(SealMode::Require as u8))
             || self.0.len() > 1 + size_of::<SealKeyId>()

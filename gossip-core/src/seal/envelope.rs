@@ -16,8 +16,8 @@ pub(crate) trait Envelopes<A> {
         channel: Channel,
     ) -> Result<Unsealed<'b>, Reject>;
 
-    /// Chooses the envelope of the next datagram or frame, for a member at an address. An answer goes to the source of
-    /// its request, and there another node than the member may read it.
+    /// Chooses the envelope of the next datagram or frame, for a member at an address. A reply goes to the source of
+    /// its request, where the receiver may not be that member.
     fn begin(
         &mut self,
         state: &State<A>,

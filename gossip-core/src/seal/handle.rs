@@ -45,7 +45,7 @@ impl Seal {
         self.secrets.iter().enumerate().map(status).collect()
     }
 
-    /// Returns the mode: [`SealMode::Plain`] without any.
+    /// Returns the mode, which is [`SealMode::Plain`] if the keyring is empty.
     pub(crate) fn effective_mode(&self) -> SealMode {
         if self.is_off() { SealMode::Plain } else { self.mode }
     }

@@ -103,7 +103,7 @@ pub(crate) struct Receiver<'a> {
 pub(crate) struct KeyringEntry {
     pub(crate) key: SealKey,
     cipher: Cipher,
-    /// When bytes encrypted with it last came.
+    /// When a packet encrypted with this key last arrived.
     last_used: Option<Instant>,
 }
 
@@ -136,7 +136,7 @@ pub(crate) struct Seal {
 }
 
 impl Seal {
-    /// Takes the keyring of the application. `process` names the process: no other one with this entropy has the same.
+    /// Creates the state for a keyring. `process` must differ between all processes that have this entropy.
     pub(crate) fn new(
         ring: KeyRing,
         entropy: &[u8; 32],
@@ -233,8 +233,8 @@ impl Seal {
         if origin.is_frame == channel.is_datagram() {
             return Err(Reject::Forged(id));
         }
-        // The cheap check comes first. What was made for others is not remembered: it is no proof of anything, and a
-        // flood of it must not push out a window.
+        // The cheap check comes first. Packets for other nodes are not recorded: they prove nothing, and a flood of
+        // them must not evict a window.
         if is_for_us && !self.is_new(channel, &origin) {
             return Err(Reject::Replayed);
         }
@@ -305,15 +305,15 @@ impl Seal {
             return None;
         }
         if receiver.member.is_none() && receiver.answered.is_none() {
-            // A seed may lack the primary key, or read plain datagrams alone. The next join differs. A request
-            // goes once, and asks whether the seed is of this cluster.
+            // A seed may lack the primary key, or accept only plaintext, so each join chooses at random. A request is
+            // sent only once, and tests whether the seed belongs to this cluster.
             let is_plain = self.mode == SealMode::Prefer && self.rng.next_u32() & 1 == 0;
             let is_primary = !channel.is_datagram() || self.rng.next_u32() & 1 == 0;
             let index = if is_primary { 0 } else { self.rng.below(self.secrets.len()) };
             return (!is_plain).then(|| self.secrets[index].key.id());
         }
         let is_held = |id: &SealKeyId| self.holds(*id);
-        // A node that slept through a rotation reads the key that it used itself.
+        // A node that missed a rotation can still decrypt with the key that it used itself.
         let answered = match receiver.answered {
             Some(Protection::Sealed(id)) => Some(id).filter(is_held),
             _ => None,
@@ -373,8 +373,8 @@ impl Seal {
         Ok(())
     }
 
-    /// Returns the keys to pass on: the primary one and the newest, if they are shareable. An older one may
-    /// be on its way out.
+    /// Returns the keys to share: the primary key and the newest, if they are shareable. An older key may be about to
+    /// be removed.
     fn keys_to_share(&self) -> impl Iterator<Item = &SealKey> {
         let is_current = |(index, entry): &(usize, &KeyringEntry)| {
             *index == 0 || Some(entry.key.id()) == self.newest

@@ -18,7 +18,7 @@ pub(super) struct Rotation {
 }
 
 impl Rotation {
-    /// Returns whether it is time to check. The next time comes after `pause`.
+    /// Returns whether a check is due. If so, schedules the next one after `pause`.
     pub(super) fn is_due(&mut self, now: Instant, pause: Duration) -> bool {
         let is_due = self.next.is_none_or(|next| next <= now);
         if is_due {
@@ -27,7 +27,7 @@ impl Rotation {
         is_due
     }
 
-    /// Notes the key that all members accept now. Returns it if they did so at the last check as well.
+    /// Records the key that all members accept now. Returns it if they also did at the last check.
     pub(super) fn confirm(&mut self, accepted: Option<SealKeyId>) -> Option<SealKeyId> {
         let before = core::mem::replace(&mut self.accepted, accepted);
         if before == accepted { accepted } else { None }

@@ -9,7 +9,7 @@ use super::key::derive;
 use super::{HEAD, NONCE};
 use crate::util::hash::HashKey;
 
-/// The bit of a counter that tells frames from datagrams, which are counted apart.
+/// The counter bit that distinguishes frames from datagrams, which are counted separately.
 const FRAME: u64 = 1 << 47;
 
 /// The nonces of this process: the generation of the receiver, the session and a counter.
@@ -23,9 +23,9 @@ const FRAME: u64 = 1 << 47;
 /// that knew the session could use up its numbers.
 #[derive(Clone, Debug)]
 pub(super) struct Session {
-    /// The secret from which the sessions of the receivers follow.
+    /// The secret from which each receiver's session is derived.
     secret: HashKey,
-    /// The part of them that is the same for all receivers.
+    /// The part of a session that is the same for all receivers.
     name: [u8; 6],
     datagrams: u64,
     frames: u64,
@@ -74,7 +74,7 @@ impl Session {
 pub(crate) struct NonceParts {
     /// The generation of the receiver.
     pub(super) target: u32,
-    /// The session of the sender: a part of it, which is enough to tell sessions apart.
+    /// A prefix of the sender's session, which is long enough to identify it.
     pub(crate) session: u64,
     pub(crate) number: u64,
     pub(super) is_frame: bool,

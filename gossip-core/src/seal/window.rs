@@ -25,7 +25,7 @@ use crate::util::oldest::nth_time;
 /// The last numbers of one session, a bit each, as a ring of `WORDS` words (RFC 6479).
 #[derive(Clone, Debug)]
 struct Window<const WORDS: usize> {
-    /// All numbers up to this one came before the window.
+    /// Numbers up to this one predate the window, and are rejected.
     floor: u64,
     highest: u64,
     seen: [u64; WORDS],
@@ -57,7 +57,7 @@ impl<const WORDS: usize> Window<WORDS> {
     }
 }
 
-/// The windows of all sessions: each refuses what came before, and what is too old to tell.
+/// The windows of all sessions. Each rejects duplicates, and numbers that are too old to check.
 ///
 /// A session without a window keeps its highest number, and refuses what is not above that.
 #[derive(Clone, Debug)]
@@ -91,7 +91,7 @@ impl<const WORDS: usize> Windows<WORDS> {
         }
     }
 
-    /// Returns whether a number of a session has not come, as far as the windows remember.
+    /// Returns whether a session's number is unseen, as far as the windows remember.
     pub(super) fn is_new(&self, session: u64, number: u64) -> bool {
         match self.windows.get(&session) {
             Some(window) => window.is_new(number),
@@ -99,7 +99,7 @@ impl<const WORDS: usize> Windows<WORDS> {
         }
     }
 
-    /// Notes a number that is new.
+    /// Records a new number.
     pub(super) fn mark(&mut self, now: Instant, session: u64, number: u64) {
         if !self.windows.contains_key(&session) {
             if self.windows.len() >= self.max {
@@ -120,7 +120,7 @@ impl<const WORDS: usize> Windows<WORDS> {
         self.forgotten_until.is_none() || self.pinned.get(&peer) == Some(&session)
     }
 
-    /// Returns whether all numbers that came at or after a time are still refused.
+    /// Returns whether all numbers that arrived at or after `time` are still rejected.
     pub(crate) fn remembers_since(&self, time: Instant) -> bool {
         self.forgotten_until.is_none_or(|until| until < time)
     }

@@ -26,12 +26,12 @@ use crate::member::Table;
 use crate::util::hash::ClusterMark;
 use crate::{Address, Config, Instant};
 
-/// The queues of one node, and the marks of its datagrams and frames.
+/// The send queues of one node, and what it needs to encode packets.
 #[derive(Clone, Debug)]
 pub(crate) struct Transport<A> {
     pub(crate) outbox: Outbox<A>,
     pub(crate) requests: Requests,
-    /// The marks of the cluster on each datagram and frame.
+    /// The cluster's tag and checksum key.
     pub(crate) mark: ClusterMark,
     /// Bytes that encryption adds to each datagram.
     pub(crate) overhead: usize,

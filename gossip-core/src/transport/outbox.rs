@@ -28,7 +28,7 @@ pub(crate) struct Outgoing<A> {
     pub(crate) to: A,
     /// The member at that address, as far as this node knows.
     pub(crate) member: Option<NodeId>,
-    /// Bytes that it may take, all its continuations together.
+    /// The size limit in bytes, including any continuation datagrams.
     pub(crate) max_len: usize,
     /// The protection of the datagram that this answers.
     pub(crate) answered: Option<Protection>,
@@ -36,7 +36,7 @@ pub(crate) struct Outgoing<A> {
 }
 
 impl<A: PartialEq> Outgoing<A> {
-    /// Takes over a later datagram if both can leave together. Returns whether it did.
+    /// Merges a later datagram if both can be sent together. Returns whether it did.
     fn absorb(&mut self, later: &Self) -> bool {
         let (Draft::Broadcast(draft), Draft::Broadcast(more)) = (&mut self.draft, &later.draft)
         else {
@@ -55,7 +55,7 @@ impl<A: PartialEq> Outgoing<A> {
 /// The queues of datagrams, by priority.
 #[derive(Clone, Debug)]
 pub(crate) struct Outbox<A> {
-    /// All that is in none of the other queues, and overtakes them.
+    /// Datagrams that belong in no other queue. They have the highest priority.
     pub(crate) control: VecDeque<Outgoing<A>>,
     /// Broadcasts, queries and their answers.
     broadcasts: VecDeque<Outgoing<A>>,

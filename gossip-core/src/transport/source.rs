@@ -117,7 +117,7 @@ pub(crate) struct Reply {
     pub(crate) involves_protocols: bool,
     /// Whether the source should receive this node's own record.
     pub(crate) own_record: bool,
-    /// Whether the member in whose name it came was pinged for it.
+    /// Whether the claimed sender has been pinged in response.
     pub(crate) has_pinged: bool,
     /// The sender, and its own claim as it last showed it in this datagram or frame.
     pub(crate) sender_claim: Option<(NodeId, Incarnation, Phase)>,
@@ -165,7 +165,7 @@ impl Reply {
         self.bytes.get_or_insert(self.limit);
     }
 
-    /// Notes an owner of keys that this node does not know.
+    /// Records an unknown key owner, to request its record.
     pub(crate) fn want_owner(&mut self, owner: ShortId) {
         if self.owners.len() < MAX_OWNERS && !self.owners.contains(&owner) {
             self.owners.push(owner);

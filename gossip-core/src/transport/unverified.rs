@@ -146,7 +146,7 @@ impl Unverified {
         self.0[self.bucket(hash).0].total.is_multiple_of(DATAGRAMS_PER_PING)
     }
 
-    /// Notes a packet from the address with this hash, which resets its backoff. Returns whether it is validated.
+    /// Records a packet from the address with this hash, which resets its backoff. Returns whether it is validated.
     pub(crate) fn on_heard(&mut self, hash: u64) -> bool {
         self.get_mut(hash).is_some_and(|known| {
             known.sent = 0;
@@ -161,7 +161,7 @@ impl Unverified {
         }
     }
 
-    /// Notes that the address with this hash has answered a ping that went there.
+    /// Records that the address with this hash has acked a ping that was sent to it.
     pub(crate) fn validate(&mut self, hash: u64) {
         let (bucket, key) = self.bucket(hash);
         self.0[bucket] = Entry { key, is_validated: true, ..Entry::default() };

@@ -6,29 +6,29 @@ use super::queue;
 
 /// An event, as its queue sees it.
 pub(crate) trait Queued {
-    /// The fewest bytes that a message to all members takes of a window.
+    /// The minimum size of a broadcast in the retransmit buffer.
     const MIN_BROADCAST: usize;
 
     /// Returns the event that reports lost ones.
     fn lagged(lost: u64) -> Self;
 
-    /// Returns the length of the payload that this event brings, if it does.
+    /// Returns the length of this event's payload, if it has one.
     fn payload_len(&self) -> Option<usize>;
 
-    /// Returns whether this event brings a message to all members.
+    /// Returns whether this event is a broadcast.
     fn is_broadcast(&self) -> bool;
 }
 
-/// Events that wait for the application. A full queue drops new
-/// events and counts them; the reader is then told with [`Queued::lagged`].
+/// Events that wait for the application. A full queue drops new events, and reports their number with
+/// [`Queued::lagged`].
 ///
-/// Others decide how many payloads come. Payloads therefore have a quota of their own, half as large as that of all
-/// other events, and no other event is lost because of them. Messages to all members may exceed it up to a whole
-/// window, which filling one gap can release at once.
+/// Peers control how many payloads arrive. Payloads therefore have their own quota, half as large as that of all other
+/// events, and never displace those. Broadcasts may exceed it up to a whole retransmit buffer, which filling one gap
+/// can release at once.
 #[derive(Clone, Debug)]
 pub(crate) struct EventQueue<E> {
     events: VecDeque<E>,
-    /// The events that are no payloads.
+    /// The events without a payload.
     others: Quota,
     payloads: Quota,
     /// Bytes of the queued payloads, and their bound.

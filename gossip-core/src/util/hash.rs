@@ -24,12 +24,12 @@ impl HashKey {
         Self::of_bytes(name.as_bytes())
     }
 
-    /// Returns the key of the signed cluster with this name. To open nodes it is another cluster.
+    /// Returns the key of the signed cluster with this name. Unsigned nodes treat it as another cluster.
     pub(crate) fn of_signed_cluster(name: &str) -> Self {
         Self::of_bytes(&[name.as_bytes(), b"\0signed"].concat())
     }
 
-    /// Returns the key of the swarm with this name. Signed and open swarms, and clusters, ignore each other.
+    /// Returns the key of the swarm with this name. Signed swarms, unsigned swarms and clusters ignore each other.
     pub(crate) fn of_swarm(name: &str, is_signed: bool) -> Self {
         let kind: &[u8] = if is_signed { b"\0signed swarm" } else { b"\0swarm" };
         Self::of_bytes(&[name.as_bytes(), kind].concat())
@@ -40,7 +40,7 @@ impl HashKey {
         (u128::from(self.1) << 64 | u128::from(self.0)).to_le_bytes()
     }
 
-    /// Returns the key that follows from these bytes.
+    /// Derives a key from these bytes.
     pub(crate) fn of_bytes(bytes: &[u8]) -> Self {
         Self(Self(0, 0).hash(bytes), Self(0, 1).hash(bytes))
     }
@@ -72,7 +72,7 @@ impl HashKey {
         (self.hash(b"gossip") as u32).to_le_bytes()
     }
 
-    /// Returns what marks and checks the datagrams and frames of this cluster.
+    /// Returns the tag and the checksum key of this cluster.
     pub(crate) fn mark(self) -> ClusterMark {
         ClusterMark { tag: self.tag(), key: Self(self.hash(b"check 0"), self.hash(b"check 1")) }
     }
@@ -92,10 +92,10 @@ impl HashKey {
     }
 }
 
-/// The marks of a cluster on its datagrams and frames: a tag, and the key of a check.
+/// The tag that identifies a cluster's datagrams and frames, and the key of their checksum.
 ///
-/// The check protects against damage, and against changes by a sender that does not know the name of the cluster. It
-/// replaces the authentication tag of encryption.
+/// The checksum detects corruption, and changes by a sender that does not know the cluster name. In plaintext, it takes
+/// the place of the authentication tag.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClusterMark {
     pub(crate) tag: [u8; 4],
@@ -103,7 +103,7 @@ pub(crate) struct ClusterMark {
 }
 
 impl ClusterMark {
-    /// Returns the check of these bytes.
+    /// Returns the checksum of these bytes.
     pub(crate) fn check(self, bytes: &[u8]) -> [u8; 4] {
         (self.key.hash(bytes) as u32).to_le_bytes()
     }

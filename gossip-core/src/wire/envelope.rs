@@ -14,7 +14,7 @@ pub(crate) type SealHeader = [u8; SEAL_HEADER];
 /// The header and trailer of a datagram or frame.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Envelope {
-    /// The tag of the cluster, and a keyed check at the end.
+    /// The cluster tag, and a keyed checksum at the end.
     Check(ClusterMark),
     /// The tag of the cluster, the encryption header, and room for the authentication tag at the end.
     Seal { cluster: [u8; 4], marks: SealHeader },
@@ -59,7 +59,7 @@ impl Envelope {
     }
 }
 
-/// Opens an envelope with a check. Returns the sender's short id and the messages.
+/// Validates a plaintext envelope and its checksum. Returns the sender's short id and the messages.
 pub(crate) fn open(bytes: &[u8], mark: ClusterMark) -> Result<(ShortId, &[u8]), Reject> {
     let (checked, check) = bytes.split_last_chunk::<CHECKSUM>().ok_or(Reject::TooShort)?;
     let (envelope, messages) = checked.split_first_chunk::<ENVELOPE>().ok_or(Reject::TooShort)?;
@@ -113,7 +113,7 @@ impl Channel {
     }
 }
 
-/// The protection with which bytes came.
+/// How a received packet was protected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Protection {
     Plain,

@@ -36,7 +36,7 @@ pub(crate) const SEAL_TAG: usize = 16;
 /// Bytes that encryption adds to a datagram or frame.
 pub(crate) const SEAL: usize = SEAL_HEADER + SEAL_TAG;
 
-/// Bytes of the check at the end of a datagram or frame. It uses a part of the reserve for encryption.
+/// Bytes of the checksum at the end of a plaintext datagram or frame. It uses part of the reserve for encryption.
 pub(crate) const CHECKSUM: usize = 4;
 
 /// Bytes of a kind and of the longest length of a message in a datagram.

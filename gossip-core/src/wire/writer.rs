@@ -180,7 +180,7 @@ impl<'b> Writer<'b> {
         self.put(PADDING, &Zeros((missing - header).min(max)));
     }
 
-    /// Writes the check, or leaves room for the authentication tag. Returns the number of bytes, and the number of
+    /// Writes the checksum, or leaves room for the authentication tag. Returns the number of bytes, and the number of
     /// messages of each kind.
     pub(crate) fn finish(mut self) -> (usize, Sent) {
         let len = self.len;

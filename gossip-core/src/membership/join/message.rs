@@ -24,7 +24,7 @@ impl JoinMessage {
     }
 }
 
-/// A request to be admitted and told about some members.
+/// A request for admission, and for the records of some members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Join {
     #[serde(with = "postcard::fixint::le")]

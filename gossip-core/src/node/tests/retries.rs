@@ -58,7 +58,7 @@ fn job() -> MessageEvent {
     MessageEvent::Received { from: id(0), payload: b"job".to_vec() }
 }
 
-/// Tells a node that was [`taught`] three members a new claim of member 2, or that it is dead.
+/// Gives a node that was [`taught`] three members a new claim of member 2, or a report of its death.
 fn tell(node: &mut Node<u32>, claim: &Claim<u32, Meta>, is_dead: bool) {
     let accusation = is_dead.then(|| accused_by(claim.incarnation, Level::Dead, [1, 3]));
     let record = (255_u8, 0_u32, id(2), claim, accusation);

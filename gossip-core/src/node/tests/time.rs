@@ -3,7 +3,7 @@
 use super::*;
 use crate::{Config, Delivery, Event, QueryEvent, Targets, Topic};
 
-/// Lets the driver come each second, however early the node asks for it. Returns when each event came.
+/// Drives the node once per second, however early its deadline is. Returns each event with its time.
 fn throttled(node: &mut Node<u32>, begin: Instant) -> Vec<(u64, Event<u32>)> {
     let mut told = Vec::new();
     for second in 1..=60 {

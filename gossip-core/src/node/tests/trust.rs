@@ -1,4 +1,4 @@
-//! Lies of peers in open mode, each with its bound.
+//! Forged messages in an unsigned cluster, and the bounds on their effect.
 
 use super::*;
 use crate::member::Phase;

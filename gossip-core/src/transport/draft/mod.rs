@@ -40,8 +40,7 @@ impl Draft {
         Self::Rumor(RumorDraft::Records(Set::Members, SmallVec::from_slice(&[short])))
     }
 
-    /// Returns the bytes to set aside for this message of those that may go to an unverified
-    /// address; `None` for all of them.
+    /// Returns how much of the amplification limit this message reserves, or `None` for all of it.
     pub(crate) fn reserve(&self, is_signed: bool) -> Option<usize> {
         let proof = if is_signed { CLAIM_PROOF } else { 0 };
         match self {

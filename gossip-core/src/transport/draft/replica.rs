@@ -43,8 +43,7 @@ impl RumorDraft {
         }
     }
 
-    /// Returns the bytes to set aside for this message of those that may go to an unverified
-    /// address, if they are few.
+    /// Returns how much of the amplification limit this message reserves, or `None` for all of it.
     pub(crate) fn reserve(&self, is_signed: bool) -> Option<usize> {
         match self {
             Self::Want { items, padded: true, .. } => {
@@ -81,6 +80,6 @@ pub(crate) enum Content {
     /// A request for the versions or digests below some children of a prefix, one bit for each. Padded, it brings all
     /// answers also from a peer that has not verified this node's address.
     Describe { parent: Prefix, digits: u16, is_padded: bool },
-    /// The reply to a page that came by request, and whether there are `more` differences.
+    /// The reply to a page that arrived over a stream, and whether there are `more` differences.
     Answer { records: ShortIds, wants: ShortIds, more: bool },
 }

@@ -30,7 +30,7 @@ pub(crate) enum BroadcastDraft {
 }
 
 impl BroadcastDraft {
-    /// Takes over a later draft for the same member if both can share datagrams. Returns whether it did.
+    /// Merges a later draft for the same member if both can share datagrams. Returns whether it did.
     pub(crate) fn absorb(&mut self, later: &Self) -> bool {
         match (self, later) {
             (
@@ -72,8 +72,7 @@ impl BroadcastDraft {
         matches!(self, Self::Copies { part, .. } if *part != Part::Pulled)
     }
 
-    /// Returns the bytes to set aside for this message of those that may go to an unverified address,
-    /// if they are few.
+    /// Returns how much of the amplification limit this message reserves, or `None` for all of it.
     pub(crate) fn reserve(&self) -> Option<usize> {
         match self {
             Self::Received(copy_acks) => {
@@ -87,7 +86,7 @@ impl BroadcastDraft {
 /// A message of queries, not yet written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum QueryDraft {
-    /// The question of a query, or that the query is over.
+    /// A query, or the notice that it has finished.
     Question {
         id: u32,
     },

@@ -111,7 +111,7 @@ impl RequestKind {
         matches!(self, Self::Ping { .. })
     }
 
-    /// Returns whether both carry one question, or one answer.
+    /// Returns whether both carry the same call, or the same response.
     pub(crate) fn carries_the_same_as(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Question(one), Self::Question(other)) => one == other,
@@ -120,7 +120,7 @@ impl RequestKind {
         }
     }
 
-    /// Takes what the request has to say to the member with this target tag.
+    /// Takes the request's message for the member with this target tag.
     fn take_draft(&mut self, target_tag: u32) -> Draft {
         match self {
             &mut Self::Ping { nonce } => {
@@ -192,13 +192,13 @@ impl InFlight {
         matches!(self.kind, RequestKind::Sync { set, .. } if set == of)
     }
 
-    /// Returns whether an ack with this nonce acknowledges the payload or question of this request.
+    /// Returns whether an ack with this nonce acknowledges this request's payload or call.
     pub(crate) fn is_acked_by(&self, nonce: u32) -> bool {
         matches!(self.kind, RequestKind::Payload(ReliableSend { target_tag: tag, .. }) | RequestKind::Question(tag) if tag == nonce)
     }
 }
 
-/// What the reply to a request has brought, besides its records.
+/// A summary of the reply to a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Delivered {
     /// The length of the frame.
@@ -311,7 +311,7 @@ impl Requests {
         }
     }
 
-    /// Notes the tag of a request's frame, and takes back a payload or the rest of a draft that did not fit. The rest
+    /// Records the tag of a request's frame, and takes back a payload or the rest of a draft that did not fit. The rest
     /// follows the reply: frames that share a slow link would all time out together.
     pub(crate) fn on_sent(&mut self, id: RequestId, tag: SealTag, draft: Draft, has_rest: bool) {
         let Some(request) = self.in_flight.get_mut(&id) else { return };
