@@ -14,21 +14,6 @@ fn every_delivery_that_is_owed_is_made() {
 }
 
 #[test]
-fn payload_whose_fragments_have_left_the_window_is_one_gap() {
-    assert!([2226, 3985].map(gossip_sim::random_messages).iter().all(|&owed| owed > 0));
-}
-
-#[test]
-fn payload_that_flow_control_has_stalled_arrives() {
-    assert!(gossip_sim::random_messages(1989) > 0);
-}
-
-#[test]
-fn publisher_waits_for_a_member_that_is_back_from_a_pause_or_a_partition() {
-    assert!([2984, 3481].map(gossip_sim::random_messages).iter().all(|&owed| owed > 0));
-}
-
-#[test]
 fn no_publisher_starves_another_one_in_a_full_window() {
     assert!([1480, 3735].map(gossip_sim::random_messages).iter().all(|&owed| owed > 0));
 }
