@@ -59,7 +59,7 @@ fn payload_takes_the_time_of_the_uplink_or_the_downlink() {
 }
 
 #[test]
-fn access_without_limits_changes_nothing_and_counts() {
+fn unlimited_access_only_counts_traffic() {
     let [mut plain, mut counted] = [cluster(3), cluster(3)];
     counted.set_access(0, Access::default());
     let before = counted.traffic(0);

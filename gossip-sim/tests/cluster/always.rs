@@ -33,7 +33,7 @@ fn a_property_that_recovers_in_time_passes() {
 }
 
 #[test]
-fn a_report_tells_the_seed_and_the_story() {
+fn report_contains_the_seed_and_the_history() {
     let mut sim = cluster(61);
     sim.always(all_know_all, Duration::from_millis(500));
     sim.schedule(10 * SECOND, Fault::Crash(2));
@@ -56,7 +56,7 @@ fn observers_of_one_change_share_a_line() {
 }
 
 #[test]
-fn a_property_without_patience_fails_at_once() {
+fn property_with_zero_tolerance_fails_immediately() {
     let mut sim = cluster(63);
     sim.always(all_know_all, Duration::ZERO);
     sim.schedule(SECOND, Fault::Exit(4));

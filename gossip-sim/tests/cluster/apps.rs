@@ -58,7 +58,7 @@ fn greeters(seed: u64) -> Sim {
 }
 
 #[test]
-fn applications_hear_events_and_send_messages() {
+fn applications_receive_events_and_send_messages() {
     let mut sim = greeters(50);
     sim.run_for(Duration::from_secs(30));
     assert_eq!(sim.apps::<Greeter>().count(), 5);
@@ -70,7 +70,7 @@ fn applications_hear_events_and_send_messages() {
 }
 
 #[test]
-fn state_ends_with_the_process() {
+fn restart_resets_application_state() {
     let mut sim = greeters(51);
     sim.run_for(Duration::from_secs(10));
     assert_eq!(sim.app::<Greeter>(3).unwrap().life, 1);
@@ -85,7 +85,7 @@ fn state_ends_with_the_process() {
 }
 
 #[test]
-fn equal_seeds_give_equal_applications() {
+fn same_seed_gives_the_same_application_state() {
     let run = |seed| {
         let mut sim = greeters(seed);
         sim.schedule(Duration::from_secs(5), Fault::Restart(2));
@@ -98,7 +98,7 @@ fn equal_seeds_give_equal_applications() {
 }
 
 #[test]
-fn a_test_calls_an_application() {
+fn call_runs_a_closure_on_an_application() {
     let mut sim = greeters(54);
     sim.run_until_all_know_all(Duration::from_secs(20));
     sim.call(1, |greeter: &mut Greeter, cx| {
@@ -136,7 +136,7 @@ impl App for Restless {
 
 #[test]
 #[should_panic(expected = "`App::due` is still due after `App::on_timeout`")]
-fn a_deadline_that_stays_is_reported() {
+fn deadline_that_is_still_due_after_its_timeout_panics() {
     let mut sim = Sim::with_apps(1, SimConfig::new(56), &Config::lan(), |_| Restless);
     sim.run_for(Duration::from_secs(1));
 }
@@ -185,7 +185,7 @@ fn applications_set_and_remove_keys() {
 }
 
 #[test]
-fn check_names_a_write_that_has_not_arrived() {
+fn check_writes_describes_an_unreplicated_write() {
     let mut sim = registrars(55);
     sim.apply(&Fault::Partition(vec![2]));
     sim.call(1, |_: &mut Registrar, cx| cx.remove_key(Scope::Own, b"port")).unwrap();

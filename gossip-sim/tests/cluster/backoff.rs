@@ -96,7 +96,7 @@ fn backoff_after_a_short_partition_ends_within_seconds() {
 }
 
 #[test]
-fn failed_probes_of_the_only_peer_do_not_delay_its_verdict() {
+fn failed_probes_of_the_only_peer_do_not_delay_marking_it_as_dead() {
     let mut sim = Sim::formed_cluster(2, SimConfig::new(1), &Config::lan());
     // After two refutations, a suspicion lasts 3 s longer.
     for _ in 0..2 {
@@ -110,13 +110,13 @@ fn failed_probes_of_the_only_peer_do_not_delay_its_verdict() {
 }
 
 #[test]
-fn published_detectors_never_back_off() {
+fn lifeguard_detector_never_backs_off() {
     let mut sim = after_outage(&Config::lan().lifeguard());
     assert_eq!(sim.run_until(15 * SECOND, |sim| highest_level(sim) > 0), None);
 }
 
 #[test]
-fn restarts_are_no_congestion() {
+fn restarts_cause_no_backoff() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(2), &Config::lan());
     (0..20).for_each(|node| sim.set_seeds(node, [0]));
     for (batch, downtime) in [(1..5, 1), (5..9, 2), (9..13, 8)] {

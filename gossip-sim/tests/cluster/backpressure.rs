@@ -53,7 +53,7 @@ fn several_publishers_of_small_messages_lose_nothing() {
 }
 
 #[test]
-fn crash_of_one_subscriber_costs_the_other_nothing() {
+fn crash_of_one_subscriber_does_not_affect_the_other() {
     let mut sim = cluster(3, 1.0);
     saturate(&mut sim, 1, 1_000, 10 * SECOND);
     sim.crash(2);

@@ -41,7 +41,7 @@ fn reported(sim: &Sim) -> BTreeMap<usize, Vec<Vec<u8>>> {
 }
 
 #[test]
-fn message_reaches_all_once_by_one_copy() {
+fn broadcast_sends_one_copy_per_member() {
     let mut sim = cluster(100, 1, 0.0, &Config::lan());
     let before: u64 = (0..100).map(|node| sim.node(node).stats().sent.broadcast.copy).sum();
     sim.command(7, |node, now| node.publish(now, topic(), b"hello", Order::Fifo)).unwrap();
@@ -55,7 +55,7 @@ fn message_reaches_all_once_by_one_copy() {
 }
 
 #[test]
-fn stream_stays_in_order_where_much_is_lost() {
+fn messages_stay_in_order_under_heavy_loss() {
     for loss in [0.05, 0.2] {
         let mut sim = cluster(60, 2, loss, &Config::lan());
         let mut sent = Vec::new();

@@ -33,7 +33,7 @@ fn send(sim: &mut Sim, payloads: u8) {
 }
 
 #[test]
-fn datagrams_leave_one_after_the_other() {
+fn busy_host_sends_datagrams_sequentially() {
     let mut sim = pair();
     sim.set_datagram_time(0, 2 * MILLI);
     assert_eq!(delays(&mut sim, 6), [3, 5, 7, 9, 11, 13]);
@@ -49,7 +49,7 @@ fn datagrams_wait_for_a_busy_host_and_are_lost_beyond_its_backlog() {
 }
 
 #[test]
-fn datagrams_that_came_in_a_pause_are_read_one_after_the_other() {
+fn datagrams_queued_during_a_pause_are_read_sequentially() {
     let mut sim = pair();
     sim.set_datagram_time(1, 2 * MILLI);
     sim.pause(1);

@@ -94,7 +94,7 @@ impl Shop {
 }
 
 #[test]
-fn no_value_stays_old_after_faults() {
+fn no_cache_entry_stays_stale_after_faults() {
     for seed in 1..=2 {
         let mut shop = Shop::new(8, seed);
         shop.sim.set_network(Network::lan().loss(0.05));
@@ -119,7 +119,7 @@ fn no_value_stays_old_after_faults() {
 
 /// While the node is alone, others change values, and forget the messages about them. No gap reports that.
 #[test]
-fn node_long_alone_keeps_nothing_old() {
+fn long_isolated_node_keeps_no_stale_entry() {
     let mut shop = Shop::new(4, 1);
     shop.sim.set_seeds(0, [1]);
     shop.sim.apply(&Fault::Partition(vec![0]));

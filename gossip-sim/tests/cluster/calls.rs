@@ -102,7 +102,7 @@ fn largest_calls_and_answers_cross_a_slow_link_one_by_one() {
 }
 
 #[test]
-fn calls_in_a_row_take_two_datagrams_each() {
+fn sequential_calls_take_two_datagrams_each() {
     let mut sim = cluster(2, 4);
     for _ in 0..100 {
         call(&mut sim, 1, b"entry").unwrap();

@@ -45,7 +45,7 @@ fn short_outage_among_many_publishers_loses_nothing() {
 }
 
 #[test]
-fn messages_outlast_a_restart_of_their_publisher() {
+fn messages_survive_a_restart_of_their_publisher() {
     for (outage, expected) in [(SECOND / 2, (5, 0)), (40 * SECOND, (0, 5))] {
         let mut sim = cluster(5);
         sim.apply(&Fault::Partition(vec![4]));
@@ -60,7 +60,7 @@ fn messages_outlast_a_restart_of_their_publisher() {
 }
 
 #[test]
-fn restarted_publisher_does_not_declare_its_former_messages_gone() {
+fn restarted_publisher_does_not_report_its_earlier_messages_as_lost() {
     let mut sim = cluster(3);
     assert!(publish(&mut sim, 0, b"all have this"));
     sim.run_for(SECOND);
@@ -97,7 +97,7 @@ fn short_sleep_after_the_start_hides_no_message() {
 }
 
 #[test]
-fn late_answer_to_a_newcomer_gives_up_no_message_that_is_kept() {
+fn late_response_to_a_newcomer_causes_no_gap_for_a_retained_message() {
     let mut sim = cluster(2);
     assert!(publish(&mut sim, 0, b"before the newcomer"));
     sim.run_for(SECOND);
@@ -129,7 +129,7 @@ fn false_death_of_a_publisher_loses_no_large_message() {
 }
 
 #[test]
-fn event_queue_holds_all_that_one_late_message_releases() {
+fn event_queue_holds_all_messages_unblocked_by_a_late_one() {
     let mut sim = cluster(2);
     // Only the first message is too long for the path.
     sim.apply(&Fault::CutLarger(900));

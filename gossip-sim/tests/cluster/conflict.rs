@@ -20,7 +20,7 @@ fn twin(epoch: u64) -> Local<u32> {
 }
 
 #[test]
-fn the_lower_epoch_gives_way() {
+fn process_with_the_lower_epoch_stops() {
     for requests in [true, false] {
         let mut config = stopping();
         config.requests.enabled = requests;
@@ -51,7 +51,7 @@ fn the_lower_epoch_gives_way() {
 }
 
 #[test]
-fn the_newcomer_gives_way_if_its_epoch_is_lower() {
+fn newcomer_stops_if_its_epoch_is_lower() {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(16), &stopping());
     sim.run_for(Duration::from_secs(5));
     sim.record(|told| matches!(told.event, Event::Local(LocalEvent::Conflict { .. })));
@@ -67,7 +67,7 @@ fn the_newcomer_gives_way_if_its_epoch_is_lower() {
 }
 
 #[test]
-fn twins_surpass_each_other_ever_more_slowly() {
+fn conflicting_processes_raise_their_epochs_with_backoff() {
     for meet in [true, false] {
         let mut sim = Sim::formed_cluster(
             10,

@@ -52,7 +52,7 @@ fn heard_by(sim: &Sim, node: usize) -> usize {
 }
 
 #[test]
-fn publisher_fills_its_uplink_and_no_queue() {
+fn publisher_saturates_its_uplink_without_overflowing_the_queue() {
     let mut sim = cluster();
     sim.set_access(0, Access::default().uplink(link(1.0)));
     // The link needs 10.5 s for the payloads alone.

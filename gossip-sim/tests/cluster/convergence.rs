@@ -93,7 +93,7 @@ fn barrier_passes_within_two_seconds_at_a_hundred_writes_a_second() {
 }
 
 #[test]
-fn barrier_exchanges_what_rumours_have_missed_however_busy_the_writers_are() {
+fn barrier_syncs_missed_updates_despite_busy_writers() {
     for seed in 0..8_u64 {
         let config = Config::lan().with(|config| config.requests.enabled = seed.is_multiple_of(2));
         let network = Network { duplicate: 0.05, reorder: 0.05, ..Network::lan() };
@@ -128,7 +128,7 @@ fn barrier_passes_behind_a_nat() {
 }
 
 #[test]
-fn barrier_skips_a_live_peer_that_is_out_of_reach() {
+fn barrier_skips_an_unreachable_live_peer() {
     let mut sim = cluster(1, 4, &Config::lan());
     sim.apply(&Fault::OneWay { from: vec![0], to: vec![3] });
     let mut writers = Writers::new(1..3, ms(10));
@@ -178,7 +178,7 @@ fn barrier_skips_a_peer_whose_store_is_full() {
 }
 
 #[test]
-fn barrier_passes_where_only_requests_get_through() {
+fn barrier_passes_if_only_streams_get_through() {
     let mut sim = cluster(1, 5, &Config::lan());
     sim.apply(&Fault::CutLarger(0));
     set(&mut sim, 0, "mine", b"1");
@@ -202,7 +202,7 @@ fn barrier_waits_while_the_node_is_cut_off() {
 }
 
 #[test]
-fn keys_settle_beside_busy_writers_and_stay_so() {
+fn keys_converge_and_stay_converged_despite_busy_writers() {
     let mut sim = cluster(1, 5, &Config::lan());
     let mut writers = Writers::new(1..5, ms(10));
     set(&mut sim, 0, "limit", b"100");
@@ -238,7 +238,7 @@ fn newcomers_that_agree_with_each_other_wait_for_the_keys_of_their_seed() {
 }
 
 #[test]
-fn node_is_not_caught_up_after_a_split_until_it_has_the_keys_of_the_other_side() {
+fn node_is_not_caught_up_after_a_partition_until_it_has_the_keys_of_the_other_side() {
     let config = Config::lan().with(|config| config.requests.enabled = false);
     for seed in 0..4 {
         let mut sim = cluster(seed, 4, &config);
@@ -257,7 +257,7 @@ fn node_is_not_caught_up_after_a_split_until_it_has_the_keys_of_the_other_side()
 }
 
 #[test]
-fn clusters_of_four_settle_also_if_two_members_never_probe_each_other() {
+fn cluster_of_four_converges_even_if_two_members_never_probe_each_other() {
     for first_id in 1..300 {
         let mut sim = Sim::cluster(0, SimConfig::new(1), &Config::lan());
         for node in 0..4 {
@@ -283,7 +283,7 @@ fn leave(sim: &mut Sim, node: usize) -> bool {
 }
 
 #[test]
-fn leaver_hands_its_shared_keys_to_a_newcomer() {
+fn leaving_member_hands_its_shared_keys_to_a_newcomer() {
     let mut sim = cluster(1, 1, &Config::lan());
     (0..1_000).for_each(|key| set(&mut sim, 0, &format!("key {key}"), &[7; 4_000]));
     for old in 0..3 {
@@ -296,7 +296,7 @@ fn leaver_hands_its_shared_keys_to_a_newcomer() {
 }
 
 #[test]
-fn leaver_that_reaches_nobody_warns() {
+fn leaving_member_warns_if_it_reaches_no_peer() {
     let mut sim = cluster(1, 3, &Config::lan());
     sim.apply(&Fault::Partition(vec![0]));
     set(&mut sim, 0, "mine", b"1");
@@ -333,7 +333,7 @@ fn removed_key_stays_removed_under_churn() {
 }
 
 #[test]
-fn removed_key_stays_removed_under_churn_beside_busy_writers() {
+fn removed_key_stays_removed_under_churn_and_heavy_writes() {
     (0..2).for_each(|seed| check_removed_key_after_churn(seed, Some(ms(5))));
 }
 

@@ -6,7 +6,7 @@ use gossip_core::{Config, Status};
 use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
 
 #[test]
-fn all_notice_and_nobody_else_is_accused() {
+fn all_nodes_detect_a_crash_without_false_deaths() {
     for seed in 0..5 {
         let mut sim = Sim::formed_cluster(40, SimConfig::new(seed), &Config::lan());
         sim.run_for(Duration::from_secs(5));
@@ -22,7 +22,7 @@ fn all_notice_and_nobody_else_is_accused() {
 }
 
 #[test]
-fn one_configuration_serves_near_and_far_members() {
+fn default_config_suits_low_and_high_latency() {
     let run = |millis| {
         let latency = Latency::Constant(Duration::from_millis(millis));
         let set_up = SimConfig::new(3).network(Network { latency, ..Network::lan() });
@@ -45,7 +45,7 @@ fn one_configuration_serves_near_and_far_members() {
 }
 
 #[test]
-fn pause_below_two_seconds_is_no_crash() {
+fn pause_below_two_seconds_causes_no_death() {
     let mut sim = Sim::formed_cluster(100, SimConfig::new(4), &Config::default());
     for node in 0..30 {
         sim.run_for(Duration::from_millis(5_137));
@@ -58,7 +58,7 @@ fn pause_below_two_seconds_is_no_crash() {
 }
 
 #[test]
-fn a_killed_process_on_a_live_host_is_noticed_as_well() {
+fn killed_process_on_a_live_host_is_detected() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(9), &Config::lan());
     sim.exit(5);
     sim.run_until(Duration::from_secs(40), |sim| sim.listed_by(5) == 0).expect("noticed by all");
@@ -66,7 +66,7 @@ fn a_killed_process_on_a_live_host_is_noticed_as_well() {
 }
 
 #[test]
-fn a_crash_is_noticed_as_soon_when_counters_of_time_wrap() {
+fn crash_detection_is_unaffected_by_timestamp_wraparound() {
     let mut sim = Sim::formed_cluster(100, SimConfig::new(1), &Config::lan());
     sim.run_for(Duration::from_secs(20));
     // On 19 January 2038, tenths of a second since 1970 wrap in 32 bits, and seconds in 31.
@@ -81,7 +81,7 @@ fn a_crash_is_noticed_as_soon_when_counters_of_time_wrap() {
 }
 
 #[test]
-fn survivors_of_mass_crash_find_others_dead() {
+fn survivors_detect_a_mass_crash() {
     for (nodes, left) in [(6, 2), (12, 2), (12, 3), (40, 4)] {
         for seed in 0..25 {
             let mut sim = Sim::cluster(nodes, SimConfig::new(seed), &Config::lan());
@@ -102,7 +102,7 @@ fn survivors_are_alone(sim: &mut Sim, left: usize, seconds: u64) -> bool {
 }
 
 #[test]
-fn few_survivors_of_hundreds_find_others_dead() {
+fn few_survivors_detect_the_crash_of_hundreds() {
     for (nodes, left, seconds) in [(100, 3, 60), (300, 5, 120)] {
         let mut sim = Sim::formed_cluster(nodes, SimConfig::new(1), &Config::lan());
         sim.run_for(Duration::from_secs(10));
@@ -112,7 +112,7 @@ fn few_survivors_of_hundreds_find_others_dead() {
 }
 
 #[test]
-fn deaf_node_that_changes_metadata_is_found_dead() {
+fn node_that_cannot_receive_is_marked_as_dead_despite_metadata_updates() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(1), &Config::lan());
     sim.run_for(Duration::from_secs(5));
     sim.set_node_loss(7, 1.0, 0.0);

@@ -31,7 +31,7 @@ fn check_after(fault: Option<Fault>) -> Result<usize, String> {
 }
 
 #[test]
-fn missing_message_is_named() {
+fn check_describes_a_missing_message() {
     let missing = check_after(None).unwrap_err();
     assert!(missing.starts_with("message 1 of node 0, published at "), "{missing}");
     assert!(missing.ends_with(" s, is missing at node 3, which reported no gap"), "{missing}");
@@ -55,7 +55,7 @@ fn member_with_a_fault_is_excused() {
 }
 
 #[test]
-fn nothing_is_owed_by_members_that_are_away() {
+fn no_delivery_is_expected_at_paused_or_partitioned_members() {
     let mut sim = cluster();
     sim.pause(1);
     sim.apply(&Fault::Partition(vec![2]));
@@ -65,7 +65,7 @@ fn nothing_is_owed_by_members_that_are_away() {
 }
 
 #[test]
-fn gap_does_not_replace_a_message() {
+fn gap_does_not_count_as_a_delivery() {
     let config = Config::lan().with(|config| {
         config.broadcast.window = SECOND;
         config.broadcast.hold = SECOND;

@@ -24,7 +24,7 @@ fn check_catches_swim_after_a_partition() {
 }
 
 #[test]
-fn verdicts_do_not_cross_a_healed_partition() {
+fn healed_partition_spreads_no_false_deaths() {
     for cut_off in [2, 5, 10] {
         for (seed, seconds) in (0..12).zip([8, 12, 30].into_iter().cycle()) {
             partition(&Config::lan(), cut_off, seconds, seed);

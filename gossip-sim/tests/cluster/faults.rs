@@ -38,7 +38,7 @@ fn a_partition_cuts_both_directions_until_healed() {
 }
 
 #[test]
-fn requests_are_cut_alone() {
+fn cut_requests_blocks_streams_but_not_datagrams() {
     let mut sim = cluster(71);
     sim.apply(&Fault::CutRequests(vec![3]));
     assert!(!arrives(&mut sim, b"hello", Delivery::Request));
@@ -48,7 +48,7 @@ fn requests_are_cut_alone() {
 }
 
 #[test]
-fn large_values_reach_a_node_without_requests() {
+fn large_values_reach_a_node_whose_streams_are_blocked() {
     let mut sim = cluster(73);
     let whole = |sim: &Sim, node: usize, value: &[u8]| {
         sim.node(node).keys().get_shared(b"hosts").is_some_and(|found| found.value == value)
@@ -80,7 +80,7 @@ fn large_datagrams_are_lost_and_small_ones_arrive() {
 }
 
 #[test]
-fn a_slow_link_delays_what_it_carries() {
+fn slow_link_delays_datagrams() {
     let mut sim = cluster(73);
     let delay = |sim: &mut Sim| {
         sim.record(|told| matches!(told.event, Event::Message(MessageEvent::Received { .. })));
@@ -96,7 +96,7 @@ fn a_slow_link_delays_what_it_carries() {
 }
 
 #[test]
-fn wrong_clocks_kill_no_node() {
+fn clock_drift_causes_no_false_death() {
     let mut sim = cluster(74);
     sim.apply(&Fault::ClockRate { node: 1, rate: 1_200_000 });
     sim.apply(&Fault::ClockRate { node: 2, rate: 800_000 });
@@ -111,7 +111,7 @@ fn wrong_clocks_kill_no_node() {
 }
 
 #[test]
-fn a_clock_that_jumps_is_an_own_pause() {
+fn clock_jump_counts_as_a_local_pause() {
     let mut sim = cluster(75);
     let before = sim.clock(4);
     sim.apply(&Fault::ClockJump { node: 4, by: 60 * SECOND });
@@ -122,7 +122,7 @@ fn a_clock_that_jumps_is_an_own_pause() {
 }
 
 #[test]
-fn a_machine_that_sleeps_loses_its_packets_and_its_time() {
+fn sleep_drops_packets_and_stops_the_monotonic_clock() {
     let mut sim = cluster(79);
     sim.apply(&Fault::Sleep(4));
     let (before, traffic) = (sim.clock(4), sim.traffic(4));
@@ -171,7 +171,7 @@ fn a_paused_node_learns_the_wall_clock_when_it_resumes() {
 }
 
 #[test]
-fn a_translated_node_is_seen_elsewhere_and_stays() {
+fn node_behind_a_nat_stays_live_at_its_advertised_address() {
     let mut sim = cluster(76);
     sim.apply(&Fault::Translate { node: 1, source: 500 });
     sim.run_for(60 * SECOND);
@@ -181,7 +181,7 @@ fn a_translated_node_is_seen_elsewhere_and_stays() {
 }
 
 #[test]
-fn a_fault_that_does_not_fit_changes_nothing() {
+fn inapplicable_fault_has_no_effect() {
     let mut sim = cluster(77);
     sim.apply(&Fault::Move { node: 1, address: 2 });
     sim.apply(&Fault::Translate { node: 1, source: 2 });
@@ -196,7 +196,7 @@ fn a_fault_that_does_not_fit_changes_nothing() {
 }
 
 #[test]
-fn all_faults_end_at_once() {
+fn cluster_converges_after_end_faults() {
     let mut sim = cluster(78);
     for fault in [
         Fault::Crash(0),
@@ -218,12 +218,12 @@ fn all_faults_end_at_once() {
 
 #[test]
 #[should_panic(expected = "node 9 was not added: the simulation has 6 nodes")]
-fn fault_of_missing_node_names_it() {
+fn fault_on_an_unknown_node_panics() {
     cluster(77).apply(&Fault::Crash(9));
 }
 
 #[test]
-fn sleep_makes_no_clock_wrong() {
+fn sleep_is_not_reported_as_clock_skew() {
     let mut sim = cluster(74);
     sim.apply(&Fault::WallClock { node: 0, ahead: 0 });
     sim.run_for(120 * SECOND);
@@ -236,7 +236,7 @@ fn sleep_makes_no_clock_wrong() {
 }
 
 #[test]
-fn clock_that_is_set_right_agrees_again() {
+fn corrected_clock_is_no_longer_reported_as_skewed() {
     let mut sim = cluster(75);
     sim.apply(&Fault::WallClock { node: 2, ahead: 300 });
     sim.run_for(120 * SECOND);

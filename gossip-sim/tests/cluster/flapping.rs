@@ -22,7 +22,7 @@ fn cluster(seed: u64) -> Sim {
 }
 
 #[test]
-fn members_that_are_cut_off_again_and_again_harm_themselves_alone() {
+fn flapping_members_cause_no_deaths_of_healthy_ones() {
     let mut sim = cluster(81);
     for second in 0..200 {
         for node in 0..FAULTY {
@@ -36,7 +36,7 @@ fn members_that_are_cut_off_again_and_again_harm_themselves_alone() {
 }
 
 #[test]
-fn members_that_are_slow_at_times_harm_themselves_alone() {
+fn stalling_members_cause_no_deaths_of_healthy_ones() {
     let mut sim = cluster(82);
     for _ in 0..10 {
         (0..FAULTY).for_each(|node| sim.stall(node));

@@ -18,7 +18,7 @@ fn forged(number: u32, sim: &Sim, seed: usize) -> Vec<u8> {
 }
 
 #[test]
-fn memory_stays_bounded_and_the_members_keep_each_other() {
+fn forged_joins_neither_grow_the_member_list_beyond_its_limit_nor_evict_members() {
     let mut config = Config::lan();
     config.members.max = 64;
     let mut sim = Sim::formed_cluster(10, SimConfig::new(25), &config);

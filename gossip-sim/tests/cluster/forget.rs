@@ -6,7 +6,7 @@ use gossip_core::{CommandError, Config, Event, MemberEvent};
 use gossip_sim::{Sim, SimConfig};
 
 #[test]
-fn only_the_dead_can_be_forgotten() {
+fn live_member_cannot_be_forgotten_but_a_dead_one_can() {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(28), &Config::lan());
     let id = sim.id(4);
     assert_eq!(sim.command(0, |node, now| node.forget(now, id)), Err(CommandError::Live));

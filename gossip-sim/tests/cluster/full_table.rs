@@ -6,7 +6,7 @@ use gossip_core::{Config, Event, JoinEvent, MemberEvent};
 use gossip_sim::{Sim, SimConfig, local};
 
 #[test]
-fn it_says_so_and_takes_newcomers_again_when_there_is_room() {
+fn full_member_list_refuses_newcomers_and_reports_it() {
     let mut config = Config::lan();
     config.members.max = 10;
     let mut sim = Sim::formed_cluster(10, SimConfig::new(24), &config);
@@ -53,7 +53,7 @@ fn longest_dead_member_makes_room() {
 }
 
 #[test]
-fn repair_goes_on_without_room_for_all() {
+fn anti_entropy_continues_with_a_full_member_list() {
     let config = Config::lan().with(|config| config.members.max = 8);
     let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &config);
     for life in 5..9 {

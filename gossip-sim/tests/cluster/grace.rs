@@ -7,7 +7,7 @@ use gossip_core::{Config, Event, MemberEvent};
 use gossip_sim::{Network, Sim, SimConfig};
 
 #[test]
-fn the_dead_and_the_left_are_gone_after_grace() {
+fn dead_and_left_members_are_forgotten_after_the_retention() {
     let mut config = Config::lan();
     config.members.retention = Duration::from_secs(120);
     let set_up = SimConfig::new(27).network(Network::lan().loss(0.05));
@@ -34,7 +34,7 @@ fn the_dead_and_the_left_are_gone_after_grace() {
 }
 
 #[test]
-fn leaver_is_remembered_after_long_life() {
+fn retention_starts_when_a_long_running_member_leaves() {
     let mut config = Config::lan();
     config.members.retention = Duration::from_secs(60);
     let mut sim = Sim::formed_cluster(20, SimConfig::new(28), &config);

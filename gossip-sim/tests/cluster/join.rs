@@ -6,7 +6,7 @@ use gossip_core::{Config, Event, JoinError, JoinEvent, NodeId};
 use gossip_sim::{Network, Sim, SimConfig, local};
 
 #[test]
-fn absent_seeds_and_another_cluster_do_not_answer_and_an_own_address_does() {
+fn join_fails_for_absent_and_foreign_seeds_and_succeeds_for_the_own_address() {
     let mut sim = Sim::cluster(1, SimConfig::new(3), &Config::lan());
     let stranger = sim.add(local(1).cluster("another"), Config::lan());
     sim.record(|told| matches!(told.event, Event::Join(JoinEvent::Finished { .. })));
@@ -46,7 +46,7 @@ fn members_of_a_cluster_find_late_seed_too() {
 }
 
 #[test]
-fn each_newcomer_finds_all_and_is_found() {
+fn staggered_joins_converge() {
     let mut sim = Sim::cluster(50, SimConfig::new(2), &Config::lan());
     sim.record(|told| matches!(told.event, Event::Join(JoinEvent::Finished { .. })));
     sim.join_all(Duration::from_secs(20));
@@ -77,13 +77,13 @@ fn join(nodes: usize, loss: f64, requests: bool) -> Duration {
 }
 
 #[test]
-fn a_thousand_know_each_other_within_five_seconds() {
+fn thousand_nodes_join_within_five_seconds() {
     let took = join(1_000, 0.0, true);
     assert!(took <= Duration::from_secs(5), "{took:?}");
 }
 
 #[test]
-fn mass_join_works_by_datagrams_alone() {
+fn mass_join_works_without_streams() {
     let took = join(250, 0.0, false);
     assert!(took <= Duration::from_secs(5), "{took:?}");
 }

@@ -55,7 +55,7 @@ fn unresolved_seed_counts_as_unresponsive() {
 }
 
 #[test]
-fn nodes_that_name_each_other_bootstrap_without_waiting() {
+fn ring_of_seeds_bootstraps_without_waiting() {
     for seed in 0..10 {
         let mut sim = nodes(SimConfig::new(seed));
         (0..4).for_each(|node| sim.set_seeds(node, [(node + 1) % 4]));

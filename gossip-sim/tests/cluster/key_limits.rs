@@ -175,7 +175,7 @@ fn members_catch_up_once_the_keys_fit() {
 }
 
 #[test]
-fn overflow_is_cheap_and_ends_beside_a_busy_writer() {
+fn overflow_is_cheap_and_ends_despite_a_busy_writer() {
     let mut sim = QUOTA.cluster(1);
     let before: u64 = rates(&mut sim, keep_writing).iter().sum();
     QUOTA.exceed(&mut sim);

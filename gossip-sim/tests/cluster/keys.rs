@@ -151,7 +151,7 @@ fn set_shared(sim: &mut Sim, node: usize, value: &[u8]) {
 }
 
 #[test]
-fn jobs_that_come_and_go_take_no_places() {
+fn short_lived_keys_do_not_accumulate_tombstones() {
     const HOURS: u64 = 3;
     let mut sim = Sim::formed_cluster(3, SimConfig::new(11), &Config::lan());
     let mut most = 0;
@@ -227,7 +227,7 @@ fn healed_halves_have_equal_keys_within_ten_seconds() {
 }
 
 #[test]
-fn key_that_a_restarted_node_cannot_take_stays_elsewhere() {
+fn key_too_large_for_a_restarted_node_stays_on_other_members() {
     let mut sim = Sim::formed_cluster(3, SimConfig::new(15), &Config::lan());
     sim.keep_keys_files();
     sim.command(0, |node, now| node.set_key(now, Scope::Shared, b"a", &[7; 5_000], None)).unwrap();
@@ -245,7 +245,7 @@ fn key_that_a_restarted_node_cannot_take_stays_elsewhere() {
 }
 
 #[test]
-fn key_that_ended_during_a_pause_is_gone_at_once() {
+fn key_that_expired_during_a_pause_is_gone_after_the_resume() {
     let mut sim = Sim::formed_cluster(4, SimConfig::new(16), &Config::lan());
     sim.apply(&Fault::Pause(3));
     let ttl = Some(seconds(30));

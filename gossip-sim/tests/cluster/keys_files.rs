@@ -87,7 +87,7 @@ fn a_file_can_be_lost_or_replaced_by_a_backup() {
 }
 
 #[test]
-fn a_member_that_returns_leaves_the_keys_of_a_dead_owner() {
+fn restarted_member_does_not_remove_the_keys_of_a_dead_owner() {
     let mut sim = cluster(92);
     sim.command(0, |node, now| node.set_key(now, Scope::Own, b"owned", b"kept", None)).unwrap();
     // Own keys alone change no file.

@@ -78,7 +78,7 @@ fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize
 }
 
 #[test]
-fn node_that_was_away_brings_nobody_back() {
+fn returning_node_resurrects_no_forgotten_member() {
     for seed in 60..65 {
         for absence in [Absence::Paused, Absence::Asleep, Absence::CutOff] {
             let told = reporters(seed, absence, |sim| sim.leave(3));

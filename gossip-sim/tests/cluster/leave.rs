@@ -46,17 +46,17 @@ fn leave(loss: f64) {
 }
 
 #[test]
-fn everybody_sees_it_leave() {
+fn all_members_see_a_graceful_leave() {
     leave(0.0);
 }
 
 #[test]
-fn everybody_sees_it_leave_through_loss() {
+fn all_members_see_a_graceful_leave_under_loss() {
     leave(0.2);
 }
 
 #[test]
-fn leaver_can_come_back_in_new_life() {
+fn member_that_left_can_rejoin_after_a_restart() {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(12), &Config::lan());
     sim.leave(4);
     sim.run_until(Duration::from_secs(10), |sim| sim.listed_by(4) == 0).expect("seen to leave");
@@ -85,7 +85,7 @@ fn leave_at_once(seed: u64, nodes: usize, loss: f64) -> Vec<usize> {
 }
 
 #[test]
-fn remaining_members_list_exactly_each_other() {
+fn mass_leave_leaves_no_stale_members() {
     for seed in 1..=5 {
         assert_eq!(leave_at_once(seed, 200, 0.0), [0; 5], "seed {seed}");
     }
@@ -121,7 +121,7 @@ fn leave_during_outage(outage: Duration) -> (Duration, bool) {
 }
 
 #[test]
-fn leaver_waits_for_its_messages_for_most_of_the_timeout() {
+fn leaving_member_waits_for_its_messages_for_most_of_the_timeout() {
     let timeout = Config::lan().leave_timeout;
     let (took, is_received) = leave_during_outage(timeout * 7 / 10);
     assert!(is_received && took <= timeout, "{took:?}");

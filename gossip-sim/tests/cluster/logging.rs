@@ -67,7 +67,7 @@ fn idle_cluster_logs_only_routine_steps() {
 }
 
 #[test]
-fn crash_is_logged_from_the_probe_to_the_verdict() {
+fn crash_is_logged_from_the_failed_probe_to_the_death() {
     let mut sim = cluster(5);
     let lines = capture(Level::Debug, || _ = sim.crash_and_watch(4, seconds(30)));
     assert_in_order(

@@ -144,7 +144,7 @@ fn repeated_blackouts_heal_at_once() {
 }
 
 #[test]
-fn returning_node_never_lists_the_really_dead() {
+fn reconnected_node_does_not_revive_crashed_members() {
     for cause in CAUSES {
         let mut sim = cluster(60, cause);
         isolate(&mut sim, cause);

@@ -6,7 +6,7 @@ use gossip_core::Config;
 use gossip_sim::{Fault, Network, Sim, SimConfig};
 
 #[test]
-fn ten_minutes_of_loss_leave_all_knowing_all() {
+fn cluster_converges_after_ten_minutes_of_loss() {
     let mut config = Config::lan();
     config.requests.enabled = false;
     let set_up = SimConfig::new(4).network(Network::lan().loss(0.1));
@@ -36,7 +36,7 @@ fn a_member_that_has_refuted_is_given_more_time() {
 }
 
 #[test]
-fn the_cluster_forms_and_stays_as_on_a_tidy_network() {
+fn cluster_tolerates_duplication_and_reordering() {
     let network = Network {
         duplicate: 0.3,
         reorder: 0.3,
@@ -72,11 +72,11 @@ fn all_learn_metadata(fault: &Fault, meta: &[u8]) {
 }
 
 #[test]
-fn node_behind_translation_learns_large_metadata() {
+fn node_behind_a_nat_learns_large_metadata() {
     all_learn_metadata(&Fault::Translate { node: 2, source: 500 }, &[7; 102]);
 }
 
 #[test]
-fn large_record_passes_a_path_that_loses_long_datagrams() {
+fn large_record_crosses_an_mtu_black_hole() {
     all_learn_metadata(&Fault::CutLarger(400), &[7; 500]);
 }

@@ -72,7 +72,7 @@ fn assert_delivered(sim: &mut Sim, owed: usize) {
 }
 
 #[test]
-fn large_payloads_of_all_at_once_arrive() {
+fn large_payloads_arrive_if_all_members_publish_at_once() {
     let mut sim = equal_cluster(20, &small_window());
     publish(&mut sim, 20, 1, LARGE);
     assert_delivered(&mut sim, 20 * 19);
@@ -86,7 +86,7 @@ fn stream_larger_than_the_window_arrives() {
 }
 
 #[test]
-fn streams_of_several_arrive() {
+fn messages_of_several_publishers_arrive() {
     let mut sim = equal_cluster(10, &small_window());
     publish(&mut sim, 5, 40, 10_000);
     assert_delivered(&mut sim, 5 * 40 * 9);
@@ -111,7 +111,7 @@ fn message_arrives_though_its_origin_leaves() {
 }
 
 #[test]
-fn members_with_datagrams_of_other_sizes_hear_all() {
+fn members_with_different_datagram_budgets_receive_all_messages() {
     let configs = [1_200, 512, 1_400, 512, 1_200, 512, 1_400, 512]
         .map(|bytes| Config::lan().with(|config| config.datagram_budget = bytes));
     let mut sim = cluster(Network::lan(), configs);
@@ -120,7 +120,7 @@ fn members_with_datagrams_of_other_sizes_hear_all() {
 }
 
 #[test]
-fn members_that_stay_hear_all_while_another_is_paused() {
+fn paused_member_causes_no_loss_for_the_others() {
     let mut sim = equal_cluster(10, &small_window());
     publish(&mut sim, 1, 40, 10_000);
     sim.pause(7);
@@ -132,7 +132,7 @@ fn members_that_stay_hear_all_while_another_is_paused() {
 }
 
 #[test]
-fn members_that_stay_hear_all_while_another_crashes() {
+fn crashed_member_causes_no_loss_for_the_others() {
     let mut sim = equal_cluster(10, &small_window());
     publish(&mut sim, 3, 15, 10_000);
     sim.crash(7);
@@ -193,7 +193,7 @@ fn burst_arrives_though_unverified_members_are_dead_and_pings_get_lost() {
 }
 
 #[test]
-fn long_round_trip_lets_more_messages_fly() {
+fn congestion_window_grows_with_the_rtt() {
     let latency = Latency::Uniform { min: 49 * MILLI, max: 51 * MILLI };
     let mut sim = cluster(Network { latency, ..Network::lan() }, vec![Config::wan(); 6]);
     let began = sim.now();

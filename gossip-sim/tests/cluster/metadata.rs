@@ -6,7 +6,7 @@ use gossip_core::{CommandError, Config, Event, MAX_META, MemberEvent, Status};
 use gossip_sim::{Network, Sim, SimConfig};
 
 #[test]
-fn all_see_the_last_of_many_updates() {
+fn all_members_see_the_last_of_many_updates() {
     for (loss, requests) in [(0.0, true), (0.2, false)] {
         let mut config = Config::lan();
         config.requests.enabled = requests;
@@ -35,7 +35,7 @@ fn all_see_the_last_of_many_updates() {
 
 /// The node is deaf for as long as a rumour lives, and not so long that others suspect it.
 #[test]
-fn a_node_that_was_deaf_meanwhile_learns_of_an_update() {
+fn node_learns_an_update_whose_rumor_it_missed() {
     let mut sim = Sim::formed_cluster(40, SimConfig::new(24), &Config::lan());
     sim.run_for(Duration::from_secs(5));
     sim.set_node_loss(0, 1.0, 0.0);
@@ -50,7 +50,7 @@ fn a_node_that_was_deaf_meanwhile_learns_of_an_update() {
 }
 
 #[test]
-fn what_does_not_fit_is_refused_with_the_limit() {
+fn oversized_metadata_is_refused_with_the_limit() {
     let mut sim = Sim::cluster(1, SimConfig::new(23), &Config::lan());
     let refused = sim.command(0, |node, now| node.set_meta(now, &[0; MAX_META + 1]));
     assert_eq!(refused, Err(CommandError::TooLarge { limit: MAX_META }));

@@ -43,7 +43,7 @@ fn teach(node: &mut Node<u32>, now: Instant, count: u32) {
 }
 
 #[test]
-fn megabytes_do_not_come_in_one_burst() {
+fn large_anti_entropy_transfer_is_rate_limited() {
     const MEMBERS: u32 = 30_000;
     const LEAST: u64 = MEMBERS as u64 * MAX_META as u64;
     let rate = u64::from(config().repair.bytes_per_second);

@@ -6,7 +6,7 @@ use gossip_core::Config;
 use gossip_sim::{Sim, SimConfig};
 
 #[test]
-fn halves_apart_for_ten_minutes_are_whole_within_a_minute_of_healing() {
+fn ten_minute_partition_heals_within_a_minute() {
     for requests in [true, false] {
         let mut config = Config::lan();
         config.requests.enabled = requests;
@@ -45,17 +45,17 @@ fn cut_off_for_a_while(seed: u64, is_cut: fn(usize, usize) -> bool) {
 }
 
 #[test]
-fn the_mute_one_harms_no_other_and_returns() {
+fn node_that_cannot_send_harms_no_other_and_rejoins() {
     cut_off_for_a_while(7, |from, _| from == 3);
 }
 
 #[test]
-fn the_deaf_one_harms_no_other_and_returns() {
+fn node_that_cannot_receive_harms_no_other_and_rejoins() {
     cut_off_for_a_while(9, |_, to| to == 3);
 }
 
 #[test]
-fn a_single_link_that_is_broken_one_way_kills_nobody() {
+fn one_way_failure_of_a_single_link_causes_no_false_death() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(8), &Config::lan());
     sim.cut(|from, to| (from, to) == (3, 4));
     sim.run_for(Duration::from_secs(300));

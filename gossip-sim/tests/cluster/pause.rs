@@ -6,7 +6,7 @@ use gossip_core::{Config, Event, LocalEvent, MemberEvent};
 use gossip_sim::{Sim, SimConfig};
 
 #[test]
-fn a_node_that_slept_accuses_nobody_when_it_wakes() {
+fn resumed_node_suspects_no_peer() {
     for (seed, backlog) in [(17, 1_024), (18, 0)] {
         let set_up = SimConfig { backlog, ..SimConfig::new(seed) };
         let mut sim = Sim::formed_cluster(20, set_up, &Config::lan());
@@ -36,7 +36,7 @@ fn a_node_that_slept_accuses_nobody_when_it_wakes() {
 }
 
 #[test]
-fn when_all_have_slept_nobody_is_dead() {
+fn pause_of_all_nodes_causes_no_death() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(19), &Config::lan());
     sim.run_for(Duration::from_secs(5));
     sim.record(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })));
@@ -50,7 +50,7 @@ fn when_all_have_slept_nobody_is_dead() {
 }
 
 #[test]
-fn however_long_it_lasts_all_are_together_again_soon() {
+fn cluster_converges_soon_after_a_stall_of_any_length() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(20), &Config::lan());
     for seconds in [1, 5, 20, 60] {
         sim.run_for(Duration::from_secs(30));
@@ -65,7 +65,7 @@ fn however_long_it_lasts_all_are_together_again_soon() {
 }
 
 #[test]
-fn stall_of_a_second_kills_nobody() {
+fn one_second_stall_causes_no_death() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(21), &Config::lan());
     sim.record(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })));
     for round in 0..10 {
@@ -100,7 +100,7 @@ fn accusations_after_pause(pause: Duration) -> Vec<bool> {
 }
 
 #[test]
-fn node_that_was_buried_hears_of_it() {
+fn resumed_node_learns_that_it_was_suspected_or_marked_as_dead() {
     assert_eq!(accusations_after_pause(Duration::from_millis(300)), []);
     assert_eq!(accusations_after_pause(Duration::from_secs(3)), [false]);
     assert_eq!(accusations_after_pause(Duration::from_secs(60)), [true]);

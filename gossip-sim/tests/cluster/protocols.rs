@@ -161,12 +161,12 @@ fn assert_as_fast_as_alone(loss: f64, noise: Duration) {
 }
 
 #[test]
-fn full_nodes_are_as_fast_as_alone() {
+fn light_nodes_do_not_slow_down_full_nodes() {
     assert_as_fast_as_alone(0.0, 5 * MILLI);
 }
 
 #[test]
-fn full_nodes_are_as_fast_as_alone_under_loss() {
+fn light_nodes_do_not_slow_down_full_nodes_under_loss() {
     assert_as_fast_as_alone(0.05, 50 * MILLI);
 }
 

@@ -70,7 +70,7 @@ fn join(sim: &mut Sim, nodes: &[usize], keys: &str) -> Vec<(usize, KeyEvent)> {
 }
 
 #[test]
-fn removed_key_yields_to_a_running_cluster_which_never_sees_it() {
+fn quarantined_key_that_a_running_cluster_lacks_is_dropped_without_spreading() {
     let mut sim = nodes(5);
     restore(&mut sim, 0, "ab", 0);
     join(&mut sim, &[0, 1, 2, 3], "ab");
@@ -83,7 +83,7 @@ fn removed_key_yields_to_a_running_cluster_which_never_sees_it() {
 }
 
 #[test]
-fn no_key_yields_to_a_cluster_that_started_empty() {
+fn no_key_is_dropped_in_a_cluster_that_started_empty() {
     let mut sim = nodes(3);
     set(&mut sim, 0, "a");
     set(&mut sim, 0, "c");
@@ -92,7 +92,7 @@ fn no_key_yields_to_a_cluster_that_started_empty() {
 }
 
 #[test]
-fn latest_of_several_old_files_decides() {
+fn newest_of_several_old_files_wins() {
     for order in [[0, 1, 2], [1, 2, 0], [2, 0, 1]] {
         let mut sim = nodes(3);
         restore(&mut sim, 0, "anx", 9);
@@ -103,7 +103,7 @@ fn latest_of_several_old_files_decides() {
 }
 
 #[test]
-fn no_key_yields_to_a_cluster_that_started_from_an_earlier_or_equally_old_file() {
+fn no_key_is_dropped_in_a_cluster_that_started_from_an_older_or_equally_old_file() {
     for hours in [30, 5] {
         let mut sim = nodes(3);
         restore(&mut sim, 0, "a", hours);
@@ -122,7 +122,7 @@ fn keys_of_the_latest_file_arrive_before_the_others_decide() {
 }
 
 #[test]
-fn member_whose_keys_were_all_replaced_leaves_the_cluster_its_age() {
+fn member_whose_keys_were_all_replaced_does_not_change_the_cluster_age() {
     let mut sim = nodes(3);
     restore(&mut sim, 0, "a", 0);
     set(&mut sim, 0, "b");
@@ -144,7 +144,7 @@ fn cluster_keeps_its_age_when_the_member_that_restored_it_dies() {
 }
 
 #[test]
-fn quarantine_ends_beside_a_busy_writer() {
+fn quarantine_ends_despite_a_busy_writer() {
     let mut sim = nodes(5);
     restore(&mut sim, 0, "a", 0);
     restore(&mut sim, 4, "ax", 2);
@@ -158,7 +158,7 @@ fn quarantine_ends_beside_a_busy_writer() {
 }
 
 #[test]
-fn burst_of_contacts_does_not_end_a_quarantine() {
+fn burst_of_joins_does_not_end_a_quarantine() {
     let mut sim = nodes(40);
     restore(&mut sim, 0, "a", 0);
     restore(&mut sim, 39, "ax", 2);

@@ -76,7 +76,7 @@ fn query_to_all_ends_with_last_answer() {
 
 /// A host with two addresses, or one behind a NAT, may send from another address than it advertises.
 #[test]
-fn member_seen_elsewhere_asks_and_answers() {
+fn member_behind_a_nat_sends_and_answers_queries() {
     for elsewhere in [0, 1] {
         let mut sim = cluster(5, 3, 0.0);
         sim.apply(&Fault::Translate { node: elsewhere, source: 500 });
@@ -88,7 +88,7 @@ fn member_seen_elsewhere_asks_and_answers() {
 }
 
 #[test]
-fn query_names_dead_and_large_answers_arrive() {
+fn query_reports_dead_members_as_silent_and_delivers_large_answers() {
     let mut sim = cluster(30, 2, 0.05);
     sim.crash(7);
     let targets = Targets::Members((5..9).map(|node| sim.id(node)).collect());
@@ -125,7 +125,7 @@ fn many_short_queries_in_turn_are_all_answered() {
 }
 
 #[test]
-fn largest_question_reaches_each_member_directly_and_by_broadcast() {
+fn largest_query_reaches_each_member_directly_and_by_broadcast() {
     for nodes in [3, 80] {
         let mut sim = cluster(nodes, 1, 0.0);
         let mut ask = |payload: &[u8]| {

@@ -62,7 +62,7 @@ fn is_answered(sim: &Sim) -> bool {
 }
 
 #[test]
-fn long_question_is_asked_once_and_late_answer_counts() {
+fn long_running_query_is_delivered_once_and_accepts_a_late_answer() {
     let network = Network { latency: Latency::Constant(150 * MILLI), ..Network::lan() };
     let mut sim = cluster(2, 1, SimConfig::new(1).network(network));
     ask(&mut sim, 900 * SECOND);
@@ -92,7 +92,7 @@ fn late_answer_survives_a_lost_datagram() {
 }
 
 #[test]
-fn datagram_that_outlasts_its_query_asks_nobody_again() {
+fn late_duplicate_does_not_deliver_a_query_again() {
     let slow = Network { duplicate: 1.0, reorder: 0.5, ..Network::lan() };
     let mut sim = cluster(2, 1, SimConfig::new(3).network(slow));
     for count in 1..=100 {
@@ -104,7 +104,7 @@ fn datagram_that_outlasts_its_query_asks_nobody_again() {
 }
 
 #[test]
-fn asker_that_slept_asks_nobody_again() {
+fn paused_sender_does_not_deliver_its_query_again() {
     let mut sim = cluster(3, 1, SimConfig::new(4));
     ask(&mut sim, 5 * SECOND);
     sim.run_for(3 * MILLI);
@@ -120,7 +120,7 @@ fn asker_that_slept_asks_nobody_again() {
 }
 
 #[test]
-fn question_to_all_does_not_outlive_its_query() {
+fn broadcast_query_is_not_delivered_after_its_timeout() {
     let mut sim = cluster(70, 3, SimConfig::new(5));
     sim.cut(|from, to| from == 3 || to == 3);
     ask(&mut sim, 2 * SECOND);
@@ -131,7 +131,7 @@ fn question_to_all_does_not_outlive_its_query() {
 }
 
 #[test]
-fn node_that_may_not_publish_asks_itself() {
+fn node_under_backpressure_receives_its_own_query_once() {
     let mut sim = cluster(70, 0, SimConfig::new(6));
     fill_window(&mut sim);
     ask(&mut sim, 30 * SECOND);
@@ -141,7 +141,7 @@ fn node_that_may_not_publish_asks_itself() {
 }
 
 #[test]
-fn members_hear_that_a_query_was_cancelled() {
+fn members_learn_that_a_query_was_cancelled() {
     for (nodes, may_publish) in [(2, true), (70, true), (70, false)] {
         let mut sim = cluster(nodes, 1, SimConfig::new(7));
         for node in 0..nodes {
@@ -161,7 +161,7 @@ fn members_hear_that_a_query_was_cancelled() {
 }
 
 #[test]
-fn cancelled_queries_take_no_places() {
+fn cancelled_queries_do_not_count_against_the_limit() {
     for lost in [0.0, 1.0] {
         let mut sim = cluster(2, 1, SimConfig::new(8));
         for _ in 0..100 {

@@ -4,12 +4,12 @@ use gossip_core::Identity;
 use gossip_sim::{local, random_churn};
 
 #[test]
-fn no_law_is_broken_and_all_agree_in_the_end() {
+fn random_faults_preserve_invariants() {
     (0..40).for_each(gossip_sim::random_faults);
 }
 
 #[test]
-fn every_delivery_that_is_owed_is_made() {
+fn random_load_loses_no_expected_delivery() {
     assert!((0..20).map(gossip_sim::random_messages).sum::<usize>() > 1_000);
 }
 
@@ -19,7 +19,7 @@ fn no_publisher_starves_another_one_in_a_full_window() {
 }
 
 #[test]
-fn removed_keys_stay_away_and_others_stay() {
+fn random_absences_neither_resurrect_nor_lose_keys() {
     let forgotten: usize = (0..60).map(gossip_sim::random_absences).sum();
     assert!(forgotten <= 3, "{forgotten} keys returned because nobody was left who knew better");
 }

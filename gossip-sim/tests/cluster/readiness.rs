@@ -101,7 +101,7 @@ fn newcomers_find_another_member_if_their_seed_stops() {
 }
 
 #[test]
-fn newcomers_outwait_an_outage_and_so_does_a_node_that_joins_them() {
+fn newcomers_and_their_joiners_are_not_ready_during_an_outage() {
     for seed in 0..2 {
         let mut sites = Sites::new(seed, 3, 6, 10.0).with_keys(100, 15_000);
         (3..8).for_each(|node| _ = sites.sim.join(node, 0..3));

@@ -28,21 +28,21 @@ fn send(bytes: usize, disturb: impl FnOnce(&mut Sim)) -> (Duration, Event<u32>) 
 }
 
 #[test]
-fn connecting_takes_a_round_trip_and_so_does_the_exchange() {
+fn handshake_and_exchange_take_one_rtt_each() {
     let (took, event) = send(100, |_| ());
     assert!(matches!(event, Event::Message(MessageEvent::Delivered { .. })));
     assert_eq!(took, 4 * ONE_WAY);
 }
 
 #[test]
-fn what_exceeds_the_window_takes_further_round_trips() {
+fn payload_above_the_initial_window_takes_more_rtts() {
     // 72 segments: 10, 20, 40 and 2.
     let (took, _) = send(100_000, |_| ());
     assert_eq!(took, 10 * ONE_WAY);
 }
 
 #[test]
-fn a_lost_segment_comes_again_after_200_ms() {
+fn lost_segment_is_retransmitted_after_200_ms() {
     let (took, event) = send(100, |sim| {
         // No packet reaches the other node until the first and the second SYN are lost.
         let all_but_that = |from, to| (from, to) == (1, 2);
@@ -64,7 +64,7 @@ fn a_lost_segment_comes_again_after_200_ms() {
 }
 
 #[test]
-fn a_host_without_the_process_refuses_at_once_and_one_that_is_down_never_answers() {
+fn exited_process_refuses_a_connection_and_a_crashed_host_times_out() {
     let (took, event) = send(100, |sim| sim.exit(2));
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })));
     assert_eq!(took, 2 * ONE_WAY);
@@ -92,7 +92,7 @@ fn reused_connection_saves_the_handshake() {
 }
 
 #[test]
-fn a_stalled_server_answers_when_it_is_released() {
+fn stalled_server_responds_only_after_it_resumes() {
     let (took, event) = send(100, |sim| sim.stall(2));
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })), "{took:?}");
     let (_, event) = send(100, |sim| {

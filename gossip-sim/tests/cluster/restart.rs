@@ -6,7 +6,7 @@ use gossip_core::{Config, Epoch, Event, LocalEvent, MemberEvent};
 use gossip_sim::{Sim, SimConfig, local};
 
 #[test]
-fn all_learn_the_new_address_and_nobody_loses_the_member() {
+fn address_change_spreads_without_a_false_death() {
     let mut sim = Sim::formed_cluster(30, SimConfig::new(13), &Config::lan());
     sim.run_for(Duration::from_secs(5));
     sim.record(|told| {
@@ -29,7 +29,7 @@ fn all_learn_the_new_address_and_nobody_loses_the_member() {
 }
 
 #[test]
-fn a_restart_elsewhere_is_the_same_member() {
+fn restart_at_another_address_is_the_same_member() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(14), &Config::lan());
     sim.crash(6);
     sim.relocate(6, 500);
@@ -42,7 +42,7 @@ fn a_restart_elsewhere_is_the_same_member() {
 }
 
 #[test]
-fn the_cluster_settles_and_no_old_self_returns_within_an_hour() {
+fn mass_restart_converges_and_no_old_generation_returns_within_an_hour() {
     // The checks of the simulation panic when a record goes back to an earlier generation.
     let mut sim = Sim::formed_cluster(100, SimConfig::new(5), &Config::lan());
     sim.run_for(Duration::from_secs(10));
@@ -66,7 +66,7 @@ fn the_cluster_settles_and_no_old_self_returns_within_an_hour() {
 }
 
 #[test]
-fn node_with_lower_epoch_outbids_its_former_self() {
+fn node_restarted_with_a_lower_epoch_supersedes_its_previous_generation() {
     for (requests, crash) in [(true, 0), (false, 0), (true, 60)] {
         let mut config = Config::lan();
         config.requests.enabled = requests;

@@ -47,7 +47,7 @@ fn two_processes_agree() {
 }
 
 #[test]
-fn another_seed_is_another_run() {
+fn different_seeds_give_different_traces() {
     let traces = [trace(20, 1), trace(20, 1), trace(20, 2)];
     assert_eq!(traces[0], traces[1]);
     assert_ne!(traces[0], traces[2]);

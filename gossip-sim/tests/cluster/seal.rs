@@ -76,7 +76,7 @@ pub(crate) fn publish(sim: &mut Sim, from: usize) {
 }
 
 #[test]
-fn sealed_nodes_meet_and_outsiders_stay_outside() {
+fn encrypted_cluster_forms_and_rejects_outsiders() {
     let mut sim = cluster(10, 1, &key(1).into());
     let open = sim.add(local(10), Config::lan());
     let wrong = sim.add(describe(11, &key(2).into()), Config::lan());
@@ -109,7 +109,7 @@ fn node_joins_with_its_second_key() {
 }
 
 #[test]
-fn recorded_datagrams_change_nothing() {
+fn replayed_datagrams_change_nothing() {
     let mut sim = cluster(10, 2, &key(1).into());
     let recorded = Arc::new(Mutex::new(Vec::new()));
     let tape = Arc::clone(&recorded);
@@ -220,7 +220,7 @@ fn last_common_key_is_not_removed() {
 
 /// Ten plaintext nodes get keys, prefer encryption, and then require it, using only commands.
 #[test]
-fn open_cluster_becomes_sealed_while_it_runs() {
+fn running_cluster_migrates_from_plaintext_to_encryption() {
     let mut sim = cluster(10, 6, &KeyRing::default());
     on_all(&mut sim, |node, now| node.add_seal_key(now, key(1)));
     publish(&mut sim, 1);

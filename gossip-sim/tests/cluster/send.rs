@@ -15,7 +15,7 @@ fn wanted(event: &Event<u32>) -> bool {
 }
 
 #[test]
-fn requests_arrive_through_loss_and_are_acknowledged() {
+fn reliable_send_arrives_under_loss_and_is_acknowledged() {
     let set_up = SimConfig::new(30).network(Network::lan().loss(0.2));
     let mut sim = Sim::formed_cluster(5, set_up, &Config::lan());
     sim.record(|told| wanted(&told.event));
@@ -37,7 +37,7 @@ fn requests_arrive_through_loss_and_are_acknowledged() {
 }
 
 #[test]
-fn datagrams_arrive_and_nobody_is_told() {
+fn datagram_arrives_without_a_delivery_event() {
     let mut sim = Sim::formed_cluster(5, SimConfig::new(31), &Config::lan());
     sim.record(|told| wanted(&told.event));
     let (to, from) = (sim.id(3), sim.id(1));
@@ -51,7 +51,7 @@ fn datagrams_arrive_and_nobody_is_told() {
 }
 
 #[test]
-fn datagram_that_the_network_doubles_is_reported_once() {
+fn duplicated_datagram_is_reported_once() {
     let doubling = Network { duplicate: 1.0, ..Network::lan() };
     let mut sim = Sim::formed_cluster(5, SimConfig::new(33).network(doubling), &Config::lan());
     sim.record(|told| wanted(&told.event));
@@ -64,7 +64,7 @@ fn datagram_that_the_network_doubles_is_reported_once() {
 }
 
 #[test]
-fn what_cannot_arrive_is_said_at_the_call_or_at_the_deadline() {
+fn undeliverable_send_fails_immediately_or_at_its_deadline() {
     let mut sim = Sim::formed_cluster(5, SimConfig::new(32), &Config::lan());
     sim.record(|told| wanted(&told.event));
     let to = sim.id(3);

@@ -43,7 +43,7 @@ fn outcomes(sim: &Sim, node: usize) -> Vec<Option<JoinError>> {
 }
 
 #[test]
-fn signed_clusters_live_as_others_do() {
+fn signed_cluster_handles_keys_messages_crashes_and_leaves() {
     for requests in [true, false] {
         for ring in [KeyRing::default(), SealKey::new(Suite::default(), [1; 32]).into()] {
             let config = Config::lan().with(|config| config.requests.enabled = requests);
@@ -116,7 +116,7 @@ fn newcomer_learns_signed_deaths() {
 
 /// The claim of the previous generation does not fit into an answer with its metadata.
 #[test]
-fn signed_node_surpasses_its_former_self() {
+fn signed_node_supersedes_its_previous_generation() {
     for requests in [true, false] {
         let config = Config::lan().with(|config| config.requests.enabled = requests);
         let start = |index| {
@@ -142,7 +142,7 @@ fn signed_node_surpasses_its_former_self() {
 }
 
 #[test]
-fn open_and_signed_nodes_are_of_different_clusters() {
+fn unsigned_and_signed_nodes_cannot_join_each_other() {
     for (one, other) in [(signed(0), local(1)), (local(0), signed(1))] {
         let mut sim = Sim::new(SimConfig::new(5));
         sim.add(one, Config::lan());
@@ -159,7 +159,7 @@ fn open_and_signed_nodes_are_of_different_clusters() {
 }
 
 #[test]
-fn nodes_without_certificate_stay_outside() {
+fn node_without_a_certificate_is_refused() {
     let authority = identity(99);
     let certified = |index| {
         let identity = identity(index).admit(Admission::Certified(authority.public_key()));
@@ -177,7 +177,7 @@ fn nodes_without_certificate_stay_outside() {
 }
 
 #[test]
-fn large_values_come_with_their_signatures_where_requests_fail() {
+fn large_values_keep_their_signatures_if_streams_are_blocked() {
     let mut sim = cluster(4, &Config::lan(), (0..5).map(signed));
     sim.apply(&Fault::CutRequests(vec![4]));
     let value = [7; 20_000];

@@ -29,7 +29,7 @@ fn join(sim: &mut Sim, ring: &KeyRing) -> usize {
 }
 
 #[test]
-fn members_with_one_key_are_silent_until_one_has_a_choice() {
+fn keyrings_are_announced_only_once_a_member_has_a_second_key() {
     let mut sim = cluster(10, 7, &key(1).into());
     sim.run_for(seconds(20));
     assert_eq!((announcements(&sim), missing(&sim, 0)), (vec![0; 10], vec![0]));
@@ -47,7 +47,7 @@ fn key_that_was_added_by_mistake_is_removed_at_once() {
 }
 
 #[test]
-fn silent_members_read_a_node_that_is_forced_to_another_key() {
+fn members_without_announcements_can_decrypt_a_node_after_a_forced_promotion() {
     let mut sim = cluster(20, 8, &key(1).into());
     add(&mut sim, 0);
     sim.command(0, |node, now| node.promote_seal_key(now, key(2).id(), true)).unwrap();
@@ -56,7 +56,7 @@ fn silent_members_read_a_node_that_is_forced_to_another_key() {
 }
 
 #[test]
-fn silent_sleeper_holds_up_a_rotation() {
+fn paused_member_without_an_announcement_blocks_a_promotion() {
     let mut sim = cluster(5, 9, &key(1).into());
     sim.pause(4);
     (0..4).for_each(|index| add(&mut sim, index));
@@ -86,7 +86,7 @@ fn newcomer_announces_during_a_rotation_and_not_after_it() {
 }
 
 #[test]
-fn newcomer_with_a_choice_ends_the_silence() {
+fn newcomer_with_two_keys_or_optional_encryption_triggers_announcements() {
     let two_keys = KeyRing::new([key(2), key(1)]).unwrap();
     for ring in [two_keys, KeyRing::from(key(1)).mode(SealMode::Prefer)] {
         let mut sim = cluster(10, 11, &key(1).into());
@@ -99,7 +99,7 @@ fn newcomer_with_a_choice_ends_the_silence() {
 }
 
 #[test]
-fn members_end_their_silence_though_they_have_no_room_for_keys() {
+fn keyrings_are_announced_although_the_store_is_full() {
     let config =
         Config::lan().with(|config| (config.keys.max, config.keys.max_per_member) = (32, 16));
     let mut sim = Sim::new(SimConfig::new(12));

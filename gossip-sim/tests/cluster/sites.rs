@@ -123,7 +123,7 @@ impl Sites {
 }
 
 #[test]
-fn large_values() {
+fn large_values_cross_the_link_cheaply() {
     let rows = [
         (20, 2.0, 1, 500_000),
         (60, 10.0, 1, 1_000_000),
@@ -142,7 +142,7 @@ fn large_values() {
 }
 
 #[test]
-fn keys_written_during_an_outage() {
+fn keys_written_during_an_outage_converge_cheaply() {
     let bloated = Setup { mbit: 0.5, queue_ms: 500, ..TAGGED };
     let rows = [
         (TAGGED, 2_000, 1_000),
@@ -161,7 +161,7 @@ fn keys_written_during_an_outage() {
 }
 
 #[test]
-fn keys_overwritten_during_an_outage() {
+fn keys_overwritten_during_an_outage_converge_cheaply() {
     let mut sites = Sites::formed(TAGGED);
     sites.write_during_outage(2_000, 999);
     sites.converge(None);

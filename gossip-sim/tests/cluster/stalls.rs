@@ -29,7 +29,7 @@ fn cluster(nodes: usize, seed: u64, connection_evidence: bool) -> Sim {
 }
 
 #[test]
-fn pause_of_five_seconds_is_survived_unless_the_rule_is_off() {
+fn five_second_pause_is_survived_only_with_connection_evidence() {
     for (seed, nodes) in (0..12).zip([2, 3, 12].into_iter().cycle()) {
         assert!(survives_pause(cluster(nodes, seed, true)), "{nodes} nodes");
     }
@@ -47,7 +47,7 @@ fn survives_pause(mut sim: Sim) -> bool {
 }
 
 #[test]
-fn verdict_has_the_outcome_of_the_connection() {
+fn failure_evidence_includes_the_connection_outcome() {
     let cases = [
         (Fault::Pause(1), Accepted, 6..9),
         (Fault::Exit(1), Refused, 2..5),

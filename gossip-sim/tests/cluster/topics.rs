@@ -54,7 +54,7 @@ fn reader(sim: &Sim, node: usize) -> &Reader {
 }
 
 #[test]
-fn bad_network_breaks_neither_order_nor_completeness() {
+fn messages_arrive_in_order_despite_loss_duplication_and_reordering() {
     const MESSAGES: u64 = 500;
     let mut sim = readers(40, 1, &Config::lan());
     let reorder_delay = Duration::from_millis(50);
@@ -96,7 +96,7 @@ fn absence_beyond_the_window_is_one_gap() {
 }
 
 #[test]
-fn silence_costs_only_a_rare_sum_after_the_window() {
+fn idle_topics_send_only_rare_checksums_after_the_window() {
     let mut sim = readers(20, 3, &Config::lan());
     for node in 0..20 {
         publish(&mut sim, node);

@@ -48,7 +48,7 @@ fn value_that_was_removed_during_a_restart_can_be_set_again() {
 }
 
 #[test]
-fn later_side_of_a_partition_wins_also_with_the_value_that_it_held() {
+fn later_write_in_a_partition_wins_even_if_it_repeats_the_old_value() {
     for ahead in [0, 86_400] {
         let mut sim = cluster(ahead);
         sim.apply(&Fault::Partition(vec![0, 2]));
@@ -86,7 +86,7 @@ fn newcomer_wins_after_a_clock_was_far_ahead() {
 }
 
 #[test]
-fn stamps_that_are_ahead_of_all_clocks_are_reported_once() {
+fn timestamps_ahead_of_all_clocks_are_reported_once() {
     let mut sim = Sim::formed_cluster(3, SimConfig::new(1), &Config::lan());
     sim.record(|logged| matches!(logged.event, Event::Key(KeyEvent::StampsAhead { .. })));
     sim.apply(&Fault::WallClock { node: 2, ahead: 86_400 });

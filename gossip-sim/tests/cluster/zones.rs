@@ -83,7 +83,7 @@ fn publish(sim: &mut Sim, origin: usize, payload: &[u8]) {
 }
 
 #[test]
-fn each_node_knows_the_round_trip_of_each_pair_from_a_key_per_region() {
+fn each_node_knows_all_rtts_from_one_key_per_region() {
     let mut sim = cluster(1);
     assert_all_round_trips(&sim);
     sim.run_for(Duration::from_secs(4_000));
@@ -94,7 +94,7 @@ fn each_node_knows_the_round_trip_of_each_pair_from_a_key_per_region() {
 }
 
 #[test]
-fn round_trips_outlive_those_that_measured_them() {
+fn rtts_outlive_the_members_that_measured_them() {
     let mut sim = cluster(2);
     // One member after the other goes, and so does each that measures.
     for node in 0..NODES - 8 {
@@ -121,7 +121,7 @@ fn member_that_is_alone_in_its_zone_does_not_measure_for_its_region() {
 }
 
 #[test]
-fn lost_copy_for_the_members_without_a_zone_is_soon_repeated() {
+fn lost_copy_for_the_members_without_a_zone_is_soon_retransmitted() {
     let mut sim = tagged(11, |index| (index == 0).then_some("eu/a"));
     sim.set_distances(|_, _| Duration::ZERO);
     sim.run_for(120 * SECOND);
@@ -134,7 +134,7 @@ fn lost_copy_for_the_members_without_a_zone_is_soon_repeated() {
 }
 
 #[test]
-fn round_trip_is_told_anew_when_it_changes_by_a_quarter() {
+fn rtt_is_republished_when_it_changes_by_a_quarter() {
     let mut sim = cluster(3);
     let mut after = |percent: u32| {
         sim.set_distances(move |from, to| distance(from, to) * percent / 100);
@@ -145,7 +145,7 @@ fn round_trip_is_told_anew_when_it_changes_by_a_quarter() {
 }
 
 #[test]
-fn nearest_are_those_of_the_zone_and_then_by_round_trip() {
+fn nearest_sorts_by_zone_and_then_by_rtt() {
     let sim = cluster(4);
     let nearest = |asked: usize| -> Vec<usize> {
         let members = sim.node(asked).nearest(|member| *member.address() != 8);
@@ -161,7 +161,7 @@ fn nearest_are_those_of_the_zone_and_then_by_round_trip() {
 }
 
 #[test]
-fn without_zones_only_watched_members_have_round_trips() {
+fn without_zones_only_probed_members_have_rtts() {
     let sim = tagged(5, |_| None);
     let known = (1..NODES).filter(|&other| rtt(&sim, 0, 0, other) == Some(round_trip(0, other)));
     let unknown = (1..NODES).filter(|&other| rtt(&sim, 0, 0, other).is_none()).count();
@@ -171,7 +171,7 @@ fn without_zones_only_watched_members_have_round_trips() {
 }
 
 #[test]
-fn message_crosses_to_each_zone_once_also_in_a_stream() {
+fn each_message_of_a_steady_flow_enters_each_zone_once() {
     let mut sim = cluster(6);
     let crossing = count_crossing(&mut sim);
     for number in 0..400 {
@@ -185,7 +185,7 @@ fn message_crosses_to_each_zone_once_also_in_a_stream() {
 }
 
 #[test]
-fn so_does_each_fragment() {
+fn each_fragment_enters_each_zone_once() {
     let mut sim = cluster(7);
     let crossing = count_crossing(&mut sim);
     publish(&mut sim, 3, &MARK.repeat(6_500));
@@ -196,7 +196,7 @@ fn so_does_each_fragment() {
 }
 
 #[test]
-fn messages_arrive_despite_loss_moves_and_the_fall_of_a_zone() {
+fn messages_arrive_despite_loss_zone_changes_and_a_zone_outage() {
     for seed in 0..4 {
         let mut sim = tagged(seed, |index| (index % 7 != 0).then_some(ZONES[index % 4]));
         sim.apply(&Fault::Loss(0.05));
@@ -215,7 +215,7 @@ fn messages_arrive_despite_loss_moves_and_the_fall_of_a_zone() {
 }
 
 #[test]
-fn verdict_tells_a_dead_member_from_a_broken_link() {
+fn failure_evidence_distinguishes_a_dead_member_from_a_broken_link() {
     let evidence = |fault: Fault, stretch: u32| {
         let mut sim = cluster(8);
         sim.set_distances(move |from, to| distance(from, to) * stretch);
@@ -238,7 +238,7 @@ fn verdict_tells_a_dead_member_from_a_broken_link() {
 }
 
 #[test]
-fn node_with_a_wrong_tag_says_so() {
+fn node_reports_its_own_wrong_zone_tag() {
     let mut sim = cluster(9);
     sim.record(|told| matches!(told.event, Event::Detector(DetectorEvent::ZoneDiffers { .. })));
     sim.run_for(300 * SECOND);

@@ -52,7 +52,7 @@ fn a_node_holds_256_leases_and_hands_them_over() {
 }
 
 #[test]
-fn a_burst_of_requests_to_a_silent_seat_leaves_queries_for_the_application() {
+fn burst_of_requests_to_a_crashed_voter_does_not_block_application_queries() {
     let mut sim = cluster(3);
     sim.crash(2);
     for (act, held) in [(acquire as fn(&mut Sim, usize, &str), 256), (release, 0)] {
@@ -70,7 +70,7 @@ fn a_burst_of_requests_to_a_silent_seat_leaves_queries_for_the_application() {
 }
 
 #[test]
-fn a_full_seat_keeps_its_1024_grants_and_refuses_others() {
+fn full_voter_keeps_its_1024_grants_and_refuses_others() {
     let mut sim = cluster(3);
     for node in 0..5 {
         one_by_one(&mut sim, node, node, acquire);

@@ -85,7 +85,7 @@ fn warnings(sim: &Sim, node: usize) -> Vec<LeaseWarning> {
 }
 
 #[test]
-fn no_two_hold_a_lease_under_random_faults() {
+fn random_faults_preserve_mutual_exclusion() {
     let counts: Vec<_> = (0..16).map(random_leases).collect();
     assert!(counts.iter().map(|it| it.tenures).sum::<usize>() > 100, "{counts:?}");
     assert!(counts.iter().map(|it| it.resizes).sum::<usize>() > 30, "{counts:?}");
@@ -115,7 +115,7 @@ fn a_holder_keeps_its_term_and_all_see_its_hint() {
 }
 
 #[test]
-fn a_minority_of_seats_grants_no_lease() {
+fn minority_of_voters_grants_no_lease() {
     let mut sim = cluster(4);
     sim.apply(&Fault::Partition(vec![0, 1]));
     (0..5).for_each(|node| acquire(&mut sim, node, NAME));
@@ -152,7 +152,7 @@ fn a_release_hands_the_lease_over() {
 }
 
 #[test]
-fn a_seat_that_has_just_crashed_does_not_delay_the_next_attempt() {
+fn recently_crashed_voter_does_not_delay_the_next_attempt() {
     let mut sim = cluster(3);
     acquire(&mut sim, 3, NAME);
     sim.run_for(T);
@@ -164,7 +164,7 @@ fn a_seat_that_has_just_crashed_does_not_delay_the_next_attempt() {
 }
 
 #[test]
-fn restarted_seats_grant_nothing_while_a_forgotten_grant_lasts() {
+fn restarted_voters_grant_nothing_until_earlier_grants_expire() {
     let mut sim = contend(cluster(3));
     sim.apply(&Fault::Partition(vec![3]));
     (0..3).for_each(|seat| sim.restart(seat));
@@ -192,7 +192,7 @@ fn a_candidate_whose_wall_clock_is_behind_still_gets_a_greater_term() {
 }
 
 #[test]
-fn a_holder_stays_and_the_next_one_follows_at_rtts_of_up_to_an_eighth_of_the_duration() {
+fn renewal_and_failover_work_at_rtts_of_up_to_an_eighth_of_the_duration() {
     let latency = Latency::Uniform { min: T / 64, max: T / 16 };
     let network = Network { latency, ..Network::lan().loss(0.01) };
     for seed in 6..11 {

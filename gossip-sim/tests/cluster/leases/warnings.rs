@@ -9,7 +9,7 @@ fn no_majority(count: usize, missing: &[usize]) -> LeaseWarning {
 }
 
 #[test]
-fn a_candidate_names_the_missing_seats_once_after_three_durations() {
+fn candidate_reports_the_missing_voters_once_after_three_durations() {
     let mut sim = cluster(3);
     [0, 2].into_iter().for_each(|seat| sim.crash(seat));
     acquire(&mut sim, 3, NAME);
@@ -28,7 +28,7 @@ fn a_candidate_names_the_missing_seats_once_after_three_durations() {
 }
 
 #[test]
-fn a_candidate_warns_if_no_member_has_a_seat() {
+fn candidate_warns_if_there_are_no_voters() {
     let mut sim = cluster(0);
     acquire(&mut sim, 3, NAME);
     sim.run_for(4 * T);
@@ -36,7 +36,7 @@ fn a_candidate_warns_if_no_member_has_a_seat() {
 }
 
 #[test]
-fn two_members_on_one_seat_warn_and_grant_nothing() {
+fn two_voters_with_the_same_seat_warn_and_grant_nothing() {
     let (mut sim, seat) = (cluster(3), Seat::new(0, 3).unwrap());
     sim.crash(2);
     sim.set_seat(4, Some(seat));
@@ -53,7 +53,7 @@ fn two_members_on_one_seat_warn_and_grant_nothing() {
 }
 
 #[test]
-fn seats_whose_counts_differ_by_two_warn_and_grant_nothing() {
+fn voters_whose_counts_differ_by_two_warn_and_grant_nothing() {
     let (mut sim, other) = (cluster(3), Seat::new(4, 5).unwrap());
     sim.set_seat(4, Some(other));
     sim.run_for(2 * T);
@@ -64,7 +64,7 @@ fn seats_whose_counts_differ_by_two_warn_and_grant_nothing() {
 }
 
 #[test]
-fn seats_refuse_a_longer_duration_and_grant_a_shorter_one() {
+fn voters_refuse_a_longer_duration_and_grant_a_shorter_one() {
     let mut sim = cluster(3);
     for (node, duration) in [(3, T + T / 100), (4, T / 2)] {
         sim.set_lease_duration(node, duration);

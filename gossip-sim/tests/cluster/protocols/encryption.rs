@@ -36,7 +36,7 @@ fn assert_nothing_was_refused(sim: &mut Sim) {
 }
 
 #[test]
-fn member_without_keys_blocks_a_promotion() {
+fn member_without_a_key_value_store_blocks_a_promotion() {
     let mut sim = cluster(1, &[FULL, FULL, SEALED, FULL], &key(1).into());
     roll_out(&mut sim, |node, now| node.add_seal_key(now, key(2)));
     let refused = sim.command(0, |node, now| node.promote_seal_key(now, key(2).id(), false));
@@ -45,7 +45,7 @@ fn member_without_keys_blocks_a_promotion() {
 }
 
 #[test]
-fn member_without_keys_blocks_an_automatic_promotion() {
+fn member_without_a_key_value_store_blocks_an_automatic_promotion() {
     let ring = KeyRing::from(key(1)).automatic().learning();
     let mut sim = cluster(1, &[FULL, FULL, SEALED, FULL], &ring);
     sim.command(0, |node, now| node.add_seal_key(now, key(2).shareable())).unwrap();

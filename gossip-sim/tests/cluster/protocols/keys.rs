@@ -98,7 +98,7 @@ fn newcomers_that_join_together_write_after_the_clock_of_the_cluster() {
 }
 
 #[test]
-fn removed_key_stays_away_when_its_holder_returns_through_a_seed_without_keys() {
+fn removed_key_stays_removed_when_its_holder_rejoins_through_a_seed_without_keys() {
     for seed in 0..4 {
         let mut sim = cluster(seed, &mix(5, 3));
         sim.keep_keys_files();
@@ -143,7 +143,7 @@ fn only_member_with_keys_stays_ready_while_others_join() {
 }
 
 #[test]
-fn leaver_hands_its_shared_keys_to_a_member_with_keys() {
+fn leaving_member_hands_its_shared_keys_to_a_member_with_keys() {
     for seed in 0..8 {
         let mut sim = cluster(seed, &mix(20, 2));
         sim.record(|logged| logged.event == Event::Key(KeyEvent::NotHandedOver));
@@ -161,7 +161,7 @@ fn leaver_hands_its_shared_keys_to_a_member_with_keys() {
 }
 
 #[test]
-fn leaver_reports_that_its_only_peer_with_keys_is_dead() {
+fn leaving_member_warns_if_its_only_peer_with_keys_is_dead() {
     let mut sim = cluster(1, &mix(5, 2));
     sim.record(|logged| logged.event == Event::Key(KeyEvent::NotHandedOver));
     spread_key(&mut sim, 5);

@@ -7,7 +7,7 @@ use gossip_core::swarm::{Config, Event};
 use super::{SECOND, events_of, outcome, swarm, total};
 
 #[test]
-fn expired_messages_keep_no_kept_one_out() {
+fn expired_messages_do_not_block_retained_ones() {
     let mut sim = swarm(3, Config::default());
     sim.split(|member| member == 2);
     for _ in 0..2_500 {
@@ -34,7 +34,7 @@ fn member_that_slept_for_minutes_reports_what_it_missed() {
 }
 
 #[test]
-fn forgotten_publisher_is_heard_without_a_request() {
+fn message_of_an_evicted_publisher_is_delivered_without_a_request() {
     let mut sim = swarm(30, Config::default().with(|config| config.broadcast.max_origins = 4));
     for publisher in 0..12 {
         sim.publish(publisher, b"first").unwrap();

@@ -6,7 +6,7 @@ use gossip_sim::swarm::{Nat, SEEDS};
 use super::{NATS, SECOND, outcome, start, swarm, swarm_of, total};
 
 #[test]
-fn swarm_comes_to_rest() {
+fn idle_swarm_sends_few_datagrams() {
     let mut sim = swarm(100, Config::default());
     sim.run_for(60 * SECOND);
     let before = total(&sim, |stats| stats.datagrams.sent);
@@ -93,7 +93,7 @@ fn members_ping_at_the_active_rate_after_a_partition_heals() {
 }
 
 #[test]
-fn mappings_outlast_a_keep_alive_that_is_set_for_them() {
+fn short_keep_alive_preserves_short_lived_nat_mappings() {
     let config = Config::default().with(|config| config.keep_alive = 4 * SECOND);
     let nat = |member: usize| NATS[member % 3].filter(|_| member >= SEEDS);
     let mut sim =

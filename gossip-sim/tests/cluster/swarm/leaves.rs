@@ -104,7 +104,7 @@ fn leaf_catches_up_only_from_a_hub_that_ran_when_the_message_was_published() {
 }
 
 #[test]
-fn leaves_fill_all_room_and_the_others_back_off_until_there_is_more() {
+fn leaf_backs_off_while_all_hubs_are_full() {
     let mut sim = SwarmSim::new(1, Network::lan(), Config::default().with(|it| it.max_leaves = 10));
     for member in 0..10 + 100 {
         start(&mut sim, (member >= 10).then_some(Nat::SYMMETRIC));
@@ -129,7 +129,7 @@ fn leaves_fill_all_room_and_the_others_back_off_until_there_is_more() {
 }
 
 #[test]
-fn idle_hub_frees_the_places_of_leaves_that_have_vanished() {
+fn idle_hub_drops_crashed_leaves() {
     let mut sim = with_leaves(SEEDS, 200, Config::default());
     sim.run_for(60 * SECOND);
     (SEEDS..SEEDS + 200).for_each(|leaf| sim.crash(leaf));

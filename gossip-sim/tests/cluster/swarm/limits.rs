@@ -35,7 +35,7 @@ fn payload_above_the_limit_is_a_gap_at_once() {
 }
 
 #[test]
-fn payload_above_the_limit_ends_at_the_first_hop() {
+fn payload_above_the_limit_is_dropped_at_the_first_hop() {
     let (mut sim, stranger) =
         with_stranger(30, Config::default().with(|config| config.broadcast.max_payload = 1_024));
     sim.publish(stranger, &payload(500_000)).unwrap();

@@ -55,7 +55,7 @@ fn move_delays_messages_by_less_than_a_second_and_only_if_the_leaf_status_change
 }
 
 #[test]
-fn member_without_a_hint_is_deaf_for_less_than_a_second_in_a_stream() {
+fn move_without_a_hint_delays_steady_traffic_by_less_than_a_second() {
     for (number, (mut sim, to)) in moves(1).enumerate() {
         for tick in 0..100 {
             if tick == 20 {
@@ -80,7 +80,7 @@ fn idle_member_without_a_hint_misses_nothing() {
 }
 
 #[test]
-fn member_that_wakes_elsewhere_catches_up_at_once() {
+fn member_that_wakes_on_another_network_catches_up_at_once() {
     for (number, (mut sim, to)) in moves(1).enumerate() {
         sim.sleep(MOVER);
         sim.run_for(300 * SECOND);

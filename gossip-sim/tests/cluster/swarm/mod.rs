@@ -110,7 +110,7 @@ fn checks_get_past_members_that_drop_messages() {
 }
 
 #[test]
-fn members_behind_address_translations_meet_and_stay_in_contact() {
+fn members_behind_nats_connect_and_stay_connected() {
     let mut sim = swarm_of(100, Config::default(), |sim, member| {
         sim.start(Machine { is_behind_nat: member >= SEEDS, ..Machine::default() })
     });
@@ -121,7 +121,7 @@ fn members_behind_address_translations_meet_and_stay_in_contact() {
 }
 
 #[test]
-fn split_heals_without_seeds_and_what_is_too_old_is_a_gap() {
+fn partition_heals_without_seeds_and_expired_messages_become_gaps() {
     let mut sim = swarm(SEEDS + 20, Config::default());
     (0..SEEDS).for_each(|seed| sim.crash(seed));
     sim.publish(4, b"before").unwrap();
@@ -137,7 +137,7 @@ fn split_heals_without_seeds_and_what_is_too_old_is_a_gap() {
 }
 
 #[test]
-fn isolated_member_says_so_and_catches_up_with_many_origins() {
+fn member_reports_its_isolation_and_catches_up_with_many_origins() {
     let mut sim = swarm(100, Config::default());
     let events = events_of(&mut sim, 99);
     sim.split(|member| member == 99);
@@ -154,7 +154,7 @@ fn isolated_member_says_so_and_catches_up_with_many_origins() {
 }
 
 #[test]
-fn newcomer_neither_gets_nor_fetches_the_past() {
+fn newcomer_neither_receives_nor_fetches_earlier_messages() {
     let mut sim = swarm(5, Config::default());
     for _ in 0..500 {
         sim.publish(1, b"old").unwrap();
@@ -196,7 +196,7 @@ fn payload_of_an_origin_that_crashes_is_a_gap() {
 }
 
 #[test]
-fn publisher_keeps_its_pace() {
+fn publisher_keeps_to_its_rate_limit() {
     let mut sim = swarm(4, Config::default().with(|config| config.bytes_per_second = 10_000));
     assert!(matches!(
         sim.publish(1, &payload(150_000)),
@@ -213,7 +213,7 @@ fn publisher_keeps_its_pace() {
 }
 
 #[test]
-fn key_of_a_sealed_swarm_changes_while_it_runs() {
+fn running_swarm_rotates_its_encryption_key() {
     let [old, new] = [1, 2].map(|byte| SealKey::new(Suite::XChaCha20Poly1305, [byte; 32]));
     let local = |member| Local::new(NodeId::from_u128(member as u128)).key_ring(old.clone());
     let mut sim = swarm_of(10, Config::default(), |sim, member| {
@@ -254,7 +254,7 @@ fn signed_swarm_carries_the_messages_of_admitted_origins_only() {
 }
 
 #[test]
-fn leaving_outlasts_a_short_cut() {
+fn leave_waits_out_a_short_partition() {
     let mut sim = swarm(2, Config::default());
     sim.split(|member| member == 1);
     sim.publish(1, b"goodbye").unwrap();
@@ -267,7 +267,7 @@ fn leaving_outlasts_a_short_cut() {
 }
 
 #[test]
-fn leaving_lasts_while_contacts_catch_up() {
+fn leave_waits_while_peers_catch_up() {
     for cut in [2_000, 2_300, 2_600, 2_900] {
         let mut sim = swarm(2, Config::default());
         sim.split(|member| member == 1);
@@ -284,7 +284,7 @@ fn leaving_lasts_while_contacts_catch_up() {
 }
 
 #[test]
-fn last_message_does_not_vouch_for_earlier_ones() {
+fn ack_of_the_last_message_does_not_confirm_earlier_ones() {
     let mut sim = swarm(2, Config::default());
     sim.crash(0);
     sim.publish(1, b"lost").unwrap();
@@ -297,7 +297,7 @@ fn last_message_does_not_vouch_for_earlier_ones() {
 }
 
 #[test]
-fn member_far_away_asks_again_while_others_keep_what_it_lacks() {
+fn distant_member_retries_while_others_retain_its_missing_messages() {
     let mut sim = swarm(8, Config::default());
     let latency = Latency::Uniform { min: SECOND * 6 / 100, max: SECOND / 10 };
     sim.set_network(Network { latency, ..Network::lan() });
@@ -318,7 +318,7 @@ fn member_far_away_asks_again_while_others_keep_what_it_lacks() {
 }
 
 #[test]
-fn messages_do_not_wait_for_one_that_nobody_keeps() {
+fn messages_do_not_wait_for_an_expired_one() {
     let mut sim = swarm(3, Config::default());
     sim.publish(1, b"heard").unwrap();
     sim.run_for(SECOND);
@@ -412,7 +412,7 @@ fn random_faults(seed: u64) -> SwarmSim {
 
 /// `SWARM_SEEDS` sets the number of runs.
 #[test]
-fn laws_hold_under_random_faults_and_the_swarm_recovers() {
+fn random_faults_preserve_invariants_and_the_swarm_recovers() {
     let seeds = std::env::var("SWARM_SEEDS").map_or(6, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
         let mut sim = random_faults(seed);

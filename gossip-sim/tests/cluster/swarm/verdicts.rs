@@ -14,7 +14,7 @@ fn judged() -> Config {
 }
 
 #[test]
-fn rejected_messages_end_at_the_first_hop_and_their_sender_is_banned() {
+fn rejected_messages_stop_at_the_first_hop_and_their_sender_is_banned() {
     let mut sim = swarm(20, judged());
     sim.judge_with(|_, message| {
         assert!(message.payload != b"spam" || message.hops == 1);
@@ -75,7 +75,7 @@ fn messages(events: &Receiver<Event<u32>>) -> usize {
 }
 
 #[test]
-fn holes_of_ignored_messages_keep_no_copy_out() {
+fn ignored_messages_do_not_block_accepted_ones() {
     let (mut sim, _, events) = choosy(2);
     stream(&mut sim, 2_400, 50);
     assert_eq!(messages(&events), 1_200);

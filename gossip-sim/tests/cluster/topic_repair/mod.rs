@@ -48,7 +48,7 @@ fn backlog_shrinks_on_a_half_loaded_link() {
 }
 
 #[test]
-fn what_expires_first_becomes_a_gap() {
+fn messages_that_expire_before_their_repair_become_gaps() {
     for kind in [Kind::Tagged, Kind::Untagged, Kind::Swarm] {
         let setup = Setup { kind, rate: 2, len: 6_000, ..TAGGED };
         let mut sites = Sites::new(setup);
