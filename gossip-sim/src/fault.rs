@@ -115,7 +115,7 @@ pub enum Fault {
 impl Fault {
     /// Iterates over the nodes that the fault names.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = usize> {
-        let (one, others): (&[usize], &[usize]) = match self {
+        let (first, second): (&[usize], &[usize]) = match self {
             Self::Crash(node)
             | Self::Exit(node)
             | Self::Restart(node)
@@ -138,6 +138,6 @@ impl Fault {
             Self::Slow { from, to, .. } => (slice::from_ref(from), slice::from_ref(to)),
             Self::CutLarger(_) | Self::Heal | Self::Loss(_) => (&[], &[]),
         };
-        one.iter().chain(others).copied()
+        first.iter().chain(second).copied()
     }
 }

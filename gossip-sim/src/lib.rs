@@ -21,7 +21,9 @@
 //! }
 //!
 //! let mut sim = Sim::with_apps(5, SimConfig::new(1), &Config::lan(), |_| Peers(0));
-//! (0..5).for_each(|node| sim.set_seeds(node, [0, 1]));
+//! for node in 0..5 {
+//!     sim.set_seeds(node, [0, 1]);
+//! }
 //!
 //! // The simulation panics if a node's count is wrong for 30 seconds.
 //! let is_correct = |sim: &Sim| {

@@ -19,7 +19,9 @@ impl Random {
         key[16..24].copy_from_slice(b"gossipsm");
         let mut generator = Xoshiro256PlusPlus::from_seed(key);
         // A key with few set bits needs some rounds before its output looks random.
-        (0..16).for_each(|_| _ = generator.next_u64());
+        for _ in 0..16 {
+            _ = generator.next_u64();
+        }
         Self(generator)
     }
 

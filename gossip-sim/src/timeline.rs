@@ -14,10 +14,9 @@ const DIGITS: usize = 64_usize.div_ceil(BITS as usize);
 /// entry moves at most once per digit, and is never compared with entries in other buckets. Entries with the same time
 /// always share a bucket and keep their order when they move, so no sequence number is needed to break ties.
 pub struct Timeline<E> {
-    /// The time to which the buckets are relative: that of the last entry taken, or earlier than
-    /// all.
+    /// The time that the buckets are relative to, which is that of the last entry popped, or zero.
     present: u64,
-    /// Entries of exactly the present.
+    /// The entries whose time is `present`.
     due: VecDeque<E>,
     /// The buckets by digit, lowest first, and by its value.
     buckets: [[Vec<(u64, E)>; 1 << BITS]; DIGITS],
@@ -93,7 +92,7 @@ mod tests {
     use crate::random::Random;
 
     #[test]
-    fn equals_a_stable_sort_whatever_is_pushed_and_popped_when() {
+    fn random_pushes_and_pops_match_a_stable_sort() {
         let mut random = Random::new(1, 0);
         let mut timeline = Timeline::default();
         let mut model: Vec<(u64, u32)> = Vec::new();

@@ -25,7 +25,7 @@ pub trait App: Any + Send {
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>);
 
     /// Handles an event about a lease that the application has [requested](Cx::acquire_lease), or about the node's
-    /// seat.
+    /// role as a voter (`seat` in the API).
     ///
     /// The queries that implement leases are not passed to [`on_event`](Self::on_event).
     fn on_lease_event(&mut self, _cx: &mut Cx<'_>, _event: &LeaseEvent) {}
@@ -183,11 +183,11 @@ impl Cx<'_> {
     ///
     /// See [`Node::remove_key`].
     pub fn remove_key(&mut self, scope: Scope, key: &[u8]) -> Result<bool, CommandError> {
-        let was_there = self.node.remove_key(self.now, scope, key)?;
-        if was_there {
+        let existed = self.node.remove_key(self.now, scope, key)?;
+        if existed {
             self.writes.record(scope, key, Write::removal(self.index, self.time));
         }
-        Ok(was_there)
+        Ok(existed)
     }
 
     /// Replaces the node's metadata.

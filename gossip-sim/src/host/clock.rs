@@ -19,33 +19,33 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    /// The rate of a true clock.
+    /// The rate of a clock without drift.
     pub(crate) const NOMINAL_RATE: u32 = MILLION as u32;
     /// A clock that shows the virtual time.
     pub(crate) const EXACT: Self = Self { time: 0, reading: 0, rate: Self::NOMINAL_RATE };
 
     /// Reads the clock at a virtual time.
     pub(crate) fn read(&self, time: Instant) -> Instant {
-        let passed = time.as_micros().saturating_sub(self.time);
+        let elapsed = time.as_micros().saturating_sub(self.time);
         let shown = match self.rate {
             // The common case, which avoids the division.
-            Self::NOMINAL_RATE => passed,
-            rate => saturated(u128::from(passed) * u128::from(rate) / MILLION),
+            Self::NOMINAL_RATE => elapsed,
+            rate => saturated(u128::from(elapsed) * u128::from(rate) / MILLION),
         };
         Instant::from_micros(self.reading.saturating_add(shown))
     }
 
     /// Returns the earliest virtual time at which the clock shows at least `shown`.
     pub(crate) fn time_of(&self, shown: Instant) -> Instant {
-        let left = shown.as_micros().saturating_sub(self.reading);
-        let passes = match self.rate {
-            Self::NOMINAL_RATE => left,
-            rate => saturated((u128::from(left) * MILLION).div_ceil(u128::from(rate))),
+        let remaining = shown.as_micros().saturating_sub(self.reading);
+        let elapsed = match self.rate {
+            Self::NOMINAL_RATE => remaining,
+            rate => saturated((u128::from(remaining) * MILLION).div_ceil(u128::from(rate))),
         };
-        Instant::from_micros(self.time.saturating_add(passes))
+        Instant::from_micros(self.time.saturating_add(elapsed))
     }
 
-    /// Lets the clock run at `rate` microseconds per second from now on.
+    /// Sets the clock's rate from now on, in microseconds per second.
     pub(crate) fn set_rate(&mut self, now: Instant, rate: u32) {
         *self = Self {
             time: self.time.max(now.as_micros()),
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_that_stands_still_goes_on_where_it_stood() {
+    fn stopped_clock_resumes_at_its_last_reading() {
         let mut clock = Clock::EXACT;
         clock.stop(at(1_000));
         clock.set_rate(at(2_000), 2_000_000);

@@ -6,7 +6,7 @@ use gossip_core::{CommandError, Instant};
 
 use super::Host;
 
-/// Time between two checks whether a file is out of date.
+/// How often a host checks whether its keys file is out of date.
 const SAVE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// An unchanged file is rewritten this many times per grace period.
@@ -25,17 +25,18 @@ pub struct KeysFile {
 }
 
 impl Host {
-    /// Gives the node the keys of the file, and drops the events that this causes. Returns `None` without a file.
+    /// Loads the keys file into the node, and drops the events that this causes. Returns `None` without a file.
     pub(crate) fn restore_keys(&mut self, time: Instant) -> Option<Result<usize, CommandError>> {
-        let (file, node) = (self.keys_file.as_ref()?, self.node.as_mut()?);
+        let file = self.keys_file.as_ref()?;
+        let node = self.node.as_mut()?;
         let now = self.clock.read(time);
-        let away = self.wall_clock.read(time).saturating_sub(file.written_at);
-        let restored = node.restore_shared_keys(now, &file.bytes, Duration::from_millis(away));
+        let age = self.wall_clock.read(time).saturating_sub(file.written_at);
+        let restored = node.restore_shared_keys(now, &file.bytes, Duration::from_millis(age));
         while node.poll_event().is_some() {}
         Some(restored)
     }
 
-    /// Writes the keys file if its time has come and it is out of date.
+    /// Writes the keys file if a check is due and the file is out of date.
     pub(crate) fn save_keys(&mut self, time: Instant) {
         let now = self.clock.read(time);
         let Some(node) = &self.node else { return };

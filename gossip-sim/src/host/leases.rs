@@ -57,7 +57,7 @@ impl HostedLeases {
         now: Clocks,
         event: &Event<u32>,
     ) -> bool {
-        // The other process may be a copy of this one.
+        // The conflicting process may be a clone of this one, with the same random state.
         if matches!(event, Event::Local(LocalEvent::Conflict { .. })) {
             self.reseed(node, now);
         }

@@ -27,15 +27,15 @@ use crate::network::traffic::Traffic;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Running,
-    /// The process is paused: no timer fires, and input waits.
+    /// The process is paused: no timer fires, and input is queued.
     Paused,
-    /// The process runs and its timers fire, but input and output wait.
+    /// The process runs and its timers fire, but input and output are queued.
     Stalled,
     /// The machine sleeps with its process, and its clock is stopped. Datagrams are lost.
     Asleep,
-    /// The process is gone, and the host refuses connections.
+    /// The process has exited, and the host refuses connections.
     Exited,
-    /// The host is gone.
+    /// The host has crashed, and responds to nothing.
     Down,
 }
 
@@ -68,35 +68,34 @@ pub(crate) struct Host {
     pub(crate) state: State,
     /// The number of processes that have ended on this host. Packets for an earlier generation are lost.
     pub(crate) generation: u32,
-    /// The earliest entry in the timeline that wakes the node. Entries for other times are out of
-    /// date.
+    /// The time of the earliest timeline entry that wakes the node. Entries for other times are stale.
     pub(crate) wake_at: u64,
     pub(crate) idle: IdleConnections,
     /// Number of pauses of this generation.
     pub(crate) pauses: u64,
     /// The address of the host, which the node may not know.
     pub(crate) address: u32,
-    /// The address from which its packets seem to come, if it is another.
+    /// The source address of its packets, if a NAT rewrites it.
     pub(crate) source: Option<u32>,
     pub(crate) clock: Clock,
     pub(crate) wall_clock: WallClock,
     pub(crate) keys_file: Option<KeysFile>,
-    /// When to look whether the keys file is out of date, by the clock of the node.
+    /// When to check whether the keys file is out of date, by the node's clock.
     pub(crate) save_keys_at: Option<Instant>,
-    /// The nodes that each generation of the node keeps contacting.
+    /// The node's seeds, which persist across restarts.
     pub(crate) seeds: Vec<usize>,
     pub(crate) node: Option<Node<u32>>,
     pub(crate) leases: Option<Box<HostedLeases>>,
     pub(crate) app: Option<HostedApp>,
     pub(crate) local: Local<u32>,
     pub(crate) config: Config,
-    /// The protocols, the seat and the duration of leases of the next generation.
+    /// The protocols, seat and lease duration that apply from the next start.
     pub(crate) protocols: Protocols,
     pub(crate) seat: Option<Seat>,
     pub(crate) lease_duration: Duration,
-    /// Input that waits.
+    /// Input that the node has not read yet.
     pub(crate) inbox: VecDeque<Input>,
-    /// Microseconds that each datagram takes, sent or received.
+    /// The processing time of each sent or received datagram, in microseconds.
     pub(crate) datagram_time: u64,
     /// When the host has done all its work, in microseconds of virtual time.
     pub(crate) busy_until: u64,
@@ -133,7 +132,7 @@ impl Host {
         }
     }
 
-    /// Returns whether the process is there, but no line of it runs.
+    /// Returns whether the process is paused or asleep.
     pub(crate) fn is_suspended(&self) -> bool {
         matches!(self.state, State::Paused | State::Asleep)
     }
@@ -148,7 +147,7 @@ impl Host {
         Clocks::new(self.clock.read(time), self.wall_clock.read(time))
     }
 
-    /// Lets the lease machine act at a virtual time. Returns `None` without a process.
+    /// Calls `action` with the lease state machine at a virtual time. Returns `None` without a process.
     pub(crate) fn with_leases<R>(
         &mut self,
         time: Instant,
@@ -163,7 +162,7 @@ impl Host {
         self.leases.as_ref()?.machine.tenure(name).filter(|it| it.is_held(self.clocks(time)))
     }
 
-    /// Returns the deadline of the lease machine, by the clock of the node.
+    /// Returns the deadline of the lease state machine, by the node's clock.
     pub(crate) fn lease_deadline(&self) -> Option<Instant> {
         self.leases.as_ref()?.machine.poll_timeout()
     }
@@ -173,24 +172,24 @@ impl Host {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         let node = self.node.as_ref().and_then(Node::poll_timeout);
         let app = self.app.as_ref().and_then(HostedApp::due);
-        let first =
-            node.into_iter().chain(self.lease_deadline()).chain(app).chain(self.save_keys_at).min();
-        let reads = self.state == State::Running && !self.inbox.is_empty();
-        let read = reads.then(|| Instant::from_micros(self.busy_until));
-        first.map(|first| self.clock.time_of(first)).into_iter().chain(read).min()
+        let timers = [node, self.lease_deadline(), app, self.save_keys_at];
+        let timer = timers.into_iter().flatten().min().map(|due| self.clock.time_of(due));
+        let has_input = self.state == State::Running && !self.inbox.is_empty();
+        let read = has_input.then(|| Instant::from_micros(self.busy_until));
+        timer.into_iter().chain(read).min()
     }
 
-    /// Adds a datagram to the work of the host. Returns in how many microseconds it is done.
+    /// Charges the host for processing a datagram. Returns the microseconds until it is idle again.
     pub(crate) fn spend_datagram_time(&mut self, now: Instant) -> u64 {
         let now = now.as_micros();
         self.busy_until = self.busy_until.max(now) + self.datagram_time;
         self.busy_until - now
     }
 
-    /// Takes the next input that waits, if the host reads it now.
+    /// Takes the next queued input, if the host is running and idle.
     pub(crate) fn next_input(&mut self, now: Instant) -> Option<Input> {
-        let reads = self.state == State::Running && self.is_idle(now);
-        if reads { self.inbox.pop_front() } else { None }
+        let can_read = self.state == State::Running && self.is_idle(now);
+        if can_read { self.inbox.pop_front() } else { None }
     }
 
     /// Returns whether the host has done all its work.

@@ -18,7 +18,7 @@ const MIN_JUMP: u64 = 1_000;
 pub(crate) struct WallClock {
     /// Seconds by which it is ahead.
     pub(crate) ahead: i64,
-    /// The time that it showed at the origin of the node's own clock, when the node last got it.
+    /// The wall time at the origin of the node's monotonic clock, as of the last sync.
     synced: Option<u64>,
 }
 
@@ -28,14 +28,15 @@ impl WallClock {
         (ORIGIN + time.as_micros() / 1_000).saturating_add_signed(self.ahead.saturating_mul(1_000))
     }
 
-    /// Forgets what the previous generation of the node got.
+    /// Forgets the last sync, so that the node's next generation is given the wall clock.
     pub(crate) fn restart(&mut self) {
         self.synced = None;
     }
 
-    /// Gives a node the wall clock, unless the node has it. `now` is the node's own clock at the virtual `time`.
-    /// After a jump the machine may have slept, or have gone back to an earlier image, so the node also gets new
-    /// entropy. Returns whether there was a jump.
+    /// Gives a node the wall clock, unless it is in sync. Returns whether the clock has jumped.
+    ///
+    /// `now` is the node's own clock at the virtual `time`. A jump can mean that the machine has slept or was restored
+    /// from an image, so the node also gets new entropy.
     pub(crate) fn sync(
         &mut self,
         node: &mut Node<u32>,

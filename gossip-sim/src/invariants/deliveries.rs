@@ -61,13 +61,12 @@ impl Deliveries {
         self.messages.is_empty()
     }
 
-    /// Returns the number of deliveries made, or describes the first one that a present member lacks.
+    /// Returns the number of completed deliveries, or describes the first one that is missing at a present member.
     pub(crate) fn check(&self, is_present: impl Fn(usize) -> bool) -> Result<usize, String> {
         let missing = self.messages.iter().filter_map(|(&(origin, sequence), message)| {
-            let mut pending = message.pending.iter().filter(|&(&member, _)| is_present(member));
-            pending
-                .next()
-                .map(|(&member, &has_gap)| (message.at, origin, sequence, member, has_gap))
+            let (&member, &has_gap) =
+                message.pending.iter().find(|&(&member, _)| is_present(member))?;
+            Some((message.at, origin, sequence, member, has_gap))
         });
         let Some((at, origin, sequence, member, has_gap)) = missing.min() else {
             return Ok(self.delivered);
@@ -79,20 +78,20 @@ impl Deliveries {
         ))
     }
 
-    /// Cancels the deliveries for which this holds, by origin and member.
+    /// Cancels the deliveries for which `is_cancelled(origin, member)` returns `true`.
     pub(crate) fn cancel(&mut self, is_cancelled: impl Fn(usize, usize) -> bool) {
         for (&(origin, _), message) in &mut self.messages {
             message.pending.retain(|&member, _| !is_cancelled(origin, member));
         }
     }
 
-    /// Cancels the deliveries to a node, and those of its messages.
+    /// Cancels all deliveries to and from a node.
     pub(crate) fn cancel_node(&mut self, node: usize) {
         self.messages.retain(|&(origin, _), _| origin != node);
         self.cancel(|_, member| member == node);
     }
 
-    /// Notes that the process of a node has ended. What it published before it left is still expected.
+    /// Records that a node's process has ended. After a graceful leave, its messages are still expected.
     pub(crate) fn on_stop(&mut self, node: usize, has_left: bool) {
         self.subscribers.retain(|&(_, subscriber)| subscriber != node);
         if !has_left {
@@ -109,9 +108,11 @@ impl Deliveries {
         payload: &[u8],
     ) {
         if let Some(message) = self.messages.get_mut(&(origin, sequence))
-            && (message.topic, message.digest) == (topic, XxHash3_64::oneshot(payload))
+            && message.topic == topic
+            && message.digest == XxHash3_64::oneshot(payload)
+            && message.pending.remove(&node).is_some()
         {
-            self.delivered += usize::from(message.pending.remove(&node).is_some());
+            self.delivered += 1;
         }
     }
 

@@ -13,10 +13,10 @@ type KeyId = (Option<NodeId>, Box<[u8]>);
 /// A key according to an observer's events.
 #[derive(Default)]
 struct KeyHistory {
-    /// The version that it shows, unless the key is gone.
+    /// The visible version, or `None` after a removal.
     version: Option<u64>,
-    /// A hash of each version that it has shown, with its value, because concurrent writers can choose equal versions.
-    shown: HashSet<u64>,
+    /// A hash of each version seen so far. It covers the value, because concurrent writers can choose equal versions.
+    hashes: HashSet<u64>,
 }
 
 /// The keys that all observers reported.
@@ -81,18 +81,18 @@ fn check_change(
         (Some(owner), key) => node.keys().get(owner, key),
         (None, key) => node.keys().get_shared(key),
     };
-    // The next event reports that the key has gone again.
+    // The key was removed again, which the next event reports.
     let Some(value) = value else { return Ok(()) };
     if name.0.is_some() && matches!(value.owner_status, None | Some(Status::Left)) {
         return Err(format!("key owned by {:?}, which is not a member", name.0));
     }
-    let KeyHistory { version, shown } = seen.entry(name).or_default();
+    let KeyHistory { version, hashes } = seen.entry(name).or_default();
     let before = version.replace(value.version);
     if before > Some(value.version) {
         return Err(format!("key reverted from version {before:?} to {value:?}"));
     }
-    // As a seed, the version would cancel out against the bytes of a short value.
-    let is_new = shown.insert(XxHash3_64::oneshot(value.value) ^ value.version);
+    // As the seed of the hash, the version would cancel out against the bytes of a short value.
+    let is_new = hashes.insert(XxHash3_64::oneshot(value.value) ^ value.version);
     if !is_new && before != Some(value.version) {
         return Err(format!("obsolete value reappeared: {value:?}"));
     }
@@ -102,8 +102,10 @@ fn check_change(
 /// Checks the size of a node's store against its limits plus the 12.5% headroom for replicated keys. Takes constant
 /// time.
 pub(crate) fn check_limits(node: &Node<u32>) -> Result<(), Violation> {
-    let (keys, limits) = (node.keys(), &node.config().keys);
-    let (records, bytes) = (keys.records(), keys.bytes());
+    let keys = node.keys();
+    let limits = &node.config().keys;
+    let records = keys.records();
+    let bytes = keys.bytes();
     // Tombstones do not count against the limits, and a node keeps up to `keys.max` of them.
     let tombstones = limits.max as usize;
     if records > with_headroom(limits.max as usize) + tombstones
@@ -122,24 +124,25 @@ fn with_headroom(limit: usize) -> usize {
 /// own keys. Reads the whole store.
 pub(crate) fn check_store(node: &Node<u32>) -> Result<(), Violation> {
     let keys = node.keys();
-    let (mut shown, mut bytes) = (0, 0);
+    let mut visible = 0;
+    let mut bytes = 0;
     for value in keys.iter() {
-        shown += 1;
+        visible += 1;
         bytes += value.key.len() + value.value.len();
         if value.owner.is_some() && matches!(value.owner_status, None | Some(Status::Left)) {
             return Err(format!("key owned by a node that is not a member: {value:?}"));
         }
     }
     let limits = &node.config().keys;
-    if shown > with_headroom(limits.max as usize) || bytes > with_headroom(limits.max_bytes) {
-        return Err(format!("visible keys exceed the limits: {shown} keys, {bytes} bytes"));
+    if visible > with_headroom(limits.max as usize) || bytes > with_headroom(limits.max_bytes) {
+        return Err(format!("visible keys exceed the limits: {visible} keys, {bytes} bytes"));
     }
     // Tombstones and recently expired keys count as well.
-    let hidden = keys.records() - shown;
+    let hidden = keys.records() - visible;
     let counted = keys.bytes();
     if bytes > counted || hidden == 0 && bytes < counted {
         return Err(format!(
-            "store counts {counted} bytes, but its {shown} visible keys have {bytes} ({hidden} hidden)"
+            "store counts {counted} bytes, but its {visible} visible keys have {bytes} ({hidden} hidden)"
         ));
     }
     Ok(())
@@ -158,9 +161,9 @@ mod tests {
     /// Returns a node that has set its own key this many times.
     fn node(times: u8) -> Node<u32> {
         let mut node = Node::builder(local(0), Config::lan()).keys().build(NOW, [1; 32]).unwrap();
-        (0..times).for_each(|value| {
+        for value in 0..times {
             node.set_key(NOW, Scope::Own, KEY, &[value], None).unwrap();
-        });
+        }
         node
     }
 
@@ -179,7 +182,10 @@ mod tests {
 
     #[test]
     fn tombstones_in_a_full_store_are_no_violation() {
-        let config = Config::lan().with(|config| (config.keys.max, config.keys.max_bytes) = (8, 8));
+        let config = Config::lan().with(|config| {
+            config.keys.max = 8;
+            config.keys.max_bytes = 8;
+        });
         let mut node = Node::builder(local(0), config).keys().build(NOW, [1; 32]).unwrap();
         for key in b'a'..=b'z' {
             node.set_key(NOW, Scope::Shared, &[key], b"", None).unwrap();
@@ -204,7 +210,8 @@ mod tests {
 
     #[test]
     fn counter_with_short_values_is_no_violation() {
-        let (mut checks, mut node) = (KeyChecks::default(), node(0));
+        let mut checks = KeyChecks::default();
+        let mut node = node(0);
         for count in 0..1_000 {
             node.set_key(NOW, Scope::Own, KEY, count.to_string().as_bytes(), None).unwrap();
             assert_eq!(checks.check_event(3, &node, &changed()), Ok(()));
@@ -218,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn sound_store_counts_its_bytes() {
+    fn valid_store_passes_the_size_checks() {
         let mut node = node(2);
         node.set_key(NOW, Scope::Shared, b"other", &[0; 100], None).unwrap();
         node.remove_key(NOW, Scope::Own, KEY).unwrap();

@@ -72,7 +72,8 @@ impl Checks {
             Status::Left => Reported::Left,
             _ => Reported::Live,
         };
-        let (incarnation, claim_hash) = (member.incarnation(), claim_hash(member));
+        let incarnation = member.incarnation();
+        let claim_hash = claim_hash(member);
         *self.view(observer, subject) = View { reported, incarnation, claim_hash };
     }
 
@@ -150,8 +151,7 @@ impl Checks {
     }
 }
 
-/// Returns the member of an event and its new state, if the event changes it; `None` if the event
-/// reports that a member is forgotten.
+/// Returns the new state, if the event changes it, and the member. Returns `None` for a `Forgotten` event.
 fn parse_event(event: &Event<u32>) -> Option<(Option<Reported>, &Member<u32>)> {
     match event {
         Event::Member(MemberEvent::Up { member })
@@ -167,7 +167,7 @@ fn parse_event(event: &Event<u32>) -> Option<(Option<Reported>, &Member<u32>)> {
     }
 }
 
-/// Returns whether the event reports the whole claim of its member, and not just a new status.
+/// Returns whether the event reports the member's address and metadata (its claim), and not just a new status.
 fn has_full_claim(event: &Event<u32>) -> bool {
     matches!(event, Event::Member(MemberEvent::Up { .. } | MemberEvent::Updated { .. }))
 }
@@ -188,9 +188,10 @@ fn status_matches(reported: Reported, status: Status) -> bool {
     }
 }
 
-/// Returns whether an event may follow the state before. While a member is known, its incarnation
-/// never goes back. A member never returns in a generation or incarnation that was reported to have
-/// ended.
+/// Returns whether an event may follow the state `before`.
+///
+/// While a member is known, its incarnation never decreases. A member never returns in a generation or incarnation that
+/// was reported to have ended.
 fn is_valid_transition(before: View, after: View, event: &Event<u32>, alive: bool) -> bool {
     let later = after.incarnation > before.incarnation;
     let not_earlier = after.incarnation >= before.incarnation;

@@ -6,15 +6,15 @@ use gossip_core::{Event, Node, NodeId, Topic, TopicEvent};
 
 use crate::invariants::Violation;
 
-/// The numbers of one origin that an observer reported on a topic, as messages or as gaps.
+/// The sequence numbers of one origin that an observer reported on a topic, as messages or as gaps.
 ///
-/// Events name no generation, and the reports of several may interleave. So each generation allows one more report of
-/// each number, and one more message that starts over.
+/// Events do not identify the origin's generation, and the reports of several generations may interleave. So each
+/// generation allows one more report of each number, and one more restart of the sequence.
 #[derive(Default)]
 struct Reported {
-    /// Ascending: a number, and how often each was reported from there up to the next entry.
+    /// Run-length encoded counts, ascending: the first number of a run, and how often each of its numbers was reported.
     steps: Vec<(u64, u32)>,
-    /// The last message.
+    /// The sequence number of the last message.
     last: u64,
     /// The number of messages that were not above the one before, while order was checked.
     reorderings: u32,
@@ -23,20 +23,26 @@ struct Reported {
 impl Reported {
     /// Adds a range. Returns how often its most frequent number has now been reported.
     fn add(&mut self, first: u64, last: u64) -> u32 {
-        let (begin, end) = (self.step_at(first), self.step_at(last.saturating_add(1)));
-        self.steps[begin..end].iter_mut().for_each(|(_, times)| *times += 1);
+        let begin = self.step_at(first);
+        let end = self.step_at(last.saturating_add(1));
+        for (_, times) in &mut self.steps[begin..end] {
+            *times += 1;
+        }
         let most = self.steps[begin..end].iter().map(|&(_, times)| times).max();
         self.steps.dedup_by_key(|(_, times)| *times);
         most.unwrap_or(0)
     }
 
-    /// Returns the place of the entry that begins at a number, which it inserts if there is none.
+    /// Returns the index of the run that begins at `number`, splitting a run if necessary.
     fn step_at(&mut self, number: u64) -> usize {
-        self.steps.binary_search_by_key(&number, |&(from, _)| from).unwrap_or_else(|place| {
-            let times = place.checked_sub(1).map_or(0, |before| self.steps[before].1);
-            self.steps.insert(place, (number, times));
-            place
-        })
+        match self.steps.binary_search_by_key(&number, |&(from, _)| from) {
+            Ok(index) => index,
+            Err(index) => {
+                let times = index.checked_sub(1).map_or(0, |before| self.steps[before].1);
+                self.steps.insert(index, (number, times));
+                index
+            }
+        }
     }
 }
 
@@ -44,7 +50,7 @@ impl Reported {
 #[derive(Default)]
 pub(crate) struct TopicChecks {
     observers: BTreeMap<usize, HashMap<(NodeId, Topic), Reported>>,
-    /// The observers that have forgotten publishers. Their gaps from 1 on may name what they had reported before.
+    /// The observers that have evicted publishers. Their gaps from 1 may cover messages that they already reported.
     with_evictions: BTreeSet<usize>,
     /// The topics on which all messages are published in order.
     ordered: BTreeSet<Topic>,
@@ -63,7 +69,7 @@ impl TopicChecks {
         self.ordered.insert(topic);
     }
 
-    /// Notes that a process has started with an id.
+    /// Records that a process has started with an id.
     pub(crate) fn on_start(&mut self, id: NodeId) {
         *self.generations.entry(id).or_default() += 1;
     }
@@ -81,6 +87,7 @@ impl TopicChecks {
             TopicEvent::Published { topic, origin, sequence, .. } => {
                 (topic, origin, sequence, sequence, true)
             }
+            // A gap from 0 to 0 with the node's own id reports that it has evicted publishers.
             TopicEvent::Gap { origin, first: 0, last: 0, .. } if origin == node.local().id() => {
                 self.with_evictions.insert(observer);
                 return Ok(());
@@ -99,10 +106,13 @@ impl TopicChecks {
         let reported = reported.entry((origin, topic)).or_default();
         let before = reported.last;
         if is_message {
-            reported.reorderings += u32::from(first <= before && self.ordered.contains(&topic));
+            if first <= before && self.ordered.contains(&topic) {
+                reported.reorderings += 1;
+            }
             reported.last = first;
         }
-        if reported.add(first, last) > generations || reported.reorderings >= generations {
+        let times_reported = reported.add(first, last);
+        if times_reported > generations || reported.reorderings >= generations {
             return Err(format!(
                 "duplicate or out-of-order report after message {before}: {event:?}, from a publisher with \
                  {generations} generations"
@@ -126,7 +136,8 @@ mod tests {
     }
 
     fn message(sequence: u64) -> Event<u32> {
-        let (topic, origin) = (topic(), local(0).id);
+        let topic = topic();
+        let origin = local(0).id;
         Event::Topic(TopicEvent::Published {
             topic,
             origin,
@@ -144,7 +155,9 @@ mod tests {
     fn check(generations: u32, is_ordered: bool, events: &[Event<u32>]) -> Result<(), Violation> {
         let node = Node::builder(local(0), Config::lan()).build(Instant::ORIGIN, [1; 32]).unwrap();
         let mut checks = TopicChecks::default();
-        (0..generations).for_each(|_| checks.on_start(local(0).id));
+        for _ in 0..generations {
+            checks.on_start(local(0).id);
+        }
         if is_ordered {
             checks.ordered.insert(topic());
         }
@@ -166,13 +179,13 @@ mod tests {
     }
 
     #[test]
-    fn order_is_checked_where_it_was_asked_for() {
+    fn order_is_checked_only_on_ordered_topics() {
         assert_eq!(in_one_generation(false, vec![message(5), message(4)]), Ok(()));
         assert!(in_one_generation(true, vec![message(5), message(4)]).is_err());
     }
 
     #[test]
-    fn each_generation_counts_anew_and_its_gaps_may_be_late() {
+    fn each_generation_restarts_the_sequence_and_its_gaps_may_be_late() {
         let events = [message(1), message(2), message(1), gap(3, 5), message(2), message(3)];
         assert_eq!(check(2, true, &events), Ok(()));
         assert!(check(2, false, &[message(1), gap(1, 2), message(1)]).is_err());

@@ -7,7 +7,7 @@ use gossip_core::{Instant, Scope};
 
 use crate::report::notes::format_seconds;
 
-/// Time before and after the expiry of a key in which a node may or may not show it.
+/// The time before and after a key expires in which it may be either visible or absent.
 const EXPIRY_SLACK: Duration = Duration::from_secs(1);
 
 /// A write that a node accepted.
@@ -28,7 +28,7 @@ impl Write {
         Self { writer, at, value: None, ttl: None }
     }
 
-    /// Returns whether a node may show this for the key now.
+    /// Returns whether a node may have the value `shown` now, if this is the key's last write.
     pub(crate) fn allows(&self, now: Instant, shown: Option<&[u8]>) -> bool {
         let age = now.saturating_duration_since(self.at);
         let ttl = self.ttl.unwrap_or(Duration::MAX);
@@ -54,13 +54,13 @@ impl Writes {
         self.0.iter().map(|((owner, key), write)| (*owner, &**key, write))
     }
 
-    /// Forgets the own keys of a node whose process has ended.
+    /// Forgets the keys owned by a node whose process has ended.
     pub(crate) fn on_stop(&mut self, node: usize) {
         self.0.retain(|(owner, _), _| *owner != Some(node));
     }
 }
 
-/// Describes a key that a node does not show as its last write left it.
+/// Describes how a node's value of a key differs from the last write.
 pub(crate) fn describe_mismatch(
     key: &[u8],
     write: &Write,
@@ -68,7 +68,9 @@ pub(crate) fn describe_mismatch(
     shown: Option<&[u8]>,
 ) -> String {
     let quote = |bytes: &[u8]| format!("\"{}\"", bytes.escape_ascii());
-    let (writer, at, key) = (write.writer, format_seconds(write.at), quote(key));
+    let writer = write.writer;
+    let at = format_seconds(write.at);
+    let key = quote(key);
     let ttl = write.ttl.map(|ttl| format!(" for {ttl:?}")).unwrap_or_default();
     let operation = match &write.value {
         Some(value) => format!("set {key} to {}{ttl}", quote(value)),

@@ -7,6 +7,9 @@ use super::send_buffer::SendBuffer;
 use super::{TCP_HEADERS, UDP_HEADERS};
 use crate::random::Random;
 
+/// Linux's default send buffer as this model counts it; see [`Access::send_buffer`].
+const LINUX_SEND_BUFFER: usize = 106_000;
+
 /// The limits of a host's network connection: bandwidth, path MTU and send buffer. The default is unlimited.
 ///
 /// A datagram passes through the sender's send buffer and uplink, the [`Network`](crate::Network) with its latency and
@@ -39,11 +42,13 @@ pub struct Access {
 impl Access {
     /// Draws links of 2 to 50 Mbit/s with queues of 20 to 500 ms, and the send buffer of Linux.
     pub(crate) fn random(random: &mut Random) -> Self {
-        let [uplink, downlink] = [(); 2].map(|()| {
+        let mut draw_link = || {
             let link = Link::mbit([2.0, 10.0, 50.0][random.below(3) as usize]);
             link.queue(Duration::from_millis(20 + random.below(481)))
-        });
-        Self::default().uplink(uplink).downlink(downlink).send_buffer(106_000)
+        };
+        let uplink = draw_link();
+        let downlink = draw_link();
+        Self::default().uplink(uplink).downlink(downlink).send_buffer(LINUX_SEND_BUFFER)
     }
 
     /// Limits the host's outgoing bandwidth.
@@ -96,7 +101,7 @@ pub struct AccessStats {
     pub blocked: u64,
 }
 
-/// The access of all hosts. Times are microseconds.
+/// The access links of all hosts. Times are microseconds.
 #[derive(Default)]
 pub(crate) struct Accesses {
     /// By host. Empty until a host is given an access.
@@ -111,9 +116,11 @@ impl Accesses {
         self.hosts[host].get_or_insert_default().set(now, access);
     }
 
-    /// Lifts all limits. The counters stay.
+    /// Removes all limits, but keeps the counters.
     pub(crate) fn reset(&mut self, now: u64) {
-        self.hosts.iter_mut().flatten().for_each(|state| state.set(now, Access::default()));
+        for state in self.hosts.iter_mut().flatten() {
+            state.set(now, Access::default());
+        }
     }
 
     pub(crate) fn stats(&self, now: u64, host: usize) -> AccessStats {
@@ -126,22 +133,24 @@ impl Accesses {
         state.is_some_and(|state| state.access != Access::default())
     }
 
-    /// Lets a host send a datagram. Returns when it enters the network, unless it is dropped.
+    /// Sends a datagram from a host. Returns when it enters the network, unless it is dropped.
     #[inline]
     pub(crate) fn send(
         &mut self,
         now: u64,
         host: usize,
         len: usize,
-        is_to_absent: impl FnOnce() -> bool,
+        is_receiver_down: impl FnOnce() -> bool,
     ) -> Option<u64> {
-        self.get(host).map_or(Some(now), |state| state.send(now, len + UDP_HEADERS, is_to_absent()))
+        let Some(state) = self.get(host) else { return Some(now) };
+        state.send(now, len + UDP_HEADERS, is_receiver_down())
     }
 
     /// Takes a datagram from the network. Returns when it reaches the host, unless it is dropped.
     #[inline]
     pub(crate) fn receive(&mut self, now: u64, host: usize, len: usize) -> Option<u64> {
-        self.get(host).map_or(Some(now), |state| state.receive(now, len + UDP_HEADERS))
+        let Some(state) = self.get(host) else { return Some(now) };
+        state.receive(now, len + UDP_HEADERS)
     }
 
     /// Passes a TCP segment through the sender's uplink and the receiver's downlink. Returns the
@@ -155,9 +164,14 @@ impl Accesses {
         len: usize,
     ) -> Option<u64> {
         let size = len + TCP_HEADERS;
-        let sent = self.get(from).map_or(Some(now), |state| state.uplink.transmit(now, size))?;
-        let received =
-            self.get(to).map_or(Some(now), |state| state.downlink.transmit(now, size))?;
+        let sent = match self.get(from) {
+            Some(state) => state.uplink.transmit(now, size)?,
+            None => now,
+        };
+        let received = match self.get(to) {
+            Some(state) => state.downlink.transmit(now, size)?,
+            None => now,
+        };
         Some(sent.max(received) - now)
     }
 
@@ -167,7 +181,7 @@ impl Accesses {
     }
 }
 
-/// The running access of one host. Sizes include headers.
+/// The state of one host's access link. Sizes include headers.
 #[derive(Default)]
 struct AccessState {
     access: Access,
@@ -186,13 +200,13 @@ impl AccessState {
         self.downlink.set(now, access.downlink);
     }
 
-    fn send(&mut self, now: u64, size: usize, is_to_absent: bool) -> Option<u64> {
+    fn send(&mut self, now: u64, size: usize, is_receiver_down: bool) -> Option<u64> {
         if let Some(capacity) = self.access.send_buffer {
             if self.buffer.occupied(now) >= capacity {
                 self.blocked += 1;
                 return None;
             }
-            if is_to_absent {
+            if is_receiver_down {
                 self.buffer.hold(now, size);
                 self.held += 1;
                 return None;
@@ -207,13 +221,16 @@ impl AccessState {
 
     fn drops_as_too_large(&mut self, size: usize) -> bool {
         let is_too_large = self.access.mtu.is_some_and(|mtu| size > mtu);
-        self.too_large += u64::from(is_too_large);
+        if is_too_large {
+            self.too_large += 1;
+        }
         is_too_large
     }
 
     fn stats(&self, now: u64) -> AccessStats {
         let Self { too_large, held, blocked, .. } = *self;
-        let (uplink, downlink) = (self.uplink.stats(now), self.downlink.stats(now));
+        let uplink = self.uplink.stats(now);
+        let downlink = self.downlink.stats(now);
         AccessStats { uplink, downlink, too_large, held, blocked }
     }
 }
@@ -249,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn absent_neighbour_blocks_the_send_buffer_for_three_seconds() {
+    fn unresponsive_neighbor_blocks_the_send_buffer_for_three_seconds() {
         let mut accesses = with(Access::default().send_buffer(2_000));
         assert_eq!(accesses.send(0, 1, 972, || true), None);
         assert_eq!(accesses.send(0, 1, 972, || false), Some(0));

@@ -1,10 +1,11 @@
 //! The cost of a request: a model of TCP, precise enough to react to loss as TCP does.
 //!
-//! Connecting takes one RTT. A frame travels as segments of 1,400 bytes: ten in the first
-//! window, and twice as many in each following one, one RTT apart. A lost segment is
-//! retransmitted after 200 ms, then 400, and so on. There is no fast retransmission, and acknowledgements
-//! are never lost. A host that is down or cut off does not answer until the deadline. A host
-//! without the process refuses after one RTT, and that of a paused process accepts.
+//! Connecting takes one RTT. A frame travels as segments of 1,400 bytes: ten in the first window, and twice as many in
+//! each following one, one RTT apart. A lost segment is retransmitted after 200 ms, then 400, and so on. There is no
+//! fast retransmit, and acks are never lost.
+//!
+//! A host that is down or partitioned never responds, so the request times out. A host without a process refuses the
+//! connection after one RTT. A host with a paused process accepts it.
 //!
 //! As in the adapters, a connection stays open for 5 s after a reply, and any request except a probe can reuse it. That
 //! saves the handshake, but each frame begins with the initial window.
@@ -31,7 +32,7 @@ const INITIAL_WINDOW: usize = 10;
 const INITIAL_RTO: u64 = 200_000;
 /// Time for which a client keeps an idle connection.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Bytes of the length in front of a frame.
+/// The size of a frame's length prefix, in bytes.
 pub(crate) const LENGTH_PREFIX: usize = 4;
 /// Capacity up to which buffers are kept.
 const MAX_POOLED_CAPACITY: usize = 1 << 16;
@@ -52,14 +53,14 @@ pub(crate) struct Transfer {
 /// The outcome of sending a window, and the microseconds until the next step.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
-    /// Segments are left to send again.
+    /// Segments remain to be sent or retransmitted.
     Partial(u64),
     /// The last segment arrives.
     Complete(u64),
 }
 
 impl Transfer {
-    /// A SYN, an answer to one, or a reset.
+    /// Returns a single segment without payload: a SYN, a SYN-ACK or a reset.
     pub(crate) fn control() -> Self {
         Self { outstanding: 1, unsent: 0, window: INITIAL_WINDOW, rto: INITIAL_RTO, segment_len: 0 }
     }
@@ -80,12 +81,21 @@ impl Transfer {
         (from, to): (usize, usize),
         up: bool,
     ) -> Progress {
-        let transmit = |_| links.transmit_segment(now, from, to, self.segment_len);
-        let waits = (0..self.outstanding).map_while(transmit);
-        let (accepted, queued) = waits.fold((0, 0), |(count, _), wait| (count + 1, wait));
+        let mut accepted = 0;
+        let mut queued = 0;
+        while accepted < self.outstanding
+            && let Some(wait) = links.transmit_segment(now, from, to, self.segment_len)
+        {
+            accepted += 1;
+            queued = wait;
+        }
         let has_overflowed = accepted < self.outstanding;
-        let arrived =
-            (0..accepted).filter(|_| up && !links.draw_loss(PacketKind::Segment, from, to)).count();
+        let mut arrived = 0;
+        for _ in 0..accepted {
+            if up && !links.draw_loss(PacketKind::Segment, from, to) {
+                arrived += 1;
+            }
+        }
         self.outstanding -= arrived;
         if has_overflowed && arrived > 0 {
             self.rto = INITIAL_RTO;
@@ -108,7 +118,7 @@ impl Transfer {
     }
 }
 
-/// The progress of a connection: the present delivery.
+/// The stage of a connection, named after what is in transit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
     Syn,
@@ -169,11 +179,11 @@ impl IdleConnections {
     /// Takes the latest connection to this generation of a server. Returns whether there was one.
     pub(crate) fn take(&mut self, now: Instant, server: usize, generation: u32) -> bool {
         self.0.retain(|idle| now < idle.until);
-        let index = self
-            .0
-            .iter()
-            .rposition(|idle| idle.server == server && idle.server_generation == generation);
-        index.and_then(|index| self.0.remove(index)).is_some()
+        let is_to_server =
+            |idle: &Idle| idle.server == server && idle.server_generation == generation;
+        let Some(index) = self.0.iter().rposition(is_to_server) else { return false };
+        self.0.remove(index);
+        true
     }
 }
 
@@ -244,13 +254,12 @@ impl Connections {
         }
     }
 
-    /// Ends the connection for its client. It frees the memory of the frames, long before the
-    /// deadline ends the rest.
+    /// Ends the connection for its client, and frees its frames. The connection itself lasts until its deadline.
     pub(crate) fn finish(&mut self, id: ConnectionId) {
         let connection = &mut self[id];
         connection.finished = true;
-        let (request, reply) =
-            (std::mem::take(&mut connection.request), std::mem::take(&mut connection.reply));
+        let request = std::mem::take(&mut connection.request);
+        let reply = std::mem::take(&mut connection.reply);
         self.recycle_buffer(request);
         self.recycle_buffer(reply);
     }
@@ -260,13 +269,13 @@ impl Index<ConnectionId> for Connections {
     type Output = Connection;
 
     fn index(&self, id: ConnectionId) -> &Connection {
-        self.connections[id as usize].as_ref().expect("a connection lives while it is named")
+        self.connections[id as usize].as_ref().expect("a referenced connection exists")
     }
 }
 
 impl IndexMut<ConnectionId> for Connections {
     fn index_mut(&mut self, id: ConnectionId) -> &mut Connection {
-        self.connections[id as usize].as_mut().expect("a connection lives while it is named")
+        self.connections[id as usize].as_mut().expect("a referenced connection exists")
     }
 }
 
@@ -298,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn a_small_frame_takes_one_way_and_large_ones_further_round_trips() {
+    fn each_window_after_the_first_adds_an_rtt() {
         let mut links = links(0.0);
         assert_eq!(transmit(Transfer::control(), &mut links), (ONE_WAY, 1));
         assert_eq!(transmit(Transfer::frame(0), &mut links), (ONE_WAY, 1));
@@ -341,7 +350,8 @@ mod tests {
     fn delay_under_loss_follows_the_geometric_series() {
         let mut links = links(0.1);
         let trials = 20_000;
-        let (mut time, mut first) = (0, 0);
+        let mut time = 0;
+        let mut first = 0;
         for _ in 0..trials {
             let (took, sent) = transmit(Transfer::control(), &mut links);
             time += took - ONE_WAY;

@@ -89,7 +89,10 @@ impl LinkState {
     /// Offers a packet of `size` bytes. Returns when it has crossed the link, unless it is dropped.
     pub fn transmit(&mut self, now: u64, size: usize) -> Option<u64> {
         self.advance_tcp_flow(now);
-        let crossed = self.queue.as_mut().map_or(Some(now), |queue| queue.push(now, size));
+        let crossed = match &mut self.queue {
+            Some(queue) => queue.push(now, size),
+            None => Some(now),
+        };
         if crossed.is_some() {
             self.stats.packets += 1;
             self.stats.bytes += size as u64;
@@ -109,7 +112,7 @@ impl LinkState {
         link.stats
     }
 
-    /// Lets the competing flow catch up. Only the queue can affect it, so it needs no timers.
+    /// Advances the competing flow to `now`. Only the queue can affect it, so it needs no timers.
     fn advance_tcp_flow(&mut self, now: u64) {
         if let (Some(tcp), Some(queue)) = (&mut self.tcp, &mut self.queue) {
             self.stats.tcp_bytes += tcp.run_to(now, queue);
@@ -154,14 +157,17 @@ mod tests {
 
         let times = (100..600).map(|tenth| tenth * SECOND / 10);
         let waits: Vec<u64> = times.filter_map(|now| Some(link.transmit(now, 28)? - now)).collect();
-        let (least, most) = (waits.iter().min().unwrap(), waits.iter().max().unwrap());
+        let least = waits.iter().min().unwrap();
+        let most = waits.iter().max().unwrap();
         assert!(*least < 40_000 && *most > 90_000, "a sawtooth from {least} to {most} us");
     }
 
     #[test]
-    fn tcp_takes_what_a_constant_rate_leaves() {
+    fn tcp_uses_the_bandwidth_that_a_constant_flow_leaves() {
         let mut link = running(Link::mbit(5.0).tcp_flow(RTT));
-        (0..60 * SECOND).step_by(5_000).for_each(|now| _ = link.transmit(now, 1_250));
+        for now in (0..60 * SECOND).step_by(5_000) {
+            _ = link.transmit(now, 1_250);
+        }
         let stats = link.stats(60 * SECOND);
         assert!((0.38..=0.4).contains(&share(stats.bytes)), "{stats:?}");
         assert!((0.57..0.63).contains(&share(stats.tcp_bytes)), "{stats:?}");
@@ -170,7 +176,9 @@ mod tests {
     #[test]
     fn tcp_yields_to_a_flood() {
         let mut link = running(Link::mbit(5.0).tcp_flow(RTT));
-        (0..60 * SECOND).step_by(997).for_each(|now| _ = link.transmit(now, 1_250));
+        for now in (0..60 * SECOND).step_by(997) {
+            _ = link.transmit(now, 1_250);
+        }
         let stats = link.stats(60 * SECOND);
         assert!(share(stats.tcp_bytes) < 0.05, "{stats:?}");
     }

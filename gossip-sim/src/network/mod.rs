@@ -21,8 +21,9 @@ pub use shared::{SharedLink, SharedLinkStats};
 
 use crate::random::{Chance, Random};
 
-/// Bytes of the IPv4 header together with that of UDP, and of TCP.
+/// The size of the IPv4 and UDP headers, in bytes.
 pub(crate) const UDP_HEADERS: usize = 28;
+/// The size of the IPv4 and TCP headers, in bytes.
 const TCP_HEADERS: usize = 40;
 
 /// A one-way latency distribution, sampled independently for each packet.
@@ -123,8 +124,8 @@ pub(crate) enum PacketKind {
 }
 
 impl PacketKind {
-    /// Returns the random stream. Datagrams and requests draw from streams of their own: one more
-    /// request changes no datagram.
+    /// Returns the random stream. Datagrams and segments have separate streams, so an extra request does not change the
+    /// loss or latency of any datagram.
     const fn stream(self) -> usize {
         match self {
             Self::Datagram(_) => 0,
@@ -136,7 +137,7 @@ impl PacketKind {
 /// A cut: whether the network drops a packet from one node to another.
 pub(crate) type Cut = Box<dyn Fn(usize, usize, PacketKind) -> bool + Send>;
 
-/// The distances of a network: the time from one node to another, besides its latency.
+/// The one-way delay from one node to another, in addition to the network's latency.
 pub(crate) type Distances = Box<dyn Fn(usize, usize) -> Duration + Send>;
 
 /// The delays of a datagram that was not lost.
@@ -148,6 +149,13 @@ pub struct Passage {
     pub double: Option<u64>,
 }
 
+/// The loss of one node's packets, in addition to the network-wide loss.
+#[derive(Clone, Copy, Default)]
+struct NodeLoss {
+    inwards: Chance,
+    outwards: Chance,
+}
+
 /// A simulated network, which decides the loss, duplication and latency of each packet.
 pub struct Links {
     random: [Random; 2],
@@ -155,10 +163,11 @@ pub struct Links {
     loss: Chance,
     duplicate: Chance,
     reorder: Chance,
-    /// Loss by node, in and out. Empty while all are equal.
-    nodes: Vec<[Chance; 2]>,
+    /// Extra loss by node. Empty until a node is given some.
+    nodes: Vec<NodeLoss>,
+    /// Extra loss by sender and receiver.
     links: BTreeMap<(usize, usize), Chance>,
-    /// Further latency in microseconds, by link.
+    /// Extra latency in microseconds, by sender and receiver.
     slow: BTreeMap<(usize, usize), u64>,
     pub(crate) distances: Option<Distances>,
     cuts: Vec<Cut>,
@@ -209,9 +218,10 @@ impl Links {
 
     pub(crate) fn set_node_loss(&mut self, node: usize, inwards: f64, outwards: f64) {
         if self.nodes.len() <= node {
-            self.nodes.resize(node + 1, [Chance::default(); 2]);
+            self.nodes.resize(node + 1, NodeLoss::default());
         }
-        self.nodes[node] = [Chance::new(inwards), Chance::new(outwards)];
+        self.nodes[node] =
+            NodeLoss { inwards: Chance::new(inwards), outwards: Chance::new(outwards) };
     }
 
     pub(crate) fn set_link_loss(&mut self, from: usize, to: usize, loss: f64) {
@@ -252,12 +262,12 @@ impl Links {
         self.cuts.iter().any(|cut| cut(from, to, kind))
     }
 
-    /// Returns whether nothing drops or holds up datagrams of `len` bytes from one node to another.
+    /// Returns whether nothing drops or delays datagrams of `len` bytes from one node to another.
     pub(crate) fn is_clear(&self, from: usize, to: usize, len: usize) -> bool {
         let losses = [
             Some(self.loss),
-            self.nodes.get(to).map(|chances| chances[0]),
-            self.nodes.get(from).map(|chances| chances[1]),
+            self.nodes.get(to).map(|loss| loss.inwards),
+            self.nodes.get(from).map(|loss| loss.outwards),
             self.links.get(&(from, to)).copied(),
         ];
         losses.into_iter().flatten().all(|loss| loss == Chance::default())
@@ -284,8 +294,8 @@ impl Links {
             return true;
         }
         let random = &mut self.random[kind.stream()];
-        let inwards = self.nodes.get(to).map_or(Chance::default(), |chances| chances[0]);
-        let outwards = self.nodes.get(from).map_or(Chance::default(), |chances| chances[1]);
+        let inwards = self.nodes.get(to).map_or(Chance::default(), |loss| loss.inwards);
+        let outwards = self.nodes.get(from).map_or(Chance::default(), |loss| loss.outwards);
         random.happens(self.loss)
             || random.happens(inwards)
             || random.happens(outwards)
@@ -305,12 +315,13 @@ impl Links {
         if self.draw_loss(kind, from, to) {
             return None;
         }
-        let doubles = self.random[kind.stream()].happens(self.duplicate);
-        let double = doubles.then(|| self.datagram_delay(from, to));
-        Some(Passage { delay: self.datagram_delay(from, to), double })
+        let is_duplicated = self.random[kind.stream()].happens(self.duplicate);
+        let double = if is_duplicated { Some(self.datagram_delay(from, to)) } else { None };
+        let delay = self.datagram_delay(from, to);
+        Some(Passage { delay, double })
     }
 
-    /// Draws the latency of a datagram, a delay included.
+    /// Draws the latency of a datagram, including the extra delay if it is reordered.
     fn datagram_delay(&mut self, from: usize, to: usize) -> u64 {
         let kind = PacketKind::Datagram(0);
         let delay = self.delay(kind, from, to);
@@ -397,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn held_up_datagrams_are_as_late_as_told() {
+    fn reordering_follows_its_probability_and_maximum_delay() {
         let constant = Latency::Constant(MILLI);
         let network = Network { latency: constant, reorder: 0.25, ..Network::lan() };
         let mut links = links(network);

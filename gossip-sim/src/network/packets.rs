@@ -1,4 +1,4 @@
-//! The buffers of travelling datagrams, which are reused.
+//! A pool of buffers for datagrams in flight.
 
 /// Identifier of a buffer in [`PacketPool`].
 pub(crate) type Slot = u32;
@@ -41,10 +41,19 @@ pub(crate) struct PacketPool {
 impl PacketPool {
     /// Returns a packet with a buffer of at least `capacity` bytes.
     pub(crate) fn acquire(&mut self, capacity: usize) -> Slot {
-        let slot = self.free.pop().unwrap_or_else(|| {
-            self.packets.push(Packet { from: 0, sender: 0, to: 0, len: 0, buffer: Box::default() });
-            (self.packets.len() - 1) as Slot
-        });
+        let slot = match self.free.pop() {
+            Some(slot) => slot,
+            None => {
+                self.packets.push(Packet {
+                    from: 0,
+                    sender: 0,
+                    to: 0,
+                    len: 0,
+                    buffer: Box::default(),
+                });
+                (self.packets.len() - 1) as Slot
+            }
+        };
         let buffer = &mut self.packets[slot as usize].buffer;
         if buffer.len() < capacity {
             *buffer = vec![0; capacity].into();
@@ -82,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn buffers_are_used_again_and_copies_are_equal() {
+    fn buffers_are_reused_and_copies_are_equal() {
         let mut packets = PacketPool::default();
         let first = packets.acquire(8);
         packets.get(first).buffer()[..3].copy_from_slice(b"abc");

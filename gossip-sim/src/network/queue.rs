@@ -1,5 +1,8 @@
 //! A drop-tail queue that drains at a fixed rate.
 
+const NANOS_PER_MICRO: u64 = 1_000;
+const NANOS_PER_SECOND: u64 = 1_000_000_000;
+
 /// A queue that stores no packets: in FIFO order at a fixed rate, the departure time of a packet is
 /// known when it arrives.
 #[derive(Clone, Copy, Debug)]
@@ -21,12 +24,13 @@ impl Queue {
     /// Adds a packet of `size` bytes. Returns the microsecond in which it has left, or `None` if the
     /// queue is full.
     pub(super) fn push(&mut self, now: u64, size: usize) -> Option<u64> {
-        let start = self.empty_at.max(now * 1_000);
-        if start / 1_000 - now > self.limit {
+        let start = self.empty_at.max(now * NANOS_PER_MICRO);
+        if start / NANOS_PER_MICRO - now > self.limit {
             return None;
         }
-        self.empty_at = start + size as u64 * 8_000_000_000 / self.bits_per_second;
-        Some(self.empty_at.div_ceil(1_000))
+        let bits = 8 * size as u64;
+        self.empty_at = start + bits * NANOS_PER_SECOND / self.bits_per_second;
+        Some(self.empty_at.div_ceil(NANOS_PER_MICRO))
     }
 }
 
@@ -40,7 +44,7 @@ mod tests {
         let burst = [0; 4].map(|now| queue.push(now, 1_250));
         assert_eq!(burst, [Some(10_000), Some(20_000), Some(30_000), None]);
         assert_eq!(queue.push(10_000, 125), Some(31_000));
-        assert_eq!(queue.push(90_000, 125), Some(91_000), "an idle link saves nothing up");
+        assert_eq!(queue.push(90_000, 125), Some(91_000), "an idle link earns no credit");
     }
 
     #[test]

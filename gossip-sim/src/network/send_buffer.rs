@@ -1,4 +1,4 @@
-//! The send buffer of a socket, as far as datagrams to absent neighbours occupy it.
+//! The part of a socket's send buffer that holds datagrams to unresponsive neighbours.
 
 use std::collections::VecDeque;
 
@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 /// a second apart.
 const ARP_TIMEOUT: u64 = 3_000_000;
 
-/// The datagrams that wait for an absent neighbour.
+/// The datagrams that wait for an ARP reply.
 #[derive(Default)]
 pub(super) struct SendBuffer {
     /// The expiry and the size of each, oldest first.
@@ -17,7 +17,9 @@ pub(super) struct SendBuffer {
 impl SendBuffer {
     /// Returns the bytes that are still held.
     pub(super) fn occupied(&mut self, now: u64) -> usize {
-        while let Some(&(_, size)) = self.held.front().filter(|(expiry, _)| *expiry <= now) {
+        while let Some(&(expiry, size)) = self.held.front()
+            && expiry <= now
+        {
             self.held.pop_front();
             self.bytes -= size;
         }

@@ -2,7 +2,7 @@
 
 use super::link::{Link, LinkState, LinkStats};
 
-/// The place of a link that several nodes share. Give it a rate and a queue with
+/// The endpoints of a link that several nodes share. Give it a rate and a queue with
 /// [`Sim::set_shared_link`](crate::Sim::set_shared_link).
 ///
 /// The datagrams and streams of all these nodes wait in the same queue, so one node's retries delay the others' acks.
@@ -44,7 +44,7 @@ impl SharedLink {
         far: impl IntoIterator<Item = usize>,
     ) -> Self {
         let link = Self { near: sorted(near), far: sorted(far) };
-        if let Some(node) = link.near.iter().find(|&&node| link.leads(node, node)) {
+        if let Some(node) = link.near.iter().find(|&&node| link.connects(node, node)) {
             panic!("node {node} is at both ends of the link");
         }
         link
@@ -58,7 +58,7 @@ impl SharedLink {
     }
 
     /// Returns whether the forward direction leads from one node to the other.
-    fn leads(&self, from: usize, to: usize) -> bool {
+    fn connects(&self, from: usize, to: usize) -> bool {
         self.near.binary_search(&from).is_ok() && self.far.binary_search(&to).is_ok()
     }
 }
@@ -93,15 +93,18 @@ struct Direction {
 impl SharedLinks {
     pub(crate) fn set(&mut self, now: u64, place: &SharedLink, link: Option<Link>) {
         for place in directions(place) {
-            let index = self.position(&place).unwrap_or_else(|| {
-                self.0.push(Direction { place, state: LinkState::default() });
-                self.0.len() - 1
-            });
+            let index = match self.position(&place) {
+                Some(index) => index,
+                None => {
+                    self.0.push(Direction { place, state: LinkState::default() });
+                    self.0.len() - 1
+                }
+            };
             self.0[index].state.set(now, link);
         }
     }
 
-    /// Lifts all limits. The counters stay.
+    /// Removes all limits, but keeps the counters.
     pub(crate) fn reset(&mut self, now: u64) {
         for direction in &mut self.0 {
             direction.state.set(now, None);
@@ -112,7 +115,8 @@ impl SharedLinks {
         let known = directions(place).filter_map(|place| self.position(&place));
         let mut stats = known.map(|index| self.0[index].state.stats(now));
         let forward = stats.next().unwrap_or_default();
-        SharedLinkStats { forward, reverse: stats.next().unwrap_or_default() }
+        let reverse = stats.next().unwrap_or_default();
+        SharedLinkStats { forward, reverse }
     }
 
     /// Passes a packet of `size` bytes through the links on its path. Returns when it has crossed the slowest one,
@@ -126,14 +130,14 @@ impl SharedLinks {
         size: usize,
     ) -> Option<u64> {
         let mut crossed = now;
-        for direction in self.0.iter_mut().filter(|it| it.place.leads(from, to)) {
+        for direction in self.0.iter_mut().filter(|it| it.place.connects(from, to)) {
             crossed = crossed.max(direction.state.transmit(now, size)?);
         }
         Some(crossed)
     }
 
     pub(super) fn is_limited(&self, from: usize, to: usize) -> bool {
-        self.0.iter().any(|it| it.state.is_limited() && it.place.leads(from, to))
+        self.0.iter().any(|it| it.state.is_limited() && it.place.connects(from, to))
     }
 
     fn position(&self, place: &SharedLink) -> Option<usize> {

@@ -52,7 +52,9 @@ impl TcpFlow {
     /// Runs the flow up to `end`. Returns the bytes that the queue accepted.
     pub(super) fn run_to(&mut self, end: u64, queue: &mut Queue) -> u64 {
         let mut accepted = self.fill_window(queue);
-        while let Some(packet) = self.in_flight.front().copied().filter(|it| it.due <= end) {
+        while let Some(&packet) = self.in_flight.front()
+            && packet.due <= end
+        {
             self.in_flight.pop_front();
             self.now = self.now.max(packet.due);
             self.adjust_window(packet);
@@ -64,11 +66,13 @@ impl TcpFlow {
     fn fill_window(&mut self, queue: &mut Queue) -> u64 {
         let mut accepted = 0;
         while self.in_flight.len() < self.window as usize {
-            let left = queue.push(self.now, PACKET);
-            accepted += left.map_or(0, |_| PACKET as u64);
+            let departure = queue.push(self.now, PACKET);
+            if departure.is_some() {
+                accepted += PACKET as u64;
+            }
             // A lost packet takes time too, or a full queue would stop the clock.
-            let due = left.unwrap_or(self.now + 1).saturating_add(self.rtt);
-            self.in_flight.push_back(Packet { due, is_lost: left.is_none() });
+            let due = departure.unwrap_or(self.now + 1).saturating_add(self.rtt);
+            self.in_flight.push_back(Packet { due, is_lost: departure.is_none() });
         }
         accepted
     }

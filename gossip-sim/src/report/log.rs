@@ -1,4 +1,4 @@
-//! The records of a run: its fingerprint, counters, and logged events.
+//! The records of a run: its trace hash, counters, and logged events.
 
 use gossip_core::{Event, Instant, Member, MemberEvent};
 use twox_hash::XxHash3_64;
@@ -93,7 +93,7 @@ impl Log {
         }
     }
 
-    /// Adds bytes that a node received to the fingerprint.
+    /// Adds bytes that a node received to the trace hash.
     pub(crate) fn record_delivery(&mut self, at: Instant, from: u32, to: usize, bytes: &[u8]) {
         const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
         let ends = u64::from(from) << 32 | to as u64;

@@ -25,7 +25,7 @@ enum Line {
     Text(usize, String),
 }
 
-/// The last lines of the history. They are written only while a property is watched.
+/// The last lines of the history. They are recorded only once a property is registered.
 #[derive(Default)]
 pub(crate) struct Notes {
     /// Whether notes are kept.
@@ -69,11 +69,13 @@ impl Notes {
         let description = describe(event);
         for (since, line) in self.lines.iter_mut().rev().take(MERGE_LINES) {
             if let Line::Member { observers, subject: other, change } = line
-                && (*other, *change) == (subject, description)
+                && *other == subject
+                && *change == description
                 && at.saturating_duration_since(*since) <= MERGE_WINDOW
                 && !observers.contains(&observer)
             {
-                return observers.push(observer);
+                observers.push(observer);
+                return;
             }
         }
         self.add(at, Line::Member { observers: vec![observer], subject, change: description });
@@ -111,7 +113,7 @@ impl Display for Notes {
     }
 }
 
-/// Returns a time in seconds with all its digits.
+/// Formats a time in seconds, with microsecond precision.
 pub(crate) fn format_seconds(at: Instant) -> String {
     let micros = at.as_micros();
     format!("{}.{:06}", micros / 1_000_000, micros % 1_000_000)
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_noted_before_a_property_is_watched() {
+    fn nothing_is_recorded_before_a_property_is_registered() {
         let mut notes = Notes::default();
         notes.add_text(Instant::ORIGIN, 0, "early".into());
         notes.add_fault(Instant::ORIGIN, &Fault::Heal);

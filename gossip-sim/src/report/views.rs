@@ -14,7 +14,7 @@ pub(crate) struct Views {
     present_nodes: usize,
     /// Pairs with a present subject.
     known: usize,
-    /// Pairs with an absent subject.
+    /// Pairs with an absent subject: stale entries (`ghosts` in the API).
     ghosts: usize,
 }
 
@@ -27,9 +27,10 @@ impl Views {
         self.present_nodes += 1;
     }
 
-    /// Notes whether a present observer lists the subject as live.
+    /// Records whether a present observer lists the subject as live.
     pub(crate) fn set(&mut self, observer: usize, subject: usize, live: bool) {
-        let (word, bit) = (subject / 64, 1 << (subject % 64));
+        let word = subject / 64;
+        let bit = 1 << (subject % 64);
         let row = &mut self.rows[observer];
         if row.len() <= word {
             row.resize(word + 1, 0);
@@ -48,18 +49,19 @@ impl Views {
         }
     }
 
-    /// Notes that a node is gone. Observers that list it list a ghost.
+    /// Records that a node has stopped. The entries that list it become stale.
     pub(crate) fn on_stop(&mut self, node: usize) {
-        if !std::mem::replace(&mut self.present[node], false) {
+        if !self.present[node] {
             return;
         }
+        self.present[node] = false;
         self.clear_row(node);
         self.present_nodes -= 1;
         self.known -= self.listed[node];
         self.ghosts += self.listed[node];
     }
 
-    /// Notes that a node begins a new generation: it knows no other, and no other knows it.
+    /// Records that a node begins a new generation: it knows no other, and no other knows it.
     pub(crate) fn on_restart(&mut self, node: usize) {
         self.on_stop(node);
         self.clear_column(node);
@@ -67,9 +69,11 @@ impl Views {
         self.present_nodes += 1;
     }
 
-    /// Notes that no node knows this one any more.
+    /// Records that no node knows this one any more.
     pub(crate) fn clear_column(&mut self, subject: usize) {
-        (0..self.rows.len()).for_each(|observer| self.set(observer, subject, false));
+        for observer in 0..self.rows.len() {
+            self.set(observer, subject, false);
+        }
     }
 
     /// Clears the view of a node, before it is rebuilt from its member list.
@@ -116,11 +120,15 @@ mod tests {
     }
 
     #[test]
-    fn counts_follow_crashes_and_returns() {
+    fn counts_follow_crashes_and_restarts() {
         let mut views = Views::default();
-        (0..100).for_each(|_| views.add());
+        for _ in 0..100 {
+            views.add();
+        }
         for observer in 0..100 {
-            (0..100).filter(|&s| s != observer).for_each(|s| views.set(observer, s, true));
+            for subject in (0..100).filter(|&subject| subject != observer) {
+                views.set(observer, subject, true);
+            }
         }
         assert_eq!(counts(&views), (100, 9_900, 0));
 

@@ -17,6 +17,9 @@ const STREAM: u64 = u64::MAX;
 const WRITES: u64 = u64::MAX - 1;
 const LINKS: u64 = u64::MAX - 31;
 
+/// The first address that nodes move to, or that a NAT gives them.
+const FIRST_FREE_ADDRESS: u32 = 1_000;
+
 /// Number of different keys, each owned by all nodes and shared as well.
 const KEYS: u64 = 6;
 
@@ -44,7 +47,7 @@ pub fn random_faults(seed: u64) {
     scenario.sim.run_until_all_know_all(Duration::from_secs(120));
     scenario.sim.run_until_converged(Duration::from_secs(60));
     if scenario.mix.is_mixed() {
-        scenario.check_protocols_stay_apart();
+        scenario.check_no_unsupported_messages();
     }
 }
 
@@ -66,11 +69,20 @@ impl Scenario {
         config.members.retention = Duration::from_secs(300);
         let mut mix = Mix::new(seed);
         let mut sim = formed_cluster((0..NODES).map(|_| mix.draw()), SimConfig::new(seed), &config);
-        (0..NODES).for_each(|index| sim.set_seeds(index, [0, 1, (index + 5) % NODES]));
+        for index in 0..NODES {
+            sim.set_seeds(index, [0, 1, (index + 5) % NODES]);
+        }
         sim.forbid_false_deaths();
         sim.set_network(Network { duplicate: 0.05, reorder: 0.05, ..Network::lan() });
         let writes = Random::new(seed, WRITES);
-        Self { sim, random, writes, links: Random::new(seed, LINKS), mix, free_address: 1_000 }
+        Self {
+            sim,
+            random,
+            writes,
+            links: Random::new(seed, LINKS),
+            mix,
+            free_address: FIRST_FREE_ADDRESS,
+        }
     }
 
     fn draw(&mut self, range: Range<usize>) -> usize {
@@ -81,8 +93,8 @@ impl Scenario {
         let node = self.draw(0..NODES);
         if self.draw(0..20) == 0 {
             if self.sim.is_running(node) {
-                // A node that has just left refuses it.
                 let meta = vec![7; self.draw(0..400)];
+                // This fails if the node has just left.
                 _ = self.sim.command(node, |node, now| node.set_meta(now, &meta));
             }
         } else {
@@ -92,11 +104,12 @@ impl Scenario {
         }
     }
 
-    /// Lets all nodes use all protocols, and checks that none gets a message of a protocol that it lacks.
-    fn check_protocols_stay_apart(&mut self) {
-        // Packets that were on their way arrive.
+    /// Tries all protocols on all nodes, and checks that no node receives a message for a protocol that it lacks.
+    fn check_no_unsupported_messages(&mut self) {
+        // Wait for the packets in flight.
         self.sim.run_for(Duration::from_secs(10));
-        let (skipped, topic) = (Skipped::count(&self.sim), Topic::new("news"));
+        let skipped = Skipped::count(&self.sim);
+        let topic = Topic::new("news");
         for node in 0..NODES {
             // A node refuses the commands of the protocols that it lacks.
             self.sim.command(node, |node, now| {
@@ -110,7 +123,7 @@ impl Scenario {
         self.sim.run_until_converged(Duration::from_secs(60));
     }
 
-    /// Now and then gives a node other links, or lets nodes share one.
+    /// Occasionally changes a node's access link, or adds a shared link.
     fn change_link(&mut self) {
         if self.links.below(6) == 0 {
             let node = self.links.below(NODES as u64) as usize;
@@ -128,28 +141,31 @@ impl Scenario {
         }
     }
 
-    /// Lets some nodes set or remove keys.
+    /// Sets or removes keys on up to three nodes.
     fn write(&mut self) {
         for _ in 0..self.writes.below(4) {
             let node = self.writes.below(NODES as u64) as usize;
             let scope = if self.writes.below(2) == 0 { Scope::Own } else { Scope::Shared };
             let key = [b'k', self.writes.below(KEYS) as u8];
-            // A value of the last length is fetched by request, if it may be set at all.
+            // The largest value needs a stream.
             let len = [0, 8, 300, 900, 3_000][self.writes.below(5) as usize];
             let value = vec![self.writes.below(256) as u8; len];
             let removes = self.writes.below(3) == 0;
             if !self.sim.is_running(node) {
                 continue;
             }
-            // A node that has just left refuses it, and without requests a large value is refused.
-            _ = self.sim.command(node, |node, now| match removes {
-                true => node.remove_key(now, scope, &key).map(|_| ()),
-                false => node.set_key(now, scope, &key, &value, None),
+            // The write fails if the node has just left, or if the value is large and streams are disabled.
+            self.sim.command(node, |node, now| {
+                if removes {
+                    _ = node.remove_key(now, scope, &key);
+                } else {
+                    _ = node.set_key(now, scope, &key, &value, None);
+                }
             });
         }
     }
 
-    /// Draws a fault, which hits this node if it hits one.
+    /// Draws a fault, targeting this node if the fault has a target.
     fn fault(&mut self, node: usize) -> Fault {
         let address = self.free_address;
         self.free_address += 1;

@@ -11,8 +11,9 @@ use crate::{App, Cx, Fault, Latency, Network, Sim, SimConfig};
 const NODES: usize = 6;
 const INCIDENTS: usize = 5;
 
-/// The lease that its holders release and request again, and the one that they keep.
+/// The lease that its holders release and request again.
 const JOB: &str = "job";
+/// The lease that its holders keep.
 const LEADER: &str = "leader";
 
 /// The topic whose queries all members accept, and none answers.
@@ -39,8 +40,11 @@ pub fn random_lease_turns(seed: u64) {
     let longest_turn_ms = [100, 1_000, 3_000][random.below(3) as usize];
     let worker = move |cx: &mut Cx<'_>| Worker::new(cx, longest_turn_ms);
     let mut sim = Sim::with_apps(NODES, SimConfig::new(seed).network(network), &config, worker);
-    (0..NODES).for_each(|node| sim.set_seeds(node, 0..NODES));
-    sim.set_seats(0..3 + 2 * random.below(2) as usize);
+    for node in 0..NODES {
+        sim.set_seeds(node, 0..NODES);
+    }
+    let voters = [3, 5][random.below(2) as usize];
+    sim.set_seats(0..voters);
     sim.check_lease_liveness(2 * max);
     for _ in 0..INCIDENTS {
         sim.run_for(3 * Leases::DURATION);
@@ -93,7 +97,7 @@ fn flood_queries(cx: &mut Cx<'_>) {
 
 struct Worker {
     longest_turn_ms: u64,
-    /// In virtual time.
+    /// When it last acquired the job's lease, in virtual time.
     last_turn: Option<Instant>,
     release_at: Option<Instant>,
 }
@@ -113,8 +117,8 @@ impl App for Worker {
     fn on_lease_event(&mut self, cx: &mut Cx<'_>, event: &LeaseEvent) {
         if matches!(event, LeaseEvent::Acquired { name, .. } if name == JOB) {
             self.last_turn = Some(cx.time);
-            self.release_at =
-                Some(cx.now() + Duration::from_millis(cx.random.below(self.longest_turn_ms)));
+            let turn = Duration::from_millis(cx.random.below(self.longest_turn_ms));
+            self.release_at = Some(cx.now() + turn);
         }
     }
 

@@ -65,7 +65,9 @@ impl Candidate {
     }
 
     fn acquire_all(&mut self, cx: &mut Cx<'_>) {
-        NAMES.iter().for_each(|name| assert_eq!(cx.acquire_lease(name), Ok(())));
+        for name in NAMES {
+            assert_eq!(cx.acquire_lease(name), Ok(()));
+        }
     }
 
     fn release(&mut self, cx: &mut Cx<'_>, lease: usize) {
@@ -84,7 +86,8 @@ impl App for Candidate {
             _ => return,
         };
         for (_, term) in NAMES.iter().zip(&mut self.terms).filter(|(it, _)| *it == name) {
-            assert_eq!(std::mem::replace(term, after), before, "{event:?}");
+            assert_eq!(*term, before, "{event:?}");
+            *term = after;
         }
     }
 }
@@ -93,7 +96,7 @@ impl App for Candidate {
 struct Scenario {
     sim: Sim,
     random: Random,
-    /// The number of seats that nodes have when they start. Node `i` has the seat `i`.
+    /// The number of voters that nodes are configured with when they start. Node `i` has seat `i`.
     seats: usize,
     /// Whether machines sleep. If not, wall clocks step instead: a wall clock that is set back hides a sleep.
     has_sleep: bool,
@@ -110,17 +113,24 @@ impl Scenario {
         let network = Network { latency, duplicate: 0.05, reorder: 0.05, reorder_delay, loss: 0.0 };
         let config = SimConfig::new(seed).network(network);
         let sim = Sim::with_apps(NODES, config, &Config::lan(), Candidate::new);
-        let (seats, has_sleep) = (2 + random.below(4) as usize, random.below(4) != 0);
-        let (terms, counts) = Default::default();
-        let mut this = Self { sim, random, seats, has_sleep, terms, counts };
+        let seats = 2 + random.below(4) as usize;
+        let has_sleep = random.below(4) != 0;
+        let mut scenario = Self {
+            sim,
+            random,
+            seats,
+            has_sleep,
+            terms: [0; NAMES.len()],
+            counts: LeaseCounts::default(),
+        };
         for node in 0..NODES {
-            for fault in [this.clock_rate(node), this.wall_clock(node)] {
-                this.sim.apply(&fault);
+            for fault in [scenario.clock_rate(node), scenario.wall_clock(node)] {
+                scenario.sim.apply(&fault);
             }
-            this.sim.set_seeds(node, 0..NODES);
+            scenario.sim.set_seeds(node, 0..NODES);
         }
-        this.sim.set_seats(0..seats);
-        this
+        scenario.sim.set_seats(0..seats);
+        scenario
     }
 
     fn draw(&mut self, range: Range<usize>) -> usize {
@@ -129,15 +139,21 @@ impl Scenario {
 
     fn step(&mut self) {
         let lease = self.draw(0..NAMES.len());
-        let holder = self.sim.lease_holder(NAMES[lease]).filter(|_| self.draw(0..2) == 0);
-        let node = holder.map_or_else(|| self.draw(0..NODES), |(node, _)| node);
+        // If the lease has a holder, half of the steps target it.
+        let node = if let Some((holder, _)) = self.sim.lease_holder(NAMES[lease])
+            && self.draw(0..2) == 0
+        {
+            holder
+        } else {
+            self.draw(0..NODES)
+        };
         let can_act = self.sim.is_running(node) && self.sim.is_present(node);
         match self.draw(0..12) {
             0 | 1 if can_act => {
-                let returns = self.draw(0..2) == 0;
+                let reacquires = self.draw(0..2) == 0;
                 self.sim.call(node, |app: &mut Candidate, cx| {
                     app.release(cx, lease);
-                    if returns {
+                    if reacquires {
                         app.acquire_all(cx);
                     }
                 });
@@ -154,12 +170,15 @@ impl Scenario {
         let stale = self.stale_seats();
         if !stale.is_empty() {
             let node = stale[self.draw(0..stale.len())];
-            return self.sim.restart(node);
+            self.sim.restart(node);
+            return;
         }
-        let grows = self.seats == 1 || self.seats < MAX_SEATS && self.draw(0..2) == 0;
+        let grows = self.seats == 1 || (self.seats < MAX_SEATS && self.draw(0..2) == 0);
         self.seats = if grows { self.seats + 1 } else { self.seats - 1 };
         self.counts.resizes += 1;
-        (0..NODES).for_each(|node| self.sim.set_seat(node, Seat::new(node, self.seats).ok()));
+        for node in 0..NODES {
+            self.sim.set_seat(node, Seat::new(node, self.seats).ok());
+        }
     }
 
     fn stale_seats(&self) -> Vec<usize> {
@@ -193,7 +212,7 @@ impl Scenario {
         };
         self.sim.apply(&fault);
         if fault == Fault::Leave(node) && self.sim.is_running(node) {
-            // The leave has released them without an event.
+            // The leave has released the node's leases without an event.
             self.sim.call(node, |app: &mut Candidate, _| app.terms.fill(None));
         }
         let after = Duration::from_millis(self.draw(0..10_000) as u64);
@@ -207,7 +226,13 @@ impl Scenario {
     }
 
     fn some_nodes(&mut self) -> Vec<usize> {
-        (0..NODES).filter(|_| self.draw(0..2) == 0).collect()
+        let mut nodes = Vec::new();
+        for node in 0..NODES {
+            if self.draw(0..2) == 0 {
+                nodes.push(node);
+            }
+        }
+        nodes
     }
 
     fn clock_rate(&mut self, node: usize) -> Fault {
@@ -221,18 +246,25 @@ impl Scenario {
     fn count_tenures(&mut self) {
         for (name, last) in NAMES.iter().zip(&mut self.terms) {
             let Some((_, term)) = self.sim.lease_holder(name) else { continue };
-            self.counts.tenures += usize::from(std::mem::replace(last, term) != term);
+            if *last != term {
+                *last = term;
+                self.counts.tenures += 1;
+            }
         }
     }
 
     fn check_recovery(&mut self) {
-        // The scheduled restarts and ends of sleep come first.
+        // Wait for the scheduled restarts and resumes.
         self.sim.run_for(Duration::from_secs(10));
         self.sim.end_faults();
-        self.stale_seats().into_iter().for_each(|node| self.sim.restart(node));
+        for node in self.stale_seats() {
+            self.sim.restart(node);
+        }
         self.sim.run_until_all_know_all(Duration::from_secs(120));
         self.sim.run_until_converged(Duration::from_secs(60));
-        (0..NODES).for_each(|node| self.sim.call(node, Candidate::acquire_all));
+        for node in 0..NODES {
+            self.sim.call(node, Candidate::acquire_all);
+        }
         self.sim.run_for(4 * Leases::DURATION);
         let holders = NAMES.map(|name| self.sim.lease_holder(name));
         assert!(holders.iter().all(Option::is_some), "a lease has no holder: {holders:?}");

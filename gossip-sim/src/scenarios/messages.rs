@@ -13,6 +13,13 @@ const STREAM: u64 = u64::MAX - 4;
 
 const MILLI: Duration = Duration::from_millis(1);
 
+/// The number of datagrams that a socket buffers, and the processing time of each, as measured on Linux.
+const SOCKET_BACKLOG: usize = 277;
+const DATAGRAM_TIME: Duration = Duration::from_micros(3);
+
+/// A smaller payload counts as this many bytes, because its datagram costs as much as a full one.
+const MIN_PAYLOAD_COST: usize = 1_000;
+
 /// The longest time for which all running publishers may report `Busy`.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -64,20 +71,22 @@ impl Load {
         let nodes = one_of(&[3, 4, 5, 8, 13]);
         let publishers = one_of(&[1, 2, 5, 13]).min(nodes);
         let max_payload = one_of(&[16, 32, 64]) << 10;
+        let window_bytes = 8 * max_payload;
         let loss = one_of(&[0, 1, 5]) as f64 / 100.0;
-        let (config, [min, max]) = match one_of(&[0, 0, 1]) {
-            0 => (Config::lan(), [500, 2_000]),
-            _ => (Config::wan(), [30_000, 100_000]),
-        };
+        let is_wan = one_of(&[0, 0, 1]) == 1;
+        let config = if is_wan { Config::wan() } else { Config::lan() };
         let config = config.with(|config| {
-            // Time for a node that leaves to deliver what it has published, however busy all are.
+            // A leaving node needs time to deliver its messages, however busy the cluster is.
             config.leave_timeout = Duration::from_secs(120);
             config.broadcast.max_payload = max_payload;
-            config.broadcast.window_bytes = 8 * max_payload;
+            config.broadcast.window_bytes = window_bytes;
         });
-        let [min, max] = [min, max].map(Duration::from_micros);
-        let network = Network { latency: Latency::Uniform { min, max }, ..Network::lan() };
-        let sim_config = SimConfig { backlog: 277, ..SimConfig::new(seed).network(network) };
+        let mut network = Network::lan();
+        if is_wan {
+            network.latency = Latency::Uniform { min: 30 * MILLI, max: 100 * MILLI };
+        }
+        let sim_config =
+            SimConfig { backlog: SOCKET_BACKLOG, ..SimConfig::new(seed).network(network) };
         let mut mix = Mix::new(seed);
         let mut protocols: Vec<_> = (0..nodes).map(|_| mix.draw().topics(true)).collect();
         if mix.is_mixed() {
@@ -87,17 +96,17 @@ impl Load {
         sim.run_for(Duration::from_secs(5));
         sim.set_network(network.loss(loss));
         for node in 0..sim.len() {
-            sim.set_datagram_time(node, Duration::from_micros(3));
+            sim.set_datagram_time(node, DATAGRAM_TIME);
             sim.subscribe(node, topic());
         }
-        Self { sim, random, publishers, max_payload, bytes_left: 4 * 8 * max_payload }
+        Self { sim, random, publishers, max_payload, bytes_left: 4 * window_bytes }
     }
 
     fn draw(&mut self, bound: usize) -> usize {
         self.random.below(bound as u64) as usize
     }
 
-    /// Lets up to two members fail within the first second.
+    /// Schedules faults of up to two members within the first second.
     fn schedule_faults(&mut self) {
         for _ in 0..self.draw(3) {
             let node = self.draw(self.sim.len());
@@ -116,23 +125,23 @@ impl Load {
         }
     }
 
-    /// Lets all publishers publish until they are busy. Returns whether one did, or none is left.
+    /// Publishes on every publisher until it reports `Busy`. Returns whether any message was accepted.
     fn publish(&mut self) -> bool {
         let before = self.bytes_left;
         let publishers = (0..self.publishers).filter(|&node| self.sim.is_running(node));
         let publishers: Vec<usize> = publishers.collect();
         if publishers.iter().all(|&node| !self.sim.is_present(node)) {
-            // Another one takes over.
+            // No publisher is left, so the next node takes over.
             self.publishers = (self.publishers + 1).min(self.sim.len());
         }
         for node in publishers {
             while self.bytes_left > 0 {
-                let most = [100, 1_000, 10_000, self.max_payload][self.draw(4)];
-                let payload = vec![7; 1 + self.draw(most)];
+                let max_len = [100, 1_000, 10_000, self.max_payload][self.draw(4)];
+                let payload = vec![7; 1 + self.draw(max_len)];
                 match self.sim.publish(node, topic(), &payload, Order::Fifo) {
-                    // A datagram costs as much as a full one.
                     Ok(_) => {
-                        self.bytes_left = self.bytes_left.saturating_sub(payload.len().max(1_000));
+                        let cost = payload.len().max(MIN_PAYLOAD_COST);
+                        self.bytes_left = self.bytes_left.saturating_sub(cost);
                     }
                     Err(CommandError::Busy | CommandError::Stopped) => break,
                     Err(error) => panic!("node {node}: {error}"),

@@ -34,12 +34,15 @@ impl Mix {
     }
 
     pub(super) fn draw(&mut self) -> Protocols {
-        let [keys, topics, seal] = [(); 3].map(|()| self.random.below(4) >= self.lacking);
+        let mut draw_is_attached = || self.random.below(4) >= self.lacking;
+        let keys = draw_is_attached();
+        let topics = draw_is_attached();
+        let seal = draw_is_attached();
         Protocols::NONE.keys(keys).topics(topics).seal(seal)
     }
 }
 
-/// Does as [`Sim::formed_cluster`], with a node for each choice of protocols.
+/// Like [`Sim::formed_cluster`], but with a node for each choice of protocols.
 pub(super) fn formed_cluster(
     protocols: impl IntoIterator<Item = Protocols>,
     sim: SimConfig,
@@ -54,7 +57,7 @@ pub(super) fn formed_cluster(
     sim
 }
 
-/// For each node, the number of messages that it has received of protocols that it lacks.
+/// For each node, the number of messages that it has received for protocols that it lacks.
 pub(super) struct Skipped(Vec<u64>);
 
 impl Skipped {
@@ -62,7 +65,7 @@ impl Skipped {
         Self((0..sim.len()).map(|node| skipped_by(sim, node)).collect())
     }
 
-    /// Checks that there have been no more. That holds while all know the protocols of all.
+    /// Asserts that no count has grown, which holds while every node knows the protocols of every other.
     pub(super) fn assert_unchanged(&self, sim: &Sim) {
         if let Some(node) = sim.present().find(|&node| skipped_by(sim, node) > self.0[node]) {
             let received = sim.node(node).stats().received;
@@ -74,7 +77,8 @@ impl Skipped {
 fn skipped_by(sim: &Sim, node: usize) -> u64 {
     let mut skipped = 0;
     if sim.is_present(node) {
-        let (node, own) = (sim.node(node), sim.node(node).local());
+        let node = sim.node(node);
+        let own = node.local();
         node.stats().received.each(|group, name, count| match group {
             "store" if !own.has_keys() => skipped += count,
             "rumor" | "repair" if !own.has_keys() && name.starts_with("key") => skipped += count,

@@ -32,8 +32,12 @@ pub fn random_partitions(seed: u64, describe: fn(usize) -> Local<u32>) {
     config.detector.isolation_timeout = (random.below(2) == 0).then_some(Duration::from_secs(5));
     let mut sim = Sim::new(SimConfig::new(seed));
     sim.forbid_false_deaths();
-    (0..nodes).for_each(|node| _ = sim.add(describe(node), config.clone()));
-    (0..nodes).for_each(|node| sim.set_seeds(node, [0, edge]));
+    for node in 0..nodes {
+        _ = sim.add(describe(node), config.clone());
+    }
+    for node in 0..nodes {
+        sim.set_seeds(node, [0, edge]);
+    }
     sim.run_until_converged(Duration::from_secs(60));
     if random.below(2) == 0 {
         sim.set_shared_link(
@@ -59,8 +63,11 @@ fn episode(sim: &mut Sim, random: &mut Random, edge: usize) {
         _ => sim.apply(&Fault::Partition(near)),
     }
     let node = random.below(sim.len() as u64) as usize;
-    if let Some(fault) = [Fault::Pause, Fault::Exit, Fault::Crash].get(random.below(5) as usize) {
-        sim.apply(&fault(node));
+    match random.below(5) {
+        0 => sim.apply(&Fault::Pause(node)),
+        1 => sim.apply(&Fault::Exit(node)),
+        2 => sim.apply(&Fault::Crash(node)),
+        _ => {}
     }
     sim.run_for(Duration::from_millis(random.below(40_000)));
     sim.heal();

@@ -39,9 +39,9 @@ impl Sim {
             let app: &mut dyn Any = app;
             app.downcast_mut().map(|app| call(app, cx))
         });
-        let result = result.flatten();
-        let result =
-            result.unwrap_or_else(|| panic!("node {index} is not running this application"));
+        let Some(result) = result.flatten() else {
+            panic!("node {index} is not running this application")
+        };
         self.drain(index);
         result
     }
@@ -55,7 +55,6 @@ impl Sim {
         // The nodes use the streams without this bit.
         let stream = 1 << 63 | (index as u64) << 32 | u64::from(host.generation);
         let mut random = Random::new(self.config.seed, stream);
-        let (time, notes, writes) = (self.now, &mut self.notes, &mut self.writes);
         let app = make(&mut Cx {
             now,
             wall,
@@ -63,14 +62,14 @@ impl Sim {
             node,
             leases,
             random: &mut random,
-            notes,
-            writes,
-            time,
+            notes: &mut self.notes,
+            writes: &mut self.writes,
+            time: self.now,
         });
         host.app = Some(HostedApp { app, random });
     }
 
-    /// Lets the application of a node act. Returns `None` if the node has no application.
+    /// Calls `action` with a node's application. Returns `None` if the node has no application.
     pub(super) fn with_app<R>(
         &mut self,
         index: usize,
@@ -79,11 +78,17 @@ impl Sim {
         let host = &mut self.hosts[index];
         let Clocks { monotonic: now, wall, .. } = host.clocks(self.now);
         let HostedApp { app, random } = host.app.as_mut()?;
-        let (node, leases) = (host.node.as_mut()?, host.leases.as_mut()?);
-        let (time, notes, writes) = (self.now, &mut self.notes, &mut self.writes);
-        Some(action(
-            &mut **app,
-            &mut Cx { now, wall, index, node, leases, random, notes, writes, time },
-        ))
+        let mut cx = Cx {
+            now,
+            wall,
+            index,
+            node: host.node.as_mut()?,
+            leases: host.leases.as_mut()?,
+            random,
+            notes: &mut self.notes,
+            writes: &mut self.writes,
+            time: self.now,
+        };
+        Some(action(&mut **app, &mut cx))
     }
 }

@@ -10,7 +10,7 @@ use crate::network::traffic::Traffic;
 use crate::report::log::Place;
 
 impl Sim {
-    /// Runs the next entry, unless it is later than `limit`.
+    /// Runs the next entry. Returns `false` if there is none up to `limit`.
     pub(super) fn step(&mut self, limit: Instant) -> bool {
         self.update_clear_paths();
         self.update_lease_liveness();
@@ -38,6 +38,7 @@ impl Sim {
     fn wake(&mut self, index: usize) {
         let host = &mut self.hosts[index];
         if host.wake_at != self.now.as_micros() {
+            // The timer was rescheduled after this entry was added.
             return;
         }
         host.wake_at = NEVER;
@@ -103,7 +104,8 @@ impl Sim {
     }
 
     fn enter_downlink(&mut self, slot: Slot) {
-        let (now, packet) = (self.now.as_micros(), self.packets.get(slot));
+        let now = self.now.as_micros();
+        let packet = self.packets.get(slot);
         let to = packet.to as usize;
         match self.links.accesses.receive(now, to, packet.bytes().len()) {
             Some(at) if at == now => self.deliver(to, Input::Datagram(slot)),
@@ -189,11 +191,12 @@ impl Sim {
     }
 
     fn drain_transmits(&mut self, index: usize) {
-        // One entry of the queue can be several datagrams, which leave one after the other.
-        let (mut entries, mut last) = (0, None);
+        let mut entries = 0;
+        let mut last_destination = None;
         loop {
             let host = &mut self.hosts[index];
-            let (now, source) = (host.clock.read(self.now), host.source());
+            let now = host.clock.read(self.now);
+            let source = host.source();
             let Some(node) = &mut host.node else { return };
             let budget = node.config().datagram_budget;
             let slot = self.packets.acquire(budget);
@@ -201,16 +204,20 @@ impl Sim {
             let Some(transmit) = node.poll_transmit(now, &mut packet.buffer()[..budget]) else {
                 return self.packets.release(slot);
             };
-            let (to, len) = (transmit.to, transmit.bytes.len());
+            let to = transmit.to;
+            let len = transmit.bytes.len();
             packet.set_len(len);
             packet.from = source;
-            let limit = node.config().queues.max_transmits;
+            // Rate-limited anti-entropy has a second queue of the same size.
+            let limit = 2 * node.config().queues.max_transmits;
             self.check(index, (1..=budget).contains(&len), || {
                 format!("invalid datagram size: {len}")
             });
-            entries += usize::from(last.replace(to) != Some(to));
-            // Rate-limited anti-entropy has a second queue of the same size.
-            let limit = 2 * limit;
+            // One queue entry can be several consecutive datagrams to the same destination.
+            if last_destination != Some(to) {
+                last_destination = Some(to);
+                entries += 1;
+            }
             self.check(index, entries <= limit, || format!("more than {limit} messages queued"));
             self.count_traffic(index, Traffic::datagram(len));
             let bytes = self.packets.get(slot).bytes();
@@ -225,9 +232,9 @@ impl Sim {
         let to = self.resolve(to);
         let packet = self.packets.get(slot);
         let len = packet.bytes().len();
-        let is_absent = || to.is_none_or(|to| !self.hosts[to].state.is_on());
-        let departure = self.links.accesses.send(ready, from, len, is_absent);
-        let Some((to, departure)) = to.zip(departure) else { return self.drop_packet(slot) };
+        let is_receiver_down = || to.is_none_or(|to| !self.hosts[to].state.is_on());
+        let departure = self.links.accesses.send(ready, from, len, is_receiver_down);
+        let (Some(to), Some(departure)) = (to, departure) else { return self.drop_packet(slot) };
         packet.sender = from as u32;
         packet.to = to as u32;
         let Some(passage) = self.links.send(from, to, len) else { return self.drop_packet(slot) };
@@ -253,7 +260,8 @@ impl Sim {
         while let Some(node) = &mut self.hosts[index].node
             && let Some(request) = node.poll_request(now, &mut self.frame)
         {
-            let (len, limit) = (self.frame.len(), self.hosts[index].config.requests.frame_limit());
+            let len = self.frame.len();
+            let limit = self.hosts[index].config.requests.frame_limit();
             self.check(index, len <= limit, || format!("request too large: {len} bytes"));
             self.count_traffic(index, Traffic::frame(len));
             self.connect(index, &request);

@@ -14,9 +14,7 @@ impl Sim {
         while let Some(event) = self.hosts[index].node.as_mut().and_then(|node| node.poll_event()) {
             self.on_event(index, &event);
             self.track_delivery(index, &event);
-            has_acted |= self.pass_to_leases(index, &event)
-                || self.with_app(index, |app, cx| app.on_event(cx, &event)).is_some()
-                || self.hosts[index].leases.as_ref().is_some_and(|leases| leases.is_in_use());
+            has_acted |= self.dispatch(index, &event);
             self.drain_lease_events(index);
             self.log.record_event(self.now, index, event);
         }
@@ -25,22 +23,34 @@ impl Sim {
         has_acted
     }
 
+    /// Passes an event to a node's lease state machine, and to its application unless that consumes the event. Returns
+    /// whether either may have acted.
+    fn dispatch(&mut self, index: usize, event: &Event<u32>) -> bool {
+        if self.pass_to_leases(index, event) {
+            return true;
+        }
+        let has_app = self.with_app(index, |app, cx| app.on_event(cx, event)).is_some();
+        has_app || self.hosts[index].leases.as_ref().is_some_and(|leases| leases.is_in_use())
+    }
+
     /// Checks the invariants of a node after its outputs are drained.
     fn check_node(&mut self, index: usize) {
         let host = &self.hosts[index];
         let (Some(checks), Some(node)) = (&mut self.checks, &host.node) else { return };
         let result = checks.check_table(index, node, |subject| self.hosts[subject].local.id);
         let result = result.and_then(|()| check_limits(node));
-        let (live, limit) = (node.live_peer_count(), host.config.members.max as usize);
-        let (noticed, pauses) = (node.stats().traffic.pauses, host.pauses);
+        let live = node.live_peer_count();
+        let limit = host.config.members.max as usize;
+        let detected = node.stats().traffic.pauses;
+        let pauses = host.pauses;
         if let Err(violation) = result {
             self.fail(index, &violation);
         }
         self.check(index, live < limit, || {
             format!("{live} live peers, but `members.max` is {limit}")
         });
-        self.check(index, noticed <= pauses, || {
-            format!("detected {noticed} local pauses, but only {pauses} occurred")
+        self.check(index, detected <= pauses, || {
+            format!("detected {detected} local pauses, but only {pauses} occurred")
         });
     }
 
@@ -128,7 +138,8 @@ impl Sim {
     /// Returns whether the generation in this record is still running.
     fn is_alive(&self, subject: usize, member: &Member<u32>) -> bool {
         self.hosts[subject].node.as_ref().is_some_and(|node| {
-            let (own, seen) = (node.local().incarnation(), member.incarnation());
+            let own = node.local().incarnation();
+            let seen = member.incarnation();
             (own.epoch, own.nonce) == (seen.epoch, seen.nonce)
         })
     }
@@ -138,7 +149,7 @@ impl Sim {
         member.epoch() >= self.hosts[subject].local.epoch
     }
 
-    /// Rebuilds the view of a node that lost events from its member list.
+    /// Rebuilds a node's view from its member list, after its event queue has overflowed.
     fn resync_view(&mut self, index: usize) {
         if let Some(checks) = &mut self.checks {
             checks.reset(index);
@@ -172,7 +183,8 @@ impl Sim {
     }
 
     pub(crate) fn fail(&self, index: usize, violation: &str) -> ! {
-        let (seed, now) = (self.config.seed, self.now.as_micros());
+        let seed = self.config.seed;
+        let now = self.now.as_micros();
         panic!("seed {seed}, {now} us, node {index}: {violation}");
     }
 }

@@ -29,7 +29,7 @@ impl Sim {
         self.clear_paths.get_or_insert_default();
     }
 
-    /// Notes a change that may disturb a node or a path.
+    /// Records a change that may disturb a node or a path.
     pub(super) fn on_disturbance(&mut self) {
         if let Some(paths) = &mut self.clear_paths {
             paths.is_current = false;
@@ -45,7 +45,9 @@ impl Sim {
         let Some(paths) = &mut self.clear_paths else { return };
         if let Some([own, higher @ ..]) = paths.is_clear.get_mut(node..) {
             own.fill(true);
-            higher.iter_mut().for_each(|row| row[node] = true);
+            for row in higher {
+                row[node] = true;
+            }
         }
     }
 

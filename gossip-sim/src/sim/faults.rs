@@ -210,7 +210,10 @@ impl Sim {
         let host = &mut self.hosts[index];
         assert!(host.state == State::Running, "node {index} is not running");
         host.state = state;
-        host.pauses += u64::from(host.is_suspended());
+        // A stalled node's timers keep firing, so it must not detect a pause.
+        if host.is_suspended() {
+            host.pauses += 1;
+        }
         self.on_disturbance();
         self.deliveries.cancel_node(index);
     }

@@ -9,7 +9,7 @@ use gossip_core::lease::LeaseEvent;
 use super::Sim;
 use crate::host::Host;
 
-/// How often the views of the nodes are sampled. A fault is noted immediately.
+/// How often the views of the nodes are sampled. A fault triggers a sample immediately.
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Number of turns that one member may take while another waits.
@@ -72,13 +72,10 @@ impl Sim {
         let voters: Vec<usize> = (0..self.len()).filter(|&index| self.is_voting(index)).collect();
         for (index, host) in self.hosts.iter().enumerate() {
             let disturbances = Disturbances::of(host);
+            let known = liveness.undisturbed.get(&index).map(|&(_, known)| known);
             if !self.reaches_quorum(index, &voters) {
                 liveness.undisturbed.remove(&index);
-            } else if liveness
-                .undisturbed
-                .get(&index)
-                .is_none_or(|(_, known)| *known != disturbances)
-            {
+            } else if known != Some(disturbances) {
                 liveness.undisturbed.insert(index, (self.now, disturbances));
             }
         }

@@ -36,7 +36,9 @@ use crate::random::Random;
 ///     cx.acquire_lease("janitor").unwrap();
 ///     Janitor
 /// });
-/// (0..5).for_each(|node| sim.set_seeds(node, [0, 1, 2]));
+/// for node in 0..5 {
+///     sim.set_seeds(node, [0, 1, 2]);
+/// }
 /// sim.set_seats([0, 1, 2]);
 /// sim.run_for(Duration::from_secs(10));
 /// let (first, term) = sim.lease_holder("janitor").unwrap();
@@ -107,8 +109,8 @@ impl Sim {
         let stream = 1 << 62 | (index as u64) << 32 | u64::from(host.generation);
         let entropy = Random::new(self.config.seed, stream);
         let leases = HostedLeases::new(node, host.lease_duration, entropy);
-        host.leases =
-            Some(Box::new(leases.unwrap_or_else(|error| panic!("node {index}: {error}"))));
+        let leases = leases.unwrap_or_else(|error| panic!("node {index}: {error}"));
+        host.leases = Some(Box::new(leases));
         self.take_seat(index);
     }
 
@@ -163,8 +165,11 @@ impl Sim {
 
     /// Checks every lease that a node holds, because a buggy state machine might resume one without an event.
     pub(super) fn check_tenures(&mut self, index: usize) {
+        if !self.config.checks {
+            return;
+        }
         let host = &self.hosts[index];
-        let Some(leases) = host.leases.as_ref().filter(|_| self.config.checks) else { return };
+        let Some(leases) = &host.leases else { return };
         let held = |name: &String| Some((name.clone(), host.tenure(self.now, name)?));
         let held: Vec<(String, Tenure)> = leases.wanted.keys().filter_map(held).collect();
         for (name, tenure) in held {

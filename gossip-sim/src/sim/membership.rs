@@ -70,14 +70,16 @@ impl Sim {
     pub fn converged(&self) -> Result<(), String> {
         let mut present: Vec<NodeId> = self.present().map(|index| self.id(index)).collect();
         present.sort_unstable();
-        let (mut first, mut first_with_keys) = (None, None);
+        let mut first = None;
+        let mut first_with_keys = None;
         for index in self.present() {
             let node = self.node(index);
             let live = node.members().filter(|member| member.status().is_live());
             let mut live: Vec<NodeId> = live.map(Member::id).collect();
             live.sort_unstable();
             if live != present {
-                let (live, present) = (live.len(), present.len());
+                let live = live.len();
+                let present = present.len();
                 return Err(format!(
                     "wrong live members on node {index}: {live} listed, {present} present"
                 ));
@@ -85,9 +87,12 @@ impl Sim {
             check_store(node).map_err(|violation| format!("node {index}: {violation}"))?;
             let compare = |first: &mut Option<(usize, u64)>, fingerprint, what| {
                 let (other, expected) = *first.get_or_insert((index, fingerprint));
-                let differ =
-                    || format!("the {what} fingerprints of nodes {index} and {other} differ");
-                if fingerprint == expected { Ok(()) } else { Err(differ()) }
+                if fingerprint != expected {
+                    return Err(format!(
+                        "the {what} fingerprints of nodes {index} and {other} differ"
+                    ));
+                }
+                Ok(())
             };
             compare(&mut first, node.fingerprint(), "member list")?;
             if self.has_keys(index) {
@@ -104,7 +109,8 @@ impl Sim {
     /// Panics with the seed, the time and the first difference if it has not.
     pub fn assert_converged(&self) {
         if let Err(difference) = self.converged() {
-            let (seed, now) = (self.config.seed, self.now.as_micros());
+            let seed = self.config.seed;
+            let now = self.now.as_micros();
             panic!("seed {seed}, {now} us: {difference}");
         }
     }

@@ -85,23 +85,23 @@ impl Sim {
         self.deliveries = deliveries;
     }
 
-    /// Notes the deliveries that a node reports.
+    /// Records the deliveries that a node reports.
     pub(super) fn track_delivery(&mut self, index: usize, event: &Event<u32>) {
         if self.deliveries.is_empty() {
             return;
         }
-        let number = |id| self.nodes_by_id.get(id).map(|nodes| nodes.last);
+        let index_of = |id| self.nodes_by_id.get(id).map(|nodes| nodes.last);
         match event {
             Event::Topic(TopicEvent::Published { topic, origin, sequence, payload, .. }) => {
-                let Some(origin) = number(origin) else { return };
+                let Some(origin) = index_of(origin) else { return };
                 self.deliveries.on_message(index, *topic, origin, *sequence, payload);
             }
             Event::Topic(TopicEvent::Gap { topic, origin, first, last }) => {
-                let Some(origin) = number(origin) else { return };
+                let Some(origin) = index_of(origin) else { return };
                 self.deliveries.on_gap(index, *topic, origin, *first, *last);
             }
             Event::Member(MemberEvent::Failed { member, .. }) => {
-                let Some(failed) = number(&member.id()) else { return };
+                let Some(failed) = index_of(&member.id()) else { return };
                 let pair = [(index, failed), (failed, index)];
                 self.deliveries.cancel(|origin, member| pair.contains(&(origin, member)));
             }

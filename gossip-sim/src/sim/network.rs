@@ -100,8 +100,8 @@ impl Sim {
     /// Returns whether a cut drops all packets from `from` to `to`. The opposite direction may still work.
     #[must_use]
     pub fn is_cut(&self, from: usize, to: usize) -> bool {
-        let least = [PacketKind::Datagram(0), PacketKind::Segment];
-        least.into_iter().all(|kind| self.links.is_cut(from, to, kind))
+        let smallest = [PacketKind::Datagram(0), PacketKind::Segment];
+        smallest.into_iter().all(|kind| self.links.is_cut(from, to, kind))
     }
 
     /// Removes all partitions and other cuts.
@@ -115,7 +115,8 @@ impl Sim {
         let packet = self.packets.get(slot);
         packet.buffer()[..datagram.len()].copy_from_slice(datagram);
         packet.set_len(datagram.len());
-        (packet.from, packet.to) = (from, to as u32);
+        packet.from = from;
+        packet.to = to as u32;
         self.deliver(to, Input::Datagram(slot));
     }
 }

@@ -84,7 +84,8 @@ impl Sim {
 impl Drop for Sim {
     fn drop(&mut self) {
         if std::thread::panicking() && !self.notes.is_reported {
-            let (seed, now) = (self.config.seed, self.now.as_micros() as f64 / 1e6);
+            let seed = self.config.seed;
+            let now = self.now.as_micros() as f64 / 1e6;
             eprintln!("simulation with seed {seed} stopped at {now:.6} s");
         }
     }

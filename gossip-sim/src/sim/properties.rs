@@ -103,7 +103,8 @@ impl Sim {
 
     fn fail_property(&mut self, since: Instant, error: &str) -> ! {
         self.notes.is_reported = true;
-        let (seed, now) = (self.config.seed, format_seconds(self.now));
+        let seed = self.config.seed;
+        let now = format_seconds(self.now);
         let since = format_seconds(since);
         let notes = &self.notes;
         panic!("seed {seed}, {now} s: {error}, since {since} s\n{notes}");

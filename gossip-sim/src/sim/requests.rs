@@ -61,7 +61,9 @@ impl Sim {
 
     fn begin_stage(&mut self, id: ConnectionId, stage: Stage, transfer: Transfer) {
         let connection = &mut self.connections[id];
-        (connection.stage, connection.transfer, connection.arriving) = (stage, transfer, false);
+        connection.stage = stage;
+        connection.transfer = transfer;
+        connection.arriving = false;
         self.send_segments(id);
     }
 
@@ -153,7 +155,7 @@ impl Sim {
         self.connections.release(id);
     }
 
-    /// Lets the server read a request and reply at once, or close the connection if it rejects it.
+    /// Passes a request to the server, which replies immediately, or resets the connection if it rejects the request.
     pub(super) fn handle_request(&mut self, index: usize, id: ConnectionId) {
         let connection = &mut self.connections[id];
         let from = self.hosts[connection.client].source();
@@ -161,11 +163,13 @@ impl Sim {
         if let Some(node) = &mut self.hosts[index].node
             && !connection.finished
         {
-            let (request, reply) = (&mut connection.request, &mut connection.reply);
+            let request = &mut connection.request;
+            let reply = &mut connection.reply;
             self.log.record_delivery(self.now, from, index, request);
             connection.is_kept &= node.frame_sender(request).is_some();
             if node.handle_request(now, &from, request, reply).is_ok() {
-                let (len, limit) = (reply.len(), self.hosts[index].config.requests.max_frame);
+                let len = reply.len();
+                let limit = self.hosts[index].config.requests.max_frame;
                 self.check(index, len <= limit, || format!("reply too large: {len} bytes"));
                 self.count_traffic(index, Traffic::frame(len));
                 self.begin_stage(id, Stage::Reply, Transfer::frame(len));
@@ -176,7 +180,7 @@ impl Sim {
         self.connections.release(id);
     }
 
-    /// Lets the client read a reply.
+    /// Passes a reply to the client.
     pub(super) fn handle_reply(&mut self, index: usize, id: ConnectionId) {
         let connection = &mut self.connections[id];
         let from = connection.server.map_or(u32::MAX, |server| self.hosts[server].address);

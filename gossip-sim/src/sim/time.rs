@@ -56,7 +56,8 @@ impl Sim {
     /// Panics if that takes longer than `limit`.
     pub fn run_until_all_know_all(&mut self, limit: Duration) -> Duration {
         self.run_until(limit, Self::all_know_all).unwrap_or_else(|| {
-            let (known, ghosts) = (self.known_pairs(), self.ghosts());
+            let known = self.known_pairs();
+            let ghosts = self.ghosts();
             let nodes = self.present().count();
             panic!("not converged after {limit:?}: {nodes} nodes, {known} known pairs, {ghosts} stale entries");
         })

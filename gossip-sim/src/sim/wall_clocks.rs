@@ -12,18 +12,27 @@ impl Sim {
 
     /// Starts giving nodes their wall clocks. Paused nodes get theirs when they resume.
     pub(crate) fn enable_wall_clocks(&mut self) {
-        if !self.syncs_wall_clocks {
-            self.syncs_wall_clocks = true;
-            let awake = (0..self.len()).filter(|&index| !self.hosts[index].is_suspended());
-            awake.collect::<Vec<_>>().into_iter().for_each(|index| self.sync_wall_clock(index));
+        if self.syncs_wall_clocks {
+            return;
+        }
+        self.syncs_wall_clocks = true;
+        for index in 0..self.len() {
+            if !self.hosts[index].is_suspended() {
+                self.sync_wall_clock(index);
+            }
         }
     }
 
     /// Gives a node its wall clock, as a driver does before anything else when it starts or wakes up.
     pub(super) fn sync_wall_clock(&mut self, index: usize) {
+        if !self.syncs_wall_clocks {
+            return;
+        }
         let host = &mut self.hosts[index];
-        let Some(node) = host.node.as_mut().filter(|_| self.syncs_wall_clocks) else { return };
-        if host.wall_clock.sync(node, host.clock.read(self.now), self.now, &mut self.entropy) {
+        let Some(node) = &mut host.node else { return };
+        let has_jumped =
+            host.wall_clock.sync(node, host.clock.read(self.now), self.now, &mut self.entropy);
+        if has_jumped {
             host.with_leases(self.now, HostedLeases::reseed);
         }
     }

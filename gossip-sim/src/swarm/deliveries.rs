@@ -23,7 +23,7 @@ pub struct Reach {
     pub last_hop: u8,
 }
 
-/// What became of a message at a member.
+/// The outcome of a message at a member.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Outcome {
     #[default]
@@ -105,40 +105,44 @@ impl Deliveries {
     ) -> Result<(), Violation> {
         let horizon = entry_mut(&mut self.horizons, member);
         match *event {
-            Event::Message(Message { origin, life, sequence, hops, ref payload, .. }) => {
-                let stream = self.streams.get_mut(&(origin, life));
-                stream.map_or(Ok(()), |stream| {
-                    stream.on_message(now, (member, *horizon), (sequence, hops), payload)
-                })
+            Event::Message(Message {
+                origin,
+                life: generation,
+                sequence,
+                hops,
+                ref payload,
+                ..
+            }) => {
+                let Some(stream) = self.streams.get_mut(&(origin, generation)) else {
+                    return Ok(());
+                };
+                stream.on_message(now, (member, *horizon), (sequence, hops), payload)
             }
             Event::Gap { origin, first: 0, last: 0, .. } if origin == swarm.id() => {
                 *horizon = now;
                 Ok(())
             }
             Event::Gap { first: 0, .. } => Err("reports an invalid gap that starts at 0"),
-            Event::Gap { origin, life, first, last } => {
-                let stream = self.streams.get_mut(&(origin, life));
-                let named = stream.map(|stream| {
-                    // A member that has forgotten an origin does not know what it had reported of it.
-                    let is_forgotten = first == 1 && *horizon > 0;
-                    let first = if is_forgotten { stream.first_missing(member) } else { first };
-                    if first > last { Ok(()) } else { stream.on_gap(member, first, last) }
-                });
-                named.unwrap_or(Ok(()))
+            Event::Gap { origin, life: generation, first, last } => {
+                let Some(stream) = self.streams.get_mut(&(origin, generation)) else {
+                    return Ok(());
+                };
+                // A member that has evicted an origin does not know which of its messages it has reported.
+                let is_forgotten = first == 1 && *horizon > 0;
+                let first = if is_forgotten { stream.first_missing(member) } else { first };
+                if first > last { Ok(()) } else { stream.on_gap(member, first, last) }
             }
             _ => Ok(()),
         }
     }
 
-    /// Sums up for some members, each with the time from which on it must receive messages.
+    /// Returns the statistics for these members, each with the time since which it must receive messages.
     pub(super) fn reach(&self, subscribers: &[(usize, u64)]) -> Reach {
         let mut reach = Reach::default();
-        for Publication { at, by, outcomes, .. } in
-            self.streams.values().flat_map(|stream| stream.publications.values())
-        {
-            for (member, _) in
-                subscribers.iter().filter(|(member, since)| member != by && since <= at)
-            {
+        let publications = self.streams.values().flat_map(|stream| stream.publications.values());
+        for Publication { at, by, outcomes, .. } in publications {
+            let expected = subscribers.iter().filter(|(member, since)| member != by && since <= at);
+            for (member, _) in expected {
                 let is_forgotten = self.horizons.get(*member).is_some_and(|horizon| at < horizon);
                 match outcomes.get(*member).copied().unwrap_or_default() {
                     Outcome::Missing if is_forgotten => reach.gaps += 1,
@@ -194,9 +198,10 @@ impl Stream {
     }
 
     fn on_gap(&mut self, member: usize, first: u64, last: u64) -> Result<(), Violation> {
-        self.publications
-            .range_mut(first..=last)
-            .try_for_each(|(_, lost)| lost.set_outcome(member, Outcome::Gap))
+        for (_, lost) in self.publications.range_mut(first..=last) {
+            lost.set_outcome(member, Outcome::Gap)?;
+        }
+        Ok(())
     }
 }
 
@@ -207,7 +212,7 @@ impl Publication {
     }
 }
 
-/// Returns the value of a member in a list that grows as members come.
+/// Returns a member's entry, and grows the list if necessary.
 fn entry_mut<T: Clone + Default>(values: &mut Vec<T>, member: usize) -> &mut T {
     values.resize(values.len().max(member + 1), T::default());
     &mut values[member]
@@ -217,10 +222,13 @@ fn entry_mut<T: Clone + Default>(values: &mut Vec<T>, member: usize) -> &mut T {
 mod tests {
     use super::*;
 
-    /// Checks the reports of a member: messages, and with a minus gaps.
+    /// Checks the reports of a member. A positive number is a message, and a negative number is a gap.
     fn check(reports: &[i8], payload: &[u8]) -> Result<(), Violation> {
-        let (mut deliveries, origin) = (Deliveries::default(), (NodeId::from_u128(0), 0));
-        (1..=4).for_each(|sequence| deliveries.on_published(0, 0, origin, sequence, b"true"));
+        let mut deliveries = Deliveries::default();
+        let origin = (NodeId::from_u128(0), 0);
+        for sequence in 1..=4 {
+            deliveries.on_published(0, 0, origin, sequence, b"true");
+        }
         let stream = deliveries.streams.get_mut(&origin).unwrap();
         reports.iter().try_for_each(|report| match report.unsigned_abs().into() {
             number if *report < 0 => stream.on_gap(1, number, number),
@@ -241,7 +249,8 @@ mod tests {
     #[test]
     fn own_gap_from_0_to_0_covers_earlier_messages() {
         const MINUTE: u64 = 60_000_000;
-        let (mut deliveries, origin) = (Deliveries::default(), (NodeId::from_u128(0), 0));
+        let mut deliveries = Deliveries::default();
+        let origin = (NodeId::from_u128(0), 0);
         deliveries.on_published(0, 0, origin, 1, b"old");
         deliveries.on_published(MINUTE, 0, origin, 2, b"later");
         let config = gossip_core::swarm::Config::default();

@@ -4,6 +4,7 @@ use gossip_core::swarm::{Event, Verdict};
 
 use super::machine::Suspension;
 use super::{SwarmSim, member_at};
+use crate::host::NEVER;
 use crate::network::{UDP_HEADERS, micros};
 
 pub(super) enum Entry {
@@ -37,9 +38,12 @@ impl SwarmSim {
         let now = self.now();
         match entry {
             Entry::Timer(member) => {
-                let process =
-                    self.members[member].as_mut().filter(|process| process.timer == self.now)?;
-                process.timer = u64::MAX;
+                let process = self.members[member].as_mut()?;
+                if process.timer != self.now {
+                    // The timer was rescheduled after this entry was added.
+                    return None;
+                }
+                process.timer = NEVER;
                 process.swarm.handle_timeout(now);
                 let next = process.swarm.poll_timeout();
                 assert!(
@@ -62,10 +66,10 @@ impl SwarmSim {
                     }
                 }
                 if matches!(passed, Stage::Network | Stage::SharedLinks) {
-                    self.interfaces
-                        .get(member)?
-                        .address_for(self.now, from)
-                        .filter(|it| *it == to)?;
+                    if self.interfaces.get(member)?.address_for(self.now, from) != Some(to) {
+                        // The member has changed its address, or its NAT has no mapping for the sender.
+                        return None;
+                    }
                     let at = self.links.accesses.receive(self.now, member, bytes.len())?;
                     if at > self.now {
                         let queued = Entry::Datagram { from, to, bytes, passed: Stage::Downlink };
@@ -83,25 +87,28 @@ impl SwarmSim {
                     suspension.receive(from, bytes);
                     return None;
                 }
-                process.swarm.handle_datagram(now, &from, &mut bytes).ok().map(|()| member)
+                process.swarm.handle_datagram(now, &from, &mut bytes).ok()?;
+                Some(member)
             }
         }
     }
 
-    /// Takes the outputs of a member.
+    /// Drains a member's events and datagrams, and schedules its timer.
     pub(super) fn drain(&mut self, member: usize) {
         self.drain_events(member);
         let now = self.now();
         while let Some(process) = &mut self.members[member]
             && let Some(transmit) = process.swarm.poll_transmit(now, &mut self.buffer)
         {
-            let (to, bytes) = (transmit.to, transmit.bytes);
+            let to = transmit.to;
+            let bytes = transmit.bytes;
             let from = self.interfaces[member].send(self.now, to);
-            let is_absent = || {
+            let is_receiver_down = || {
                 let receiver = self.members.get(member_at(to)).and_then(Option::as_ref);
                 receiver.is_none_or(|it| matches!(it.suspension, Some(Suspension::Sleep)))
             };
-            let departure = self.links.accesses.send(self.now, member, bytes.len(), is_absent);
+            let departure =
+                self.links.accesses.send(self.now, member, bytes.len(), is_receiver_down);
             let Some(departure) = departure else { continue };
             let Some(passage) = self.links.send(member, member_at(to), bytes.len()) else {
                 continue;
@@ -114,7 +121,7 @@ impl SwarmSim {
         }
         let Some(process) = &mut self.members[member] else { return };
         let deadline =
-            process.swarm.poll_timeout().map_or(u64::MAX, |at| at.as_micros().max(self.now));
+            process.swarm.poll_timeout().map_or(NEVER, |at| at.as_micros().max(self.now));
         if deadline < process.timer {
             process.timer = deadline;
             self.timeline.push(deadline, Entry::Timer(member));

@@ -5,6 +5,8 @@ use std::time::Duration;
 use gossip_core::Swarm;
 use gossip_core::swarm::Local;
 
+use crate::host::NEVER;
+
 /// Number of datagrams that a socket holds for a paused process.
 const RECEIVE_BUFFER: usize = 128;
 
@@ -21,7 +23,7 @@ pub struct Machine {
 
 /// Why a member does not run.
 pub(super) enum Suspension {
-    /// Its socket keeps some datagrams, each with its source.
+    /// The datagrams queued in its socket, each with its source address.
     Pause(Vec<(u32, Box<[u8]>)>),
     Sleep,
 }
@@ -49,10 +51,11 @@ pub(super) struct Process {
 
 impl Process {
     pub(super) fn new(swarm: Swarm<u32>, local: Local, machine: Machine, now: u64) -> Self {
-        Self { swarm, local, machine, suspension: None, started: now, timer: u64::MAX }
+        Self { swarm, local, machine, suspension: None, started: now, timer: NEVER }
     }
 
     pub(super) fn suspend(&mut self, suspension: Suspension) {
-        (self.suspension, self.timer) = (Some(suspension), u64::MAX);
+        self.suspension = Some(suspension);
+        self.timer = NEVER;
     }
 }

@@ -17,7 +17,9 @@
 //! }
 //! sim.run_for(Duration::from_secs(10));
 //!
-//! (50..100).for_each(|member| sim.crash(member));
+//! for member in 50..100 {
+//!     sim.crash(member);
+//! }
 //! sim.publish(3, b"is anybody left?")?;
 //! sim.run_for(Duration::from_secs(5));
 //! assert_eq!(sim.reach().delays.len(), 49);
@@ -51,6 +53,9 @@ use crate::timeline::Timeline;
 
 /// The number of seeds. The first members to start are the seeds of all members.
 pub const SEEDS: usize = 3;
+
+/// The random stream of the members' entropy. The links use the first two streams.
+const ENTROPY: u64 = 2;
 
 type Listener = Box<dyn FnMut(usize, &Event<u32>) + Send>;
 type Validator = Box<dyn FnMut(usize, &Message) -> Verdict + Send>;
@@ -91,7 +96,7 @@ impl SwarmSim {
             interfaces: Vec::new(),
             links: Links::new(network, seed),
             timeline: Timeline::default(),
-            entropy: Random::new(seed, 2),
+            entropy: Random::new(seed, ENTROPY),
             deliveries: Deliveries::default(),
             listener: Box::new(|_, _| ()),
             validator: Box::new(|_, _| Verdict::Accept),
@@ -144,7 +149,8 @@ impl SwarmSim {
     /// [`resume`](Self::resume).
     pub fn restart(&mut self, member: usize) {
         let process = self.process_mut(member);
-        let (local, machine) = (process.local.clone(), process.machine);
+        let local = process.local.clone();
+        let machine = process.machine;
         self.deliveries.on_restart(member);
         self.spawn(member, local, machine);
     }
@@ -309,13 +315,17 @@ impl SwarmSim {
         limit: Duration,
         mut condition: impl FnMut(&Self) -> bool,
     ) -> Option<Duration> {
-        let mut left = limit;
+        const STEP: Duration = Duration::from_millis(250);
+        let mut remaining = limit;
         while !condition(self) {
-            let step = Some(left.min(Duration::from_millis(250))).filter(|step| !step.is_zero())?;
+            if remaining.is_zero() {
+                return None;
+            }
+            let step = remaining.min(STEP);
             self.run_for(step);
-            left -= step;
+            remaining -= step;
         }
-        Some(limit - left)
+        Some(limit - remaining)
     }
 
     /// Returns the current virtual time.
@@ -326,7 +336,7 @@ impl SwarmSim {
 
     /// Returns an iterator over the members that have neither crashed nor left, with their indices.
     pub fn members(&self) -> impl Iterator<Item = (usize, &Swarm<u32>)> {
-        self.processes().map(|(number, process)| (number, &process.swarm))
+        self.processes().map(|(index, process)| (index, &process.swarm))
     }
 
     /// Returns delivery statistics for all messages [published](Self::publish) so far.
@@ -341,7 +351,7 @@ impl SwarmSim {
             .processes()
             .filter(|(_, process)| !process.machine.is_hostile && counts(process.machine));
         let subscribers: Vec<_> =
-            counted.map(|(number, process)| (number, process.started)).collect();
+            counted.map(|(index, process)| (index, process.started)).collect();
         self.deliveries.reach(&subscribers)
     }
 
@@ -355,17 +365,19 @@ impl SwarmSim {
         let mut positions: Vec<u64> = tree().map(|(_, swarm)| swarm.position()).collect();
         positions.sort_unstable();
         let mut is_in_tree = vec![false; self.members.len()];
-        tree().for_each(|(number, _)| is_in_tree[number] = true);
-        let of_member = |(_, swarm): (usize, &Swarm<u32>)| {
+        for (index, _) in tree() {
+            is_in_tree[index] = true;
+        }
+        let missing_links = |(_, swarm): (usize, &Swarm<u32>)| {
             let live =
                 swarm.contacts().filter(|it| is_in_tree[member_at(*it.address())] && !it.is_leaf());
-            let known: Vec<u64> = live.map(|contact| contact.position()).collect();
+            let known: Vec<u64> = live.map(|peer| peer.position()).collect();
             if swarm.is_leaf() {
                 return usize::from(known.is_empty());
             }
             count_subtrees(swarm.position(), &positions) - count_subtrees(swarm.position(), &known)
         };
-        self.members().map(of_member).sum()
+        self.members().map(missing_links).sum()
     }
 
     fn process_mut(&mut self, member: usize) -> &mut Process {
@@ -374,7 +386,7 @@ impl SwarmSim {
 
     fn processes(&self) -> impl Iterator<Item = (usize, &Process)> {
         let members = self.members.iter().enumerate();
-        let present = members.filter_map(|(number, process)| Some((number, process.as_deref()?)));
+        let present = members.filter_map(|(index, process)| Some((index, process.as_deref()?)));
         present.filter(|(_, process)| !process.swarm.is_stopped())
     }
 }
@@ -390,9 +402,11 @@ fn count_subtrees(own: u64, mut positions: &[u64]) -> usize {
     let mut count = 0;
     while let Some(&first) = positions.first() {
         let free_bits = (first ^ own).checked_ilog2().unwrap_or(0) & !1;
-        positions =
-            &positions[positions.partition_point(|other| (other ^ first) >> free_bits == 0)..];
-        count += usize::from(first != own);
+        let in_subtree = positions.partition_point(|other| (other ^ first) >> free_bits == 0);
+        positions = &positions[in_subtree..];
+        if first != own {
+            count += 1;
+        }
     }
     count
 }

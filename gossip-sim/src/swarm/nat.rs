@@ -38,14 +38,14 @@ impl Nat {
     }
 }
 
-/// How a machine is attached to the network. It outlasts restarts. Times are microseconds.
+/// How a machine is attached to the network. It persists across restarts. Times are microseconds.
 pub(super) struct Interface {
     pub(super) nat: Option<Nat>,
     /// The address that was assigned last. Without a symmetric NAT it is the only one.
     address: u32,
     /// By destination: the source address, and when it expires.
     mappings: HashMap<u32, (u32, u64)>,
-    /// When the last of them expires.
+    /// When the last mapping expires.
     expires: Option<u64>,
 }
 
@@ -55,9 +55,10 @@ impl Interface {
         Self { nat, address: member as u32, mappings: HashMap::new(), expires: None }
     }
 
-    /// Moves to another network. The old addresses lead nowhere.
+    /// Moves to another network. The old addresses become unreachable.
     pub(super) fn change(&mut self, nat: Option<Nat>) {
-        (self.nat, self.expires) = (nat, None);
+        self.nat = nat;
+        self.expires = None;
         self.mappings.clear();
         self.rebind();
     }
@@ -66,7 +67,7 @@ impl Interface {
         self.address = self.address.wrapping_add(1 << MEMBER_BITS);
     }
 
-    /// Notes a datagram that leaves. Returns its source address.
+    /// Creates or refreshes the mapping for an outgoing datagram. Returns its source address.
     pub(super) fn send(&mut self, now: u64, to: u32) -> u32 {
         let Some(nat) = self.nat else { return self.address };
         let mapped = self.mapped(now, to);
@@ -74,8 +75,10 @@ impl Interface {
         if mapped.is_none() && (nat.is_symmetric || is_idle) {
             self.rebind();
         }
-        let (from, expires) = (mapped.unwrap_or(self.address), now + micros(nat.timeout));
-        self.mappings.insert(to, (from, *self.expires.insert(expires)));
+        let from = mapped.unwrap_or(self.address);
+        let expires = now + micros(nat.timeout);
+        self.expires = Some(expires);
+        self.mappings.insert(to, (from, expires));
         from
     }
 
@@ -85,7 +88,7 @@ impl Interface {
 
     /// Returns the address at which datagrams from a peer get through, if any.
     pub(super) fn address_for(&self, now: u64, peer: u32) -> Option<u32> {
-        self.nat.map_or(Some(self.address), |_| self.mapped(now, peer))
+        if self.nat.is_some() { self.mapped(now, peer) } else { Some(self.address) }
     }
 }
 
@@ -116,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn change_of_network_ends_the_old_address() {
+    fn network_change_invalidates_the_old_address() {
         let mut public = Interface::new(7, None);
         public.change(None);
         assert!(public.address_for(0, 1).is_some_and(|it| it != 7 && it == public.send(0, 2)));

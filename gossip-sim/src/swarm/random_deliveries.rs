@@ -54,7 +54,8 @@ impl SwarmMembers {
         let has_nats = networks.below(3) > 0;
         let mut members = Self { sim, events, generations: HashMap::new(), networks };
         for member in 0..plan.members {
-            let nat = members.draw_nat().filter(|_| has_nats && member >= SEEDS);
+            let drawn = members.draw_nat();
+            let nat = if has_nats && member >= SEEDS { drawn } else { None };
             members.sim.add(describe(member).key_ring(plan.keyring()), Machine::default(), nat);
             members.record_generation(member);
         }
@@ -84,10 +85,14 @@ impl SwarmMembers {
             Event::Message(ref message) => Some(Report::message(&message.payload)),
             // `Deliveries` has checked its id.
             Event::Gap { first: 0, last: 0, .. } => Some(Report::Forgot { topic: 0 }),
-            Event::Gap { origin, life, first, last } => {
-                let (publisher, generation) = self.generations[&(origin, life)];
-                let (generation, numbers) = (Some(generation), first..=last);
-                Some(Report::Gap(Gap { publisher, generation, topic: 0, numbers }))
+            Event::Gap { origin, life: generation, first, last } => {
+                let (publisher, restarts) = self.generations[&(origin, generation)];
+                Some(Report::Gap(Gap {
+                    publisher,
+                    generation: Some(restarts),
+                    topic: 0,
+                    numbers: first..=last,
+                }))
             }
             _ => None,
         }
@@ -112,7 +117,7 @@ impl Members for SwarmMembers {
             Change::Resume(member) => self.sim.resume(member),
             Change::Cut(side) => self.sim.split(move |member| side.contains(&member)),
             Change::Heal => self.sim.heal(),
-            // Others know a seed by its address.
+            // A seed cannot change networks, because the other members know it by its address.
             Change::Reachable(..SEEDS, _) => {}
             Change::Reachable(member, _) => {
                 let nat = self.draw_nat();
@@ -136,14 +141,15 @@ impl Members for SwarmMembers {
 
     fn is_connected(&self, member: usize, peer: usize) -> bool {
         let Some(process) = &self.sim.members[member] else { return false };
-        let (now, interfaces) = (self.sim.now, &self.sim.interfaces);
-        let leads_there = |to: u32| {
+        let now = self.sim.now;
+        let interfaces = &self.sim.interfaces;
+        let reaches_peer = |to: u32| {
             let from = interfaces[member].address_for(now, to);
             from.is_some_and(|from| interfaces[peer].address_for(now, from) == Some(to))
         };
-        let mut addresses = process.swarm.contacts().map(|contact| *contact.address());
+        let mut addresses = process.swarm.contacts().map(|known| *known.address());
         process.suspension.is_none()
-            && addresses.any(|address| member_at(address) == peer && leads_there(address))
+            && addresses.any(|address| member_at(address) == peer && reaches_peer(address))
             && !self.sim.links.is_cut(peer, member, PacketKind::Datagram(0))
     }
 }

@@ -10,7 +10,7 @@ use gossip_core::Instant;
 /// A set of writes of one key: a bit for each.
 type Writes = u128;
 
-/// The number of writes of each key that fit.
+/// The maximum number of writes of each key.
 const MAX_WRITES: usize = Writes::BITS as usize;
 
 /// The writes of each key that a node knows.
@@ -20,7 +20,6 @@ pub(crate) type Known<const KEYS: usize> = [Writes; KEYS];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Op {
     Set,
-    /// Sets it for a time.
     SetWithTtl,
     Remove,
 }
@@ -36,7 +35,7 @@ struct Write {
 /// The outcome for a key, after all faults have ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// It is as the last write left it, or one of them.
+    /// The key reflects one of the last writes.
     Correct,
     /// A removed, expired or replaced value has reappeared, although a member knew that it was obsolete.
     Returned,
@@ -63,18 +62,18 @@ impl<const KEYS: usize> History<KEYS> {
         (next < MAX_WRITES).then_some(next as u8)
     }
 
-    /// Notes the next write of a key by a node that knows this.
+    /// Records the next write of a key, by a node that knows the writes in `known`.
     pub(crate) fn write(&mut self, known: &mut Known<KEYS>, key: usize, op: Op, at: Instant) {
         known[key] |= 1 << self.writes[key].len();
         self.writes[key].push(Write { at, op, knows: known[key] });
     }
 
-    /// Notes that a node has accepted a write.
+    /// Records that a node has accepted a write.
     pub(crate) fn accept(&self, known: &mut Known<KEYS>, key: usize, write: u8) {
         known[key] |= self.writes[key][usize::from(write)].knows;
     }
 
-    /// Notes that two nodes hold equal records. Each then has the other's tombstones that are younger than `age`,
+    /// Records that two nodes have equal stores. Each then has the other's tombstones that are younger than `age`,
     /// although no event reports that.
     pub(crate) fn share_tombstones(
         &self,
@@ -97,21 +96,25 @@ impl<const KEYS: usize> History<KEYS> {
         }
     }
 
-    /// Classifies a key that all members show with this write, or not at all. They know these writes
-    /// together.
+    /// Classifies a key. `shown` is the write that is visible on all members, if any, and `known` is the union of the
+    /// writes that they know.
     pub(crate) fn classify(&self, known: &Known<KEYS>, key: usize, shown: Option<u8>) -> Outcome {
         let Some(shown) = shown.map(usize::from) else {
             // A removal that the writer did not know of may have won, even if no member remembers it now.
-            let ends = self.select(key, |write| write.op != Op::Set);
-            let stays = self.select(key, |write| write.op == Op::Set && write.knows & ends == ends);
-            return if stays & known[key] == 0 { Outcome::Correct } else { Outcome::Lost };
+            let removals = self.select(key, |write| write.op != Op::Set);
+            let lasting =
+                self.select(key, |write| write.op == Op::Set && write.knows & removals == removals);
+            return if lasting & known[key] == 0 { Outcome::Correct } else { Outcome::Lost };
         };
         let later = self.select(key, |write| write.knows >> shown & 1 == 1) & !(1 << shown);
-        let has_ended = self.writes[key][shown].op == Op::SetWithTtl;
-        match later {
-            _ if has_ended || later & known[key] != 0 => Outcome::Returned,
-            0 => Outcome::Correct,
-            _ => Outcome::Forgotten,
+        // Every TTL has expired by the end of a run.
+        let has_expired = self.writes[key][shown].op == Op::SetWithTtl;
+        if has_expired || later & known[key] != 0 {
+            Outcome::Returned
+        } else if later == 0 {
+            Outcome::Correct
+        } else {
+            Outcome::Forgotten
         }
     }
 
@@ -136,7 +139,9 @@ mod tests {
     impl Members {
         fn after(writes: &[(usize, Op)]) -> Self {
             let mut members = Self { history: History::new(), known: Default::default() };
-            writes.iter().for_each(|&(member, op)| members.write(member, op));
+            for &(member, op) in writes {
+                members.write(member, op);
+            }
             members
         }
 
@@ -152,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn a_removed_key_returns_if_anybody_is_left_who_knows() {
+    fn reappearing_key_is_a_violation_only_if_a_survivor_knows_its_removal() {
         let mut members = Members::after(&[(0, Op::Set)]);
         members.history.accept(&mut members.known[1], 0, 0);
         members.write(0, Op::Remove);
@@ -165,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn any_write_wins_of_those_that_did_not_know_of_each_other() {
+    fn any_concurrent_write_may_win() {
         let members = Members::after(&[(0, Op::Set), (1, Op::Set)]);
         assert_eq!(
             [0, 1].map(|shown| members.outcome(&[0, 1], Some(shown))),
@@ -180,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_lost_unless_its_time_was_over_or_nobody_is_left_who_had_it() {
+    fn missing_value_is_lost_unless_it_expired_or_no_survivor_had_it() {
         let members = Members::after(&[(0, Op::Remove), (0, Op::Set)]);
         assert_eq!(members.outcome(&[0, 1], None), Outcome::Lost);
         assert_eq!(members.outcome(&[1], None), Outcome::Correct);

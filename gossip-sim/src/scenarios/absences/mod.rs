@@ -17,7 +17,7 @@ const STREAM: u64 = u64::MAX - 3;
 /// Number of different shared keys. The first always has a TTL.
 const KEYS: usize = 6;
 
-/// Time for which tombstones last, in seconds.
+/// The grace period for which tombstones are kept, in seconds.
 const GRACE: u64 = 20;
 
 /// Possible lengths of an absence or a cut, in seconds: up to nine times the grace period.
@@ -28,6 +28,9 @@ const CLOCK_SKEWS: [i64; 5] = [5, 300, 7_200, 30 * 86_400, 5 * 365 * 86_400];
 
 /// Number of machines that may be replaced.
 const MAX_REPLACEMENTS: usize = 5;
+
+/// Number of attempts to inject a fault.
+const FAULTS: usize = 30;
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -47,7 +50,7 @@ const SECOND: Duration = Duration::from_secs(1);
 #[must_use]
 pub fn random_absences(seed: u64) -> usize {
     let mut scenario = Scenario::new(seed);
-    for _ in 0..30 {
+    for _ in 0..FAULTS {
         scenario.inject_fault();
         for _ in 0..scenario.draw(1..40) {
             scenario.run();
@@ -63,12 +66,12 @@ pub fn random_absences(seed: u64) -> usize {
 #[derive(Default)]
 struct Machine {
     known: Known<KEYS>,
-    /// The things that it knew, by its own clock. Its keys file cannot know more.
+    /// What it knew at earlier times, by its own clock. A keys file holds no more than was known when it was written.
     past: Vec<(Instant, Known<KEYS>)>,
     backup: Option<KeysFile>,
     /// The end of its absence.
     back_at: Option<Instant>,
-    /// Whether another has replaced it for good.
+    /// Whether another machine has replaced it permanently.
     is_replaced: bool,
 }
 
@@ -120,7 +123,7 @@ impl Scenario {
         choices[self.draw(0..choices.len())]
     }
 
-    /// Returns the time after one of the usual lengths.
+    /// Draws the time at which a fault that begins now ends.
     fn draw_end(&mut self) -> Instant {
         self.sim.now() + Duration::from_secs(self.one_of(&FAULT_DURATIONS))
     }
@@ -143,7 +146,8 @@ impl Scenario {
             14 => self.crash_all(),
             15 => self.machines[node].backup = self.sim.keys_file(node).cloned(),
             16 | 17 => {
-                let ahead = self.one_of(&CLOCK_SKEWS) * self.one_of(&[1, -1]);
+                let skew = self.one_of(&CLOCK_SKEWS);
+                let ahead = skew * self.one_of(&[1, -1]);
                 self.sim.apply(&Fault::WallClock { node, ahead });
             }
             _ => self.sim.apply(&Fault::WallClock { node, ahead: 0 }),
@@ -169,7 +173,7 @@ impl Scenario {
         self.record_known(node);
     }
 
-    /// Takes all machines down together. Clocks without a battery are slow when they come back.
+    /// Takes all machines down together. Wall clocks without a battery are behind when they come back.
     fn crash_all(&mut self) {
         for node in 0..self.machines.len() {
             if self.machines[node].is_replaced {
@@ -209,8 +213,8 @@ impl Scenario {
 
     /// Gives all running nodes the current list of hosts as seeds, as DNS would.
     fn update_seeds(&mut self) {
-        let is_there = |node: &usize| !self.machines[*node].is_replaced;
-        let all: Vec<usize> = (0..self.machines.len()).filter(is_there).collect();
+        let is_in_service = |node: &usize| !self.machines[*node].is_replaced;
+        let all: Vec<usize> = (0..self.machines.len()).filter(is_in_service).collect();
         for &node in &all {
             if self.sim.is_running(node) || !self.sim.has_process(node) {
                 self.sim.set_seeds(node, all.iter().copied());
@@ -234,29 +238,28 @@ impl Scenario {
             if self.machines[node].back_at.take_if(|at| *at <= until).is_none() {
                 continue;
             }
-            match self.sim.has_process(node) {
-                true => self.sim.resume(node),
-                false => {
-                    let protocols = self.mix.draw();
-                    self.restart(node, protocols);
-                }
+            if self.sim.has_process(node) {
+                self.sim.resume(node);
+            } else {
+                let protocols = self.mix.draw();
+                self.restart(node, protocols);
             }
             self.update_seeds();
         }
     }
 
-    /// Restarts a node. Without keys, its keys file and what that knows wait for a later generation.
+    /// Restarts a node. If it has no key-value store now, its keys file is kept for a later generation.
     fn restart(&mut self, node: usize, protocols: Protocols) {
         self.sim.set_protocols(node, protocols);
         self.sim.restart(node);
     }
 
-    /// Returns whether a node runs, and has keys.
+    /// Returns whether a node is running and has a key-value store.
     fn can_write(&self, node: usize) -> bool {
         self.sim.is_running(node) && self.sim.has_keys(node)
     }
 
-    /// Notes which writes the nodes have accepted.
+    /// Records which writes the nodes have accepted.
     fn observe(&mut self) {
         let running: Vec<usize> =
             (0..self.machines.len()).filter(|&node| self.can_write(node)).collect();
@@ -267,19 +270,22 @@ impl Scenario {
                 }
             }
         }
-        let (now, age) = (self.sim.now(), Duration::from_secs(GRACE / 2));
+        let now = self.sim.now();
+        let age = Duration::from_secs(GRACE / 2);
         let fingerprint = |node: usize| self.sim.node(node).keys().shared_fingerprint();
         let fingerprints: Vec<u64> = running.iter().map(|&node| fingerprint(node)).collect();
-        for (place, &other) in running.iter().enumerate() {
-            for (before, &one) in running[..place].iter().enumerate() {
-                if fingerprints[before] == fingerprints[place]
+        for (index, &other) in running.iter().enumerate() {
+            for (before, &one) in running[..index].iter().enumerate() {
+                if fingerprints[before] == fingerprints[index]
                     && let Ok([one, other]) = self.machines.get_disjoint_mut([one, other])
                 {
                     self.history.share_tombstones(&mut one.known, &mut other.known, now, age);
                 }
             }
         }
-        running.into_iter().for_each(|node| self.record_known(node));
+        for node in running {
+            self.record_known(node);
+        }
     }
 
     fn record_known(&mut self, node: usize) {
@@ -289,12 +295,12 @@ impl Scenario {
         }
     }
 
-    /// Returns which write of a key a node shows. Its number is the value.
+    /// Returns which write of a key is visible on a node. Each write stores its own number as the value.
     fn visible_write(&self, node: usize, key: usize) -> Option<u8> {
         self.sim.node(node).keys().get_shared(&[key as u8])?.value.first().copied()
     }
 
-    /// Lets some nodes write.
+    /// Sets or removes a key on some of the nodes.
     fn write(&mut self) {
         for node in 0..self.machines.len() {
             if !self.can_write(node) || self.draw(0..self.write_interval) != 0 {
@@ -307,31 +313,42 @@ impl Scenario {
         }
     }
 
-    /// Lets a node set or remove a key of its own. The invariants that are checked at every event cover it.
+    /// Sets or removes a node-owned key. The invariants that are checked at every event cover it.
     fn write_own(&mut self, node: usize) {
-        let (key, value) = ([self.draw(0..2) as u8], [self.draw(0..256) as u8]);
+        let key = [self.draw(0..2) as u8];
+        let value = [self.draw(0..256) as u8];
         let removes = self.draw(0..2) == 0;
-        // There is room for a few keys.
-        _ = self.sim.command(node, |node, now| match removes {
-            true => node.remove_key(now, Scope::Own, &key).map(|_| ()),
-            false => node.set_key(now, Scope::Own, &key, &value, None),
+        // The store has room for these few keys.
+        self.sim.command(node, |node, now| {
+            if removes {
+                _ = node.remove_key(now, Scope::Own, &key);
+            } else {
+                _ = node.set_key(now, Scope::Own, &key, &value, None);
+            }
         });
     }
 
-    /// Lets a node set or remove a shared key, and adds it to the history.
+    /// Sets or removes a shared key on a node, and adds the write to the history.
     fn write_shared(&mut self, node: usize) {
-        let (key, removes) = (self.draw(0..KEYS), self.draw(0..20) < 9);
+        let key = self.draw(0..KEYS);
+        let removes = self.draw(0..20) < 9;
         let Some(number) = self.history.next(key) else { return };
-        let ttl = (key == 0).then(|| Duration::from_secs(10 + self.random.below(GRACE)));
-        let op = match ttl {
-            _ if removes => Op::Remove,
-            Some(_) => Op::SetWithTtl,
-            None => Op::Set,
+        let ttl =
+            if key == 0 { Some(Duration::from_secs(10 + self.random.below(GRACE))) } else { None };
+        let op = if removes {
+            Op::Remove
+        } else if ttl.is_some() {
+            Op::SetWithTtl
+        } else {
+            Op::Set
         };
         let name = [key as u8];
-        let written = self.sim.command(node, |node, now| match removes {
-            true => node.remove_key(now, Scope::Shared, &name),
-            false => node.set_key(now, Scope::Shared, &name, &[number], ttl).map(|()| true),
+        let written = self.sim.command(node, |node, now| {
+            if removes {
+                node.remove_key(now, Scope::Shared, &name)
+            } else {
+                node.set_key(now, Scope::Shared, &name, &[number], ttl).map(|()| true)
+            }
         });
         if written == Ok(true) {
             let known = &mut self.machines[node].known;
@@ -340,7 +357,7 @@ impl Scenario {
         }
     }
 
-    /// Ends all faults, and runs until all agree and the last TTL is over.
+    /// Ends all faults, and runs until the cluster has converged and the last TTL has expired.
     fn end(&mut self) {
         for node in 0..self.machines.len() {
             self.sim.apply(&Fault::WallClock { node, ahead: 0 });
@@ -353,7 +370,9 @@ impl Scenario {
         }
         self.sim.run_until_all_know_all(Duration::from_secs(120));
         self.sim.run_until_converged(Duration::from_secs(60));
-        (0..2 * GRACE).for_each(|_| self.run());
+        for _ in 0..2 * GRACE {
+            self.run();
+        }
         self.sim.assert_converged();
     }
 
@@ -363,7 +382,9 @@ impl Scenario {
         let Some(&first) = present.first() else { return Outcome::Correct };
         let mut known = Known::default();
         for machine in present.iter().map(|&node| &self.machines[node]) {
-            known.iter_mut().zip(machine.known).for_each(|(all, one)| *all |= one);
+            for (all, one) in known.iter_mut().zip(machine.known) {
+                *all |= one;
+            }
         }
         let outcome = self.history.classify(&known, key, self.visible_write(first, key));
         assert!(

@@ -8,7 +8,7 @@ use crate::{App, Cx};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// The own keys, which it writes in every round.
+/// The node-owned keys, which it writes in every round.
 const KEYS: [&str; 4] = ["count/0", "count/1", "count/2", "count/3"];
 
 /// Number of rounds between two writes of its shared key.
@@ -37,7 +37,9 @@ impl App for Counter {
     fn on_timeout(&mut self, cx: &mut Cx<'_>) {
         self.next = Some(cx.now() + INTERVAL);
         self.rounds += 1;
-        KEYS.iter().for_each(|key| self.write(cx, Scope::Own, key));
+        for key in KEYS {
+            self.write(cx, Scope::Own, key);
+        }
         if self.rounds.is_multiple_of(SHARED_EVERY) {
             self.write(cx, Scope::Shared, &format!("total/{}", cx.index()));
         }

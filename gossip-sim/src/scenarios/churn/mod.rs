@@ -1,11 +1,11 @@
-//! Random churn, long splits and busy writers together, in a small cluster whose members write keys.
+//! Random churn, long partitions and busy writers together, in a small cluster whose members write keys.
 
 mod counter;
 mod recovery;
 
 use std::time::Duration;
 
-use gossip_core::{Config, Local, Scope};
+use gossip_core::{CommandError, Config, Local, Scope};
 
 use super::mix::Mix;
 use crate::random::Random;
@@ -24,26 +24,32 @@ const GRACE: Duration = Duration::from_secs(40);
 /// `keys.max`, scaled down so that busy writers reach the bounds that derive from it.
 const MAX_KEYS: u32 = 128;
 
-/// Time between two replacements of members, and the possible numbers of them in an episode.
+const EPISODES: usize = 2;
+
+/// The length of a step. Each step may replace members.
 const STEP: Duration = Duration::from_secs(5);
+/// The possible numbers of steps in an episode.
 const STEPS: [usize; 4] = [2, 6, 14, 20];
 
-const LEASE: &[u8] = b"lease";
+/// The key that has a TTL.
+const EXPIRING_KEY: &[u8] = b"lease";
 
-/// The keys, both shared and owned. A key has its TTL in every write, as the guarantees ask.
+const SECONDS_PER_DAY: i64 = 86_400;
+
+/// The keys, both shared and owned. Every write of a key has the same TTL, as the guarantees require.
 const KEYS: [(&[u8], Option<Duration>); 6] = [
     (b"a", None),
     (b"b", None),
     (b"c", None),
     (b"d", None),
     (b"e", None),
-    (LEASE, Some(Duration::from_secs(30))),
+    (EXPIRING_KEY, Some(Duration::from_secs(30))),
 ];
 
-/// Members are in these zones in turn, if the run has zones.
+/// Members are assigned to these zones round-robin, if the run has zones.
 const ZONES: [&str; 3] = ["eu/a", "eu/b", "us/a"];
 
-/// Milliseconds from each zone to each.
+/// The one-way delay between each pair of zones, in milliseconds.
 const DISTANCES: [[u64; 3]; 3] = [[0, 1, 40], [1, 0, 40], [40, 40, 0]];
 
 /// Runs a randomised test of convergence under churn, long partitions and heavy writes.
@@ -67,7 +73,7 @@ const DISTANCES: [[u64; 3]; 3] = [[0, 1, 40], [1, 0, 40], [40, 40, 0]];
 /// - A key does not reflect its [last write](Sim::check_writes).
 pub fn random_churn(seed: u64, describe: fn(usize) -> Local<u32>) {
     let mut run = Run::new(seed, describe);
-    for _ in 0..2 {
+    for _ in 0..EPISODES {
         run.episode();
         if let Err(error) = run.recover() {
             panic!("seed {seed}, {} us: {error}", run.sim.now().as_micros());
@@ -84,7 +90,7 @@ struct Run {
     has_zones: bool,
     /// The running members, the oldest first.
     members: Vec<usize>,
-    /// The nodes on one side of the split.
+    /// The nodes on one side of the partition.
     minority: Vec<usize>,
     /// The number of values written, which makes each new one unique.
     values: u64,
@@ -104,15 +110,14 @@ impl Run {
         if has_zones {
             sim.set_distances(|from, to| Duration::from_millis(DISTANCES[from % 3][to % 3]));
         }
-        let (members, minority) = (Vec::new(), Vec::new());
         let mut run = Self {
             sim,
             random,
             mix: Mix::new(seed),
             describe,
             has_zones,
-            members,
-            minority,
+            members: Vec::new(),
+            minority: Vec::new(),
             values: 0,
             was_skewed: false,
         };
@@ -134,8 +139,8 @@ impl Run {
     }
 
     fn any_member(&mut self) -> usize {
-        let place = self.draw(self.members.len());
-        self.members[place]
+        let index = self.draw(self.members.len());
+        self.members[index]
     }
 
     fn episode(&mut self) {
@@ -146,14 +151,17 @@ impl Run {
         self.sim.run_for(STEP);
         self.disconnect();
         if self.one_in(3) {
-            (0..2).for_each(|_| self.start_counter());
+            for _ in 0..2 {
+                self.start_counter();
+            }
         }
         self.write(3);
         // The odds against a replacement in a step: from rare to continuous churn.
         let odds = [8, 2, 1][self.draw(3)];
         for _ in 0..STEPS[self.draw(STEPS.len())] {
-            let writes = self.one_in(4);
-            self.write(writes.into());
+            if self.one_in(4) {
+                self.write(1);
+            }
             self.sim.run_for(STEP);
             if self.one_in(odds) {
                 self.replace_oldest();
@@ -167,27 +175,32 @@ impl Run {
         self.sim.heal();
         self.sim.run_for(STEP);
         self.members = self.sim.present().collect();
-        self.members.iter().for_each(|&node| self.sim.resume(node));
+        for &node in &self.members {
+            self.sim.resume(node);
+        }
         self.update_seeds();
-        let found = self.sim.run_until(60 * SECOND, Sim::all_know_all);
-        found.ok_or("the members did not reconnect within a minute")?;
-        recovery::check_keys_settle(&mut self.sim)?;
-        self.members.clone().into_iter().for_each(|node| self.stop_counter(node));
+        if self.sim.run_until(60 * SECOND, Sim::all_know_all).is_none() {
+            return Err("the members did not reconnect within a minute".into());
+        }
+        recovery::check_keys_converge(&mut self.sim)?;
+        for node in self.members.clone() {
+            self.stop_counter(node);
+        }
         recovery::check_stays_converged(&mut self.sim)
     }
 
-    /// Lets a member write a shared key while its wall clock is a day ahead.
+    /// Writes a shared key on a member while its wall clock is a day ahead.
     fn skew_clock(&mut self) {
         let node = self.any_member();
         self.was_skewed = true;
-        self.sim.apply(&Fault::WallClock { node, ahead: 86_400 });
+        self.sim.apply(&Fault::WallClock { node, ahead: SECONDS_PER_DAY });
         self.sim.run_for(STEP);
         _ = self.with_cx(node, |cx| cx.set_key(Scope::Shared, b"skewed", b"", None));
         self.sim.apply(&Fault::WallClock { node, ahead: 0 });
         self.sim.run_for(STEP);
     }
 
-    /// Splits the cluster, or lets a member sleep.
+    /// Partitions the cluster, or puts a member to sleep.
     fn disconnect(&mut self) {
         if self.one_in(3) {
             let node = self.any_member();
@@ -197,7 +210,7 @@ impl Run {
             }
             self.members.retain(|&member| member != node);
             // TTLs stop with the clock, and an owner restores the keys that it still holds.
-            _ = self.with_cx(node, |cx| cx.remove_key(Scope::Own, LEASE));
+            _ = self.with_cx(node, |cx| cx.remove_key(Scope::Own, EXPIRING_KEY));
             self.sim.run_for(SECOND);
             self.sim.sleep(node);
         } else {
@@ -218,8 +231,10 @@ impl Run {
         self.sim.call(node, |counter: &mut Counter, _| counter.next = None);
     }
 
-    /// Replaces the oldest members of one side by fresh ones, one or two at once. Two members stay, and one of them
-    /// has the shared keys of each that goes: otherwise the guarantees allow a loss.
+    /// Replaces the one or two oldest members on one side of the partition.
+    ///
+    /// At least two members stay, and the shared keys of each replaced member must be on one of them. Otherwise the
+    /// guarantees allow a loss.
     fn replace_oldest(&mut self) {
         let any = self.any_member();
         let is_minority = self.minority.contains(&any);
@@ -227,17 +242,22 @@ impl Run {
         side.retain(|node| self.minority.contains(node) == is_minority);
         let count = (1 + self.draw(2)).min(side.len().saturating_sub(2));
         let (going, staying) = side.split_at(count);
-        let keys = |node: usize| {
+        let fingerprint = |node: usize| {
             self.sim.has_keys(node).then(|| self.sim.node(node).keys().shared_fingerprint())
         };
-        let is_held =
-            |node| keys(node).is_none() || staying.iter().any(|&it| keys(it) == keys(node));
-        if count == 0 || !going.iter().all(|&node| is_held(node)) {
+        let is_replicated = |node| {
+            fingerprint(node).is_none()
+                || staying.iter().any(|&other| fingerprint(other) == fingerprint(node))
+        };
+        if count == 0 || !going.iter().all(|&node| is_replicated(node)) {
             return;
         }
         // A newcomer on a side without keys would write without knowing the earlier writes.
         let has_keys = staying.iter().any(|&node| self.sim.has_keys(node));
-        let fresh: Vec<usize> = going.iter().map(|&node| self.replace(node, has_keys)).collect();
+        let mut fresh = Vec::new();
+        for &node in going {
+            fresh.push(self.replace(node, has_keys));
+        }
         self.update_seeds();
         // An application that writes at startup first waits for a peer.
         let has_peer = |sim: &Sim| staying.iter().any(|&node| sim.knows(fresh[0], node));
@@ -246,7 +266,7 @@ impl Run {
         }
     }
 
-    /// Lets a member crash or leave, and returns a fresh one on its side of the split.
+    /// Crashes a member or makes it leave. Returns its replacement, which is on the same side of the partition.
     fn replace(&mut self, node: usize, may_have_keys: bool) -> usize {
         self.stop_counter(node);
         let fault = if self.one_in(2) { Fault::Crash(node) } else { Fault::Leave(node) };
@@ -266,18 +286,18 @@ impl Run {
         let node = self.sim.len();
         let zone = self.has_zones.then_some(("zone", ZONES[node % 3]));
         self.members.push(node);
-        // The description may have a keyring.
+        // `describe` may set a keyring, which needs encryption.
         self.sim.add_with((self.describe)(node).tags(zone), config(), protocols.seal(true))
     }
 
-    /// Makes the running members each other's seeds, as a name server does.
+    /// Makes the running members each other's seeds, as DNS would.
     fn update_seeds(&mut self) {
         for &node in &self.members {
             self.sim.set_seeds(node, self.members.iter().copied());
         }
     }
 
-    /// Lets random members write.
+    /// Writes `count` times, each time on a random member.
     fn write(&mut self, count: usize) {
         for _ in 0..count {
             let node = self.any_member();
@@ -285,7 +305,7 @@ impl Run {
         }
     }
 
-    /// Lets a member remove a key, set it to the value that it holds, or set it to one or two new values.
+    /// Removes a key on a member, sets it to its current value, or sets it to one or two new values.
     fn write_at(&mut self, node: usize) {
         if !self.sim.has_keys(node) {
             return;
@@ -302,13 +322,22 @@ impl Run {
             (Some(held), 2) => vec![held],
             _ => (0..1 + self.draw(2)).map(|_| self.new_value()).collect(),
         };
-        let written = self.with_cx(node, |cx| match values.is_empty() {
-            true => cx.remove_key(scope, key).map(|_| ()),
-            false => values.iter().try_for_each(|value| cx.set_key(scope, key, value, ttl)),
+        let written = self.with_cx(node, |cx| {
+            if values.is_empty() {
+                cx.remove_key(scope, key)?;
+            }
+            for value in &values {
+                cx.set_key(scope, key, value, ttl)?;
+            }
+            Ok::<(), CommandError>(())
         });
-        written.unwrap_or_else(|error| self.sim.fail(node, &format!("write failed: {error}")));
-        // Wall clocks order writes by the millisecond, and clocks that run on from a stamp as exactly as it spread.
-        let pause = if self.was_skewed { 1_000 } else { 2 } + self.random.below(500);
+        if let Err(error) = written {
+            self.sim.fail(node, &format!("write failed: {error}"));
+        }
+        // Wall clocks order writes that are a millisecond apart. After a skew, the nodes' clocks run on from the skewed
+        // timestamp, so they differ by the time that it took to spread.
+        let min_pause = if self.was_skewed { 1_000 } else { 2 };
+        let pause = min_pause + self.random.below(500);
         self.sim.run_for(Duration::from_millis(pause));
     }
 

@@ -11,7 +11,7 @@ use crate::Sim;
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Checks that each member reports its keys as converged at some moment, even while others write.
-pub(super) fn check_keys_settle(sim: &mut Sim) -> Result<(), String> {
+pub(super) fn check_keys_converge(sim: &mut Sim) -> Result<(), String> {
     let mut waiting: Vec<usize> = sim.present().collect();
     sim.run_until(CONVERGENCE_TIMEOUT, |sim| {
         waiting.retain(|&node| !sim.node(node).keys().is_settled());
@@ -21,23 +21,26 @@ pub(super) fn check_keys_settle(sim: &mut Sim) -> Result<(), String> {
     Err(format!("the keys of node {node} did not converge within {CONVERGENCE_TIMEOUT:?}"))
 }
 
-/// Checks that the members converge on the last writes, and watches them for a whole retention:
-/// members that date a death differently disagree only once the first of them forgets it.
+/// Checks that the members converge on the last writes, and stay converged for a whole retention period.
+///
+/// Members that record different times for a death disagree only once the first of them forgets the dead member.
 pub(super) fn check_stays_converged(sim: &mut Sim) -> Result<(), String> {
     let end = sim.now() + RETENTION + CONVERGENCE_TIMEOUT;
-    let (mut since, mut common) = (sim.now(), None);
+    let mut since = sim.now();
+    let mut common = None;
     loop {
         sim.run_for(SECOND);
         // Dropping an expired record is a change, after which the members converge again.
         let any = sim.present().find(|&node| sim.has_keys(node)).map(|node| sim.node(node));
         let state = any.map(|node| (node.fingerprint(), node.keys().fingerprint()));
         if state != common && sim.now() < end && sim.converged().is_ok() {
-            (since, common) = (sim.now(), state);
+            since = sim.now();
+            common = state;
         }
         if disagree_on_dead_signer(sim) && sim.now() < end {
             since = sim.now();
         }
-        match check_settled(sim) {
+        match check_reports_convergence(sim) {
             Ok(()) => {
                 since = sim.now();
                 sim.check_writes()?;
@@ -54,7 +57,7 @@ pub(super) fn check_stays_converged(sim: &mut Sim) -> Result<(), String> {
 }
 
 /// Checks that all members have equal fingerprints, and report that they have converged.
-fn check_settled(sim: &Sim) -> Result<(), String> {
+fn check_reports_convergence(sim: &Sim) -> Result<(), String> {
     sim.converged()?;
     let is_settled = |node| sim.node(node).is_settled() && sim.node(node).keys().is_settled();
     let Some(node) = sim.present().find(|&node| !is_settled(node)) else { return Ok(()) };

@@ -6,13 +6,16 @@ use std::time::Duration;
 use super::history::{Gap, History, Message, Process, SAMPLE_INTERVAL};
 use super::{MIN_RETENTION, WINDOW};
 
-/// The time in reach of a member with a message after which a subscriber must have fetched it.
+/// A subscriber must have fetched a message once it could reach a member that has it for this long.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// One gap in this many may be false, which is 2%.
+const GAPS_PER_FALSE_GAP: usize = 50;
 
 /// The number of false gaps allowed on top of 2%, because a run may have very few gaps in total.
 const TOLERATED_FALSE_GAPS: usize = 3;
 
-/// Fewer bytes than a fragment holds. On a node each fragment takes a sequence number.
+/// A lower bound on the bytes in a fragment. On a node each fragment takes a sequence number.
 const FRAGMENT: usize = 800;
 
 /// The outcome of a [`random_deliveries`](crate::random_deliveries) run, summed over the processes that are running at
@@ -32,8 +35,9 @@ pub struct DeliveryCounts {
     pub false_gaps: usize,
 }
 
-/// Checks a history in which members may have had to forget publishers, or not. The error counts each kind of
-/// violation, and describes its first case.
+/// Checks a history. `may_forget` is whether members may have had to evict publishers.
+///
+/// The error counts each kind of violation, and describes its first case.
 pub(super) fn check(history: &History, may_forget: bool) -> Result<DeliveryCounts, String> {
     let mut checker =
         Checker { history, counts: DeliveryCounts::default(), violations: BTreeMap::new() };
@@ -54,7 +58,7 @@ pub(super) fn check(history: &History, may_forget: bool) -> Result<DeliveryCount
     let violations =
         violations.iter().map(|(kind, (count, first))| format!("{count} {kind} (first: {first})"));
     let mut violations: Vec<String> = violations.collect();
-    if counts.false_gaps > TOLERATED_FALSE_GAPS + counts.gaps / 50 {
+    if counts.false_gaps > TOLERATED_FALSE_GAPS + counts.gaps / GAPS_PER_FALSE_GAP {
         violations.push(format!("{} false gaps", counts.false_gaps));
     }
     if violations.is_empty() {
@@ -73,7 +77,8 @@ struct Checker<'a> {
 
 impl Checker<'_> {
     fn add_violation(&mut self, kind: &'static str, describe: impl FnOnce() -> String) {
-        self.violations.entry(kind).or_insert_with(|| (0, describe())).0 += 1;
+        let (count, _) = self.violations.entry(kind).or_insert_with(|| (0, describe()));
+        *count += 1;
     }
 
     fn add_message_violation(&mut self, kind: &'static str, subscriber: &Process, index: usize) {
@@ -130,8 +135,8 @@ impl History {
             || self.current.iter().any(|&process| knows(&self.processes[process]))
     }
 
-    /// Returns whether a gap that was reported at some time may name a message or one of its fragments. The topic does
-    /// not count, since a node cannot know that of a message which it missed.
+    /// Returns whether a gap reported at time `reported` may cover a message or one of its fragments. The topic is
+    /// ignored, because a node cannot know the topic of a message that it missed.
     fn may_cover(&self, reported: Duration, gap: &Gap, index: usize) -> bool {
         let Message { process, sequence, len, at, .. } = self.messages[index];
         let Process { member, generation, .. } = self.processes[process];
@@ -155,15 +160,18 @@ impl History {
         if subscriber.forgot.get(&topic).is_some_and(|&reported| at < reported) {
             return true;
         }
-        subscriber.gaps.iter().enumerate().any(|(place, (reported, gap))| {
-            gap.topic == topic
+        for (position, (reported, gap)) in subscriber.gaps.iter().enumerate() {
+            let covers = gap.topic == topic
                 && gap.numbers.contains(&sequence)
-                && self.may_cover(*reported, gap, index)
-                && used.insert((place, sequence))
-        })
+                && self.may_cover(*reported, gap, index);
+            if covers && used.insert((position, sequence)) {
+                return true;
+            }
+        }
+        false
     }
 
-    /// Returns whether a process with a message was in reach of a subscriber for long enough, while it kept it.
+    /// Returns whether a subscriber could reach a process that retained the message for longer than [`FETCH_TIMEOUT`].
     fn was_reachable(&self, subscriber: &Process, index: usize) -> bool {
         let expiry = self.messages[index].at + MIN_RETENTION;
         let sample =
@@ -198,13 +206,14 @@ mod tests {
     use super::super::history::{Report, Sample};
     use super::*;
 
-    /// Returns the history of two nodes, in reach or apart, in which node 0 has published and reported two messages.
+    /// Returns the history of two connected or partitioned nodes. Node 0 has published and reported two messages.
     fn history(is_reachable: bool) -> History {
         let mut history = History::new(2, true);
         let groups = vec![0, usize::from(!is_reachable)];
         let sample = Sample { groups, unreachable: None, first_fetchable: vec![0, 0] };
         history.samples = vec![sample; 200];
-        (1..=2).for_each(|sequence| publish(&mut history, sequence));
+        publish(&mut history, 1);
+        publish(&mut history, 2);
         history
     }
 
@@ -217,9 +226,11 @@ mod tests {
         Report::Gap(Gap { publisher: 0, generation: None, topic: 0, numbers: first..=last })
     }
 
-    /// Lets node 1 report. Returns the first kind of violation, with its count.
+    /// Adds reports of node 1. Returns the first kind of violation, with its count.
     fn outcome(mut history: History, reports: impl IntoIterator<Item = Report>) -> String {
-        reports.into_iter().for_each(|report| history.on_report(1, report));
+        for report in reports {
+            history.on_report(1, report);
+        }
         let error = check(&history, true).err().unwrap_or_default();
         error.split(['(', ';']).next().unwrap().trim().into()
     }
@@ -242,7 +253,9 @@ mod tests {
     #[test]
     fn leaf_must_fetch_what_was_published_after_a_hub_started() {
         let mut history = history(true);
-        history.samples.iter_mut().for_each(|sample| sample.first_fetchable[1] = 1);
+        for sample in &mut history.samples {
+            sample.first_fetchable[1] = 1;
+        }
         assert_eq!(outcome(history, [gap(1, 2)]), "1 not fetched");
     }
 
@@ -254,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn restart_excuses_what_no_survivor_knows_and_what_is_overtaken() {
+    fn restart_excuses_messages_that_are_unknown_or_overtaken() {
         let restarted = |is_reachable| {
             let mut history = History { now: MIN_RETENTION, ..history(is_reachable) };
             history.on_restart(0);

@@ -64,7 +64,7 @@ pub(super) struct Process {
 /// Who could reach whom at one time.
 #[derive(Clone)]
 pub(super) struct Sample {
-    /// By member: a number that it shares with the members in its reach.
+    /// By member: the id of its connected component.
     pub(super) groups: Vec<usize>,
     /// A node with an unreachable address. It can fetch messages, but no member can fetch from it.
     pub(super) unreachable: Option<usize>,
@@ -110,7 +110,7 @@ impl History {
         SAMPLE_INTERVAL * self.samples.len() as u32 <= self.now
     }
 
-    /// Returns a payload that names the next message.
+    /// Returns a payload that begins with the index of the next message.
     pub(super) fn next_payload(&self, len: usize) -> Vec<u8> {
         let mut payload = (self.messages.len() as u32).to_le_bytes().to_vec();
         payload.resize(len, 0);
@@ -122,7 +122,7 @@ impl History {
         self.messages.push(Message { process, topic, sequence, len, at: self.now });
     }
 
-    /// Notes that the process of a member publishes and reports nothing from now on.
+    /// Records that a member's process publishes and reports nothing from now on.
     pub(super) fn on_end(&mut self, member: usize) {
         self.processes[self.current[member]].ended = Some(self.now);
     }
@@ -130,8 +130,8 @@ impl History {
     pub(super) fn on_restart(&mut self, member: usize) {
         self.on_end(member);
         let before = std::mem::replace(&mut self.current[member], self.processes.len());
-        let (generation, first_expected) =
-            (self.processes[before].generation + 1, self.messages.len());
+        let generation = self.processes[before].generation + 1;
+        let first_expected = self.messages.len();
         self.processes.push(Process { member, generation, first_expected, ..Process::default() });
     }
 
@@ -143,7 +143,8 @@ impl History {
                 let source = if self.are_nodes { self.processes[process].member } else { process };
                 let subscriber = &mut self.processes[subscriber];
                 let latest = subscriber.latest.entry((source, topic)).or_default();
-                if subscriber.messages.insert(index, self.now).is_some() || *latest > index {
+                let is_duplicate = subscriber.messages.insert(index, self.now).is_some();
+                if is_duplicate || *latest > index {
                     subscriber.out_of_order.push(index);
                 }
                 *latest = index.max(*latest);

@@ -17,7 +17,7 @@ pub(crate) use plan::{Change, Plan, TOPICS};
 /// The time for which members keep a message.
 const WINDOW: Duration = Duration::from_secs(30);
 
-/// The time after its publication for which a message is surely kept.
+/// The time after its publication for which a message is certain to be retained.
 const MIN_RETENTION: Duration = Duration::from_secs(25);
 
 /// The longest time that members may take to find each other after the last fault. A node that was unreachable may
@@ -29,7 +29,7 @@ const QUIET_PERIOD: Duration = Duration::from_secs(90);
 
 /// The members of a run, nodes or a swarm, and their network.
 pub(crate) trait Members {
-    /// Whether messages have topics, and events name no generation, as on a node.
+    /// Whether messages have topics, and events do not identify the generation, as on a node.
     const ARE_NODES: bool;
 
     /// Publishes in order. Returns the sequence number, unless the member refuses.
@@ -43,7 +43,7 @@ pub(crate) trait Members {
     /// Returns the reports since the last call, each with its member.
     fn take_reports(&mut self) -> Vec<(usize, Report)>;
 
-    /// Returns whether the present process of a member takes part in messages to all.
+    /// Returns whether a member's current process has topics.
     fn subscribes(&self, _member: usize) -> bool {
         true
     }
@@ -61,7 +61,9 @@ pub(crate) trait Members {
 pub(crate) fn run<M: Members>(plan: &Plan, members: M) -> DeliveryCounts {
     let mut run =
         Run { members, history: History::new(plan.members, M::ARE_NODES), unreachable: None };
-    (0..plan.members).for_each(|member| run.note_start(member));
+    for member in 0..plan.members {
+        run.note_start(member);
+    }
     for (at, action) in &plan.actions {
         run.run_to(*at);
         run.perform(action);
@@ -83,7 +85,7 @@ pub(crate) fn run<M: Members>(plan: &Plan, members: M) -> DeliveryCounts {
 struct Run<M> {
     members: M,
     history: History,
-    /// The node whose address leads nowhere. In a swarm, its peers still reach a member behind a NAT.
+    /// The node that advertises an unreachable address. In a swarm, its peers still reach a member behind a NAT.
     unreachable: Option<usize>,
 }
 
@@ -134,7 +136,8 @@ impl<M: Members> Run<M> {
     fn are_subscribers_connected(&self) -> bool {
         let groups = self.groups();
         let mut subscribers = (0..groups.len()).filter(|&member| self.members.subscribes(member));
-        subscribers.next().is_none_or(|first| subscribers.all(|member| groups[member] == first))
+        let Some(first) = subscribers.next() else { return true };
+        subscribers.all(|member| groups[member] == first)
     }
 
     fn collect_reports(&mut self) {
@@ -167,14 +170,19 @@ impl<M: Members> Run<M> {
         is_connected(one, other) && is_connected(other, one)
     }
 
-    /// Returns for each member the lowest one in its reach: a chain of subscribers that are connected leads there.
+    /// Returns the connected component of each member, identified by the lowest index in it.
     fn groups(&self) -> Vec<usize> {
         let mut groups: Vec<usize> = (0..self.history.current.len()).collect();
         for one in 0..groups.len() {
             for other in 0..one {
-                let (low, high) = (groups[one].min(groups[other]), groups[one].max(groups[other]));
+                let low = groups[one].min(groups[other]);
+                let high = groups[one].max(groups[other]);
                 if low != high && self.are_connected(one, other) {
-                    groups.iter_mut().filter(|group| **group == high).for_each(|it| *it = low);
+                    for group in &mut groups {
+                        if *group == high {
+                            *group = low;
+                        }
+                    }
                 }
             }
         }

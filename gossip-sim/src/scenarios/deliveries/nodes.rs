@@ -10,11 +10,11 @@ use crate::{Fault, Network, Protocols, Sim, SimConfig};
 
 const TOPIC_NAMES: [&str; TOPICS] = ["orders", "prices"];
 
-/// Members are in these zones in turn, if the run has zones. The last one is far from the others.
+/// Members are assigned to these zones round-robin, if the run has zones. The last one is far from the others.
 const ZONES: [&str; 3] = ["eu/a", "eu/b", "us/a"];
 const FAR_ZONE_LATENCY: Duration = Duration::from_millis(40);
 
-/// The number of nodes that are the seeds of all: the first ones.
+/// The number of seeds. The first nodes are the seeds of all nodes.
 const SEEDS: usize = 3;
 
 /// An address at which there is no node.
@@ -60,22 +60,29 @@ impl Nodes {
     fn new(plan: &Plan, describe: fn(usize) -> Local<u32>) -> Self {
         let config = Config::lan().with(|config| plan.configure(&mut config.broadcast));
         let mut sim = Sim::new(SimConfig::new(plan.seed));
-        let (mut mix, is_encrypted) = (Mix::new(plan.seed), plan.is_encrypted);
+        let mut mix = Mix::new(plan.seed);
+        let is_encrypted = plan.is_encrypted;
         for node in 0..plan.members {
-            let zone = plan.has_zones_or_validation.then_some(("zone", ZONES[node % 3]));
+            let zone = plan.has_zones_or_validation.then_some(("zone", ZONES[node % ZONES.len()]));
             let local = describe(node).key_ring(plan.keyring()).tags(zone);
             sim.add_with(local, config.clone(), draw_protocols(&mut mix, is_encrypted));
         }
         if plan.has_zones_or_validation {
             sim.set_distances(|from, to| {
-                FAR_ZONE_LATENCY * u32::from((from % 3 == 2) != (to % 3 == 2))
+                if is_in_far_zone(from) == is_in_far_zone(to) {
+                    Duration::ZERO
+                } else {
+                    FAR_ZONE_LATENCY
+                }
             });
         }
         sim.join_all(Duration::ZERO);
         sim.run_until_all_know_all(Duration::from_secs(60));
         sim.run_for(Duration::from_secs(12));
         sim.set_network(Network::lan().loss(plan.loss));
-        plan.access.iter().enumerate().for_each(|(node, access)| sim.set_access(node, *access));
+        for (node, access) in plan.access.iter().enumerate() {
+            sim.set_access(node, *access);
+        }
         sim.record(|logged| matches!(logged.event, Event::Topic(_)));
         let mut nodes = Self { sim, mix, is_encrypted };
         for node in 0..plan.members {
@@ -110,6 +117,10 @@ impl Nodes {
     }
 }
 
+fn is_in_far_zone(node: usize) -> bool {
+    node % ZONES.len() == ZONES.len() - 1
+}
+
 fn draw_protocols(mix: &mut Mix, is_encrypted: bool) -> Protocols {
     if is_encrypted { mix.draw().seal(true) } else { mix.draw() }
 }
@@ -136,8 +147,11 @@ impl Members for Nodes {
             Change::Heal => self.sim.heal(),
             Change::Reachable(node, is_reachable) => {
                 let address = if is_reachable { self.sim.address(node) } else { UNUSED_ADDRESS };
-                let changed = self.sim.command(node, |node, now| node.set_address(now, address));
-                changed.unwrap_or_else(|error| self.sim.fail(node, &error.to_string()));
+                if let Err(error) =
+                    self.sim.command(node, |node, now| node.set_address(now, address))
+                {
+                    self.sim.fail(node, &error.to_string());
+                }
             }
         }
     }

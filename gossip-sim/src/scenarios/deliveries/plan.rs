@@ -33,7 +33,7 @@ pub(crate) enum Change {
     /// Cuts these members off from the others.
     Cut(Vec<usize>),
     Heal,
-    /// While a member is not reachable, it can send and gets answers, but nothing else.
+    /// Makes a member reachable or unreachable. An unreachable member can send, but receives only responses.
     Reachable(usize, bool),
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Plan {
     /// Whether nodes are in zones, and the members of a swarm validate messages.
     pub(crate) has_zones_or_validation: bool,
     pub(super) is_encrypted: bool,
-    /// A limit that the generations which publish in the run exceed, but not those of any one minute.
+    /// A `broadcast.max_origins` that forces evictions; see [`tight_max_origins`].
     pub(super) max_origins: Option<u32>,
     /// Ascending by time.
     pub(super) actions: Vec<(Duration, Action)>,
@@ -62,11 +62,12 @@ impl Plan {
         let mut builder = PlanBuilder::new(seed);
         let members: usize = builder.one_of(&[3, 5, 5, 8, 13, 24]);
         let loss = builder.one_of(&[0.0, 0.05, 0.2]);
-        let [has_zones_or_validation, is_encrypted, evicts_origins] =
-            [3, 3, 5].map(|runs| builder.one_in(runs));
-        // In a slow run most messages stay the last one of their publisher for long.
+        let has_zones_or_validation = builder.one_in(3);
+        let is_encrypted = builder.one_in(3);
+        let evicts_origins = builder.one_in(5);
+        // In a slow run, most messages are their publisher's latest for a long time.
         let ticks_per_message = builder.one_of(&[members.div_ceil(4), 10, 40]);
-        builder.faults = vec![(0, false); members];
+        builder.faults = vec![LastFault::default(); members];
         for tick in 0..TICKS {
             if builder.one_in(120) {
                 builder.add_fault(tick, evicts_origins);
@@ -80,7 +81,7 @@ impl Plan {
         }
         let mut actions = builder.actions;
         actions.sort_by_key(|(at, _)| *at);
-        let max_origins = evicts_origins.then(|| tight_max_origins(members, &actions)).flatten();
+        let max_origins = if evicts_origins { tight_max_origins(members, &actions) } else { None };
         let mut links = Random::new(seed, LINKS);
         let limited = if links.below(3) == 0 { members } else { 0 };
         let access = (0..limited).map(|_| Access::random(&mut links)).collect();
@@ -120,13 +121,18 @@ impl Display for Plan {
         if self.is_encrypted {
             f.write_str(", encrypted")?;
         }
-        self.max_origins.map_or(Ok(()), |limit| write!(f, ", max_origins {limit}"))
+        if let Some(limit) = self.max_origins {
+            write!(f, ", max_origins {limit}")?;
+        }
+        Ok(())
     }
 }
 
-/// Returns a number above that of the generations which publish within any minute, if more publish in all.
+/// Returns a limit just above the number of generations that publish within any one minute, or `None` if the whole run
+/// does not exceed that limit.
 fn tight_max_origins(members: usize, actions: &[(Duration, Action)]) -> Option<u32> {
-    let (mut restarts, mut publishers) = (vec![0; members], Vec::new());
+    let mut restarts = vec![0; members];
+    let mut publishers = Vec::new();
     for (at, action) in actions {
         match *action {
             Action::Publish { member, .. } => publishers.push((*at, (member, restarts[member]))),
@@ -143,20 +149,33 @@ fn tight_max_origins(members: usize, actions: &[(Duration, Action)]) -> Option<u
     (limit < within(0, Duration::MAX)).then_some(limit)
 }
 
+/// The last fault of a member.
+#[derive(Clone, Copy, Default)]
+struct LastFault {
+    /// The tick at which it ends.
+    end: u32,
+    suspends: bool,
+}
+
 /// The actions so far. Times are ticks.
 struct PlanBuilder {
     random: Random,
     actions: Vec<(Duration, Action)>,
-    /// By member: when its last fault ends, and whether that suspends it.
-    faults: Vec<(u32, bool)>,
+    /// By member.
+    faults: Vec<LastFault>,
     cut_ends: u32,
     unreachable_ends: u32,
 }
 
 impl PlanBuilder {
     fn new(seed: u64) -> Self {
-        let (random, actions, faults) = (Random::new(seed, STREAM), Vec::new(), Vec::new());
-        Self { random, actions, faults, cut_ends: 0, unreachable_ends: 0 }
+        Self {
+            random: Random::new(seed, STREAM),
+            actions: Vec::new(),
+            faults: Vec::new(),
+            cut_ends: 0,
+            unreachable_ends: 0,
+        }
     }
 
     fn draw(&mut self, bound: usize) -> usize {
@@ -175,13 +194,15 @@ impl PlanBuilder {
         self.actions.push((TICK * tick, Action::Change(change)));
     }
 
-    /// Draws a member, unless that has a fault.
+    /// Draws a member. Returns `None` if it has a fault at this tick.
     fn draw_healthy(&mut self, tick: u32) -> Option<usize> {
-        Some(self.draw(self.faults.len())).filter(|&member| self.faults[member].0 <= tick)
+        let member = self.draw(self.faults.len());
+        if self.faults[member].end <= tick { Some(member) } else { None }
     }
 
     fn is_suspended(&self, member: usize, tick: u32) -> bool {
-        matches!(self.faults[member], (end, true) if tick < end)
+        let fault = self.faults[member];
+        fault.suspends && tick < fault.end
     }
 
     fn add_restart(&mut self, tick: u32) {
@@ -190,35 +211,32 @@ impl PlanBuilder {
         }
     }
 
-    /// Adds a fault of 0.1 to 100 s. One cut, one unreachable member and a third of all suspended may coincide.
+    /// Adds a fault of 0.1 to 100 s. At most one partition, one unreachable member and a third of the members being
+    /// suspended can coincide.
     ///
-    /// A suspended member may pass on what it had as younger than it is. Those that have forgotten the publisher
-    /// meanwhile report that again, so in a run that evicts origins, a suspension ends before they can.
+    /// A member that was suspended may forward messages as younger than they are. Members that have evicted the
+    /// publisher meanwhile would report them again, so in a run that evicts origins, suspensions end before that.
     fn add_fault(&mut self, tick: u32, evicts_origins: bool) {
         let Some(member) = self.draw_healthy(tick) else { return };
         let members = self.faults.len();
         let suspended = (0..members).filter(|&member| self.is_suspended(member, tick)).count();
         let shortest = self.one_of(&[2, 20, 200]);
         let end = tick + (shortest + self.draw(9 * shortest + 1)) as u32;
+        let is_too_long = evicts_origins && TICK * (end - tick) > MIN_RETENTION;
         let (change, recovery) = match self.draw(7) {
             0..=2 if self.cut_ends <= tick => {
-                let (is_alone, other) = (self.one_in(2), (member + 1) % members);
-                let side = (0..members)
-                    .filter(|&it| it == member || it != other && !is_alone && self.one_in(2));
-                let side = side.collect();
+                let side = self.draw_side(member);
                 self.cut_ends = end;
                 (Change::Cut(side), Change::Heal)
             }
-            3 | 4
-                if suspended < members / 3
-                    && !(evicts_origins && TICK * (end - tick) > MIN_RETENTION) =>
-            {
-                self.faults[member] = (end, true);
+            3 | 4 if suspended < members / 3 && !is_too_long => {
+                self.faults[member] = LastFault { end, suspends: true };
                 let suspend = if self.one_in(2) { Change::Pause } else { Change::Sleep };
                 (suspend(member), Change::Resume(member))
             }
             5 if self.unreachable_ends <= tick => {
-                (self.faults[member], self.unreachable_ends) = ((end, false), end);
+                self.faults[member] = LastFault { end, suspends: false };
+                self.unreachable_ends = end;
                 (Change::Reachable(member, false), Change::Reachable(member, true))
             }
             6 => return self.add(tick, Change::Restart(member)),
@@ -228,10 +246,28 @@ impl PlanBuilder {
         self.add(end, recovery);
     }
 
-    /// Adds a message of one member, or now and then one of each.
+    /// Draws one side of a partition. It contains `member` but never the next member, so neither side is empty.
+    fn draw_side(&mut self, member: usize) -> Vec<usize> {
+        let members = self.faults.len();
+        if self.one_in(2) {
+            return vec![member];
+        }
+        let excluded = (member + 1) % members;
+        let mut side = Vec::new();
+        for other in 0..members {
+            if other == member || (other != excluded && self.one_in(2)) {
+                side.push(other);
+            }
+        }
+        side
+    }
+
+    /// Adds a message from one member, or occasionally from every member.
     fn add_messages(&mut self, tick: u32) {
-        let (members, one) = (self.faults.len(), self.draw(self.faults.len()));
-        for member in if self.one_in(30) { 0..members } else { one..one + 1 } {
+        let members = self.faults.len();
+        let publisher = self.draw(members);
+        let publishers = if self.one_in(30) { 0..members } else { publisher..publisher + 1 };
+        for member in publishers {
             let len = if self.one_in(20) { self.one_of(&[2_000, 6_000, 40_000]) } else { 40 };
             let topic = self.draw(TOPICS);
             if !self.is_suspended(member, tick) {
