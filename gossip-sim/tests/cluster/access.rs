@@ -66,7 +66,8 @@ fn unlimited_access_only_counts_traffic() {
     assert_eq!(delivery_time(&mut plain), delivery_time(&mut counted));
     assert_eq!(plain.trace(), counted.trace());
 
-    let (sent, uplink) = (counted.traffic(0) - before, counted.access_stats(0).uplink);
+    let sent = counted.traffic(0) - before;
+    let uplink = counted.access_stats(0).uplink;
     assert_eq!(uplink.packets, sent.datagrams);
     assert_eq!(uplink.bytes, sent.datagram_bytes + 28 * sent.datagrams);
 }

@@ -38,10 +38,10 @@ fn report_contains_the_seed_and_the_history() {
     sim.always(all_know_all, Duration::from_millis(500));
     sim.schedule(10 * SECOND, Fault::Crash(2));
     let report = report(&mut sim, 60 * SECOND);
-    let told = |text: &str| assert!(report.contains(text), "no `{text}` in: {report}");
-    told("seed 61, ");
-    told(" s: only 12 pairs know each other, since ");
-    told(" s  fault: Crash(2)\n");
+    let expect = |text: &str| assert!(report.contains(text), "no `{text}` in: {report}");
+    expect("seed 61, ");
+    expect(" s: only 12 pairs know each other, since ");
+    expect(" s  fault: Crash(2)\n");
 }
 
 #[test]

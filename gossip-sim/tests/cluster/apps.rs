@@ -7,7 +7,7 @@ use gossip_sim::{App, Cx, Fault, Sim, SimConfig};
 
 /// Counts its events, and greets a random member each second.
 struct Greeter {
-    life: u64,
+    epoch: u64,
     up: usize,
     greetings: usize,
     next: Instant,
@@ -18,9 +18,9 @@ impl Greeter {
     const INTERVAL: Duration = Duration::from_secs(1);
 
     fn new(cx: &mut Cx<'_>) -> Self {
-        let life = cx.node().local().epoch().get();
+        let epoch = cx.node().local().epoch().get();
         let next = cx.now() + Self::INTERVAL;
-        Self { life, up: 0, greetings: 0, next, drawn: Vec::new() }
+        Self { epoch, up: 0, greetings: 0, next, drawn: Vec::new() }
     }
 }
 
@@ -64,21 +64,21 @@ fn applications_receive_events_and_send_messages() {
     assert_eq!(sim.apps::<Greeter>().count(), 5);
     assert!(sim.apps::<Greeter>().all(|(_, greeter)| greeter.up == 4));
     let sent: usize = sim.apps::<Greeter>().map(|(_, greeter)| greeter.drawn.len()).sum();
-    let heard: usize = sim.apps::<Greeter>().map(|(_, greeter)| greeter.greetings).sum();
+    let received: usize = sim.apps::<Greeter>().map(|(_, greeter)| greeter.greetings).sum();
     assert!(sent >= 5 * 25, "{sent}");
-    assert!((sent - 5..=sent).contains(&heard), "{heard} of {sent} arrived");
+    assert!((sent - 5..=sent).contains(&received), "{received} of {sent} arrived");
 }
 
 #[test]
 fn restart_resets_application_state() {
     let mut sim = greeters(51);
     sim.run_for(Duration::from_secs(10));
-    assert_eq!(sim.app::<Greeter>(3).unwrap().life, 1);
+    assert_eq!(sim.app::<Greeter>(3).unwrap().epoch, 1);
     sim.crash(3);
     assert!(sim.app::<Greeter>(3).is_none());
     sim.restart(3);
-    let reborn = sim.app::<Greeter>(3).unwrap();
-    assert_eq!((reborn.life, reborn.up, reborn.greetings), (2, 0, 0));
+    let restarted = sim.app::<Greeter>(3).unwrap();
+    assert_eq!((restarted.epoch, restarted.up, restarted.greetings), (2, 0, 0));
     // Its seeds bring it back.
     sim.run_until_all_know_all(Duration::from_secs(20));
     assert_eq!(sim.app::<Greeter>(3).unwrap().up, 4);
@@ -141,7 +141,7 @@ fn deadline_that_is_still_due_after_its_timeout_panics() {
     sim.run_for(Duration::from_secs(1));
 }
 
-/// Advertises its port in an own key, and counts the changes of keys.
+/// Advertises its port in a node-owned key, and counts the changes of keys.
 struct Registrar {
     changes: usize,
 }

@@ -323,7 +323,8 @@ fn small_messages_do_not_use_up_the_flow_control_credit_of_large_ones() {
     let mut bytes = [0, 0];
     for step in 0..7_500 {
         let mut before = None;
-        while before.replace(bytes) != Some(bytes) {
+        while before != Some(bytes) {
+            before = Some(bytes);
             for (index, (topic, len)) in
                 [("large", 20_000), ("bulk", 1_000)].into_iter().enumerate()
             {

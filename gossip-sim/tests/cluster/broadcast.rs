@@ -22,19 +22,19 @@ fn cluster(nodes: usize, seed: u64, loss: f64, config: &Config) -> Sim {
     for node in 0..nodes {
         sim.command(node, |node, _| node.subscribe(topic()));
     }
-    sim.record(|told| matches!(told.event, Event::Topic(_)));
+    sim.record(|logged| matches!(logged.event, Event::Topic(_)));
     sim
 }
 
 /// Returns the payloads that each node reported, in order.
 fn reported(sim: &Sim) -> BTreeMap<usize, Vec<Vec<u8>>> {
     let mut all = BTreeMap::<usize, Vec<Vec<u8>>>::new();
-    for told in sim.log() {
-        match &told.event {
+    for logged in sim.log() {
+        match &logged.event {
             Event::Topic(TopicEvent::Published { payload, .. }) => {
-                all.entry(told.node).or_default().push(payload.clone());
+                all.entry(logged.node).or_default().push(payload.clone());
             }
-            other => panic!("node {} at {:?}: {other}", told.node, told.at),
+            other => panic!("node {} at {:?}: {other}", logged.node, logged.at),
         }
     }
     all
@@ -49,7 +49,10 @@ fn broadcast_sends_one_copy_per_member() {
     let took = sim.run_until(Duration::from_secs(1), all).expect("all have it");
     assert!(took < 12 * MILLI, "{took:?}");
     sim.run_for(Duration::from_secs(40));
-    assert_eq!(reported(&sim).values().filter(|told| told[..] == [b"hello".to_vec()]).count(), 100);
+    assert_eq!(
+        reported(&sim).values().filter(|payloads| payloads[..] == [b"hello".to_vec()]).count(),
+        100
+    );
     let copies: u64 = (0..100).map(|node| sim.node(node).stats().sent.broadcast.copy).sum();
     assert_eq!(copies - before, 99);
 }
@@ -68,7 +71,7 @@ fn messages_stay_in_order_under_heavy_loss() {
         sim.run_for(Duration::from_secs(3));
         let reported = reported(&sim);
         assert_eq!(reported.len(), 60);
-        assert!(reported.values().all(|told| *told == sent), "loss {loss}");
+        assert!(reported.values().all(|payloads| *payloads == sent), "loss {loss}");
     }
 }
 
@@ -80,5 +83,5 @@ fn large_payload_arrives_whole() {
     let all = |sim: &Sim| sim.log().len() == 30;
     let took = sim.run_until(Duration::from_secs(5), all).expect("all have it");
     assert!(took < Duration::from_secs(1), "{took:?}");
-    assert!(reported(&sim).values().all(|told| told[..] == [payload.clone()]));
+    assert!(reported(&sim).values().all(|payloads| payloads[..] == [payload.clone()]));
 }

@@ -10,10 +10,10 @@ const MILLI: Duration = Duration::from_millis(1);
 /// Returns two nodes that know each other. Three datagrams can wait for each.
 fn pair() -> Sim {
     let network = Network { latency: Latency::Constant(MILLI), ..Network::lan() };
-    let set_up = SimConfig { backlog: 3, ..SimConfig::new(1).network(network) };
-    let mut sim = Sim::formed_cluster(2, set_up, &Config::lan());
+    let setup = SimConfig { backlog: 3, ..SimConfig::new(1).network(network) };
+    let mut sim = Sim::formed_cluster(2, setup, &Config::lan());
     sim.run_for(Duration::from_millis(5_300));
-    sim.record(|told| matches!(told.event, Event::Message(MessageEvent::Received { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Message(MessageEvent::Received { .. })));
     sim
 }
 
@@ -22,7 +22,7 @@ fn delays(sim: &mut Sim, payloads: u8) -> Vec<u128> {
     let begin = sim.now();
     send(sim, payloads);
     sim.run_for(100 * MILLI);
-    sim.log().iter().map(|told| told.at.saturating_duration_since(begin).as_millis()).collect()
+    sim.log().iter().map(|logged| logged.at.saturating_duration_since(begin).as_millis()).collect()
 }
 
 fn send(sim: &mut Sim, payloads: u8) {

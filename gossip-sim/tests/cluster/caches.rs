@@ -28,7 +28,7 @@ impl App for Cache {
     }
 }
 
-/// The events after which an application must doubt what it has cached, as `Fence` lists them.
+/// The events after which an application must flush its cache, as `Fence` lists them.
 fn may_hide_change(event: &Event<u32>) -> bool {
     use MemberEvent::{Failed, Refuted, Up, Updated};
     match event {
@@ -58,7 +58,7 @@ impl Shop {
         Self { sim, store: (0..KEYS).map(|key| (key, 0)).collect() }
     }
 
-    /// Lets all nodes that run read all values, and one after the other change one, for a while.
+    /// For a while, all present nodes read all values, and take turns to change one.
     fn trade(&mut self, time: Duration) {
         let end = self.sim.now() + time;
         for turn in 0.. {
@@ -73,7 +73,8 @@ impl Shop {
                     });
                 });
             }
-            let (node, key) = (present[turn % present.len()], (turn * 7 % usize::from(KEYS)) as u8);
+            let node = present[turn % present.len()];
+            let key = (turn * 7 % usize::from(KEYS)) as u8;
             self.change(key);
             self.sim
                 .command(node, |node, now| node.publish(now, topic(), &[key], Order::Fifo))
@@ -86,8 +87,8 @@ impl Shop {
         *self.store.entry(key).or_default() += 1;
     }
 
-    /// Returns the number of cached values that are old.
-    fn old(&self) -> usize {
+    /// Returns the number of stale cache entries.
+    fn stale(&self) -> usize {
         let caches = self.sim.apps::<Cache>().flat_map(|(_, cache)| &cache.0);
         caches.filter(|&(key, version)| self.store[key] != *version).count()
     }
@@ -109,11 +110,11 @@ fn no_cache_entry_stays_stale_after_faults() {
         shop.trade(10 * SECOND);
         shop.sim.apply(&Fault::Partition((0..4).collect()));
         shop.trade(15 * SECOND);
-        assert!(shop.old() > 0, "seed {seed}: the others' changes are not known");
+        assert!(shop.stale() > 0, "seed {seed}: the others' changes are not known");
         shop.sim.heal();
         shop.trade(5 * SECOND);
         shop.sim.run_for(30 * SECOND);
-        assert_eq!(shop.old(), 0, "seed {seed}");
+        assert_eq!(shop.stale(), 0, "seed {seed}");
     }
 }
 
@@ -126,8 +127,8 @@ fn long_isolated_node_keeps_no_stale_entry() {
     shop.sim.restart(0);
     shop.trade(5 * SECOND);
     shop.sim.run_for(60 * SECOND);
-    assert!(shop.old() > 0);
+    assert!(shop.stale() > 0);
     shop.sim.heal();
     shop.sim.run_for(60 * SECOND);
-    assert_eq!(shop.old(), 0);
+    assert_eq!(shop.stale(), 0);
 }

@@ -36,7 +36,10 @@ fn count(sim: &Sim, is_wanted: impl Fn(&QueryEvent) -> bool) -> usize {
 
 /// Lets all other nodes make `total` calls as fast as they may. Checks that node 0 gets and answers each once.
 fn call_at_full_rate(sim: &mut Sim, total: u32, len: impl Fn(u32) -> usize) {
-    let (mut next, mut answered, mut asked, mut waiting) = (0, 0, BTreeSet::new(), Vec::new());
+    let mut next = 0;
+    let mut answered = 0;
+    let mut asked = BTreeSet::new();
+    let mut waiting = Vec::new();
     while answered < total {
         for from in 1..sim.len() {
             let payload = |number: u32| number.to_le_bytes().repeat(len(number) / 4);

@@ -24,7 +24,7 @@ fn publish(sim: &mut Sim, node: usize, payload: &[u8]) -> bool {
 }
 
 /// Returns the numbers of messages that a node has reported, and of those in its gaps.
-fn heard(sim: &Sim, node: usize) -> (u64, u64) {
+fn reported(sim: &Sim, node: usize) -> (u64, u64) {
     let events = sim.log().iter().filter(|logged| logged.node == node);
     events.fold((0, 0), |(messages, missing), logged| match logged.event {
         Event::Topic(TopicEvent::Published { .. }) => (messages + 1, missing),
@@ -41,7 +41,7 @@ fn short_outage_among_many_publishers_loses_nothing() {
     sim.run_for(SECOND);
     sim.heal();
     sim.run_for(10 * SECOND);
-    assert_eq!(heard(&sim, 0), (99, 0));
+    assert_eq!(reported(&sim, 0), (99, 0));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn messages_survive_a_restart_of_their_publisher() {
         sim.join(0, [1]);
         sim.heal();
         sim.run_for(20 * SECOND);
-        assert_eq!(heard(&sim, 4), expected);
+        assert_eq!(reported(&sim, 4), expected);
     }
 }
 
@@ -78,7 +78,7 @@ fn restarted_publisher_does_not_report_its_earlier_messages_as_lost() {
     sim.run_for(2 * SECOND);
     sim.resume(1);
     sim.run_for(10 * SECOND);
-    assert_eq!(heard(&sim, 2), (3, 0));
+    assert_eq!(reported(&sim, 2), (3, 0));
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn short_sleep_after_the_start_hides_no_message() {
     sim.resume(2);
     sim.join(2, [0]);
     sim.run_for(10 * SECOND);
-    assert_eq!(heard(&sim, 2), (1, 0));
+    assert_eq!(reported(&sim, 2), (1, 0));
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn late_response_to_a_newcomer_causes_no_gap_for_a_retained_message() {
     sim.run_for(5 * SECOND);
     sim.resume(0);
     sim.run_for(5 * SECOND);
-    assert_eq!(heard(&sim, 1), (3, 0), "one before its restart, and two after");
+    assert_eq!(reported(&sim, 1), (3, 0), "one before its restart, and two after");
 }
 
 #[test]
@@ -125,7 +125,7 @@ fn false_death_of_a_publisher_loses_no_large_message() {
     sim.run_for(6 * SECOND);
     sim.resume(0);
     sim.run_for(10 * SECOND);
-    assert!((0..8).all(|node| heard(&sim, node) == (1, 0)));
+    assert!((0..8).all(|node| reported(&sim, node) == (1, 0)));
 }
 
 #[test]
@@ -141,5 +141,5 @@ fn event_queue_holds_all_messages_unblocked_by_a_late_one() {
     }
     sim.heal();
     sim.run_for(5 * SECOND);
-    assert_eq!(heard(&sim, 1), (published, 0));
+    assert_eq!(reported(&sim, 1), (published, 0));
 }

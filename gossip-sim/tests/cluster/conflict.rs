@@ -1,4 +1,4 @@
-//! Two processes run with one id. The one with the lesser claim reports it, and stops if it is told
+//! Two processes run with the same id. The one with the lower epoch reports the conflict, and stops if it is configured
 //! to.
 
 use std::time::Duration;
@@ -26,13 +26,13 @@ fn process_with_the_lower_epoch_stops() {
         config.requests.enabled = requests;
         let mut sim = Sim::formed_cluster(10, SimConfig::new(15), &config);
         sim.run_for(Duration::from_secs(5));
-        sim.record(|told| matches!(told.event, Event::Local(LocalEvent::Conflict { .. })));
+        sim.record(|logged| matches!(logged.event, Event::Local(LocalEvent::Conflict { .. })));
 
         let twin = twin(2);
         let twin = sim.add(twin, config);
         sim.join(twin, [0]);
         let silent = sim.run_until(Duration::from_secs(30), |sim| sim.node(4).is_stopped());
-        assert!(silent.is_some(), "requests {requests}: the lower one falls silent");
+        assert!(silent.is_some(), "requests {requests}: the process with the lower epoch stops");
         sim.run_for(Duration::from_secs(60));
 
         assert_eq!(sim.log().len(), 1);
@@ -54,7 +54,7 @@ fn process_with_the_lower_epoch_stops() {
 fn newcomer_stops_if_its_epoch_is_lower() {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(16), &stopping());
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| matches!(told.event, Event::Local(LocalEvent::Conflict { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Local(LocalEvent::Conflict { .. })));
     let twin = twin(0);
     let twin = sim.add(twin, stopping());
     sim.join(twin, [0]);
@@ -74,7 +74,7 @@ fn conflicting_processes_raise_their_epochs_with_backoff() {
             SimConfig { checks: false, ..SimConfig::new(15) },
             &Config::lan(),
         );
-        sim.record(|told| matches!(told.event, Event::Local(LocalEvent::Conflict { .. })));
+        sim.record(|logged| matches!(logged.event, Event::Local(LocalEvent::Conflict { .. })));
         let twin = sim.add(twin(2), Config::lan());
         if !meet {
             sim.cut(move |from, to| (from == 4 && to == twin) || (from == twin && to == 4));
@@ -82,8 +82,8 @@ fn conflicting_processes_raise_their_epochs_with_backoff() {
         sim.join(twin, [0]);
         sim.run_for(Duration::from_secs(600));
         assert!(!sim.node(4).is_stopped() && !sim.node(twin).is_stopped());
-        let told: Vec<_> = sim.log().iter().map(|told| told.node).collect();
-        assert!(told == [4, twin] || told == [twin, 4], "{told:?}");
+        let reporters: Vec<_> = sim.log().iter().map(|logged| logged.node).collect();
+        assert!(reporters == [4, twin] || reporters == [twin, 4], "{reporters:?}");
         let epoch = sim.node(4).local().epoch().get();
         assert!(epoch < if meet { 30 } else { 130 }, "meet {meet}: epoch {epoch}");
     }

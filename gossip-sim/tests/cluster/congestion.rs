@@ -30,7 +30,8 @@ fn link(mbit: f64) -> Link {
 
 /// Lets node 0 publish payloads as fast as it takes them. Returns the time that this took.
 fn publish(sim: &mut Sim, count: usize, len: usize) -> Duration {
-    let (payload, mut waited) = (vec![7; len], Duration::ZERO);
+    let payload = vec![7; len];
+    let mut waited = Duration::ZERO;
     for _ in 0..count {
         let topic = Topic::new("news");
         while sim.command(0, |node, now| node.publish(now, topic, &payload, Order::Fifo)).is_err() {
@@ -42,11 +43,11 @@ fn publish(sim: &mut Sim, count: usize, len: usize) -> Duration {
 }
 
 /// Returns the number of messages that each of the other nodes has reported.
-fn heard(sim: &Sim) -> [usize; 4] {
-    [1, 2, 3, 4].map(|node| heard_by(sim, node))
+fn received(sim: &Sim) -> [usize; 4] {
+    [1, 2, 3, 4].map(|node| received_by(sim, node))
 }
 
-fn heard_by(sim: &Sim, node: usize) -> usize {
+fn received_by(sim: &Sim, node: usize) -> usize {
     let own = sim.log().iter().filter(|logged| logged.node == node);
     own.filter(|it| matches!(it.event, Event::Topic(TopicEvent::Published { .. }))).count()
 }
@@ -58,7 +59,7 @@ fn publisher_saturates_its_uplink_without_overflowing_the_queue() {
     // The link needs 10.5 s for the payloads alone.
     let waited = publish(&mut sim, 10, LARGE);
     sim.run_for((13 * SECOND).saturating_sub(waited));
-    assert_eq!((heard(&sim), sim.access_stats(0).uplink.dropped), ([10; 4], 0));
+    assert_eq!((received(&sim), sim.access_stats(0).uplink.dropped), ([10; 4], 0));
 }
 
 /// The queues hold two datagrams, so an ack that left behind a relay's copies would be dropped.
@@ -69,12 +70,12 @@ fn acks_of_relays_pass_shallow_queues() {
     (0..12).for_each(|node| sim.set_access(node, Access::default().uplink(uplink)));
     // The link needs 9.2 s for the payloads alone.
     let mut took = publish(&mut sim, 5, LARGE);
-    while took < 60 * SECOND && (0..12).any(|node| heard_by(&sim, node) < 5) {
+    while took < 60 * SECOND && (0..12).any(|node| received_by(&sim, node) < 5) {
         sim.run_for(SECOND);
         took += SECOND;
     }
     assert!(took < 23 * SECOND, "{took:?}");
-    assert!((0..12).all(|node| heard_by(&sim, node) == 5));
+    assert!((0..12).all(|node| received_by(&sim, node) == 5));
 }
 
 #[test]
@@ -83,9 +84,9 @@ fn payload_may_take_longer_than_the_window() {
     sim.set_access(0, Access::default().uplink(link(0.2)));
     publish(&mut sim, 1, 1 << 20);
     sim.run_for(40 * SECOND);
-    assert_eq!(heard(&sim), [0; 4]);
+    assert_eq!(received(&sim), [0; 4]);
     sim.run_for(30 * SECOND);
-    assert_eq!(heard(&sim), [1; 4]);
+    assert_eq!(received(&sim), [1; 4]);
 }
 
 /// The relays are overloaded for longer than the window. A publisher that paused for half of it would lose its payload.
@@ -96,12 +97,13 @@ fn no_publisher_starves_when_all_publish_at_once() {
         let mut sim = cluster_of(NODES, seed);
         for node in 0..NODES {
             sim.set_access(node, Access::default().uplink(link(0.5)));
-            let (topic, payload) = (Topic::new("news"), vec![7; LARGE]);
+            let topic = Topic::new("news");
+            let payload = vec![7; LARGE];
             sim.command(node, |node, now| node.publish(now, topic, &payload, Order::Fifo)).unwrap();
         }
         sim.run_for(70 * SECOND);
-        let heard = (0..NODES).map(|node| heard_by(&sim, node));
-        assert_eq!(heard.sum::<usize>(), NODES * NODES, "seed {seed}");
+        let received = (0..NODES).map(|node| received_by(&sim, node));
+        assert_eq!(received.sum::<usize>(), NODES * NODES, "seed {seed}");
     }
 }
 
@@ -112,7 +114,7 @@ fn crashed_neighbours_do_not_fill_the_send_buffer() {
     (3..5).for_each(|node| sim.crash(node));
     publish(&mut sim, 10, LARGE);
     sim.run_for(10 * SECOND);
-    assert_eq!(heard(&sim), [10, 10, 0, 0]);
+    assert_eq!(received(&sim), [10, 10, 0, 0]);
     assert!((0..3).all(|node| sim.access_stats(node).blocked == 0));
 }
 
@@ -123,7 +125,7 @@ fn copies_from_behind_a_nat_are_acknowledged() {
     sim.run_for(10 * SECOND);
     assert!(publish(&mut sim, 10, LARGE) < 2 * SECOND);
     sim.run_for(SECOND);
-    assert_eq!(heard(&sim), [10; 4]);
+    assert_eq!(received(&sim), [10; 4]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Barriers, convergence of keys, hand-over and histories, beside writers that never rest.
+//! Barriers, key convergence, handover and removal histories under continuous writes.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -31,7 +31,7 @@ fn add(sim: &mut Sim, seed: usize) -> usize {
     node
 }
 
-/// Members that take turns to count in an own and a shared key each.
+/// Members that take turns to increment a node-owned key and a shared key each.
 struct Writers {
     nodes: VecDeque<usize>,
     pause: Duration,
@@ -53,8 +53,8 @@ impl Writers {
         let begin = sim.now();
         while sim.now() < begin + limit {
             self.count += 1;
-            let (writer, count) =
-                (self.nodes[self.count as usize / 2 % self.nodes.len()], self.count);
+            let writer = self.nodes[self.count as usize / 2 % self.nodes.len()];
+            let count = self.count;
             let scope = if count.is_multiple_of(2) { Scope::Own } else { Scope::Shared };
             let key = format!("counter {writer}");
             sim.command(writer, |node, now| {
@@ -224,7 +224,8 @@ fn newcomers_that_agree_with_each_other_wait_for_the_keys_of_their_seed() {
     (0..300).for_each(|key| set(&mut sim, 0, &format!("key {key}"), &[7; 4_000]));
     let newcomers: Vec<usize> = (0..8).map(|_| add(&mut sim, 0)).collect();
     let is_ready = |sim: &Sim, node| {
-        let (node, keys) = (sim.node(node), sim.node(node).keys());
+        let node = sim.node(node);
+        let keys = node.keys();
         let is_ready = node.live_peer_count() > 0 && (keys.is_caught_up() || keys.is_settled());
         assert!(!is_ready || keys.iter().count() == 300, "{} keys", keys.iter().count());
         is_ready
@@ -341,7 +342,8 @@ fn removed_key_stays_removed_under_churn_and_heavy_writes() {
 fn busy_counters_do_not_push_a_removal_out_of_the_history() {
     for scope in [Scope::Own, Scope::Shared] {
         let config = Config::lan().with(|config| {
-            (config.keys.max, config.keys.max_per_member) = (256, 32);
+            config.keys.max = 256;
+            config.keys.max_per_member = 32;
             config.keys.grace = ms(10_000);
         });
         let mut sim = cluster(1, 4, &config);
@@ -351,7 +353,8 @@ fn busy_counters_do_not_push_a_removal_out_of_the_history() {
         sim.command(0, |node, now| node.remove_key(now, Scope::Shared, b"zombie")).unwrap();
         for round in 0..60_u8 {
             for (writer, count) in (0..3).flat_map(|writer| (0..32).map(move |it| (writer, it))) {
-                let (key, value) = ([writer as u8, count / 2], [round, count]);
+                let key = [writer as u8, count / 2];
+                let value = [round, count];
                 sim.command(writer, |node, now| node.set_key(now, scope, &key, &value, None))
                     .unwrap();
             }

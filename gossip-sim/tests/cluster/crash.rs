@@ -1,4 +1,4 @@
-//! One node crashes, or nearly all do, and the others notice.
+//! Detection of single crashes and of mass crashes.
 
 use std::time::Duration;
 
@@ -10,9 +10,10 @@ fn all_nodes_detect_a_crash_without_false_deaths() {
     for seed in 0..5 {
         let mut sim = Sim::formed_cluster(40, SimConfig::new(seed), &Config::lan());
         sim.run_for(Duration::from_secs(5));
-        let notices = sim.crash_and_watch(7, Duration::from_secs(40));
-        let (first, last) = (notices.first.expect("noticed"), notices.last.expect("by all"));
-        assert!(first <= last && last - first < Duration::from_secs(3), "{notices:?}");
+        let detection = sim.crash_and_watch(7, Duration::from_secs(40));
+        let first = detection.first.expect("detected");
+        let last = detection.last.expect("by all");
+        assert!(first <= last && last - first < Duration::from_secs(3), "{detection:?}");
 
         sim.run_until_converged(Duration::from_secs(20));
         assert_eq!(sim.false_deaths(), 0);
@@ -25,22 +26,23 @@ fn all_nodes_detect_a_crash_without_false_deaths() {
 fn default_config_suits_low_and_high_latency() {
     let run = |millis| {
         let latency = Latency::Constant(Duration::from_millis(millis));
-        let set_up = SimConfig::new(3).network(Network { latency, ..Network::lan() });
-        let mut sim = Sim::formed_cluster(30, set_up, &Config::default());
+        let setup = SimConfig::new(3).network(Network { latency, ..Network::lan() });
+        let mut sim = Sim::formed_cluster(30, setup, &Config::default());
         sim.run_for(Duration::from_secs(60));
         let before = sim.total_traffic();
         sim.run_for(Duration::from_secs(60));
         let idle = (sim.total_traffic() - before).bytes();
-        let noticed = sim.crash_and_watch(7, Duration::from_secs(40)).last.expect("noticed by all");
+        let detected =
+            sim.crash_and_watch(7, Duration::from_secs(40)).last.expect("detected by all");
         assert_eq!(sim.false_deaths(), 0);
-        (idle, noticed)
+        (idle, detected)
     };
-    let (idle, noticed) = run(1);
-    assert!(noticed < Duration::from_secs(4), "{noticed:?}");
+    let (idle, detected) = run(1);
+    assert!(detected < Duration::from_secs(4), "{detected:?}");
     for millis in [100, 300] {
-        let (bytes, noticed) = run(millis);
+        let (bytes, detected) = run(millis);
         assert!(bytes < idle * 21 / 20, "{millis} ms: {bytes} bytes, and {idle} nearby");
-        assert!(noticed < Duration::from_secs(8), "{millis} ms: {noticed:?}");
+        assert!(detected < Duration::from_secs(8), "{millis} ms: {detected:?}");
     }
 }
 
@@ -61,7 +63,7 @@ fn pause_below_two_seconds_causes_no_death() {
 fn killed_process_on_a_live_host_is_detected() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(9), &Config::lan());
     sim.exit(5);
-    sim.run_until(Duration::from_secs(40), |sim| sim.listed_by(5) == 0).expect("noticed by all");
+    sim.run_until(Duration::from_secs(40), |sim| sim.listed_by(5) == 0).expect("detected by all");
     sim.run_until_converged(Duration::from_secs(10));
 }
 
@@ -76,8 +78,8 @@ fn crash_detection_is_unaffected_by_timestamp_wraparound() {
         sim.apply(&Fault::ClockJump { node, by });
     }
     sim.run_for(Duration::from_secs(180));
-    let noticed = sim.crash_and_watch(9, Duration::from_secs(60)).last.expect("noticed by all");
-    assert!(noticed < Duration::from_secs(10), "{noticed:?}");
+    let detected = sim.crash_and_watch(9, Duration::from_secs(60)).last.expect("detected by all");
+    assert!(detected < Duration::from_secs(10), "{detected:?}");
 }
 
 #[test]
@@ -86,7 +88,7 @@ fn survivors_detect_a_mass_crash() {
         for seed in 0..25 {
             let mut sim = Sim::cluster(nodes, SimConfig::new(seed), &Config::lan());
             sim.join_all(Duration::from_millis(500));
-            sim.run_until(Duration::from_secs(60), Sim::all_know_all).expect("they meet");
+            sim.run_until(Duration::from_secs(60), Sim::all_know_all).expect("the cluster forms");
             sim.run_for(Duration::from_secs(10));
             (left..nodes).for_each(|index| sim.crash(index));
             let found = survivors_are_alone(&mut sim, left, 60);
@@ -95,7 +97,7 @@ fn survivors_detect_a_mass_crash() {
     }
 }
 
-/// Runs until each of the first nodes lists the others of them alone.
+/// Runs until each of the first `left` nodes lists only the other survivors as live.
 fn survivors_are_alone(sim: &mut Sim, left: usize, seconds: u64) -> bool {
     let all = |sim: &Sim| (0..left).all(|index| sim.node(index).live_peer_count() == left - 1);
     sim.run_until(Duration::from_secs(seconds), all).is_some()

@@ -18,7 +18,7 @@ fn cluster() -> Sim {
     sim
 }
 
-/// Publishes a message that node 3 does not report, brings about a fault, and checks.
+/// Publishes a message that node 3 does not report, applies a fault, and checks the deliveries.
 fn check_after(fault: Option<Fault>) -> Result<usize, String> {
     let mut sim = cluster();
     sim.command(3, |node, _| node.unsubscribe(topic()));

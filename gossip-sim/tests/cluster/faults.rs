@@ -1,4 +1,4 @@
-//! Faults do what they say, and a fault that does not fit does nothing.
+//! Each fault has its documented effect, and a fault that does not apply has none.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ fn cluster(seed: u64) -> Sim {
 
 /// Sends `payload` from node 1 to node 3, and returns whether it arrives within five seconds.
 fn arrives(sim: &mut Sim, payload: &[u8], delivery: Delivery) -> bool {
-    sim.record(|told| matches!(told.event, Event::Message(MessageEvent::Received { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Message(MessageEvent::Received { .. })));
     let to = sim.id(3);
     sim.command(1, |node, now| node.send(now, to, payload, delivery)).unwrap();
     sim.run_for(5 * SECOND);
@@ -31,7 +31,7 @@ fn a_partition_cuts_both_directions_until_healed() {
     sim.apply(&Fault::OneWay { from: vec![4], to: vec![5] });
     assert!(sim.is_cut(0, 2) && sim.is_cut(4, 5) && !sim.is_cut(5, 4));
     sim.run_for(30 * SECOND);
-    assert_eq!(sim.known_pairs(), 2 + 4 * 3, "the two sides have given each other up");
+    assert_eq!(sim.known_pairs(), 2 + 4 * 3, "the two sides have marked each other as dead");
     sim.apply(&Fault::Heal);
     assert!(!sim.is_cut(0, 2));
     sim.run_until_all_know_all(60 * SECOND);
@@ -83,8 +83,9 @@ fn large_datagrams_are_lost_and_small_ones_arrive() {
 fn slow_link_delays_datagrams() {
     let mut sim = cluster(73);
     let delay = |sim: &mut Sim| {
-        sim.record(|told| matches!(told.event, Event::Message(MessageEvent::Received { .. })));
-        let (to, begin) = (sim.id(3), sim.now());
+        sim.record(|logged| matches!(logged.event, Event::Message(MessageEvent::Received { .. })));
+        let to = sim.id(3);
+        let begin = sim.now();
         sim.command(1, |node, now| node.send(now, to, b"x", Delivery::Datagram)).unwrap();
         sim.run_for(SECOND);
         sim.take_log()[0].at.saturating_duration_since(begin)
@@ -125,7 +126,8 @@ fn clock_jump_counts_as_a_local_pause() {
 fn sleep_drops_packets_and_stops_the_monotonic_clock() {
     let mut sim = cluster(79);
     sim.apply(&Fault::Sleep(4));
-    let (before, traffic) = (sim.clock(4), sim.traffic(4));
+    let before = sim.clock(4);
+    let traffic = sim.traffic(4);
     sim.run_for(600 * SECOND);
     assert_eq!((sim.clock(4), sim.traffic(4)), (before, traffic));
     assert_eq!(sim.listed_by(4), 0);
@@ -155,7 +157,7 @@ fn a_node_learns_the_wall_clock_of_its_host() {
     sim.run_for(5 * SECOND);
     assert_eq!(hours_ahead(&mut sim), 24);
     sim.restart(2);
-    assert_eq!(hours_ahead(&mut sim), 24, "a new life is told at its start");
+    assert_eq!(hours_ahead(&mut sim), 24, "a restarted node gets the wall clock at startup");
 }
 
 #[test]
@@ -227,7 +229,9 @@ fn sleep_is_not_reported_as_clock_skew() {
     let mut sim = cluster(74);
     sim.apply(&Fault::WallClock { node: 0, ahead: 0 });
     sim.run_for(120 * SECOND);
-    sim.record(|told| matches!(told.event, Event::Detector(DetectorEvent::ClockDiffers { .. })));
+    sim.record(|logged| {
+        matches!(logged.event, Event::Detector(DetectorEvent::ClockDiffers { .. }))
+    });
     sim.apply(&Fault::Sleep(2));
     sim.run_for(3_600 * SECOND);
     sim.apply(&Fault::Resume(2));
@@ -241,11 +245,12 @@ fn corrected_clock_is_no_longer_reported_as_skewed() {
     sim.apply(&Fault::WallClock { node: 2, ahead: 300 });
     sim.run_for(120 * SECOND);
     assert!(sim.node(2).is_clock_wrong() && !sim.node(0).is_clock_wrong());
-    sim.record(|told| matches!(told.event, Event::Detector(DetectorEvent::ClockAgrees { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Detector(DetectorEvent::ClockAgrees { .. })));
     sim.apply(&Fault::WallClock { node: 2, ahead: 0 });
     sim.run_for(SECOND);
     assert!(sim.present().all(|node| sim.node(node).clock_differences().next().is_none()));
     assert!(
-        sim.log().iter().any(|told| told.node == 2) && sim.log().iter().any(|told| told.node != 2)
+        sim.log().iter().any(|logged| logged.node == 2)
+            && sim.log().iter().any(|logged| logged.node != 2)
     );
 }

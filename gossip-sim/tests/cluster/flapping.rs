@@ -1,4 +1,4 @@
-//! Members that come and go, or answer late, bring no healthy one down.
+//! Flapping and slow members never cause a healthy member to be marked as dead.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Number of members with a fault. They have the first numbers.
 const FAULTY: usize = 3;
 
-/// Returns a cluster that records the deaths of healthy members that healthy ones report.
+/// Returns a cluster that logs when one healthy member marks another as dead.
 fn cluster(seed: u64) -> Sim {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(seed), &Config::lan());
     let faulty: Vec<_> = (0..FAULTY).map(|node| sim.id(node)).collect();
-    sim.record(move |told| {
+    sim.record(move |logged| {
         let is_faulty = |id| faulty.contains(&id);
-        told.node >= FAULTY && told.failed().is_some_and(|member| !is_faulty(member.id()))
+        logged.node >= FAULTY && logged.failed().is_some_and(|member| !is_faulty(member.id()))
     });
     sim
 }
@@ -47,7 +47,7 @@ fn stalling_members_cause_no_deaths_of_healthy_ones() {
     assert_eq!(sim.log(), []);
 }
 
-/// An address at which no node is.
+/// An address that no node has.
 const NOWHERE: u32 = 999;
 
 #[test]

@@ -32,8 +32,8 @@ fn forged_joins_neither_grow_the_member_list_beyond_its_limit_nor_evict_members(
         assert!(sim.node(index).members().count() <= 64);
         assert_eq!((0..10).filter(|&other| sim.knows(index, other)).count(), 9);
     }
-    // The victim answers each with at most one datagram, besides its own traffic and the probes that
-    // find dead those it admitted.
+    // The victim answers each with at most one datagram. The rest is its own traffic, and its probes of the forged
+    // members that it admitted.
     let sent = sim.traffic(0);
     assert!(sent.datagrams < 24_000, "{sent:?}");
     assert_eq!(sim.false_deaths(), 0);

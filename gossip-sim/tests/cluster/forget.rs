@@ -11,11 +11,11 @@ fn live_member_cannot_be_forgotten_but_a_dead_one_can() {
     let id = sim.id(4);
     assert_eq!(sim.command(0, |node, now| node.forget(now, id)), Err(CommandError::Live));
 
-    sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("noticed");
+    sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("detected");
     sim.run_for(Duration::from_secs(10));
-    sim.record(|told| {
+    sim.record(|logged| {
         matches!(
-            told.event,
+            logged.event,
             Event::Member(MemberEvent::Forgotten { .. }) | Event::Member(MemberEvent::Up { .. })
         )
     });
@@ -36,7 +36,7 @@ fn live_member_cannot_be_forgotten_but_a_dead_one_can() {
 fn forgotten_member_can_come_back() {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(29), &Config::lan());
     let id = sim.id(4);
-    sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("noticed");
+    sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("detected");
     sim.command(0, |node, now| node.forget(now, id)).unwrap();
     sim.restart(4);
     sim.join(4, [0]);
@@ -47,7 +47,7 @@ fn forgotten_member_can_come_back() {
 fn forgotten_member_stays_forgotten_everywhere() {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(31), &Config::lan());
     let id = sim.id(4);
-    sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("noticed");
+    sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("detected");
     sim.cut(|from, to| from == 9 || to == 9);
     sim.command(0, |node, now| node.forget(now, id)).unwrap();
     sim.run_for(Duration::from_secs(180));

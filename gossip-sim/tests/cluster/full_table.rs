@@ -11,9 +11,9 @@ fn full_member_list_refuses_newcomers_and_reports_it() {
     config.members.max = 10;
     let mut sim = Sim::formed_cluster(10, SimConfig::new(24), &config);
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| {
+    sim.record(|logged| {
         matches!(
-            told.event,
+            logged.event,
             Event::Member(MemberEvent::TableFull) | Event::Join(JoinEvent::Finished { .. })
         )
     });
@@ -26,11 +26,11 @@ fn full_member_list_refuses_newcomers_and_reports_it() {
     assert!(
         sim.log()
             .iter()
-            .any(|told| told.node == 0 && told.event == Event::Member(MemberEvent::TableFull))
+            .any(|logged| logged.node == 0 && logged.event == Event::Member(MemberEvent::TableFull))
     );
     for index in 0..10 {
         assert_eq!(sim.node(index).members().count(), 10);
-        assert_eq!(sim.node(index).live_peer_count(), 9, "node {index} still knows its own");
+        assert_eq!(sim.node(index).live_peer_count(), 9, "node {index} keeps its peers");
     }
     assert!(sim.node(0).stats().members.refused > 0);
 }
@@ -40,14 +40,14 @@ fn longest_dead_member_makes_room() {
     let config = Config::lan().with(|config| config.members.max = 8);
     let mut sim = Sim::formed_cluster(4, SimConfig::new(3), &config);
     sim.run_for(Duration::from_secs(5));
-    for life in 4..20 {
-        sim.add(local(life), config.clone());
-        sim.join(life, [0]);
+    for node in 4..20 {
+        sim.add(local(node), config.clone());
+        sim.join(node, [0]);
         sim.run_for(Duration::from_secs(5));
         for index in 0..4 {
-            assert!(sim.knows(index, life), "node {index} knows the newcomer {life}");
+            assert!(sim.knows(index, node), "node {index} knows the newcomer {node}");
         }
-        sim.crash_and_watch(life, Duration::from_secs(60)).last.expect("noticed");
+        sim.crash_and_watch(node, Duration::from_secs(60)).last.expect("detected");
     }
     assert!((0..4).all(|index| sim.node(index).live_peer_count() == 3));
 }
@@ -56,11 +56,11 @@ fn longest_dead_member_makes_room() {
 fn anti_entropy_continues_with_a_full_member_list() {
     let config = Config::lan().with(|config| config.members.max = 8);
     let mut sim = Sim::formed_cluster(5, SimConfig::new(1), &config);
-    for life in 5..9 {
-        sim.add(local(life), config.clone());
-        sim.join(life, [0]);
+    for node in 5..9 {
+        sim.add(local(node), config.clone());
+        sim.join(node, [0]);
         sim.run_for(Duration::from_secs(10));
-        sim.crash(life);
+        sim.crash(node);
         sim.run_for(Duration::from_secs(30));
     }
     sim.cut(|from, to| from == 1 || to == 1);

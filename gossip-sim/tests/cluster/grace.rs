@@ -10,18 +10,19 @@ use gossip_sim::{Network, Sim, SimConfig};
 fn dead_and_left_members_are_forgotten_after_the_retention() {
     let mut config = Config::lan();
     config.members.retention = Duration::from_secs(120);
-    let set_up = SimConfig::new(27).network(Network::lan().loss(0.05));
-    let mut sim = Sim::formed_cluster(20, set_up, &config);
+    let setup = SimConfig::new(27).network(Network::lan().loss(0.05));
+    let mut sim = Sim::formed_cluster(20, setup, &config);
     sim.run_for(Duration::from_secs(5));
     sim.crash(5);
     sim.leave(6);
     sim.run_for(Duration::from_secs(60));
-    let (dead, left) = (sim.id(5), sim.id(6));
+    let dead = sim.id(5);
+    let left = sim.id(6);
     for index in sim.present() {
         assert!(sim.node(index).member(&dead).is_some() && sim.node(index).member(&left).is_some());
     }
 
-    sim.record(move |told| match &told.event {
+    sim.record(move |logged| match &logged.event {
         Event::Member(MemberEvent::Forgotten { id }) => *id == dead || *id == left,
         _ => false,
     });

@@ -53,7 +53,7 @@ fn majority_is_never_isolated() {
             if seed % 2 == 1 {
                 (0..nodes).for_each(|index| sim.set_node_loss(index, 0.0, 0.2));
             }
-            // The seed of the joins is among the crashed, and may be the only member that has answered.
+            // The seed of the joins is among the crashed nodes, and may be the only member that has answered.
             (0..(nodes - 1) / 2).for_each(|index| sim.crash(index));
             sim.run_for(Duration::from_secs(40));
             assert_eq!(reports(&sim), [], "{nodes} nodes, {age} ms old, seed {seed}");

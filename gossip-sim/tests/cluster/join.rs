@@ -9,8 +9,9 @@ use gossip_sim::{Network, Sim, SimConfig, local};
 fn join_fails_for_absent_and_foreign_seeds_and_succeeds_for_the_own_address() {
     let mut sim = Sim::cluster(1, SimConfig::new(3), &Config::lan());
     let stranger = sim.add(local(1).cluster("another"), Config::lan());
-    sim.record(|told| matches!(told.event, Event::Join(JoinEvent::Finished { .. })));
-    let (own, strange) = (sim.address(0), sim.address(stranger));
+    sim.record(|logged| matches!(logged.event, Event::Join(JoinEvent::Finished { .. })));
+    let own = sim.address(0);
+    let strange = sim.address(stranger);
     let id = sim.command(0, |node, now| node.join(now, [99, own, strange]));
     sim.run_for(Config::lan().join.timeout + Duration::from_secs(1));
 
@@ -48,7 +49,7 @@ fn members_of_a_cluster_find_late_seed_too() {
 #[test]
 fn staggered_joins_converge() {
     let mut sim = Sim::cluster(50, SimConfig::new(2), &Config::lan());
-    sim.record(|told| matches!(told.event, Event::Join(JoinEvent::Finished { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Join(JoinEvent::Finished { .. })));
     sim.join_all(Duration::from_secs(20));
     let took = sim.run_until_all_know_all(Duration::from_secs(5));
     assert!(took <= Duration::from_secs(2), "{took:?}");
@@ -60,7 +61,7 @@ fn staggered_joins_converge() {
         let Event::Join(JoinEvent::Finished { outcomes, .. }) = join.event else { unreachable!() };
         assert_eq!(outcomes, [(sim.address(0), Ok(seed))]);
     }
-    sim.run_until(Duration::from_secs(30), Sim::all_settled).expect("the cluster settles");
+    sim.run_until(Duration::from_secs(30), Sim::all_settled).expect("the cluster converges");
     sim.assert_converged();
 }
 

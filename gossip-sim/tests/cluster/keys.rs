@@ -43,7 +43,8 @@ fn restarted_owner_leaves_neither_old_values_nor_tombstones() {
     sim.restart(OWNER);
     sim.join(OWNER, [0]);
     set(&mut sim, OWNER, 10, 2, 64);
-    let (id, epoch) = (sim.id(OWNER), sim.node(OWNER).local().epoch());
+    let id = sim.id(OWNER);
+    let epoch = sim.node(OWNER).local().epoch();
     let knows = |sim: &Sim, node: usize| {
         sim.node(node).member(&id).is_some_and(|member| member.epoch() == epoch)
     };
@@ -54,7 +55,7 @@ fn restarted_owner_leaves_neither_old_values_nor_tombstones() {
         sim.run_for(Duration::from_millis(1));
         late += sim.present().filter(|&node| knows(&sim, node) && shows_old(&sim, node)).count();
     }
-    assert_eq!(late, 0, "a node that knows the new life shows no value of the old one");
+    assert_eq!(late, 0, "a node that knows the new generation shows no value of the old one");
     run_until_equal(&mut sim, seconds(10));
     assert!(sim.present().all(|node| sim.node(node).keys().records() == 10), "no tombstones");
 }
@@ -88,8 +89,8 @@ fn joiner_receives_a_hundred_thousand_keys() {
         config.keys.max_per_member = 1 << 17;
         config.keys.max_bytes_per_member = 128 << 20;
     });
-    let set_up = SimConfig { checks: false, ..SimConfig::new(6) };
-    let mut sim = Sim::cluster(2, set_up, &config);
+    let setup = SimConfig { checks: false, ..SimConfig::new(6) };
+    let mut sim = Sim::cluster(2, setup, &config);
     let begin = Instant::now();
     set(&mut sim, 0, KEYS, 1, 600);
     println!("{KEYS} values set in {:?}", begin.elapsed());
@@ -128,7 +129,8 @@ fn hostile_owner_takes_no_more_than_its_quota() {
     sim.run_for(seconds(60));
     let hostile = sim.id(HOSTILE);
     for node in (0..HOSTILE).map(|node| sim.node(node)) {
-        let (count, mut bytes) = (node.keys().of(&hostile).count(), 0);
+        let count = node.keys().of(&hostile).count();
+        let mut bytes = 0;
         node.keys().of(&hostile).for_each(|key| bytes += key.key.len() + key.value.len());
         println!("{count} hostile keys with {bytes} bytes, {:?}", node.stats().keys);
         assert!(count <= 2 * 1_024 && bytes <= 2 * 200_000, "others take twice the quota");
@@ -137,7 +139,7 @@ fn hostile_owner_takes_no_more_than_its_quota() {
         }
         assert!(node.stats().keys.over_quota > 0);
     }
-    // A clock of the year 9999 mutes no later write.
+    // A write with a clock in the year 9999 does not override later writes.
     set_shared(&mut sim, 0, b"honest");
     sim.run_for(seconds(1));
     let shared = |node: usize| sim.node(node).keys().get_shared(b"shared").unwrap().value;
@@ -182,7 +184,7 @@ fn keys_of_a_member_that_dies_while_it_leaves_are_gone() {
 #[test]
 fn equal_values_of_two_writers_are_one_change() {
     let mut sim = Sim::formed_cluster(3, SimConfig::new(13), &Config::lan());
-    sim.record(|told| told.node == 2 && matches!(told.event, Event::Key(_)));
+    sim.record(|logged| logged.node == 2 && matches!(logged.event, Event::Key(_)));
     for node in [0, 1] {
         sim.command(node, |node, now| node.set_key(now, Scope::Shared, b"a", b"1", None)).unwrap();
     }
@@ -201,7 +203,7 @@ fn owner_that_returns_after_its_retention_keeps_its_keys() {
     sim.run_for(seconds(120));
     assert_eq!(sim.node(0).keys().of(&sim.id(5)).count(), 0);
     sim.apply(&Fault::Heal);
-    sim.record(|told| matches!(told.event, Event::Key(KeyEvent::Removed { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Key(KeyEvent::Removed { .. })));
     sim.run_for(seconds(60));
     assert_eq!(sim.log(), []);
     assert!(sim.present().all(|node| sim.node(node).keys().of(&sim.id(5)).count() == 50));
@@ -210,14 +212,14 @@ fn owner_that_returns_after_its_retention_keeps_its_keys() {
 #[test]
 fn healed_halves_have_equal_keys_within_ten_seconds() {
     const NODES: usize = 20;
-    let set_up = SimConfig::new(17).network(Network::lan().loss(0.2));
-    let mut sim = Sim::formed_cluster(NODES, set_up, &Config::lan());
+    let setup = SimConfig::new(17).network(Network::lan().loss(0.2));
+    let mut sim = Sim::formed_cluster(NODES, setup, &Config::lan());
     for round in [1, 3] {
         sim.cut(|from, to| (from < NODES / 2) != (to < NODES / 2));
         sim.run_for(seconds(30));
         (0..NODES).for_each(|node| set(&mut sim, node, 10, round, 64));
         sim.run_for(seconds(30));
-        // Some changes are young when the halves meet.
+        // Some changes are recent when the partition heals.
         (0..NODES).for_each(|node| set(&mut sim, node, 3, round + 1, 64));
         sim.heal();
         let took = run_until_equal(&mut sim, seconds(120));

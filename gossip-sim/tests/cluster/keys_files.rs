@@ -38,7 +38,8 @@ fn shared_keys_outlive_all_processes() {
 
 /// Returns a cluster whose files hold a key with a TTL of ten minutes.
 fn cluster_with_ttl(seed: u64) -> Sim {
-    let (mut sim, ttl) = (cluster(seed), Some(600 * SECOND));
+    let mut sim = cluster(seed);
+    let ttl = Some(600 * SECOND);
     sim.command(1, |node, now| node.set_key(now, Scope::Shared, b"key", b"on", ttl)).unwrap();
     sim.run_for(6 * SECOND);
     sim
@@ -90,7 +91,7 @@ fn a_file_can_be_lost_or_replaced_by_a_backup() {
 fn restarted_member_does_not_remove_the_keys_of_a_dead_owner() {
     let mut sim = cluster(92);
     sim.command(0, |node, now| node.set_key(now, Scope::Own, b"owned", b"kept", None)).unwrap();
-    // Own keys alone change no file.
+    // The keys file changes only with a shared key.
     sim.run_for(SECOND);
     set(&mut sim, 1, b"shared");
     sim.run_for(6 * SECOND);

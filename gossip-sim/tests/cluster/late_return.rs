@@ -1,11 +1,11 @@
-//! A node that comes back after others have ceased to show it joins in the first attempt.
+//! A node that returns after the others have forgotten it joins at the first attempt.
 
 use std::time::Duration;
 
 use gossip_core::{Config, Event, JoinEvent, MemberEvent};
 use gossip_sim::{Fault, Sim, SimConfig};
 
-/// Cuts a node off until its retention has ended, for so much longer, and lets it join then.
+/// Partitions a node for its retention plus `longer`, and then joins it. Returns whether each seed admitted it.
 fn outcomes(seed: u64, longer: Duration) -> Vec<bool> {
     let mut config = Config::lan();
     config.members.retention = Duration::from_secs(120);
@@ -17,11 +17,11 @@ fn outcomes(seed: u64, longer: Duration) -> Vec<bool> {
     sim.run_for(config.members.retention + longer);
     assert!((0..7).all(|index| sim.node(index).member(&sim.id(7)).is_none()));
     sim.heal();
-    sim.record(|told| told.node == 7 && matches!(told.event, Event::Join(_)));
+    sim.record(|logged| logged.node == 7 && matches!(logged.event, Event::Join(_)));
     sim.join(7, [0, 1, 2]);
     sim.run_for(config.join.timeout + Duration::from_secs(1));
-    let [told] = sim.log() else { panic!("{:?}", sim.log()) };
-    let Event::Join(JoinEvent::Finished { outcomes, .. }) = &told.event else { panic!() };
+    let [logged] = sim.log() else { panic!("{:?}", sim.log()) };
+    let Event::Join(JoinEvent::Finished { outcomes, .. }) = &logged.event else { panic!() };
     outcomes.iter().map(|(_, outcome)| outcome.is_ok()).collect()
 }
 
@@ -43,8 +43,8 @@ enum Absence {
     CutOff,
 }
 
-/// Lets node 7 be away while another member ends and is forgotten. Returns who reports anything of that
-/// member, after the return.
+/// Keeps node 7 away while another member departs and is forgotten. Returns the events about that member after node 7
+/// has returned, each with the node that reported it.
 fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize, String)> {
     const GONE: usize = 3;
     let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(120));
@@ -62,7 +62,7 @@ fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize
     sim.run_for(Duration::from_secs(1_200));
     let gone = sim.id(GONE);
     assert!(sim.present().all(|index| index == 7 || sim.node(index).member(&gone).is_none()));
-    sim.record(move |told| match &told.event {
+    sim.record(move |logged| match &logged.event {
         Event::Member(MemberEvent::Up { member } | MemberEvent::Failed { member, .. }) => {
             member.id() == gone
         }
@@ -74,18 +74,21 @@ fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize
     sim.set_seeds(7, [0, 1]);
     sim.run_for(Duration::from_secs(300));
     assert!(sim.all_know_all(), "seed {seed}, {absence:?}");
-    sim.log().iter().map(|told| (told.node, told.event.to_string())).collect()
+    sim.log().iter().map(|logged| (logged.node, logged.event.to_string())).collect()
 }
 
 #[test]
 fn returning_node_resurrects_no_forgotten_member() {
     for seed in 60..65 {
         for absence in [Absence::Paused, Absence::Asleep, Absence::CutOff] {
-            let told = reporters(seed, absence, |sim| sim.leave(3));
-            assert!(told.is_empty(), "seed {seed}, {absence:?}: {told:?}");
-            // The one that was away has missed the failure.
-            let told = reporters(seed, absence, |sim| sim.crash(3));
-            assert!(told.iter().all(|(node, _)| *node == 7), "seed {seed}, {absence:?}: {told:?}");
+            let reports = reporters(seed, absence, |sim| sim.leave(3));
+            assert!(reports.is_empty(), "seed {seed}, {absence:?}: {reports:?}");
+            // Node 7 has missed the failure.
+            let reports = reporters(seed, absence, |sim| sim.crash(3));
+            assert!(
+                reports.iter().all(|(node, _)| *node == 7),
+                "seed {seed}, {absence:?}: {reports:?}"
+            );
         }
     }
 }

@@ -6,11 +6,11 @@ use gossip_core::{Config, Event, LocalEvent, MemberEvent, Order, Status, Topic, 
 use gossip_sim::{Fault, Network, Sim, SimConfig};
 
 fn leave(loss: f64) {
-    let set_up = SimConfig::new(11).network(Network::lan().loss(loss));
-    let mut sim = Sim::formed_cluster(40, set_up, &Config::lan());
+    let setup = SimConfig::new(11).network(Network::lan().loss(loss));
+    let mut sim = Sim::formed_cluster(40, setup, &Config::lan());
     sim.run_for(Duration::from_secs(5));
     let leaver = sim.id(8);
-    sim.record(move |told| match &told.event {
+    sim.record(move |logged| match &logged.event {
         Event::Local(LocalEvent::Left) => true,
         Event::Member(MemberEvent::Left { member })
         | Event::Member(MemberEvent::Failed { member, .. }) => member.id() == leaver,
@@ -24,15 +24,18 @@ fn leave(loss: f64) {
     sim.run_for(Duration::from_secs(60));
 
     let log = sim.take_log();
-    assert_eq!(log.iter().filter(|told| told.event == Event::Local(LocalEvent::Left)).count(), 1);
+    assert_eq!(
+        log.iter().filter(|logged| logged.event == Event::Local(LocalEvent::Left)).count(),
+        1
+    );
     assert_eq!(
         log.iter()
-            .filter(|told| matches!(told.event, Event::Member(MemberEvent::Left { .. })))
+            .filter(|logged| matches!(logged.event, Event::Member(MemberEvent::Left { .. })))
             .count(),
         39
     );
     assert!(
-        !log.iter().any(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })))
+        !log.iter().any(|logged| matches!(logged.event, Event::Member(MemberEvent::Failed { .. })))
     );
     for index in sim.present() {
         let member = sim.node(index).member(&leaver).expect("remembered");
@@ -42,7 +45,7 @@ fn leave(loss: f64) {
 
     let silent = sim.traffic(8);
     sim.run_for(Duration::from_secs(60));
-    assert_eq!(sim.traffic(8), silent, "it has fallen silent");
+    assert_eq!(sim.traffic(8), silent, "it sends nothing more");
 }
 
 #[test]
@@ -66,19 +69,18 @@ fn member_that_left_can_rejoin_after_a_restart() {
     sim.run_until_all_know_all(Duration::from_secs(10));
 }
 
-/// Lets all nodes but five leave. Returns the number of members too many that each of the five lists
-/// after 10 s.
+/// Makes all but five nodes leave. Returns the number of stale entries on each of the five after 10 s.
 fn leave_at_once(seed: u64, nodes: usize, loss: f64) -> Vec<usize> {
-    let set_up = SimConfig::new(seed).network(Network::lan().loss(loss));
-    let mut sim = Sim::formed_cluster(nodes, set_up, &Config::lan());
+    let setup = SimConfig::new(seed).network(Network::lan().loss(loss));
+    let mut sim = Sim::formed_cluster(nodes, setup, &Config::lan());
     sim.run_for(Duration::from_secs(10));
-    sim.record(|told| {
-        let left = told.event == Event::Local(LocalEvent::Left);
-        left || matches!(told.event, Event::Member(MemberEvent::Failed { .. }))
+    sim.record(|logged| {
+        let left = logged.event == Event::Local(LocalEvent::Left);
+        left || matches!(logged.event, Event::Member(MemberEvent::Failed { .. }))
     });
     (5..nodes).for_each(|index| sim.leave(index));
     sim.run_for(Duration::from_secs(10));
-    let left = sim.log().iter().filter(|told| told.event == Event::Local(LocalEvent::Left));
+    let left = sim.log().iter().filter(|logged| logged.event == Event::Local(LocalEvent::Left));
     assert_eq!(left.count(), nodes - 5);
     assert_eq!(sim.log().len(), nodes - 5, "leaving is no failure");
     (0..5).map(|index| sim.node(index).live_peer_count() - 4).collect()
@@ -110,14 +112,14 @@ fn leave_during_outage(outage: Duration) -> (Duration, bool) {
     sim.run_for(Duration::from_secs(12));
     let topic = Topic::new("news");
     sim.command(4, |node, _| node.subscribe(topic));
-    sim.record(|told| matches!(told.event, Event::Topic(TopicEvent::Published { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Topic(TopicEvent::Published { .. })));
     sim.apply(&Fault::Partition(vec![4]));
     sim.schedule(outage, Fault::Heal);
     sim.command(0, |node, now| node.publish(now, topic, &[7; 20_000], Order::Fifo)).unwrap();
     sim.leave(0);
     let took = sim.run_until(2 * config.leave_timeout, |sim| sim.node(0).is_stopped()).unwrap();
     assert_eq!(sim.node(1).member(&sim.id(0)).unwrap().status(), Status::Left);
-    (took, sim.log().iter().any(|told| told.node == 4))
+    (took, sim.log().iter().any(|logged| logged.node == 4))
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! A network that loses, doubles and delays packets.
+//! A network that loses, duplicates and delays packets.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use gossip_sim::{Fault, Network, Sim, SimConfig};
 fn cluster_converges_after_ten_minutes_of_loss() {
     let mut config = Config::lan();
     config.requests.enabled = false;
-    let set_up = SimConfig::new(4).network(Network::lan().loss(0.1));
-    let mut sim = Sim::formed_cluster(50, set_up, &config);
+    let setup = SimConfig::new(4).network(Network::lan().loss(0.1));
+    let mut sim = Sim::formed_cluster(50, setup, &config);
     sim.run_for(Duration::from_secs(600));
     // Any member that was falsely declared dead has refuted by now.
     sim.set_network(Network::lan());
@@ -46,20 +46,20 @@ fn cluster_tolerates_duplication_and_reordering() {
     for requests in [true, false] {
         let mut config = Config::lan();
         config.requests.enabled = requests;
-        let set_up = SimConfig::new(10).network(network);
-        let mut sim = Sim::formed_cluster(50, set_up, &config);
+        let setup = SimConfig::new(10).network(network);
+        let mut sim = Sim::formed_cluster(50, setup, &config);
         sim.command(0, |node, now| node.set_meta(now, b"new")).unwrap();
         sim.run_for(Duration::from_secs(120));
         sim.assert_converged();
         assert_eq!(sim.false_deaths(), 0);
 
-        let notices = sim.crash_and_watch(9, Duration::from_secs(40));
-        assert!(notices.last.is_some());
+        let detection = sim.crash_and_watch(9, Duration::from_secs(40));
+        assert!(detection.last.is_some());
         sim.run_until_converged(Duration::from_secs(20));
     }
 }
 
-/// Changes the metadata of a node while a fault is there. All nodes must learn it.
+/// Changes the metadata of a node during a fault. All nodes must learn it.
 fn all_learn_metadata(fault: &Fault, meta: &[u8]) {
     for seed in 0..50 {
         let mut sim = Sim::formed_cluster(8, SimConfig::new(seed), &Config::lan());

@@ -1,4 +1,4 @@
-//! Clusters in virtual time, a file per subject. They are one program, because each program of its own takes
+//! Clusters in virtual time, with one file per subject. They share one test binary, because each further binary takes
 //! seconds to build.
 
 mod access;

@@ -25,8 +25,8 @@ fn small_window() -> Config {
 
 /// Returns a cluster of subscribers that has converged, with a configuration for each.
 fn cluster(network: Network, configs: impl IntoIterator<Item = Config>) -> Sim {
-    let set_up = SimConfig { backlog: 277, ..SimConfig::new(1).network(network) };
-    let mut sim = Sim::new(set_up);
+    let setup = SimConfig { backlog: 277, ..SimConfig::new(1).network(network) };
+    let mut sim = Sim::new(setup);
     for (node, config) in configs.into_iter().enumerate() {
         sim.add(local(node), config);
     }
@@ -44,7 +44,7 @@ fn equal_cluster(nodes: usize, config: &Config) -> Sim {
     cluster(Network::lan(), vec![config.clone(); nodes])
 }
 
-/// Lets each publisher publish this many payloads, as fast as they are taken.
+/// Lets each publisher publish this many payloads, as fast as they are accepted.
 fn publish(sim: &mut Sim, publishers: usize, count: usize, bytes: usize) {
     let payload = vec![7; bytes];
     let mut left = vec![count; publishers];
@@ -61,14 +61,14 @@ fn publish(sim: &mut Sim, publishers: usize, count: usize, bytes: usize) {
         }
         sim.run_for(MILLI);
         waited += MILLI;
-        assert!(waited < 120 * SECOND, "{left:?} messages are not taken");
+        assert!(waited < 120 * SECOND, "{left:?} messages were not accepted");
     }
 }
 
-/// Asserts that these many deliveries were owed, and made within half a minute.
-fn assert_delivered(sim: &mut Sim, owed: usize) {
+/// Asserts that this many deliveries are expected, and that all are made within half a minute.
+fn assert_delivered(sim: &mut Sim, expected: usize) {
     sim.run_for(30 * SECOND);
-    assert_eq!(sim.check_deliveries(), Ok(owed));
+    assert_eq!(sim.check_deliveries(), Ok(expected));
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn congestion_window_grows_with_the_rtt() {
     let mut sim = cluster(Network { latency, ..Network::lan() }, vec![Config::wan(); 6]);
     let began = sim.now();
     publish(&mut sim, 1, 10_000, 64);
-    // The smallest flight would take 20 s.
+    // The minimum congestion window would take 20 s.
     let took = sim.now().saturating_duration_since(began);
     assert!(took < 3 * SECOND, "{took:?}");
     assert_delivered(&mut sim, 10_000 * 5);

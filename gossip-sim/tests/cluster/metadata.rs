@@ -10,10 +10,10 @@ fn all_members_see_the_last_of_many_updates() {
     for (loss, requests) in [(0.0, true), (0.2, false)] {
         let mut config = Config::lan();
         config.requests.enabled = requests;
-        let set_up = SimConfig::new(22).network(Network::lan().loss(loss));
-        let mut sim = Sim::formed_cluster(40, set_up, &config);
+        let setup = SimConfig::new(22).network(Network::lan().loss(loss));
+        let mut sim = Sim::formed_cluster(40, setup, &config);
         let subject = sim.id(3);
-        sim.record(move |told| match &told.event {
+        sim.record(move |logged| match &logged.event {
             Event::Member(MemberEvent::Updated { member, .. }) => member.id() == subject,
             _ => false,
         });
@@ -28,12 +28,12 @@ fn all_members_see_the_last_of_many_updates() {
         };
         let took = sim.run_until(Duration::from_secs(20), everywhere);
         assert!(took.is_some_and(|took| took < Duration::from_secs(5)), "{took:?}");
-        assert!(sim.log().len() >= 39, "each of the others told it at least once");
+        assert!(sim.log().len() >= 39, "every other node reports the update at least once");
         sim.run_until_converged(Duration::from_secs(20));
     }
 }
 
-/// The node is deaf for as long as a rumour lives, and not so long that others suspect it.
+/// The node receives nothing for the lifetime of a rumour, which is too short for others to suspect it.
 #[test]
 fn node_learns_an_update_whose_rumor_it_missed() {
     let mut sim = Sim::formed_cluster(40, SimConfig::new(24), &Config::lan());
@@ -62,12 +62,12 @@ fn update_comes_before_suspicion() {
     let mut sim = Sim::formed_cluster(6, config, &Config::lan());
     sim.run_for(Duration::from_secs(5));
     let id = sim.id(1);
-    sim.record(move |told| {
-        let member = match &told.event {
+    sim.record(move |logged| {
+        let member = match &logged.event {
             Event::Member(event) => event.member(),
             _ => None,
         };
-        told.node == 0 && member.is_some_and(|member| member.id() == id)
+        logged.node == 0 && member.is_some_and(|member| member.id() == id)
     });
     sim.pause(0);
     sim.command(1, |node, now| node.set_meta(now, b"v2")).unwrap();
@@ -81,7 +81,7 @@ fn update_comes_before_suspicion() {
     sim.run_for(Duration::from_millis(100));
     sim.heal();
     sim.run_for(Duration::from_secs(20));
-    let kinds: Vec<_> = sim.log().iter().map(|told| kind(&told.event)).collect();
+    let kinds: Vec<_> = sim.log().iter().map(|logged| kind(&logged.event)).collect();
     assert_eq!(kinds, ["updated to v2", "suspected", "refuted"]);
 }
 

@@ -12,7 +12,7 @@ fn config() -> Config {
 }
 
 /// Delivers the datagrams of `from` to `to`.
-fn hand(now: Instant, from: &mut Node<u32>, to: &mut Node<u32>) {
+fn deliver(now: Instant, from: &mut Node<u32>, to: &mut Node<u32>) {
     let mut buf = [0; 1_200];
     while let Some(transmit) = from.poll_transmit(now, &mut buf) {
         let len = transmit.bytes.len();
@@ -22,7 +22,7 @@ fn hand(now: Instant, from: &mut Node<u32>, to: &mut Node<u32>) {
 
 /// Lets `count` members with the largest metadata join a node and leave again, so that no node
 /// probes them.
-fn teach(node: &mut Node<u32>, now: Instant, count: u32) {
+fn add_departed_members(node: &mut Node<u32>, now: Instant, count: u32) {
     for index in 1..=count {
         let id = NodeId::from_u128((u128::from(index) << 96) + 1);
         let guest = Local::new(id, Epoch::new(1).unwrap(), 1_000 + index).meta([7; MAX_META]);
@@ -30,8 +30,8 @@ fn teach(node: &mut Node<u32>, now: Instant, count: u32) {
         guest.join(now, [0]);
         let exchange = |guest: &mut _, node: &mut _| {
             for _ in 0..2 {
-                hand(now, guest, node);
-                hand(now, node, guest);
+                deliver(now, guest, node);
+                deliver(now, node, guest);
             }
         };
         exchange(&mut guest, node);
@@ -45,23 +45,25 @@ fn teach(node: &mut Node<u32>, now: Instant, count: u32) {
 #[test]
 fn large_anti_entropy_transfer_is_rate_limited() {
     const MEMBERS: u32 = 30_000;
-    const LEAST: u64 = MEMBERS as u64 * MAX_META as u64;
+    const MIN_BYTES: u64 = MEMBERS as u64 * MAX_META as u64;
     let rate = u64::from(config().repair.bytes_per_second);
     let mut sim = Sim::new(SimConfig { checks: false, ..SimConfig::new(41) });
     sim.add(local(0), config());
-    sim.command(0, |node, now| teach(node, now, MEMBERS));
+    sim.command(0, |node, now| add_departed_members(node, now, MEMBERS));
     sim.add(local(1), config());
     sim.join(1, [0]);
 
-    let (begin, mut before, mut peak) = (sim.now(), sim.traffic(0), 0);
+    let begin = sim.now();
+    let mut before = sim.traffic(0);
+    let mut peak = 0;
     while sim.node(1).members().count() < sim.node(0).members().count() {
         sim.run_for(STEP);
         peak = peak.max((sim.traffic(0) - before).datagram_bytes);
         before = sim.traffic(0);
         let took = sim.now().saturating_duration_since(begin);
-        assert!(took.as_secs() <= 2 * LEAST / rate, "it takes too long");
+        assert!(took.as_secs() <= 2 * MIN_BYTES / rate, "it takes too long");
     }
-    assert!(sim.traffic(0).datagram_bytes > LEAST);
+    assert!(sim.traffic(0).datagram_bytes > MIN_BYTES);
     let quarter_saved = rate / 4 + rate / 10;
     assert!(peak <= quarter_saved * 21 / 20, "{peak} bytes in a tenth of a second");
 }

@@ -28,15 +28,15 @@ fn ten_minute_partition_heals_within_a_minute() {
 /// Cuts node 3 off in one direction. It must harm no other, and return.
 fn cut_off_for_a_while(seed: u64, is_cut: fn(usize, usize) -> bool) {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(seed), &Config::lan());
-    sim.record(|told| told.failed().is_some());
+    sim.record(|logged| logged.failed().is_some());
     sim.run_for(Duration::from_secs(5));
     sim.cut(is_cut);
     sim.run_for(Duration::from_secs(120));
-    assert_eq!(sim.listed_by(3), 0, "all have given it up");
+    assert_eq!(sim.listed_by(3), 0, "all have marked it as dead");
     let id = sim.id(3);
-    for told in sim.take_log() {
-        let lost = told.failed().unwrap().id();
-        assert!(lost == id || told.node == 3, "{} lost {lost}", told.node);
+    for logged in sim.take_log() {
+        let lost = logged.failed().unwrap().id();
+        assert!(lost == id || logged.node == 3, "{} lost {lost}", logged.node);
     }
 
     sim.heal();

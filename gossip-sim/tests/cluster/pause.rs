@@ -1,4 +1,4 @@
-//! Nodes are paused, or held up while their timers run.
+//! Nodes are paused, or stalled while their timers keep firing.
 
 use std::time::Duration;
 
@@ -8,15 +8,15 @@ use gossip_sim::{Sim, SimConfig};
 #[test]
 fn resumed_node_suspects_no_peer() {
     for (seed, backlog) in [(17, 1_024), (18, 0)] {
-        let set_up = SimConfig { backlog, ..SimConfig::new(seed) };
-        let mut sim = Sim::formed_cluster(20, set_up, &Config::lan());
+        let setup = SimConfig { backlog, ..SimConfig::new(seed) };
+        let mut sim = Sim::formed_cluster(20, setup, &Config::lan());
         sim.run_for(Duration::from_secs(5));
         sim.pause(6);
         sim.run_for(Duration::from_secs(30));
-        sim.record(|told| {
-            told.node == 6
+        sim.record(|logged| {
+            logged.node == 6
                 && matches!(
-                    told.event,
+                    logged.event,
                     Event::Member(MemberEvent::Suspected { .. })
                         | Event::Member(MemberEvent::Failed { .. })
                 )
@@ -39,7 +39,7 @@ fn resumed_node_suspects_no_peer() {
 fn pause_of_all_nodes_causes_no_death() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(19), &Config::lan());
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Member(MemberEvent::Failed { .. })));
     (0..20).for_each(|index| sim.pause(index));
     sim.run_for(Duration::from_secs(600));
     (0..20).for_each(|index| sim.resume(index));
@@ -67,7 +67,7 @@ fn cluster_converges_soon_after_a_stall_of_any_length() {
 #[test]
 fn one_second_stall_causes_no_death() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(21), &Config::lan());
-    sim.record(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Member(MemberEvent::Failed { .. })));
     for round in 0..10 {
         sim.stall(round);
         sim.run_for(Duration::from_secs(1));
@@ -82,7 +82,7 @@ fn accusations_after_pause(pause: Duration) -> Vec<bool> {
     let config = SimConfig { backlog: 0, ..SimConfig::new(71) };
     let mut sim = Sim::formed_cluster(6, config, &Config::lan());
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| matches!(told.event, Event::Local(_)));
+    sim.record(|logged| matches!(logged.event, Event::Local(_)));
     sim.pause(1);
     sim.run_for(pause);
     sim.resume(1);
@@ -94,8 +94,8 @@ fn accusations_after_pause(pause: Duration) -> Vec<bool> {
     };
     sim.log()
         .iter()
-        .inspect(|told| assert_eq!(told.node, 1))
-        .map(|told| accused(&told.event))
+        .inspect(|logged| assert_eq!(logged.node, 1))
+        .map(|logged| accused(&logged.event))
         .collect()
 }
 

@@ -56,7 +56,8 @@ fn with_keys(sim: &Sim) -> Vec<usize> {
 }
 
 fn set(sim: &mut Sim, node: usize, key: &str, value: &str) {
-    let (key, value) = (key.as_bytes(), value.as_bytes());
+    let key = key.as_bytes();
+    let value = value.as_bytes();
     sim.command(node, |node, now| node.set_key(now, Scope::Shared, key, value, None)).unwrap();
 }
 
@@ -66,7 +67,8 @@ fn get<'a>(sim: &'a Sim, node: usize, key: &str) -> Option<&'a [u8]> {
 
 /// Sets a new key. Returns the time until all members with keys have it.
 fn spread_key(sim: &mut Sim, writer: usize) -> Duration {
-    let (key, readers) = (sim.now().as_micros().to_string(), with_keys(sim));
+    let key = sim.now().as_micros().to_string();
+    let readers = with_keys(sim);
     set(sim, writer, &key, "");
     let have_it = |sim: &Sim| readers.iter().all(|&node| get(sim, node, &key).is_some());
     sim.run_until(30 * SECOND, have_it).expect("the key reaches all")
@@ -102,13 +104,13 @@ fn leave(sim: &mut Sim, node: usize) -> Duration {
     sim.run_until(30 * SECOND, |sim| sim.node(node).is_stopped()).unwrap()
 }
 
-fn assert_keys_settle(sim: &mut Sim) {
+fn assert_keys_converge(sim: &mut Sim) {
     let nodes = with_keys(sim);
     let is_settled = |sim: &Sim| nodes.iter().all(|&node| sim.node(node).keys().is_settled());
-    sim.run_until(20 * SECOND, is_settled).expect("keys settle");
+    sim.run_until(20 * SECOND, is_settled).expect("keys converge");
     for _ in 0..10 {
         sim.run_for(SECOND);
-        assert!(is_settled(sim), "keys stay settled");
+        assert!(is_settled(sim), "keys stay converged");
     }
 }
 
@@ -142,7 +144,7 @@ fn times(light: usize, full: usize, loss: f64) -> [Duration; 4] {
             times[2] += query(&mut sim, node, &Targets::All).0 / ROUNDS;
             sim.run_for(2 * SECOND);
         }
-        assert_keys_settle(&mut sim);
+        assert_keys_converge(&mut sim);
         sim.publish(light, topic(), b"bye", Order::Fifo).unwrap();
         times[3] += leave(&mut sim, light);
         sim.run_until_converged(10 * SECOND);
@@ -154,7 +156,8 @@ fn times(light: usize, full: usize, loss: f64) -> [Duration; 4] {
 /// Asserts that each time is at most one and a half times that of the full nodes alone, and this much more.
 fn assert_as_fast_as_alone(loss: f64, noise: Duration) {
     for light in [1, 10, 25] {
-        let (mixed, alone) = (times(light, 30 - light, loss), times(0, 30 - light, loss));
+        let mixed = times(light, 30 - light, loss);
+        let alone = times(0, 30 - light, loss);
         let is_as_fast = mixed.iter().zip(alone).all(|(&it, alone)| it <= alone * 3 / 2 + noise);
         assert!(is_as_fast, "{light} light nodes: {mixed:?}, and without them {alone:?}");
     }
@@ -178,7 +181,7 @@ fn single_full_node_waits_for_nobody() {
         let barrier = sim.command(node, |node, now| node.keys_barrier(now));
         let keys = sim.node(node).keys();
         assert!(keys.has_passed(barrier) && keys.is_caught_up());
-        assert_keys_settle(&mut sim);
+        assert_keys_converge(&mut sim);
         assert_eq!(query(&mut sim, node, &Targets::All), (Duration::ZERO, 10));
         assert_eq!(spread_message(&mut sim, node), Duration::ZERO);
         assert!(leave(&mut sim, node) < SECOND);
@@ -196,10 +199,11 @@ fn assert_protocols_stay_apart(describe: fn(usize) -> Local<u32>) {
         assert!(spread_message(&mut sim, publisher) < 20 * MILLI);
         assert_eq!(query(&mut sim, publisher, &Targets::All).1, 16);
     }
-    assert_keys_settle(&mut sim);
+    assert_keys_converge(&mut sim);
     assert_eq!(sim.check_deliveries(), Ok(2 * 7));
     for (node, before) in before.into_iter().enumerate() {
-        let (now, member) = (received(&sim, node), sim.node(0).member(&sim.id(node)).unwrap());
+        let now = received(&sim, node);
+        let member = sim.node(0).member(&sim.id(node)).unwrap();
         let expected = [node % 2 == 1, node % 4 >= 2];
         assert_eq!([member.has_keys(), member.has_topics()], expected, "node {node}");
         assert_eq!([now[0] > before[0], now[1] > before[1]], expected, "node {node}");
@@ -229,7 +233,7 @@ fn member_restarts_with_other_protocols() {
         sim.subscribe(node, topic());
     }
     sim.run_until_all_know_all(10 * SECOND);
-    assert_keys_settle(&mut sim);
+    assert_keys_converge(&mut sim);
     assert_eq!((with_keys(&sim), get(&sim, 1, "early")), (vec![1, 3, 5], Some(&b""[..])));
     spread_message(&mut sim, 3);
     assert_eq!(sim.check_deliveries(), Ok(2));
@@ -261,5 +265,5 @@ fn five_full_nodes_find_each_other_among_two_thousand() {
     sim.run_for(900 * MILLI);
     sim.set_node_loss(2_004, 0.0, 0.0);
     sim.run_until(5 * SECOND, |sim| get(sim, 2_004, "missed").is_some()).expect("it is repaired");
-    assert_keys_settle(&mut sim);
+    assert_keys_converge(&mut sim);
 }

@@ -14,14 +14,16 @@ const HOUR: u64 = 3_600_000;
 fn nodes(count: usize) -> Sim {
     let mut sim = Sim::cluster(count, SimConfig::new(count as u64), &Config::lan());
     (0..count).for_each(|node| sim.command(node, |node, now| node.set_wall_clock(now, NOW)));
-    sim.record(|told| matches!(told.event, Event::Key(_)));
+    sim.record(|logged| matches!(logged.event, Event::Key(_)));
     sim
 }
 
 /// Returns a file without a history. Each letter is a key, which has the same version in all files.
 fn file(keys: &str) -> Vec<u8> {
     let entry = |key: u8| {
-        let (head, writer, stamp) = ([255, 0, 1], [7; 4], u64::from(key).to_le_bytes());
+        let head = [255, 0, 1];
+        let writer = [7; 4];
+        let stamp = u64::from(key).to_le_bytes();
         let record = [&head[..], &writer, &stamp, &[1, key], &[1, b'1']].concat();
         [&(record.len() as u32).to_le_bytes()[..], &record].concat()
     };
@@ -35,7 +37,7 @@ fn restore(sim: &mut Sim, node: usize, keys: &str, hours: u64) -> bool {
         assert_eq!(node.restore_shared_keys(now, &bytes, Duration::ZERO), Ok(keys.len()));
         hours > 0 && node.quarantine_shared_keys(now, &bytes, NOW - hours * HOUR)
     });
-    assert_eq!(shown(sim, node), keys, "the file opens whole");
+    assert_eq!(shown(sim, node), keys, "all keys of the file are visible");
     is_quarantined
 }
 
@@ -62,8 +64,8 @@ fn join(sim: &mut Sim, nodes: &[usize], keys: &str) -> Vec<(usize, KeyEvent)> {
         assert_eq!(shown(sim, node), keys, "node {node}");
         assert!(sim.node(node).keys().is_settled() && !sim.node(node).keys().has_quarantine());
     }
-    let events = sim.take_log().into_iter().filter_map(|told| match told.event {
-        Event::Key(event) => Some((told.node, event)),
+    let events = sim.take_log().into_iter().filter_map(|logged| match logged.event {
+        Event::Key(event) => Some((logged.node, event)),
         _ => None,
     });
     events.collect()

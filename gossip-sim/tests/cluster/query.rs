@@ -1,4 +1,4 @@
-//! A query ends as early as it can, and names those that did not answer.
+//! A query ends as early as it can, and reports the members that did not answer.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,12 +10,12 @@ const SECOND: Duration = Duration::from_secs(1);
 
 /// A cluster that answers each query with its node's number.
 fn cluster(nodes: usize, seed: u64, loss: f64) -> Sim {
-    let set_up = SimConfig::new(seed).network(Network::lan().loss(loss));
-    let mut sim = Sim::formed_cluster(nodes, set_up, &Config::lan());
+    let setup = SimConfig::new(seed).network(Network::lan().loss(loss));
+    let mut sim = Sim::formed_cluster(nodes, setup, &Config::lan());
     for node in 0..nodes {
         sim.command(node, |node, _| node.accept_queries(topic()));
     }
-    sim.record(|told| matches!(told.event, Event::Query(_)));
+    sim.record(|logged| matches!(logged.event, Event::Query(_)));
     sim
 }
 
@@ -28,11 +28,11 @@ fn run(sim: &mut Sim, answer: impl Fn(usize) -> Option<Vec<u8>>) -> (Vec<Vec<u8>
     let mut answers = Vec::new();
     for _ in 0..20_000 {
         sim.run_for(Duration::from_micros(500));
-        for told in sim.take_log() {
-            match told.event {
+        for logged in sim.take_log() {
+            match logged.event {
                 Event::Query(QueryEvent::Asked { question, payload, .. }) => {
                     assert_eq!(payload, b"free?");
-                    reply(sim, told.node, question, answer(told.node));
+                    reply(sim, logged.node, question, answer(logged.node));
                 }
                 Event::Query(QueryEvent::Answered { payload, .. }) => answers.push(payload),
                 Event::Query(end) => return (answers, end),
@@ -83,7 +83,7 @@ fn member_behind_a_nat_sends_and_answers_queries() {
         ask(&mut sim, &Targets::All);
         let (answers, end) = run(&mut sim, |node| Some(node.to_string().into()));
         let QueryEvent::Finished { silent, .. } = end else { panic!("{end}") };
-        assert_eq!((answers.len(), silent), (5, vec![]), "node {elsewhere} is seen elsewhere");
+        assert_eq!((answers.len(), silent), (5, vec![]), "node {elsewhere} is behind a NAT");
     }
 }
 
@@ -134,8 +134,8 @@ fn largest_query_reaches_each_member_directly_and_by_broadcast() {
         assert_eq!(ask(&[7; 1_051]), Err(CommandError::TooLarge { limit: 1_050 }));
         ask(&[7; 1_050]).unwrap();
         sim.run_for(SECOND / 10);
-        let whole = sim.take_log().into_iter().filter(|told| {
-            matches!(&told.event, Event::Query(QueryEvent::Asked { payload, .. }) if *payload == [7; 1_050])
+        let whole = sim.take_log().into_iter().filter(|logged| {
+            matches!(&logged.event, Event::Query(QueryEvent::Asked { payload, .. }) if *payload == [7; 1_050])
         });
         assert_eq!(whole.count(), nodes);
     }

@@ -1,4 +1,4 @@
-//! A member is asked once, and its answer counts until the asker waits no longer.
+//! A member receives a query once, and can answer until the query ends.
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ fn topic() -> Topic {
 }
 
 /// A cluster in which one node accepts queries.
-fn cluster(nodes: usize, accepts: usize, set_up: SimConfig) -> Sim {
-    let mut sim = Sim::formed_cluster(nodes, set_up, &Config::lan());
+fn cluster(nodes: usize, accepts: usize, setup: SimConfig) -> Sim {
+    let mut sim = Sim::formed_cluster(nodes, setup, &Config::lan());
     sim.run_for(5 * SECOND);
     sim.command(accepts, |node, _| node.accept_queries(topic()));
-    sim.record(|told| matches!(told.event, Event::Query(_)));
+    sim.record(|logged| matches!(logged.event, Event::Query(_)));
     sim
 }
 
-/// Lets node 0 ask all.
+/// Sends a query from node 0 to all members.
 fn ask(sim: &mut Sim, timeout: Duration) -> QueryId {
     let all = Targets::All;
     sim.command(0, |node, now| node.query(now, topic(), b"done?", &all, timeout)).unwrap()
@@ -36,7 +36,7 @@ fn cancel(sim: &mut Sim, id: QueryId) {
     });
 }
 
-/// Lets node 0 publish until it may not any more.
+/// Publishes on node 0 until it meets backpressure.
 fn fill_window(sim: &mut Sim) {
     sim.command(0, |node, now| {
         while node.publish(now, Topic::new("events"), &[0; 1_000], Order::Fifo).is_ok() {}
@@ -45,7 +45,7 @@ fn fill_window(sim: &mut Sim) {
 
 /// Returns the queries that an application has received.
 fn questions(sim: &Sim) -> Vec<QuestionId> {
-    let asked = sim.log().iter().filter_map(|told| match told.event {
+    let asked = sim.log().iter().filter_map(|logged| match logged.event {
         Event::Query(QueryEvent::Asked { question, .. }) => Some(question),
         _ => None,
     });
@@ -58,7 +58,7 @@ fn answer(sim: &mut Sim, node: usize, question: QuestionId) -> Result<(), Comman
 
 fn is_answered(sim: &Sim) -> bool {
     let is_answer = |event: &Event<_>| matches!(event, Event::Query(QueryEvent::Answered { .. }));
-    sim.log().iter().any(|told| is_answer(&told.event))
+    sim.log().iter().any(|logged| is_answer(&logged.event))
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn cancelled_queries_do_not_count_against_the_limit() {
             sim.run_for(10 * MILLI);
             sim.set_link_loss(0, 1, 0.0);
         }
-        assert_eq!(questions(&sim).len(), 100, "{lost} of the news are lost");
+        assert_eq!(questions(&sim).len(), 100, "{lost} of the cancellations are lost");
         let last = questions(&sim)[99];
         let expected = if lost > 0.0 { Ok(()) } else { Err(CommandError::QuestionOver) };
         assert_eq!(answer(&mut sim, 1, last), expected);

@@ -23,7 +23,8 @@ fn seeds() -> Range<u64> {
 
 /// Runs all seeds, also after one has failed, and bounds the false gaps of all runs together.
 fn check(run: fn(u64) -> DeliveryCounts) {
-    let (mut runs, mut failed) = (Vec::new(), Vec::new());
+    let mut runs = Vec::new();
+    let mut failed = Vec::new();
     for seed in seeds() {
         match catch_unwind(|| run(seed)) {
             Ok(counts) => runs.push(counts),
@@ -32,7 +33,8 @@ fn check(run: fn(u64) -> DeliveryCounts) {
     }
     assert!(failed.is_empty(), "{} seeds failed: {failed:?}", failed.len());
     let sum = |count: fn(&DeliveryCounts) -> usize| runs.iter().map(count).sum::<usize>();
-    let (gaps, false_gaps) = (sum(|run| run.gaps), sum(|run| run.false_gaps));
+    let gaps = sum(|run| run.gaps);
+    let false_gaps = sum(|run| run.false_gaps);
     assert!(sum(|run| run.delivered) > 0);
     assert!(false_gaps <= gaps / 50, "{false_gaps} of {gaps} gaps are false");
 }

@@ -7,7 +7,7 @@ use gossip_core::{Config, Scope};
 use gossip_sim::{Fault, Link, SharedLink, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);
-const MS: Duration = Duration::from_millis(1);
+const MILLI: Duration = Duration::from_millis(1);
 
 /// An established cluster, and a site of nodes that have not joined, behind one link.
 struct Sites {
@@ -25,7 +25,7 @@ impl Sites {
             sim.add(local(node).tags(seed.is_multiple_of(2).then_some(zone)), Config::lan());
         }
         let is_remote = move |from, to| (from < established) != (to < established);
-        sim.set_distances(move |from, to| 40 * MS * u32::from(is_remote(from, to)));
+        sim.set_distances(move |from, to| 40 * MILLI * u32::from(is_remote(from, to)));
         let link = SharedLink::between(0..established, newcomers.clone());
         sim.set_shared_link(&link, Some(Link::mbit(mbit)));
         (0..established).for_each(|node| sim.set_seeds(node, [0]));
@@ -91,7 +91,7 @@ fn newcomers_find_another_member_if_their_seed_stops() {
     {
         let mut sites = Sites::new(seed, 3, 8, 10.0).with_keys(100, 15_000);
         sites.join(1..2);
-        sites.sim.run_for(500 * MS);
+        sites.sim.run_for(500 * MILLI);
         sites.sim.apply(fault);
         if matches!(fault, Fault::Restart(_)) {
             sites.sim.join(1, [0]);
@@ -105,7 +105,7 @@ fn newcomers_and_their_joiners_are_not_ready_during_an_outage() {
     for seed in 0..2 {
         let mut sites = Sites::new(seed, 3, 6, 10.0).with_keys(100, 15_000);
         (3..8).for_each(|node| _ = sites.sim.join(node, 0..3));
-        sites.sim.run_for(500 * MS);
+        sites.sim.run_for(500 * MILLI);
         sites.cut_link();
         sites.assert_none_is_ready_for(20 * SECOND);
         sites.sim.join(8, [3]);
@@ -119,7 +119,7 @@ fn newcomers_and_their_joiners_are_not_ready_during_an_outage() {
 fn dead_source_blocks_readiness_until_it_is_forgotten() {
     let mut sites = Sites::new(1, 1, 4, 10.0).with_keys(100, 15_000);
     sites.join(0..1);
-    sites.sim.run_for(500 * MS);
+    sites.sim.run_for(500 * MILLI);
     sites.sim.crash(0);
     sites.assert_none_is_ready_for(60 * SECOND);
     let source = sites.sim.id(0);
@@ -132,7 +132,7 @@ fn dead_source_blocks_readiness_until_it_is_forgotten() {
 fn newcomers_take_over_from_a_source_that_leaves() {
     let mut sites = Sites::new(1, 1, 4, 10.0).with_keys(100, 15_000);
     sites.join(0..1);
-    sites.sim.run_for(500 * MS);
+    sites.sim.run_for(500 * MILLI);
     sites.sim.leave(0);
     sites.sim.run_until(20 * SECOND, |sim| (1..5).all(|node| is_ready(sim, node))).unwrap();
 }
@@ -157,7 +157,7 @@ fn node_whose_welcome_is_lost_does_not_pose_as_established() {
         } else {
             sites.sim.set_seeds(3, [0]);
         }
-        sites.sim.run_for(60 * MS);
+        sites.sim.run_for(60 * MILLI);
         sites.sim.heal();
         sites.sim.run_until(SECOND, |sim| sim.knows(3, 0)).unwrap();
         (4..8).for_each(|node| _ = sites.sim.join(node, [3]));
@@ -211,9 +211,9 @@ fn assert_removed_keys_stay_removed(sim: &mut Sim) {
 fn long_history_arrives_within_three_seconds_and_before_a_barrier_passes() {
     let Sites { mut sim, .. } = after_removals(15_000);
     sim.join(3, [0]);
-    sim.run_for(100 * MS);
+    sim.run_for(100 * MILLI);
     let barrier = sim.command(3, |node, now| node.keys_barrier(now));
-    sim.run_until(2_900 * MS, |sim| sim.node(3).keys().has_passed(barrier)).unwrap();
+    sim.run_until(2_900 * MILLI, |sim| sim.node(3).keys().has_passed(barrier)).unwrap();
     assert!(is_ready(&sim, 3));
     assert_removed_keys_stay_removed(&mut sim);
 }
@@ -288,7 +288,7 @@ fn established_member_without_keys_replaces_a_dead_source_after_a_while() {
     sites.sim.cut(|from, to| from == 1 || to == 1);
     set(&mut sites.sim, "large", &vec![0; 800_000]);
     sites.join(0..1);
-    sites.sim.run_for(500 * MS);
+    sites.sim.run_for(500 * MILLI);
     sites.sim.crash(0);
     sites.sim.heal();
     sites.assert_none_is_ready_for(10 * SECOND);

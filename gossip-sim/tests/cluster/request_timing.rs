@@ -1,4 +1,4 @@
-//! Requests take as long as over TCP.
+//! Reliable delivery takes as long as it does over TCP.
 
 use std::time::Duration;
 
@@ -13,15 +13,16 @@ fn send(bytes: usize, disturb: impl FnOnce(&mut Sim)) -> (Duration, Event<u32>) 
     let network = Network { latency: Latency::Constant(ONE_WAY), ..Network::lan() };
     let mut sim = Sim::formed_cluster(4, SimConfig::new(1).network(network), &Config::lan());
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| {
+    sim.record(|logged| {
         matches!(
-            told.event,
+            logged.event,
             Event::Message(MessageEvent::Delivered { .. })
                 | Event::Message(MessageEvent::Failed { .. })
         )
     });
     disturb(&mut sim);
-    let (to, payload) = (sim.id(2), vec![0; bytes]);
+    let to = sim.id(2);
+    let payload = vec![0; bytes];
     sim.command(1, |node, now| node.send(now, to, &payload, Delivery::Request)).unwrap();
     let took = sim.run_until(Duration::from_secs(60), |sim| !sim.log().is_empty());
     (took.expect("an outcome"), sim.take_log().remove(0).event)
@@ -47,7 +48,8 @@ fn lost_segment_is_retransmitted_after_200_ms() {
         // No packet reaches the other node until the first and the second SYN are lost.
         let all_but_that = |from, to| (from, to) == (1, 2);
         sim.cut(all_but_that);
-        let (to, ignored) = (sim.id(2), b"");
+        let to = sim.id(2);
+        let ignored = b"";
         sim.command(1, |node, now| node.send(now, to, ignored, Delivery::Request)).unwrap();
         sim.run_for(Duration::from_millis(400));
         sim.heal();

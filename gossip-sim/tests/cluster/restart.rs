@@ -9,9 +9,9 @@ use gossip_sim::{Sim, SimConfig, local};
 fn address_change_spreads_without_a_false_death() {
     let mut sim = Sim::formed_cluster(30, SimConfig::new(13), &Config::lan());
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| {
+    sim.record(|logged| {
         matches!(
-            told.event,
+            logged.event,
             Event::Member(MemberEvent::Failed { .. }) | Event::Member(MemberEvent::Left { .. })
         )
     });
@@ -50,10 +50,10 @@ fn mass_restart_converges_and_no_old_generation_returns_within_an_hour() {
         sim.restart(index);
         sim.join(index, [index - 50]);
     }
-    let settled =
+    let took =
         sim.run_until(Duration::from_secs(20), |sim| sim.all_know_all() && sim.all_settled());
-    let settled = settled.expect("it settles");
-    assert!(settled <= Duration::from_secs(10), "{settled:?}");
+    let took = took.expect("the cluster converges");
+    assert!(took <= Duration::from_secs(10), "{took:?}");
     sim.assert_converged();
 
     sim.run_for(Duration::from_secs(3_600));
@@ -78,7 +78,7 @@ fn node_restarted_with_a_lower_epoch_supersedes_its_previous_generation() {
         }
         sim.join_all(Duration::ZERO);
         sim.run_for(Duration::from_secs(10));
-        sim.record(|told| matches!(told.event, Event::Local(LocalEvent::Conflict { .. })));
+        sim.record(|logged| matches!(logged.event, Event::Local(LocalEvent::Conflict { .. })));
 
         sim.crash(4);
         sim.run_for(Duration::from_secs(crash));
@@ -89,15 +89,15 @@ fn node_restarted_with_a_lower_epoch_supersedes_its_previous_generation() {
         });
         assert!(back.is_some(), "requests {requests}, dead for {crash} s: it recovers");
         sim.run_until_converged(Duration::from_secs(30));
-        assert!(sim.log().is_empty(), "there was only one of it");
+        assert!(sim.log().is_empty(), "no id conflict is reported");
     }
 }
 
-/// Restarts a node of ten with a new id every second. Returns how long its last ghost stays live.
+/// Restarts a node of ten with a new id every second. Returns how long its last old id stays live.
 fn restart_with_new_ids(seed: u64, times: usize) -> Duration {
     let mut sim = Sim::formed_cluster(10, SimConfig::new(seed), &Config::lan());
     sim.run_for(Duration::from_secs(5));
-    sim.record(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Member(MemberEvent::Failed { .. })));
     let mut process = 9;
     for place in 0..times {
         sim.exit(process);
@@ -109,10 +109,10 @@ fn restart_with_new_ids(seed: u64, times: usize) -> Duration {
         sim.run_for(Duration::from_secs(1));
     }
     let gone = sim.run_until(Duration::from_secs(60), Sim::all_know_all);
-    let wrong = sim.log().iter().filter(|told| {
-        told.failed().is_some_and(|who| sim.present().any(|index| sim.id(index) == who.id()))
+    let wrong = sim.log().iter().filter(|logged| {
+        logged.failed().is_some_and(|who| sim.present().any(|index| sim.id(index) == who.id()))
     });
-    assert_eq!(wrong.count(), 0, "the living are not accused to death");
+    assert_eq!(wrong.count(), 0, "no running node is marked as dead");
     gone.unwrap_or(Duration::MAX)
 }
 

@@ -1,4 +1,4 @@
-//! Nodes that date a departure differently converge within seconds.
+//! Nodes that record different times for a departure converge within seconds.
 
 use std::time::Duration;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::Config;
 use gossip_sim::{Latency, Network, Sim, SimConfig};
 
-/// Runs a cluster with some of each fault. Returns the fingerprint of all deliveries.
+/// Runs a cluster with some of each fault. Returns the trace hash.
 fn trace(nodes: usize, seed: u64) -> u64 {
     let network = Network {
         latency: Latency::LogNormal { median: Duration::from_millis(2), sigma: 0.7 },

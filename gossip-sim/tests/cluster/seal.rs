@@ -1,4 +1,4 @@
-//! Encrypted clusters: their keys change while they run, and outsiders stay outside.
+//! Encrypted clusters rotate their encryption keys while they run, and reject outsiders.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -22,15 +22,15 @@ pub(crate) fn key(byte: u8) -> SealKey {
     SealKey::new(Suite::default(), [byte; 32])
 }
 
-pub(crate) fn describe(index: usize, ring: &KeyRing) -> Local<u32> {
-    local(index).key_ring(ring.clone())
+pub(crate) fn describe(index: usize, keyring: &KeyRing) -> Local<u32> {
+    local(index).key_ring(keyring.clone())
 }
 
-/// Returns a cluster of nodes with this ring, which know each other. It records trouble.
-pub(crate) fn cluster(nodes: usize, seed: u64, ring: &KeyRing) -> Sim {
+/// Returns a cluster of nodes with this keyring, which know each other. It logs suspicions, deaths, isolation and gaps.
+pub(crate) fn cluster(nodes: usize, seed: u64, keyring: &KeyRing) -> Sim {
     let mut sim = Sim::new(SimConfig::new(seed));
     for index in 0..nodes {
-        sim.add(describe(index, ring), Config::lan());
+        sim.add(describe(index, keyring), Config::lan());
     }
     sim.join_all(Duration::ZERO);
     sim.run_until_all_know_all(seconds(10));
@@ -38,9 +38,9 @@ pub(crate) fn cluster(nodes: usize, seed: u64, ring: &KeyRing) -> Sim {
     sim
 }
 
-fn is_trouble(told: &LoggedEvent) -> bool {
+fn is_trouble(logged: &LoggedEvent) -> bool {
     matches!(
-        told.event,
+        logged.event,
         Event::Member(MemberEvent::Suspected { .. } | MemberEvent::Failed { .. })
             | Event::Detector(DetectorEvent::Isolated)
             | Event::Topic(TopicEvent::Gap { .. })
@@ -65,10 +65,10 @@ pub(crate) fn publish(sim: &mut Sim, from: usize) {
     for index in sim.present().collect::<Vec<_>>() {
         sim.command(index, |node, _| node.subscribe(topic()));
     }
-    sim.record(move |told| {
-        let is_message = matches!(told.event, Event::Topic(TopicEvent::Published { .. }));
+    sim.record(move |logged| {
+        let is_message = matches!(logged.event, Event::Topic(TopicEvent::Published { .. }));
         *count.lock().unwrap() += usize::from(is_message);
-        is_trouble(told)
+        is_trouble(logged)
     });
     sim.command(from, |node, now| node.publish(now, topic(), b"news", Order::Fifo).unwrap());
     sim.run_for(seconds(1));
@@ -78,13 +78,13 @@ pub(crate) fn publish(sim: &mut Sim, from: usize) {
 #[test]
 fn encrypted_cluster_forms_and_rejects_outsiders() {
     let mut sim = cluster(10, 1, &key(1).into());
-    let open = sim.add(local(10), Config::lan());
+    let plaintext = sim.add(local(10), Config::lan());
     let wrong = sim.add(describe(11, &key(2).into()), Config::lan());
-    for outsider in [open, wrong] {
+    for outsider in [plaintext, wrong] {
         sim.join(outsider, 0..10);
     }
     sim.run_for(seconds(30));
-    for outsider in [open, wrong] {
+    for outsider in [plaintext, wrong] {
         assert_eq!(sim.node(outsider).live_peer_count(), 0);
         assert!((0..10).all(|index| sim.node(index).member(&sim.id(outsider)).is_none()));
     }
@@ -92,12 +92,12 @@ fn encrypted_cluster_forms_and_rejects_outsiders() {
     assert!(rejected.unsealed > 0 && rejected.unknown_key > 0, "{rejected:?}");
     let stats = sim.node(0).stats();
     assert_eq!(stats.seal.sealed, stats.traffic.datagrams_sent + stats.traffic.requests_sent);
-    [open, wrong].into_iter().for_each(|outsider| sim.crash(outsider));
+    [plaintext, wrong].into_iter().for_each(|outsider| sim.crash(outsider));
     publish(&mut sim, 3);
     assert_eq!(sim.log(), []);
 }
 
-/// The file of a new machine has the new key first, and the others have the old one alone.
+/// The file of a new machine has the new key first, and the others have only the old one.
 #[test]
 fn node_joins_with_its_second_key() {
     let mut sim = cluster(3, 1, &key(1).into());
@@ -143,7 +143,8 @@ fn replayed_datagrams_change_nothing() {
 fn rotation_loses_no_member_and_no_message() {
     const SLEEPER: usize = 7;
     const VICTIM: usize = 8;
-    let (old, new) = (key(1), key(2));
+    let old = key(1);
+    let new = key(2);
     let mut sim = cluster(20, 3, &old.clone().into());
     on_all(&mut sim, |node, now| node.add_seal_key(now, new.clone()));
     sim.run_for(seconds(1));
@@ -162,7 +163,7 @@ fn rotation_loses_no_member_and_no_message() {
     let noticed = sim.run_until(seconds(30), |sim| !sim.present().any(|index| lists(sim, index)));
     assert!(noticed.is_some(), "the crash is noticed");
     let about = [SLEEPER, VICTIM].map(|index| sim.id(index));
-    let is_expected = |told: &LoggedEvent| match &told.event {
+    let is_expected = |logged: &LoggedEvent| match &logged.event {
         Event::Member(MemberEvent::Suspected { member } | MemberEvent::Failed { member, .. }) => {
             about.contains(&member.id())
         }
@@ -183,11 +184,11 @@ fn rotation_loses_no_member_and_no_message() {
 
 #[test]
 fn shareable_key_reaches_all_and_is_promoted() {
-    let ring = KeyRing::from(key(1)).automatic().learning();
-    let mut sim = cluster(20, 4, &ring);
+    let keyring = KeyRing::from(key(1)).automatic().learning();
+    let mut sim = cluster(20, 4, &keyring);
     let promoted =
-        |told: &LoggedEvent| matches!(told.event, Event::Seal(SealEvent::KeyPromoted { .. }));
-    sim.record(move |told| promoted(told) || is_trouble(told));
+        |logged: &LoggedEvent| matches!(logged.event, Event::Seal(SealEvent::KeyPromoted { .. }));
+    sim.record(move |logged| promoted(logged) || is_trouble(logged));
     let new = key(2);
     sim.command(0, |node, now| node.add_seal_key(now, new.clone().shareable())).unwrap();
     let is_primary = |sim: &Sim, index: usize| sim.node(index).seal_keys()[0].key == new;
@@ -208,14 +209,15 @@ fn early_promotion_is_refused() {
 
 #[test]
 fn last_common_key_is_not_removed() {
-    let (old, new) = (key(1), key(2));
+    let old = key(1);
+    let new = key(2);
     let mut sim = cluster(5, 5, &old.clone().into());
     sim.command(0, |node, now| node.add_seal_key(now, new.clone())).unwrap();
     sim.command(0, |node, now| node.promote_seal_key(now, new.id(), true)).unwrap();
     let refused = sim.command(0, |node, now| node.remove_seal_key(now, old.id(), false));
     assert!(matches!(refused, Err(SealError::LastCommonKey { members: 4, .. })), "{refused:?}");
     sim.run_for(seconds(10));
-    assert!(sim.all_know_all(), "members read the key that they have announced");
+    assert!(sim.all_know_all(), "members can decrypt with the key that they have announced");
 }
 
 /// Ten plaintext nodes get keys, prefer encryption, and then require it, using only commands.

@@ -16,16 +16,17 @@ fn wanted(event: &Event<u32>) -> bool {
 
 #[test]
 fn reliable_send_arrives_under_loss_and_is_acknowledged() {
-    let set_up = SimConfig::new(30).network(Network::lan().loss(0.2));
-    let mut sim = Sim::formed_cluster(5, set_up, &Config::lan());
-    sim.record(|told| wanted(&told.event));
-    let (to, from) = (sim.id(3), sim.id(1));
+    let setup = SimConfig::new(30).network(Network::lan().loss(0.2));
+    let mut sim = Sim::formed_cluster(5, setup, &Config::lan());
+    sim.record(|logged| wanted(&logged.event));
+    let to = sim.id(3);
+    let from = sim.id(1);
     let payload = vec![7; 100_000];
     let sent = sim.command(1, |node, now| node.send(now, to, &payload, Delivery::Request)).unwrap();
     sim.run_for(Duration::from_secs(10));
 
     let log = sim.take_log();
-    assert_eq!(log.len(), 2, "{:?}", log.iter().map(|told| told.node).collect::<Vec<_>>());
+    assert_eq!(log.len(), 2, "{:?}", log.iter().map(|logged| logged.node).collect::<Vec<_>>());
     assert_eq!(
         (log[0].node, &log[0].event),
         (3, &Event::Message(MessageEvent::Received { from, payload }))
@@ -39,8 +40,9 @@ fn reliable_send_arrives_under_loss_and_is_acknowledged() {
 #[test]
 fn datagram_arrives_without_a_delivery_event() {
     let mut sim = Sim::formed_cluster(5, SimConfig::new(31), &Config::lan());
-    sim.record(|told| wanted(&told.event));
-    let (to, from) = (sim.id(3), sim.id(1));
+    sim.record(|logged| wanted(&logged.event));
+    let to = sim.id(3);
+    let from = sim.id(1);
     sim.command(1, |node, now| node.send(now, to, b"hello", Delivery::Datagram)).unwrap();
     sim.run_for(Duration::from_secs(1));
     assert_eq!(sim.log().len(), 1);
@@ -54,7 +56,7 @@ fn datagram_arrives_without_a_delivery_event() {
 fn duplicated_datagram_is_reported_once() {
     let doubling = Network { duplicate: 1.0, ..Network::lan() };
     let mut sim = Sim::formed_cluster(5, SimConfig::new(33).network(doubling), &Config::lan());
-    sim.record(|told| wanted(&told.event));
+    sim.record(|logged| wanted(&logged.event));
     let to = sim.id(3);
     for _ in 0..20 {
         sim.command(1, |node, now| node.send(now, to, b"hello", Delivery::Datagram)).unwrap();
@@ -66,7 +68,7 @@ fn duplicated_datagram_is_reported_once() {
 #[test]
 fn undeliverable_send_fails_immediately_or_at_its_deadline() {
     let mut sim = Sim::formed_cluster(5, SimConfig::new(32), &Config::lan());
-    sim.record(|told| wanted(&told.event));
+    sim.record(|logged| wanted(&logged.event));
     let to = sim.id(3);
     let stranger = NodeId::from_u128(99);
     let refused = sim.command(1, |node, now| node.send(now, stranger, b"", Delivery::Request));

@@ -44,7 +44,8 @@ fn publish(sim: &mut Sim, (count, len): (usize, usize)) {
 
 #[test]
 fn idle_publisher_accepts_each_burst() {
-    let (mut cluster, mut swarm) = (cluster(100.0), swarm(100.0));
+    let mut cluster = cluster(100.0);
+    let mut swarm = swarm(100.0);
     for burst in BURSTS {
         publish(&mut cluster, burst);
         cluster.run_for(2 * SECOND);

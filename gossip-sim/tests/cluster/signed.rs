@@ -17,7 +17,7 @@ fn identity(index: usize) -> Identity {
     Identity::new([index as u8; 32])
 }
 
-/// Returns a cluster of these nodes, in which all know all.
+/// Returns a cluster of these nodes, which all know each other.
 fn cluster(seed: u64, config: &Config, nodes: impl IntoIterator<Item = Local<u32>>) -> Sim {
     let mut sim = Sim::new(SimConfig::new(seed));
     for local in nodes {
@@ -34,8 +34,8 @@ fn signed(index: usize) -> Local<u32> {
 
 /// Returns how the joins of a node ended.
 fn outcomes(sim: &Sim, node: usize) -> Vec<Option<JoinError>> {
-    let joins = sim.log().iter().filter(|told| told.node == node);
-    let outcomes = joins.filter_map(|told| match &told.event {
+    let joins = sim.log().iter().filter(|logged| logged.node == node);
+    let outcomes = joins.filter_map(|logged| match &logged.event {
         Event::Join(JoinEvent::Finished { outcomes, .. }) => Some(outcomes),
         _ => None,
     });
@@ -45,18 +45,18 @@ fn outcomes(sim: &Sim, node: usize) -> Vec<Option<JoinError>> {
 #[test]
 fn signed_cluster_handles_keys_messages_crashes_and_leaves() {
     for requests in [true, false] {
-        for ring in [KeyRing::default(), SealKey::new(Suite::default(), [1; 32]).into()] {
+        for keyring in [KeyRing::default(), SealKey::new(Suite::default(), [1; 32]).into()] {
             let config = Config::lan().with(|config| config.requests.enabled = requests);
-            let nodes = (0..20).map(|index| signed(index).key_ring(ring.clone()));
+            let nodes = (0..20).map(|index| signed(index).key_ring(keyring.clone()));
             let mut sim = cluster(1, &config, nodes);
             let topic = Topic::new("news");
             (0..20).for_each(|index| sim.command(index, |node, _| node.subscribe(topic)));
             let received = Arc::new(Mutex::new(0));
             let count = Arc::clone(&received);
-            sim.record(move |told| {
-                let is_message = matches!(told.event, Event::Topic(TopicEvent::Published { .. }));
+            sim.record(move |logged| {
+                let is_message = matches!(logged.event, Event::Topic(TopicEvent::Published { .. }));
                 *count.lock().unwrap() += usize::from(is_message);
-                matches!(told.event, Event::Topic(TopicEvent::Gap { .. }))
+                matches!(logged.event, Event::Topic(TopicEvent::Gap { .. }))
             });
             sim.command(3, |node, now| {
                 node.set_key(now, Scope::Own, b"role", b"primary", None).unwrap();
@@ -64,14 +64,15 @@ fn signed_cluster_handles_keys_messages_crashes_and_leaves() {
             });
             sim.run_for(seconds(5));
             assert_eq!(*received.lock().unwrap(), 20);
-            let (three, role) = (sim.id(3), |sim: &Sim, index: usize| {
+            let three = sim.id(3);
+            let role = |sim: &Sim, index: usize| {
                 let value = sim.node(index).keys().get(&sim.id(3), b"role");
                 value.map(|value| value.value.to_vec())
-            });
+            };
             assert!((0..20).all(|index| role(&sim, index) == Some(b"primary".to_vec())));
 
             sim.crash(7);
-            sim.run_until(seconds(15), |sim| sim.listed_by(7) == 0).expect("a crash is found");
+            sim.run_until(seconds(15), |sim| sim.listed_by(7) == 0).expect("the crash is detected");
             sim.command(3, |node, now| node.leave(now));
             sim.run_for(seconds(5));
             assert_eq!(sim.node(0).member(&three).unwrap().status(), Status::Left);
@@ -103,7 +104,7 @@ fn partition_of_signed_nodes_heals() {
 fn newcomer_learns_signed_deaths() {
     let mut sim = cluster(3, &Config::lan(), (0..10).map(signed));
     sim.crash(7);
-    sim.run_until(seconds(15), |sim| sim.listed_by(7) == 0).expect("a crash is found");
+    sim.run_until(seconds(15), |sim| sim.listed_by(7) == 0).expect("the crash is detected");
     let newcomer = sim.add(signed(10), Config::lan());
     sim.join(newcomer, [0]);
     sim.run_until_converged(seconds(30));
@@ -137,7 +138,7 @@ fn signed_node_supersedes_its_previous_generation() {
         assert!(back.is_some(), "requests {requests}");
         sim.run_until_converged(seconds(30));
         let role = sim.node(0).keys().get(&sim.id(4), b"role").map(|role| role.value.to_vec());
-        assert_eq!(role, Some(b"primary".to_vec()), "it signs its keys anew");
+        assert_eq!(role, Some(b"primary".to_vec()), "it signs its keys again");
     }
 }
 
@@ -147,7 +148,7 @@ fn unsigned_and_signed_nodes_cannot_join_each_other() {
         let mut sim = Sim::new(SimConfig::new(5));
         sim.add(one, Config::lan());
         sim.add(other, Config::lan());
-        sim.record(|told| matches!(told.event, Event::Join(_)));
+        sim.record(|logged| matches!(logged.event, Event::Join(_)));
         sim.join(0, [1]);
         sim.join(1, [0]);
         sim.run_for(seconds(30));
@@ -168,7 +169,7 @@ fn node_without_a_certificate_is_refused() {
     };
     let mut sim = cluster(6, &Config::lan(), (0..10).map(certified));
     let stranger = sim.add(signed(10), Config::lan());
-    sim.record(|told| matches!(told.event, Event::Join(_)));
+    sim.record(|logged| matches!(logged.event, Event::Join(_)));
     sim.join(stranger, [0]);
     sim.run_for(seconds(60));
     assert_eq!(outcomes(&sim, stranger), [Some(JoinError::Refused)]);

@@ -1,4 +1,4 @@
-//! Members with one secret key announce nothing: what that means in a rotation.
+//! Key rotation when members with a single encryption key do not announce their keyrings.
 
 use gossip_core::{Config, KeyRing, Scope, SealError, SealMode};
 use gossip_sim::{Sim, SimConfig};
@@ -19,9 +19,9 @@ fn add(sim: &mut Sim, index: usize) {
     sim.command(index, |node, now| node.add_seal_key(now, key(2))).unwrap();
 }
 
-fn join(sim: &mut Sim, ring: &KeyRing) -> usize {
+fn join(sim: &mut Sim, keyring: &KeyRing) -> usize {
     let newcomer = sim.len();
-    sim.add(describe(newcomer, ring), Config::lan());
+    sim.add(describe(newcomer, keyring), Config::lan());
     sim.join(newcomer, [0]);
     sim.run_for(seconds(20));
     assert!(sim.all_know_all());
@@ -34,7 +34,7 @@ fn keyrings_are_announced_only_once_a_member_has_a_second_key() {
     sim.run_for(seconds(20));
     assert_eq!((announcements(&sim), missing(&sim, 0)), (vec![0; 10], vec![0]));
     add(&mut sim, 0);
-    assert_eq!(missing(&sim, 0), [0, 9], "silence stands for the old key alone");
+    assert_eq!(missing(&sim, 0), [0, 9], "a member without an announcement has only the old key");
     sim.run_for(seconds(2));
     assert_eq!((announcements(&sim), missing(&sim, 0)), (vec![9; 10], vec![0, 9]));
 }
@@ -67,12 +67,13 @@ fn paused_member_without_an_announcement_blocks_a_promotion() {
 
 #[test]
 fn newcomer_announces_during_a_rotation_and_not_after_it() {
-    let (old, new) = (key(1), key(2));
+    let old = key(1);
+    let new = key(2);
     let mut sim = cluster(10, 10, &old.clone().into());
     (0..10).for_each(|index| add(&mut sim, index));
     sim.run_for(seconds(5));
     join(&mut sim, &new.clone().into());
-    assert_eq!(missing(&sim, 0), [1, 0], "it has the new key alone");
+    assert_eq!(missing(&sim, 0), [1, 0], "it has only the new key");
     on_all(&mut sim, |node, now| node.promote_seal_key(now, new.id(), false));
     for index in 0..10 {
         sim.command(index, |node, now| node.remove_seal_key(now, old.id(), false)).unwrap();
@@ -88,9 +89,9 @@ fn newcomer_announces_during_a_rotation_and_not_after_it() {
 #[test]
 fn newcomer_with_two_keys_or_optional_encryption_triggers_announcements() {
     let two_keys = KeyRing::new([key(2), key(1)]).unwrap();
-    for ring in [two_keys, KeyRing::from(key(1)).mode(SealMode::Prefer)] {
+    for keyring in [two_keys, KeyRing::from(key(1)).mode(SealMode::Prefer)] {
         let mut sim = cluster(10, 11, &key(1).into());
-        let newcomer = join(&mut sim, &ring);
+        let newcomer = join(&mut sim, &keyring);
         assert_eq!(announcements(&sim), [10; 11]);
         assert_eq!(missing(&sim, newcomer).last(), Some(&0));
         publish(&mut sim, newcomer);
@@ -100,8 +101,10 @@ fn newcomer_with_two_keys_or_optional_encryption_triggers_announcements() {
 
 #[test]
 fn keyrings_are_announced_although_the_store_is_full() {
-    let config =
-        Config::lan().with(|config| (config.keys.max, config.keys.max_per_member) = (32, 16));
+    let config = Config::lan().with(|config| {
+        config.keys.max = 32;
+        config.keys.max_per_member = 16;
+    });
     let mut sim = Sim::new(SimConfig::new(12));
     (0..3).for_each(|index| _ = sim.add(describe(index, &key(1).into()), config.clone()));
     sim.join_all(seconds(0));

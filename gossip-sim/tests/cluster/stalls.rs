@@ -1,4 +1,4 @@
-//! The connection of a probe tells a stalled process from a dead one.
+//! A probe's TCP connection distinguishes a stalled process from a dead one.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Messages to all members: order, gaps and silence.
+//! Messages to all members: order, gaps and idle traffic.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ impl App for Reader {
     }
 }
 
-/// Returns a cluster of readers in which all know all, and order is a law.
+/// Returns a cluster of readers that all know each other. The simulator checks the order of messages.
 fn readers(nodes: usize, seed: u64, config: &Config) -> Sim {
     let mut sim = Sim::with_apps(nodes, SimConfig::new(seed), config, |cx| {
         cx.subscribe(topic());
@@ -78,7 +78,7 @@ fn absence_beyond_the_window_is_one_gap() {
     let before = publish(&mut sim, 0);
     sim.run_for(SECOND);
     sim.cut(|from, to| from == 7 || to == 7);
-    // Those above a datagram count once, too.
+    // A fragmented message also counts once.
     for number in 0..40 {
         publish_bytes(&mut sim, 0, 1 + number % 3 * 4_000);
         sim.run_for(SECOND / 2);
@@ -96,7 +96,7 @@ fn absence_beyond_the_window_is_one_gap() {
 }
 
 #[test]
-fn idle_topics_send_only_rare_checksums_after_the_window() {
+fn idle_topics_send_only_rare_sums_of_heads_after_the_window() {
     let mut sim = readers(20, 3, &Config::lan());
     for node in 0..20 {
         publish(&mut sim, node);

@@ -118,11 +118,13 @@ fn removal_wins_over_an_unseen_earlier_write_after_its_tombstone_has_expired() {
 
 #[test]
 fn newcomer_sets_a_key_that_was_removed_long_ago_before_it_joins() {
-    // Without a fault of a wall clock, nodes have none.
+    // Nodes have no wall clock until a `Fault::WallClock` is applied.
     for ahead in [None, Some(86_400)] {
         let config = Config::lan().with(|config| config.keys.grace = seconds(10));
         let mut sim = Sim::formed_cluster(3, SimConfig::new(1), &config);
-        ahead.into_iter().for_each(|ahead| sim.apply(&Fault::WallClock { node: 0, ahead }));
+        if let Some(ahead) = ahead {
+            sim.apply(&Fault::WallClock { node: 0, ahead });
+        }
         sim.run_for(seconds(3));
         set(&mut sim, 0, b"on");
         sim.command(0, |node, now| node.remove_key(now, Scope::Shared, KEY)).unwrap();

@@ -11,10 +11,10 @@ use gossip_sim::{Fault, Latency, Network, PacketTap, Place, Sim, SimConfig, loca
 const SECOND: Duration = Duration::from_secs(1);
 const MILLI: Duration = Duration::from_millis(1);
 
-/// The nodes are in these in turn.
+/// Nodes are assigned to these zones round-robin.
 const ZONES: [&str; 4] = ["eu/a", "eu/b", "us/a", "asia"];
 
-/// Milliseconds from each zone to each, besides the latency of 1 ms.
+/// The one-way delay between each pair of zones in milliseconds, in addition to the latency of 1 ms.
 const DISTANCES: [[u32; 4]; 4] = [[0, 1, 39, 99], [1, 0, 39, 99], [39, 39, 0, 74], [99, 99, 74, 0]];
 
 const NODES: usize = 40;
@@ -26,7 +26,7 @@ fn distance(from: usize, to: usize) -> Duration {
     MILLI * DISTANCES[from % 4][to % 4]
 }
 
-fn round_trip(one: usize, other: usize) -> Duration {
+fn true_rtt(one: usize, other: usize) -> Duration {
     if one == other { Duration::ZERO } else { 2 * (MILLI + distance(one, other)) }
 }
 
@@ -53,18 +53,19 @@ fn rtt(sim: &Sim, asked: usize, one: usize, other: usize) -> Option<Duration> {
     sim.node(asked).rtt(&sim.id(one), &sim.id(other))
 }
 
-fn assert_all_round_trips(sim: &Sim) {
+fn assert_all_rtts(sim: &Sim) {
     for asked in sim.present().step_by(7) {
         for (one, other) in sim.present().flat_map(|one| sim.present().map(move |it| (one, it))) {
-            let told = rtt(sim, asked, one, other);
-            assert_eq!(told, Some(round_trip(one, other)), "{one} to {other}, at {asked}");
+            let reported = rtt(sim, asked, one, other);
+            assert_eq!(reported, Some(true_rtt(one, other)), "{one} to {other}, at {asked}");
         }
     }
 }
 
 /// Counts the datagrams with copies that arrive from another zone.
 fn count_crossing(sim: &mut Sim) -> Arc<AtomicUsize> {
-    let (crossing, mut senders) = (Arc::new(AtomicUsize::new(0)), HashMap::new());
+    let crossing = Arc::new(AtomicUsize::new(0));
+    let mut senders = HashMap::new();
     let counter = Arc::clone(&crossing);
     sim.tap(move |PacketTap { node, place, bytes, .. }: PacketTap<'_>| {
         let sender = bytes[5..9].to_vec();
@@ -85,7 +86,7 @@ fn publish(sim: &mut Sim, origin: usize, payload: &[u8]) {
 #[test]
 fn each_node_knows_all_rtts_from_one_key_per_region() {
     let mut sim = cluster(1);
-    assert_all_round_trips(&sim);
+    assert_all_rtts(&sim);
     sim.run_for(Duration::from_secs(4_000));
     let keys = sim.node(5).keys();
     assert_eq!((keys.records(), keys.iter().count()), (3, 0));
@@ -96,7 +97,7 @@ fn each_node_knows_all_rtts_from_one_key_per_region() {
 #[test]
 fn rtts_outlive_the_members_that_measured_them() {
     let mut sim = cluster(2);
-    // One member after the other goes, and so does each that measures.
+    // Members depart one by one, including each member that measures RTTs.
     for node in 0..NODES - 8 {
         if node % 3 == 0 {
             sim.leave(node);
@@ -104,7 +105,7 @@ fn rtts_outlive_the_members_that_measured_them() {
             sim.crash(node);
         }
         sim.run_for(25 * SECOND);
-        assert_all_round_trips(&sim);
+        assert_all_rtts(&sim);
     }
     assert!(sim.node(NODES - 1).keys().records() > 3, "the keys of the dead stay");
 }
@@ -116,7 +117,7 @@ fn member_that_is_alone_in_its_zone_does_not_measure_for_its_region() {
             0 => Some(other),
             _ => (index == 1).then_some(lone),
         });
-        assert_eq!([4, 1].map(|to| rtt(&sim, 2, 0, to)), [4, 1].map(|to| Some(round_trip(0, to))));
+        assert_eq!([4, 1].map(|to| rtt(&sim, 2, 0, to)), [4, 1].map(|to| Some(true_rtt(0, to))));
     }
 }
 
@@ -154,7 +155,7 @@ fn nearest_sorts_by_zone_and_then_by_rtt() {
     for asked in [0, 1, 2, 3] {
         let members = nearest(asked);
         assert_eq!((members[0], members.len()), (asked, NODES - 1));
-        assert!(members.iter().map(|member| round_trip(asked, *member)).is_sorted(), "{members:?}");
+        assert!(members.iter().map(|member| true_rtt(asked, *member)).is_sorted(), "{members:?}");
     }
     let last = |asked| *nearest(asked).last().unwrap();
     assert!((4..NODES).step_by(4).any(|asked| last(asked) != last(0)), "ties spread");
@@ -163,7 +164,7 @@ fn nearest_sorts_by_zone_and_then_by_rtt() {
 #[test]
 fn without_zones_only_probed_members_have_rtts() {
     let sim = tagged(5, |_| None);
-    let known = (1..NODES).filter(|&other| rtt(&sim, 0, 0, other) == Some(round_trip(0, other)));
+    let known = (1..NODES).filter(|&other| rtt(&sim, 0, 0, other) == Some(true_rtt(0, other)));
     let unknown = (1..NODES).filter(|&other| rtt(&sim, 0, 0, other).is_none()).count();
     assert!((NODES - 9..NODES - 4).contains(&unknown), "{unknown}");
     assert_eq!(known.count() + unknown, NODES - 1);
@@ -220,10 +221,10 @@ fn failure_evidence_distinguishes_a_dead_member_from_a_broken_link() {
         let mut sim = cluster(8);
         sim.set_distances(move |from, to| distance(from, to) * stretch);
         sim.run_for(200 * SECOND);
-        sim.record(|told| told.failed().is_some_and(|member| *member.address() == 6));
+        sim.record(|logged| logged.failed().is_some_and(|member| *member.address() == 6));
         sim.apply(&fault);
         sim.run_for(60 * SECOND);
-        let answers = sim.log().iter().filter_map(|told| match &told.event {
+        let answers = sim.log().iter().filter_map(|logged| match &logged.event {
             Event::Member(MemberEvent::Failed { why, .. }) => why.probe?.zone_answered,
             _ => None,
         });
@@ -240,10 +241,10 @@ fn failure_evidence_distinguishes_a_dead_member_from_a_broken_link() {
 #[test]
 fn node_reports_its_own_wrong_zone_tag() {
     let mut sim = cluster(9);
-    sim.record(|told| matches!(told.event, Event::Detector(DetectorEvent::ZoneDiffers { .. })));
+    sim.record(|logged| matches!(logged.event, Event::Detector(DetectorEvent::ZoneDiffers { .. })));
     sim.run_for(300 * SECOND);
     assert_eq!(sim.log().len(), 0);
     sim.command(3, |node, now| node.set_tag(now, "zone", "eu/a")).unwrap();
     sim.run_for(300 * SECOND);
-    assert_eq!(sim.log().iter().map(|told| told.node).collect::<Vec<_>>(), [3]);
+    assert_eq!(sim.log().iter().map(|logged| logged.node).collect::<Vec<_>>(), [3]);
 }

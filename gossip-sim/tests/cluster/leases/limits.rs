@@ -1,4 +1,4 @@
-//! As many leases as a node may want, and as a seat may grant.
+//! The limits on the leases that a node may request, and that a voter may grant.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ fn names(group: usize) -> impl Iterator<Item = String> {
     (0..Leases::MAX_LEASES).map(move |number| format!("{group}/{number}"))
 }
 
-/// Acts on each name at a moment of its own, so that the machine cannot see them together.
+/// Acts on each name at a different time, so that the state machine cannot batch them.
 fn one_by_one(sim: &mut Sim, node: usize, group: usize, act: fn(&mut Sim, usize, &str)) {
     for name in names(group) {
         act(sim, node, &name);

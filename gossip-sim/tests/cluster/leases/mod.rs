@@ -32,9 +32,9 @@ impl App for Listener {
     }
 }
 
-/// Returns five nodes that know each other. The first ones have seats, whose silence is over.
-fn cluster_in(set_up: SimConfig, config: &Config, seats: usize) -> Sim {
-    let mut sim = Sim::with_apps(5, set_up, config, |_| Listener::default());
+/// Returns five nodes that know each other. The first `seats` are voters, and have finished abstaining.
+fn cluster_in(setup: SimConfig, config: &Config, seats: usize) -> Sim {
+    let mut sim = Sim::with_apps(5, setup, config, |_| Listener::default());
     (0..5).for_each(|node| sim.set_seeds(node, 0..5));
     sim.set_seats(0..seats);
     sim.run_until_all_know_all(Duration::from_secs(60));
@@ -136,7 +136,7 @@ fn a_tenure_counts_from_the_request_and_ends_a_tenth_early() {
 #[test]
 fn a_candidate_without_a_majority_releases_its_grants() {
     let mut sim = cluster(3);
-    // Node 3 reaches seat 0 alone, and node 4 needs that seat.
+    // Node 3 reaches only voter 0, and node 4 needs that voter.
     sim.cut(|from, to| matches!((from, to), (3, 1 | 2) | (4, 2)));
     acquire(&mut sim, 3, NAME);
     sim.run_for(T);

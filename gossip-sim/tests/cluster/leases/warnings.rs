@@ -1,4 +1,4 @@
-//! Seats that are missing or set up wrongly.
+//! Missing and misconfigured voters.
 
 use gossip_core::lease::{LeaseWarning, Seat};
 
@@ -37,7 +37,8 @@ fn candidate_warns_if_there_are_no_voters() {
 
 #[test]
 fn two_voters_with_the_same_seat_warn_and_grant_nothing() {
-    let (mut sim, seat) = (cluster(3), Seat::new(0, 3).unwrap());
+    let mut sim = cluster(3);
+    let seat = Seat::new(0, 3).unwrap();
     sim.crash(2);
     sim.set_seat(4, Some(seat));
     sim.run_for(2 * T);
@@ -54,7 +55,8 @@ fn two_voters_with_the_same_seat_warn_and_grant_nothing() {
 
 #[test]
 fn voters_whose_counts_differ_by_two_warn_and_grant_nothing() {
-    let (mut sim, other) = (cluster(3), Seat::new(4, 5).unwrap());
+    let mut sim = cluster(3);
+    let other = Seat::new(4, 5).unwrap();
     sim.set_seat(4, Some(other));
     sim.run_for(2 * T);
     acquire(&mut sim, 3, NAME);

@@ -4,15 +4,15 @@ use gossip_core::{Instant, KeyRing, Node, SealError, SealMode};
 use gossip_sim::{Protocols, Sim, SimConfig};
 
 use super::{
-    FULL, LIGHT, SECOND, assert_keys_settle, assert_nobody_was_suspected, formed, spread_key,
+    FULL, LIGHT, SECOND, assert_keys_converge, assert_nobody_was_suspected, formed, spread_key,
     spread_message,
 };
 use crate::seal::{describe, key};
 
-const SEALED: Protocols = LIGHT.seal(true);
+const ENCRYPTED: Protocols = LIGHT.seal(true);
 
-fn cluster(seed: u64, protocols: &[Protocols], ring: &KeyRing) -> Sim {
-    formed(Sim::new(SimConfig::new(seed)), protocols, |node| describe(node, ring))
+fn cluster(seed: u64, protocols: &[Protocols], keyring: &KeyRing) -> Sim {
+    formed(Sim::new(SimConfig::new(seed)), protocols, |node| describe(node, keyring))
 }
 
 /// Runs a command on one node after the other, as slowly as an operator, while node 1 writes and publishes.
@@ -26,7 +26,7 @@ fn roll_out(sim: &mut Sim, command: impl Fn(&mut Node<u32>, Instant) -> Result<(
 }
 
 fn assert_nothing_was_refused(sim: &mut Sim) {
-    assert_keys_settle(sim);
+    assert_keys_converge(sim);
     sim.assert_converged();
     assert_nobody_was_suspected(sim);
     for node in 0..sim.len() {
@@ -37,7 +37,7 @@ fn assert_nothing_was_refused(sim: &mut Sim) {
 
 #[test]
 fn member_without_a_key_value_store_blocks_a_promotion() {
-    let mut sim = cluster(1, &[FULL, FULL, SEALED, FULL], &key(1).into());
+    let mut sim = cluster(1, &[FULL, FULL, ENCRYPTED, FULL], &key(1).into());
     roll_out(&mut sim, |node, now| node.add_seal_key(now, key(2)));
     let refused = sim.command(0, |node, now| node.promote_seal_key(now, key(2).id(), false));
     assert_eq!(refused, Err(SealError::NotAccepted { members: 1, first: sim.id(2) }));
@@ -46,8 +46,8 @@ fn member_without_a_key_value_store_blocks_a_promotion() {
 
 #[test]
 fn member_without_a_key_value_store_blocks_an_automatic_promotion() {
-    let ring = KeyRing::from(key(1)).automatic().learning();
-    let mut sim = cluster(1, &[FULL, FULL, SEALED, FULL], &ring);
+    let keyring = KeyRing::from(key(1)).automatic().learning();
+    let mut sim = cluster(1, &[FULL, FULL, ENCRYPTED, FULL], &keyring);
     sim.command(0, |node, now| node.add_seal_key(now, key(2).shareable())).unwrap();
     sim.run_for(60 * SECOND);
     assert!((0..4).all(|node| sim.node(node).seal_keys()[0].key == key(1)));
@@ -57,7 +57,7 @@ fn member_without_a_key_value_store_blocks_an_automatic_promotion() {
 #[test]
 fn manual_rotation_loses_no_member() {
     for seed in 0..4 {
-        let mut sim = cluster(seed, &[SEALED, FULL].repeat(4), &key(1).into());
+        let mut sim = cluster(seed, &[ENCRYPTED, FULL].repeat(4), &key(1).into());
         roll_out(&mut sim, |node, now| node.add_seal_key(now, key(2)));
         roll_out(&mut sim, |node, now| node.promote_seal_key(now, key(2).id(), true));
         roll_out(&mut sim, |node, now| node.remove_seal_key(now, key(1).id(), true));
@@ -68,7 +68,7 @@ fn manual_rotation_loses_no_member() {
 #[test]
 fn move_from_plain_to_required_encryption_loses_no_member() {
     for seed in 0..4 {
-        let mut sim = cluster(seed, &[SEALED, FULL].repeat(4), &KeyRing::default());
+        let mut sim = cluster(seed, &[ENCRYPTED, FULL].repeat(4), &KeyRing::default());
         roll_out(&mut sim, |node, now| node.add_seal_key(now, key(1)));
         // Without announcements no member knows whether all can decrypt.
         for (node, unknown) in [(0, 7), (1, 4)] {

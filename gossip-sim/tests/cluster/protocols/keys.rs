@@ -1,4 +1,4 @@
-//! Joins and leaves of members with keys, beside members without.
+//! Joins and leaves of members with a key-value store, in a cluster where other members have none.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use gossip_core::{Config, Event, KeyEvent, Scope};
 use gossip_sim::{Fault, Network, Sim, local};
 
 use super::{
-    FULL, LIGHT, MILLI, SECOND, assert_keys_settle, cluster, get, leave, mix, set, spread_key,
+    FULL, LIGHT, MILLI, SECOND, assert_keys_converge, cluster, get, leave, mix, set, spread_key,
     with_keys,
 };
 
@@ -130,7 +130,7 @@ fn first_member_with_keys_gets_ready_and_serves_the_second() {
     let second = admit_newcomer(&mut sim);
     sim.run_until(5 * SECOND, |sim| sim.node(second).keys().is_caught_up()).unwrap();
     assert!(get(&sim, second, "key").is_some());
-    assert_keys_settle(&mut sim);
+    assert_keys_converge(&mut sim);
 }
 
 #[test]

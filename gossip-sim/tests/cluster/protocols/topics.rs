@@ -1,4 +1,4 @@
-//! Queries and zones, beside members without topics or keys.
+//! Queries and zones in a cluster where some members have no topics or keys.
 
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ use super::{
 fn members_without_topics_decline_each_query_unasked() {
     let mut sim = cluster(1, &mix(6, 4));
     let named = |nodes: &[usize]| Targets::Members(nodes.iter().map(|&it| sim.id(it)).collect());
-    let (light, both) = (named(&[0, 1, 1]), named(&[0, 7]));
+    let light = named(&[0, 1, 1]);
+    let both = named(&[0, 7]);
     assert_eq!(query(&mut sim, 9, &light), (Duration::ZERO, 2));
     for (targets, members) in [(both, 2), (Targets::All, 10)] {
         let (took, declined) = query(&mut sim, 9, &targets);
@@ -49,7 +50,7 @@ fn query_stops_waiting_for_a_member_that_restarts_without_topics() {
     assert!(sim.run_until(SECOND, has_ended).is_some());
 }
 
-/// The nodes are in these in turn.
+/// Nodes are assigned to these zones round-robin.
 const ZONES: [&str; 5] = ["eu/a", "eu/b", "us/a", "us/b", "asia"];
 
 /// Returns the latency from one node to another, besides the 1 ms of the network.

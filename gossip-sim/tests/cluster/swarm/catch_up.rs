@@ -1,4 +1,4 @@
-//! Members that were away, and publishers that the swarm has forgotten.
+//! Members that were away, and publishers that the swarm has evicted.
 
 use std::time::Duration;
 

@@ -80,8 +80,8 @@ fn leaf_gets_a_message_while_one_hub_lives() {
 fn idle_leaf_that_loses_all_hubs_misses_nothing() {
     let mut sim = with_leaves(30, 60, Config::default());
     sim.run_for(60 * SECOND);
-    let hubs = (30..90).map(|leaf| hubs_of(&mut sim, leaf));
-    let hubs = { hubs }.find(|hubs| hubs.iter().all(|hub| *hub >= SEEDS)).unwrap();
+    let mut hubs_by_leaf = (30..90).map(|leaf| hubs_of(&mut sim, leaf));
+    let hubs = hubs_by_leaf.find(|hubs| hubs.iter().all(|hub| *hub >= SEEDS)).unwrap();
     hubs.iter().for_each(|hub| sim.crash(*hub));
     sim.publish(0, b"hello").unwrap();
     assert_eq!(outcome(&mut sim, 28 * SECOND), (89 - hubs.len(), 0, 0));

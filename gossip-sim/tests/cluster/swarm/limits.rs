@@ -17,8 +17,10 @@ fn with_stranger(members: usize, config: Config) -> (SwarmSim, usize) {
 #[test]
 fn payload_above_the_limit_is_a_gap_at_once() {
     for (judge, max) in [(false, 1_024), (false, 10_000), (true, 10_000)] {
-        let config =
-            Config::default().with(|it| (it.judge, it.broadcast.max_payload) = (judge, max));
+        let config = Config::default().with(|config| {
+            config.judge = judge;
+            config.broadcast.max_payload = max;
+        });
         let (mut sim, stranger) = with_stranger(1, config);
         sim.judge_with(move |_, message| {
             assert!(message.payload.len() <= max);

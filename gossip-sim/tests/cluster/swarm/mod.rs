@@ -33,7 +33,7 @@ fn swarm_of(
     seeded_swarm(1, members, config, start)
 }
 
-/// Returns a swarm whose members started in one moment, and have found each other.
+/// Returns a swarm whose members started at the same time, and have found each other.
 fn seeded_swarm(
     seed: u64,
     members: usize,
@@ -347,7 +347,8 @@ fn burst_does_not_push_itself_out_of_a_small_window() {
     let mut sim = swarm(
         2,
         Config::default().with(|config| {
-            (config.broadcast.window_bytes, config.broadcast.max_payload) = (16 << 10, 4 << 10);
+            config.broadcast.window_bytes = 16 << 10;
+            config.broadcast.max_payload = 4 << 10;
         }),
     );
     let taken = sim.command(0, |swarm, now| {
@@ -371,7 +372,10 @@ fn random_faults(seed: u64) -> SwarmSim {
             Verdict::Accept
         }
     });
-    let mut last = (0..SEEDS + 1 + below(20)).fold(0, |_, _| sim.start(Machine::default()));
+    let mut last = 0;
+    for _ in 0..SEEDS + 1 + below(20) {
+        last = sim.start(Machine::default());
+    }
     let nats = [None, Some(Nat::CONE), Some(Nat::SYMMETRIC)];
     for _ in 0..60 {
         let other = SEEDS + below(last + 1 - SEEDS);
@@ -403,7 +407,9 @@ fn random_faults(seed: u64) -> SwarmSim {
             _ => _ = sim.publish(below(SEEDS), &payload([0, 50, 50, 3_000, 30_000][below(5)])),
         }
         sim.run_for(Duration::from_millis(1 << below(15 + 3 * usize::from(suspended.is_some()))));
-        suspended.into_iter().for_each(|member| sim.resume(member));
+        if let Some(member) = suspended {
+            sim.resume(member);
+        }
     }
     sim.heal();
     sim.set_network(network);
@@ -420,8 +426,8 @@ fn random_faults_preserve_invariants_and_the_swarm_recovers() {
         assert_eq!(sim.blind_spots(), 0, "seed {seed}");
         let missing = sim.reach().missing;
         (0..SEEDS).for_each(|origin| _ = sim.publish(origin, b"last").unwrap());
-        let owed = sim.reach().missing - missing;
-        assert_eq!(outcome(&mut sim, 5 * SECOND).0, delivered + owed, "seed {seed}");
+        let expected = sim.reach().missing - missing;
+        assert_eq!(outcome(&mut sim, 5 * SECOND).0, delivered + expected, "seed {seed}");
 
         sim.run_for(300 * SECOND);
         let before = total(&sim, |stats| stats.datagrams.sent);

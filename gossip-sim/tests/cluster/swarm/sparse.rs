@@ -1,4 +1,4 @@
-//! Swarms with few messages, whose members ping less while their sums agree.
+//! Swarms with few messages, whose members ping less while the sums of their heads agree.
 
 use std::time::Duration;
 

@@ -9,13 +9,13 @@ use gossip_sim::{Access, Link};
 
 use super::{SECOND, events_of, outcome, payload, swarm};
 
-fn judged() -> Config {
+fn validating() -> Config {
     Config::default().with(|config| config.judge = true)
 }
 
 #[test]
 fn rejected_messages_stop_at_the_first_hop_and_their_sender_is_banned() {
-    let mut sim = swarm(20, judged());
+    let mut sim = swarm(20, validating());
     sim.judge_with(|_, message| {
         assert!(message.payload != b"spam" || message.hops == 1);
         if message.payload == b"spam" { Verdict::Reject } else { Verdict::Accept }
@@ -35,7 +35,7 @@ fn rejected_messages_stop_at_the_first_hop_and_their_sender_is_banned() {
 
 #[test]
 fn ignored_message_does_not_hide_the_one_before() {
-    let mut sim = swarm(3, judged());
+    let mut sim = swarm(3, validating());
     sim.judge_with(
         |_, message| if message.sequence == 1 { Verdict::Accept } else { Verdict::Ignore },
     );
@@ -48,8 +48,8 @@ fn ignored_message_does_not_hide_the_one_before() {
 }
 
 /// Returns a swarm that ignores each `nth` message, one member that is not a peer of member 0, and its events.
-fn choosy(nth: u64) -> (SwarmSim, usize, Receiver<Event<u32>>) {
-    let mut sim = swarm(40, judged());
+fn ignoring_every(nth: u64) -> (SwarmSim, usize, Receiver<Event<u32>>) {
+    let mut sim = swarm(40, validating());
     sim.judge_with(move |_, message| match message.sequence % nth {
         0 => Verdict::Ignore,
         _ => Verdict::Accept,
@@ -76,14 +76,14 @@ fn messages(events: &Receiver<Event<u32>>) -> usize {
 
 #[test]
 fn ignored_messages_do_not_block_accepted_ones() {
-    let (mut sim, _, events) = choosy(2);
+    let (mut sim, _, events) = ignoring_every(2);
     stream(&mut sim, 2_400, 50);
     assert_eq!(messages(&events), 1_200);
 }
 
 #[test]
 fn lost_messages_are_found_among_the_holes_of_ignored_ones() {
-    let (mut sim, far, events) = choosy(4);
+    let (mut sim, far, events) = ignoring_every(4);
     stream(&mut sim, 600, 20);
     sim.split(move |member| member == far);
     stream(&mut sim, 400, 20);
@@ -94,7 +94,7 @@ fn lost_messages_are_found_among_the_holes_of_ignored_ones() {
 
 #[test]
 fn saturating_publisher_of_small_messages_loses_nothing() {
-    let mut sim = swarm(8, judged());
+    let mut sim = swarm(8, validating());
     sim.judge_with(|_, _| Verdict::Accept);
     let access = Access::default().uplink(Link::mbit(1.0).queue(SECOND / 10));
     (0..8).for_each(|member| sim.set_access(member, access));
@@ -112,7 +112,7 @@ fn saturating_publisher_of_small_messages_loses_nothing() {
 /// A relay validates only whole payloads, so it must remember the route of each among many small messages.
 #[test]
 fn large_payload_gets_through_a_flood_of_small_messages() {
-    let mut sim = swarm(8, judged());
+    let mut sim = swarm(8, validating());
     sim.judge_with(|_, _| Verdict::Accept);
     let access = Access::default().uplink(Link::mbit(2.0).queue(SECOND / 10));
     (0..8).for_each(|member| sim.set_access(member, access));
