@@ -15,8 +15,12 @@ fn main() -> Result<(), Box<dyn Error>> {
 
         let stopped = gossip.leave_on_signal()?;
         let joining = gossip.join(seeds);
-        smol::spawn(async { joining.await.iter().for_each(|outcome| println!("{outcome}")) })
-            .detach();
+        smol::spawn(async {
+            for outcome in joining.await {
+                println!("{outcome}");
+            }
+        })
+        .detach();
         let mut events = gossip.events();
         while let Some(update) = events.next().await {
             println!("{update}");

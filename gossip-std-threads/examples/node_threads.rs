@@ -13,7 +13,11 @@ fn main() -> Result<(), Box<dyn Error>> {
 
     let stopped = gossip.leave_on_signal()?;
     let joining = gossip.join(seeds);
-    thread::spawn(|| joining.wait().iter().for_each(|outcome| println!("{outcome}")));
+    thread::spawn(|| {
+        for outcome in joining.wait() {
+            println!("{outcome}");
+        }
+    });
     for update in gossip.events().iter() {
         println!("{update}");
     }

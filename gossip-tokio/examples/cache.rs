@@ -52,19 +52,21 @@ impl Shop {
         let ticket = self.fence.begin(name);
         let price = *self.store.lock().unwrap().get(name)?;
         yield_now().await; // simulates the latency of the store
-        self.fence.fill(ticket, || _ = self.cache.lock().unwrap().insert(name.into(), price));
+        self.fence.fill(ticket, || {
+            self.cache.lock().unwrap().insert(name.into(), price);
+        });
         Some(price)
     }
 
     /// Changes a price in the store, then invalidates it on all nodes, including this one.
     async fn set_price(&self, name: &str, price: u32) -> Result<(), CommandError> {
         self.store.lock().unwrap().insert(name.into(), price);
-        self.forget(name);
+        self.invalidate(name);
         self.gossip.topic(CHANGES).publish(name).await?;
         Ok(())
     }
 
-    fn forget(&self, name: &str) {
+    fn invalidate(&self, name: &str) {
         self.fence.invalidate(name, || self.cache.lock().unwrap().remove(name));
     }
 
@@ -74,7 +76,7 @@ impl Shop {
             let may_be_stale = tokio::select! {
                 Some(update) = changes.next() => match update {
                     TopicUpdate::Message(message) => {
-                        self.forget(&String::from_utf8_lossy(&message.payload));
+                        self.invalidate(&String::from_utf8_lossy(&message.payload));
                         false
                     }
                     _ => true, // a gap or a lag
@@ -132,7 +134,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn value_that_changes_on_its_way_is_not_kept() {
+    async fn value_that_changes_during_a_load_is_not_cached() {
         let shop = Shop::start(Store::default(), &[]).await.unwrap();
         shop.set_price("tea", 3).await.unwrap();
         let (read, changed) = tokio::join!(shop.price("tea"), shop.set_price("tea", 4));

@@ -94,7 +94,7 @@ fn write(gossip: &Gossip, rooms: &[String]) {
 /// Prints the lines of a room until the node stops.
 async fn read(gossip: Gossip, room: String, mut lines: Subscription) {
     while let Some(update) = lines.next().await {
-        println!("{}", line(&gossip, &room, update));
+        println!("{}", format_update(&gossip, &room, update));
     }
 }
 
@@ -117,16 +117,16 @@ async fn greet(gossip: Gossip) {
             _ => continue,
         };
         for member in members {
-            println!("-- {} {what}", member.tag(NAME).map_or("someone".into(), plain));
+            println!("-- {} {what}", member.tag(NAME).map_or("someone".into(), sanitize));
         }
     }
 }
 
 /// Formats an update in a room.
-fn line(gossip: &Gossip, room: &str, update: TopicUpdate) -> String {
+fn format_update(gossip: &Gossip, room: &str, update: TopicUpdate) -> String {
     match update {
         TopicUpdate::Message(message) => {
-            let text = plain(&String::from_utf8_lossy(&message.payload));
+            let text = sanitize(&String::from_utf8_lossy(&message.payload));
             format!("#{room} {}: {text}", name(gossip, message.origin))
         }
         TopicUpdate::Gap { origin, first, last } => {
@@ -138,11 +138,11 @@ fn line(gossip: &Gossip, room: &str, update: TopicUpdate) -> String {
 
 fn name(gossip: &Gossip, id: NodeId) -> String {
     let member = gossip.member(&id);
-    member.and_then(|member| member.tag(NAME).map(plain)).unwrap_or_else(|| format!("{id:.8}"))
+    member.and_then(|member| member.tag(NAME).map(sanitize)).unwrap_or_else(|| format!("{id:.8}"))
 }
 
 /// Removes control characters, so that a message cannot manipulate the terminal.
-fn plain(text: &str) -> String {
+fn sanitize(text: &str) -> String {
     text.chars().filter(|letter| !letter.is_control()).collect()
 }
 
@@ -155,28 +155,28 @@ async fn script() -> Result<Vec<String>, Error> {
     for node in [&anna, &ben, &carl] {
         node.until(|node| node.live_peer_count() == 2).await;
     }
-    let mut ben_reads = ben.topic("lobby").subscribe();
-    let mut dev = ben.topic("dev").subscribe();
-    let mut carl_reads = carl.topic("lobby").subscribe();
+    let mut ben_lobby = ben.topic("lobby").subscribe();
+    let mut ben_dev = ben.topic("dev").subscribe();
+    let mut carl_lobby = carl.topic("lobby").subscribe();
     // Carl has a second subscription, which he does not read for a while.
-    let mut carl_sleeps = carl.topic("lobby").subscribe_with_capacity(500);
+    let mut carl_late = carl.topic("lobby").subscribe_with_capacity(500);
 
     let mut seen = Vec::new();
     say(&anna, "lobby", "hello").await;
-    seen.push(format!("ben  | {}", next(&ben, "lobby", &mut ben_reads).await));
-    seen.push(format!("carl | {}", next(&carl, "lobby", &mut carl_reads).await));
+    seen.push(format!("ben  | {}", next(&ben, "lobby", &mut ben_lobby).await));
+    seen.push(format!("carl | {}", next(&carl, "lobby", &mut carl_lobby).await));
     say(&ben, "lobby", "hello anna").await;
-    seen.push(format!("carl | {}", next(&carl, "lobby", &mut carl_reads).await));
+    seen.push(format!("carl | {}", next(&carl, "lobby", &mut carl_lobby).await));
     say(&anna, "dev", "the build is green").await;
-    seen.push(format!("ben  | {}", next(&ben, "dev", &mut dev).await));
+    seen.push(format!("ben  | {}", next(&ben, "dev", &mut ben_dev).await));
     for number in 1..=8 {
         say(&anna, "lobby", &format!("photo {number}")).await;
     }
     for _ in 0..8 {
-        seen.push(format!("carl | {}", next(&carl, "lobby", &mut carl_reads).await));
+        seen.push(format!("carl | {}", next(&carl, "lobby", &mut carl_lobby).await));
     }
     for _ in 0..4 {
-        seen.push(format!("late | {}", next(&carl, "lobby", &mut carl_sleeps).await));
+        seen.push(format!("late | {}", next(&carl, "lobby", &mut carl_late).await));
     }
     for node in [carl, ben, anna] {
         node.leave().await;
@@ -190,7 +190,7 @@ async fn say(gossip: &Gossip, room: &str, text: &str) {
 }
 
 async fn next(gossip: &Gossip, room: &str, lines: &mut Subscription) -> String {
-    line(gossip, room, lines.next().await.expect("the node runs"))
+    format_update(gossip, room, lines.next().await.expect("the node runs"))
 }
 
 #[cfg(test)]
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn text_of_others_controls_no_terminal() {
-        assert_eq!(plain("\u{1b}[2Jhi\r\n"), "[2Jhi");
+    fn control_characters_are_removed() {
+        assert_eq!(sanitize("\u{1b}[2Jhi\r\n"), "[2Jhi");
     }
 }

@@ -48,14 +48,15 @@ async fn measure(size: usize, idle: Duration) -> Result<Figures, Failure> {
         // The first node is the seed for the rest.
         nodes.push(node.seeds(nodes.first().map(Gossip::local_addr)).start().await?);
     }
-    let (_, meet_s) = notice(&nodes, begin, move |node| node.live_peer_count() == size - 1).await?;
+    let (_, meet_s) =
+        wait_for_all(&nodes, begin, move |node| node.live_peer_count() == size - 1).await?;
 
     sleep(Duration::from_secs(2)).await; // let the join traffic die down
     let begin = Instant::now();
     let cpu = ProcessTime::now();
-    let before = sent(&nodes);
+    let (datagrams_before, bytes_before) = sent(&nodes);
     sleep(idle).await;
-    let after = sent(&nodes);
+    let (datagrams_after, bytes_after) = sent(&nodes);
     let node_seconds = begin.elapsed().as_secs_f64() * size as f64;
     let cpu_us_per_node_s = cpu.elapsed().as_secs_f64() * 1e6 / node_seconds;
 
@@ -64,20 +65,20 @@ async fn measure(size: usize, idle: Duration) -> Result<Figures, Failure> {
     let begin = Instant::now();
     victim.shutdown().await; // looks like a crash
     let is_dead = move |node: &Node| node.member(&id).is_some_and(|m| m.status() == Status::Dead);
-    let (first_notice_s, last_notice_s) = notice(&nodes, begin, is_dead).await?;
+    let (first_notice_s, last_notice_s) = wait_for_all(&nodes, begin, is_dead).await?;
     Ok(Figures {
         nodes: size,
         meet_s,
         first_notice_s,
         last_notice_s,
-        packets_per_node_s: (after.0 - before.0) as f64 / node_seconds,
-        bytes_per_node_s: (after.1 - before.1) as f64 / node_seconds,
+        packets_per_node_s: (datagrams_after - datagrams_before) as f64 / node_seconds,
+        bytes_per_node_s: (bytes_after - bytes_before) as f64 / node_seconds,
         cpu_us_per_node_s,
     })
 }
 
 /// Waits until a condition holds on all nodes. Returns the delay of the first and the last node, in seconds.
-async fn notice(
+async fn wait_for_all(
     nodes: &[Gossip],
     begin: Instant,
     condition: impl Fn(&Node) -> bool + Clone + Send + 'static,
@@ -92,10 +93,14 @@ async fn notice(
 
 /// Returns the total number of datagrams and bytes so far.
 fn sent(nodes: &[Gossip]) -> (u64, u64) {
-    let traffic = nodes.iter().map(|node| node.stats().traffic);
-    traffic.fold((0, 0), |(datagrams, bytes), traffic| {
-        (datagrams + traffic.datagrams_sent, bytes + traffic.datagram_bytes_sent)
-    })
+    let mut datagrams = 0;
+    let mut bytes = 0;
+    for node in nodes {
+        let traffic = node.stats().traffic;
+        datagrams += traffic.datagrams_sent;
+        bytes += traffic.datagram_bytes_sent;
+    }
+    (datagrams, bytes)
 }
 
 #[tokio::main]
@@ -123,7 +128,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn all_notice_a_death() {
+    async fn all_nodes_detect_a_crash() {
         let figures = measure(5, Duration::from_millis(100)).await.unwrap();
         assert!(figures.first_notice_s > 0.0, "{figures:?}");
         assert!(figures.last_notice_s < 30.0, "{figures:?}");

@@ -17,12 +17,15 @@ const NODES: usize = 5;
 async fn start(key: Option<&SealKey>, seeds: &[String]) -> Result<Gossip, gossip_tokio::Error> {
     let builder =
         gossip_tokio::bind("127.0.0.1:0").cluster("orders").config(Config::local()).seeds(seeds);
-    let ring = key.map_or(KeyRing::default(), |key| key.clone().into());
-    builder.key_ring(ring).start().await
+    let keyring = match key {
+        Some(key) => KeyRing::from(key.clone()),
+        None => KeyRing::default(),
+    };
+    builder.key_ring(keyring).start().await
 }
 
 /// Waits until every node knows that all others accept a key.
-async fn accepted(nodes: &[Gossip], key: &SealKey) {
+async fn wait_until_accepted(nodes: &[Gossip], key: &SealKey) {
     let id = key.id();
     for node in nodes {
         let is_accepted = move |node: &gossip_tokio::Node| {
@@ -39,7 +42,9 @@ async fn publish(nodes: &[Gossip], text: &str) -> Result<String, Box<dyn Error>>
     nodes[0].topic("news").publish(text).await?;
     let mut received = 0;
     for reader in &mut readers {
-        received += usize::from(matches!(reader.next().await, Some(TopicUpdate::Message(_))));
+        if let Some(TopicUpdate::Message(_)) = reader.next().await {
+            received += 1;
+        }
     }
     Ok(format!("{received} nodes received \"{text}\""))
 }
@@ -58,15 +63,15 @@ async fn run() -> Result<Vec<String>, Box<dyn Error>> {
     }
     steps.push(format!("{NODES} nodes joined, encrypting with the old key"));
 
-    let stranger = start(None, &seeds).await?;
-    let joined = stranger.join(&seeds).await;
+    let outsider = start(None, &seeds).await?;
+    let joined = outsider.join(&seeds).await;
     steps.push(format!("a node without the key can join: {}", joined[0].result.is_ok()));
-    stranger.leave().await;
+    outsider.leave().await;
 
     for node in &nodes {
         node.seal().add(new.clone())?;
     }
-    accepted(&nodes, &new).await;
+    wait_until_accepted(&nodes, &new).await;
     steps.push("all nodes accept the new key".into());
     for node in &nodes {
         node.seal().promote(new.id())?;
@@ -84,7 +89,9 @@ async fn run() -> Result<Vec<String>, Box<dyn Error>> {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    run().await?.iter().for_each(|step| println!("{step}"));
+    for step in run().await? {
+        println!("{step}");
+    }
     Ok(())
 }
 
@@ -93,7 +100,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn cluster_changes_its_key_while_it_runs() {
+    async fn running_cluster_rotates_its_encryption_key() {
         let steps = run().await.unwrap();
         let expected = [
             "5 nodes joined, encrypting with the old key",

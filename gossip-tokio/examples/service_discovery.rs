@@ -98,7 +98,9 @@ async fn run() -> Result<Vec<String>, Failure> {
 
 #[tokio::main]
 async fn main() -> Result<(), Failure> {
-    run().await?.iter().for_each(|line| println!("{line}"));
+    for line in run().await? {
+        println!("{line}");
+    }
     Ok(())
 }
 

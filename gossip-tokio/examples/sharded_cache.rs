@@ -12,12 +12,19 @@ use gossip_tokio::{Gossip, Member, Pending, direct::CallError};
 type Error = Box<dyn std::error::Error>;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How often a node moves the entries that it no longer owns.
+const HANDOVER_INTERVAL: Duration = Duration::from_millis(200);
+
+/// The number of entries in the demo.
+const ENTRIES: usize = 1_000;
+
 #[derive(Clone)]
 struct Cache {
     gossip: Gossip,
     entries: Arc<Mutex<HashMap<String, String>>>,
 }
 
+/// Returns whether a member accepts entries. A node has this tag from when it is ready until it starts to leave.
 fn serves(member: &Member) -> bool {
     member.tag("cache").is_some()
 }
@@ -34,14 +41,16 @@ impl Cache {
         tokio::spawn(async move {
             while mover.gossip.read(|node| !node.is_stopped()) {
                 mover.hand_over().await;
-                tokio::time::sleep(Duration::from_millis(200)).await;
+                tokio::time::sleep(HANDOVER_INTERVAL).await;
             }
         });
         Ok(cache)
     }
 
+    /// Returns the owner of a key, or this node if no member accepts entries.
     fn owner(&self, key: &str) -> Member {
-        self.gossip.owners(key).among(serves).take(1).pop().unwrap_or_else(|| self.gossip.local())
+        let mut owners = self.gossip.owners(key).among(serves).take(1);
+        owners.pop().unwrap_or_else(|| self.gossip.local())
     }
 
     /// Calls the key's owner, which may be this node. The verb is `get`, `put`, or `add` (put if absent).
@@ -52,10 +61,11 @@ impl Cache {
     /// Handles calls. Dropping a call declines it, so a node that is leaving accepts no entries.
     async fn serve(self, mut calls: Questions) {
         while let Some(call) = calls.next().await {
-            let text = str::from_utf8(&call.payload);
+            let text = str::from_utf8(&call.payload).unwrap_or("");
+            let fields: Vec<&str> = text.splitn(3, '\0').collect();
             let is_serving = serves(&self.gossip.local());
             let mut entries = self.entries.lock().unwrap();
-            let answer = match text.unwrap_or("").splitn(3, '\0').collect::<Vec<_>>()[..] {
+            let answer = match fields[..] {
                 ["get", key, _] => entries.get(key).cloned(),
                 ["put", key, value] if is_serving => entries.insert(key.into(), value.into()),
                 ["add", key, value] if is_serving => {
@@ -71,7 +81,9 @@ impl Cache {
     async fn hand_over(&self) {
         let is_foreign = |key: &String, _: &mut _| self.owner(key).id() != self.gossip.id();
         let foreign: Vec<_> = self.entries.lock().unwrap().extract_if(is_foreign).collect();
-        let calls: Vec<_> = foreign.iter().map(|it| self.call("add", &it.0, &it.1)).collect();
+        // Start all calls before awaiting any, so that they run concurrently.
+        let calls: Vec<_> =
+            foreign.iter().map(|(key, value)| self.call("add", key, value)).collect();
         for (call, (key, value)) in calls.into_iter().zip(foreign) {
             if call.await.is_err() {
                 self.entries.lock().unwrap().entry(key).or_insert(value);
@@ -90,7 +102,7 @@ impl Cache {
 /// Waits until `caches` hold all entries and each cache has a share.
 async fn check(step: &str, caches: &[Cache]) -> Result<(), Error> {
     let shares = || caches.iter().map(|cache| cache.entries.lock().unwrap().len());
-    for key in (0..1_000).map(|number| number.to_string()) {
+    for key in (0..ENTRIES).map(|number| number.to_string()) {
         while caches[0].call("get", &key, "").await? != key.as_bytes() || shares().any(|n| n == 0) {
             tokio::time::sleep(Duration::from_millis(10)).await; // a miss while entries move
         }
@@ -102,7 +114,7 @@ async fn check(step: &str, caches: &[Cache]) -> Result<(), Error> {
 #[tokio::main]
 async fn main() -> Result<(), Error> {
     let mut caches = vec![Cache::start(&[]).await?];
-    for key in (0..1_000).map(|number| number.to_string()) {
+    for key in (0..ENTRIES).map(|number| number.to_string()) {
         caches[0].call("put", &key, &key).await?;
     }
     while caches.len() < 3 {
@@ -114,6 +126,6 @@ async fn main() -> Result<(), Error> {
 }
 
 #[test]
-fn all_entries_outlast_joins_and_a_leave() {
+fn all_entries_survive_joins_and_a_leave() {
     main().unwrap();
 }

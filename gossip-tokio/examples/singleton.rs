@@ -17,7 +17,11 @@ type Error = Box<dyn std::error::Error + Send + Sync>;
 /// The name of the lease, and of the topic and key for reports.
 const JOB: &str = "janitor";
 
-const SEATS: usize = 3;
+/// The number of voters (seats in the API).
+const VOTERS: usize = 3;
+
+/// The number of members that compete for the lease.
+const WORKERS: usize = 3;
 
 /// An external resource. A holder can pause just before a write, so the resource must check the fencing token.
 #[derive(Default)]
@@ -26,6 +30,7 @@ struct Database {
 }
 
 impl Database {
+    /// Returns whether the write is accepted, which it is unless a later holder has already written.
     fn write(&self, term: u64) -> bool {
         self.greatest_term.fetch_max(term, Ordering::SeqCst) <= term
     }
@@ -55,13 +60,16 @@ async fn clean_up(gossip: &Gossip, database: &Database, term: u64) -> Result<(),
 /// Starts a member. The first three are voters. In production, their ordinals come from the configuration.
 async fn start(number: usize, others: &[Gossip]) -> Result<Gossip, Error> {
     let name = format!("node-{number}");
-    let node = gossip_tokio::bind("127.0.0.1:0")
+    let mut builder = gossip_tokio::bind("127.0.0.1:0")
         .cluster("singleton")
         .id(NodeId::from_name(&name))
         .name(name)
         .seeds(others.iter().map(Gossip::local_addr))
         .lease_duration(Duration::from_secs(2));
-    let gossip = if number < SEATS { node.seat(number, SEATS) } else { node }.start().await?;
+    if number < VOTERS {
+        builder = builder.seat(number, VOTERS);
+    }
+    let gossip = builder.start().await?;
     gossip.ready(Duration::from_secs(30)).await?;
     Ok(gossip)
 }
@@ -81,32 +89,34 @@ async fn next_holder(reports: &mut Subscription, nodes: &mut Vec<Gossip>) -> Res
 
 #[tokio::main]
 async fn main() -> Result<(), Error> {
-    let mut seats = Vec::new();
-    for number in 0..SEATS {
-        seats.push(start(number, &seats).await?);
+    let mut voters = Vec::new();
+    for number in 0..VOTERS {
+        voters.push(start(number, &voters).await?);
     }
-    let mut reports = seats[0].topic(JOB).subscribe();
+    let mut reports = voters[0].topic(JOB).subscribe();
     let database = Arc::<Database>::default();
     let mut workers = Vec::new();
-    for number in SEATS..SEATS + 3 {
-        let worker = start(number, &seats).await?;
+    for number in VOTERS..VOTERS + WORKERS {
+        let worker = start(number, &voters).await?;
         tokio::spawn(run_job(worker.clone(), Arc::clone(&database)));
         workers.push(worker);
     }
 
-    next_holder(&mut reports, &mut workers).await?.shutdown().await;
+    let first = next_holder(&mut reports, &mut workers).await?;
+    first.shutdown().await;
     println!("it crashes, so its lease has to expire");
-    next_holder(&mut reports, &mut workers).await?.leave().await;
+    let second = next_holder(&mut reports, &mut workers).await?;
+    second.leave().await;
     println!("it leaves, which releases its lease");
-    let _holder = next_holder(&mut reports, &mut workers).await?;
+    let _third = next_holder(&mut reports, &mut workers).await?;
 
-    let latecomer = start(SEATS + 3, &seats).await?;
+    let latecomer = start(VOTERS + WORKERS, &voters).await?;
     let report = latecomer.keys().get_shared(JOB).ok_or("a ready node has the keys")?;
     println!("a new member reads the last report, from {}", report.value.escape_ascii());
     Ok(())
 }
 
 #[test]
-fn job_moves_on_after_a_crash_and_a_leave() {
+fn job_fails_over_after_a_crash_and_a_leave() {
     main().unwrap();
 }

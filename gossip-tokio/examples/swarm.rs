@@ -62,7 +62,7 @@ async fn member(seeds: Vec<String>) -> Result {
         .await?;
     writeln!(io::stdout(), "{}", swarm.local_addr().port())?;
     let speaker = swarm.clone();
-    thread::spawn(move || obey(&speaker, &blocked));
+    thread::spawn(move || run_commands(&speaker, &blocked));
 
     let mut events = swarm.events();
     while let Some(update) = events.next().await {
@@ -71,8 +71,8 @@ async fn member(seeds: Vec<String>) -> Result {
                 format!("heard {}", String::from_utf8_lossy(&message.payload))
             }
             Update::Event(Event::Contact(_)) => {
-                let ports = swarm.contacts().into_iter().map(|contact| contact.address().port());
-                format!("contacts {}", write_ports(ports))
+                let ports = swarm.contacts().into_iter().map(|peer| peer.address().port());
+                format!("peers {}", write_ports(ports))
             }
             _ => continue,
         };
@@ -84,7 +84,7 @@ async fn member(seeds: Vec<String>) -> Result {
 }
 
 /// Executes the demo's commands. The input closes when the demo exits or is killed, which stops the member.
-fn obey(swarm: &Swarm, blocked: &RwLock<BTreeSet<u16>>) {
+fn run_commands(swarm: &Swarm, blocked: &RwLock<BTreeSet<u16>>) {
     // Messages are queued while the member has no peer.
     let mut said = Vec::new();
     for line in io::stdin().lines().map_while(io::Result::ok) {
@@ -126,8 +126,8 @@ const AFTER: [&str; 3] = ["there you are", "I read it all", "pizza and ramen, th
 const MESSAGES: [usize; 3] = [10, 21, 6];
 
 /// The time between messages, and between frames.
-const PACE: Duration = Duration::from_millis(300);
-const FRAME: Duration = Duration::from_millis(50);
+const MESSAGE_INTERVAL: Duration = Duration::from_millis(300);
+const FRAME_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The number of members shown from each half.
 const ROWS: usize = 7;
@@ -142,17 +142,17 @@ const PLAIN: &str = "\x1b[0m";
 fn show(members: usize) -> Result {
     let mut show = Show::start(members)?;
     show.announce(format!("{members} processes start. Each knows one address."))?;
-    show.until(|show| show.people.iter().all(|person| person.contacts.len() >= 3))?;
+    show.until(|show| show.people.iter().all(|person| person.peers.len() >= 3))?;
     show.announce("They chat, and each message reaches everyone.")?;
     show.chat(&BEFORE, MESSAGES[0])?;
     show.until(|show| show.missing() == 0)?;
 
-    show.cut(true)?;
+    show.set_partitioned(true)?;
     show.announce("The network is partitioned. Each half keeps chatting.")?;
     show.chat(&APART, MESSAGES[1])?;
     show.until(|show| show.links_across() == 0)?;
 
-    show.cut(false)?;
+    show.set_partitioned(false)?;
     let missed = show.missing();
     let since = Instant::now();
     show.announce("The network is restored, without notifying the swarm.")?;
@@ -170,9 +170,9 @@ struct Person {
     name: String,
     half: usize,
     process: Child,
-    orders: ChildStdin,
+    commands: ChildStdin,
     port: u16,
-    contacts: BTreeSet<u16>,
+    peers: BTreeSet<u16>,
     /// The numbers of the messages it has received, and the text of the last one.
     heard: BTreeSet<usize>,
     last: String,
@@ -189,17 +189,26 @@ impl Person {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg("--member").args(seed.map(|port| format!("127.0.0.1:{port}")));
         let mut process = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-        let (orders, output) = process.stdin.take().zip(process.stdout.take()).ok_or("no pipes")?;
+        let commands = process.stdin.take().ok_or("no pipes")?;
+        let output = process.stdout.take().ok_or("no pipes")?;
         let mut lines = BufReader::new(output).lines().map_while(io::Result::ok);
         let port = lines.next().ok_or("a member did not start")?.parse()?;
         thread::spawn(move || lines.for_each(report));
-        let (contacts, heard, last) = Default::default();
-        Ok(Self { name, half, process, orders, port, contacts, heard, last })
+        Ok(Self {
+            name,
+            half,
+            process,
+            commands,
+            port,
+            peers: BTreeSet::new(),
+            heard: BTreeSet::new(),
+            last: String::new(),
+        })
     }
 
-    fn note(&mut self, report: &str) -> Result {
-        if let Some(ports) = report.strip_prefix("contacts ") {
-            self.contacts = read_ports(ports);
+    fn handle_report(&mut self, report: &str) -> Result {
+        if let Some(ports) = report.strip_prefix("peers ") {
+            self.peers = read_ports(ports);
         } else if let Some(message) = report.strip_prefix("heard ") {
             let (number, text) = message.split_once(' ').ok_or("a message has no number")?;
             self.heard.insert(number.parse()?);
@@ -221,7 +230,7 @@ struct Show {
     reports: mpsc::Receiver<(usize, String)>,
     /// The half from which each message came.
     said: Vec<usize>,
-    is_cut: bool,
+    is_partitioned: bool,
     headline: String,
     started: Instant,
     /// The number of lines in the last frame.
@@ -240,12 +249,18 @@ impl Show {
             let seed = people.first().map(|first| first.port);
             let sender = sender.clone();
             let report = move |line| drop(sender.send((index, line)));
-            people.push(Person::start(name, usize::from(index >= members / 2), seed, report)?);
+            let half = if index < members / 2 { 0 } else { 1 };
+            people.push(Person::start(name, half, seed, report)?);
         }
-        let said = Vec::new();
-        let headline = String::new();
-        let started = Instant::now();
-        Ok(Self { people, reports, said, is_cut: false, headline, started, drawn: 0 })
+        Ok(Self {
+            people,
+            reports,
+            said: Vec::new(),
+            is_partitioned: false,
+            headline: String::new(),
+            started: Instant::now(),
+            drawn: 0,
+        })
     }
 
     /// Publishes `count` messages, alternating between the halves.
@@ -253,11 +268,13 @@ impl Show {
         for text in texts.iter().cycle().take(count) {
             let number = self.said.len();
             let size = self.people.len() / 2;
-            let person = &mut self.people[number % 2 * size + number / 2 % size];
+            let half = number % 2;
+            let index_in_half = number / 2 % size;
+            let person = &mut self.people[half * size + index_in_half];
             let line = format!("{}: {text}", person.name);
-            writeln!(person.orders, "say {number} {line}")?;
+            writeln!(person.commands, "say {number} {line}")?;
             self.said.push(person.half);
-            let next = Instant::now() + PACE;
+            let next = Instant::now() + MESSAGE_INTERVAL;
             self.until(|_| Instant::now() >= next)?;
             let heard = self.people.iter().filter(|person| person.heard.contains(&number)).count();
             self.log(&format!("  {line:30} received by {heard} of {}", self.people.len()))?;
@@ -266,11 +283,12 @@ impl Show {
     }
 
     /// Starts or ends the partition by updating each member's block list.
-    fn cut(&mut self, is_cut: bool) -> Result {
-        self.is_cut = is_cut;
+    fn set_partitioned(&mut self, is_partitioned: bool) -> Result {
+        self.is_partitioned = is_partitioned;
         let others = [1, 0].map(|half| write_ports(self.half(half).map(|person| person.port)));
         for person in &mut self.people {
-            writeln!(person.orders, "block {}", if is_cut { &others[person.half] } else { "" })?;
+            let blocked = if is_partitioned { &others[person.half] } else { "" };
+            writeln!(person.commands, "block {blocked}")?;
         }
         Ok(())
     }
@@ -286,9 +304,9 @@ impl Show {
                 )
                 .into());
             }
-            thread::sleep(FRAME);
+            thread::sleep(FRAME_INTERVAL);
             for (index, report) in self.reports.try_iter() {
-                self.people[index].note(&report)?;
+                self.people[index].handle_report(&report)?;
             }
             self.draw()?;
         }
@@ -305,7 +323,7 @@ impl Show {
 
     fn links_across(&self) -> usize {
         let pairs = self.half(0).flat_map(|one| self.half(1).map(move |other| (one, other)));
-        pairs.filter(|(a, b)| a.contacts.contains(&b.port) || b.contacts.contains(&a.port)).count()
+        pairs.filter(|(a, b)| a.peers.contains(&b.port) || b.peers.contains(&a.port)).count()
     }
 
     fn announce(&mut self, headline: impl Into<String>) -> Result {
@@ -325,7 +343,8 @@ impl Show {
     fn draw(&mut self) -> Result {
         if io::stdout().is_terminal() {
             let lines = self.picture();
-            let up = "\x1b[A".repeat(std::mem::replace(&mut self.drawn, lines.len()));
+            let up = "\x1b[A".repeat(self.drawn);
+            self.drawn = lines.len();
             let lines = lines.join("\x1b[0m\x1b[K\n");
             // Disable line wrapping, or the cursor would not move up far enough in a narrow terminal.
             let picture = format!("\x1b[?7l{up}{lines}{PLAIN}\x1b[K\x1b[?7h\n");
@@ -347,7 +366,7 @@ impl Show {
             ),
         ];
         lines.extend(upper.iter().rev().take(ROWS).rev().map(|person| self.row(person)));
-        lines.push(if self.is_cut {
+        lines.push(if self.is_partitioned {
             format!("{RED} {:━^77}", format!(" cut: {links} links left "))
         } else {
             format!("{DIM} {:┈^77}", format!(" {links} links between the halves "))
@@ -361,13 +380,13 @@ impl Show {
         lines
     }
 
-    fn row(&self, Person { name, half, contacts, heard, last, .. }: &Person) -> String {
+    fn row(&self, Person { name, half, peers, heard, last, .. }: &Person) -> String {
         let cell = |number| match self.said.get(number) {
             Some(&half) if heard.contains(&number) => format!("{}■", COLORS[half]),
             Some(_) => format!("{RED}·"),
             None => " ".to_owned(),
         };
         let cells: String = (0..MESSAGES.iter().sum()).map(cell).collect();
-        format!(" {}{name:7}{PLAIN}{:4}  {cells}{PLAIN}  {last:.26}", COLORS[*half], contacts.len())
+        format!(" {}{name:7}{PLAIN}{:4}  {cells}{PLAIN}  {last:.26}", COLORS[*half], peers.len())
     }
 }

@@ -86,13 +86,17 @@ impl Servers {
             Update::Snapshot(members) => {
                 let listed = |id: &&NodeId| members.iter().any(|member| member.id() == **id);
                 let gone: Vec<_> = self.known.keys().filter(|id| !listed(id)).copied().collect();
-                gone.into_iter().for_each(|id| self.remove(id));
-                members.iter().for_each(|member| self.see(member));
+                for id in gone {
+                    self.remove(id);
+                }
+                for member in members {
+                    self.update_server(member);
+                }
             }
             Update::Event(Event::Member(MemberEvent::Forgotten { id })) => self.remove(*id),
             Update::Event(Event::Member(event)) => {
                 if let Some(member) = event.member() {
-                    self.see(member);
+                    self.update_server(member);
                 }
             }
             _ => {}
@@ -100,12 +104,13 @@ impl Servers {
     }
 
     /// Adds, replaces or removes the server of a member.
-    fn see(&mut self, member: &Member) {
+    fn update_server(&mut self, member: &Member) {
         let service = member.tag(SERVICE).and_then(|address| address.parse().ok());
         let is_serving = member.status().is_live() && member.status() != Status::Leaving;
         match service {
             Some(address) if is_serving => {
-                if self.known.insert(member.id(), address) != Some(address) {
+                let previous = self.known.insert(member.id(), address);
+                if previous != Some(address) {
                     let server =
                         PendingRequests::new(Server(address), CompleteOnResponse::default());
                     self.changes.push_back(Change::Insert(member.id(), server));
@@ -182,7 +187,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn calls_go_to_live_servers_alone() {
+    async fn calls_go_only_to_live_servers() {
         let [of_three, of_two] = balance().await.unwrap();
         assert!(of_three.keys().eq(["first", "second", "third"]), "{of_three:?}");
         assert!(of_two.keys().eq(["first", "second"]), "{of_two:?}");

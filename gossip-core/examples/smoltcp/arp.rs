@@ -4,7 +4,7 @@
 //!
 //! | smoltcp | This module |
 //! | --- | --- |
-//! | An unresolved datagram blocks its socket indefinitely. | It waits aside for a second, and is then dropped. |
+//! | An unresolved datagram blocks its socket indefinitely. | It is held for a second, and is then dropped. |
 //! | One request per second for the whole interface, which dead hosts use up. | One per second for each neighbour. |
 //! | A gateway's entry expires every minute, even while in use. | It stays in use during its refresh. |
 //! | The cache holds 8 neighbours by default. | It holds 64. |
@@ -59,7 +59,7 @@ impl Arp {
         Self { mac, address, gateway, neighbors: VecDeque::new(), outgoing: VecDeque::new() }
     }
 
-    /// Takes an IP packet from the stack, and sends it, sets it aside or drops it.
+    /// Takes an IP packet from the stack, and sends, holds or drops it.
     pub(crate) fn send(&mut self, now: Instant, packet: Vec<u8>) {
         let Some(ip) = self.next_hop(&packet) else { return };
         let unknown = Neighbor { ip, state: State::Unresolved(None), next_request: now };

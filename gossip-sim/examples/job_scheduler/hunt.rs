@@ -33,13 +33,17 @@ pub(crate) struct Found {
 pub(crate) fn hunt(follow: Follow) -> Option<Found> {
     let config = ProptestConfig { cases: CASES, failure_persistence: None, ..Default::default() };
     let random = TestRng::deterministic_rng(RngAlgorithm::ChaCha);
-    let (cases, failed) = (Cell::new(0), Cell::new(false));
+    let cases = Cell::new(0);
+    let has_failed = Cell::new(false);
     let outcome = TestRunner::new_with_rng(config, random).run(&faults(), |faults| {
         // Runs after the first failure only shrink the sequence, so they are not counted.
-        cases.set(cases.get() + u32::from(!failed.get()));
-        failed.set(true);
+        if !has_failed.get() {
+            cases.set(cases.get() + 1);
+        }
+        // A failing run panics, which leaves the flag set.
+        has_failed.set(true);
         run(follow, faults);
-        failed.set(false);
+        has_failed.set(false);
         Ok(())
     });
     match outcome {
@@ -72,10 +76,12 @@ fn faults() -> impl Strategy<Value = Faults> {
 ///
 /// Panics if a job has no owner, or two, for a minute.
 fn run(follow: Follow, faults: Faults) {
-    let set_up = SimConfig::new(1);
+    let setup = SimConfig::new(1);
     let mut sim =
-        Sim::with_apps(NODES, set_up, &Config::lan(), move |cx| Scheduler::new(follow, cx));
-    (0..NODES).for_each(|index| sim.set_seeds(index, 0..NODES));
+        Sim::with_apps(NODES, setup, &Config::lan(), move |cx| Scheduler::new(follow, cx));
+    for node in 0..NODES {
+        sim.set_seeds(node, 0..NODES);
+    }
     sim.run_until_all_know_all(Duration::from_secs(30));
     sim.always(each_job_has_one_owner, Duration::from_secs(60));
     for (after, fault) in faults {
@@ -88,7 +94,7 @@ fn run(follow: Follow, faults: Faults) {
 /// member as dead, so it does not have to take over other nodes' jobs.
 fn each_job_has_one_owner(sim: &Sim) -> Result<(), String> {
     let running: Vec<_> = sim.apps().filter(|(node, _)| sim.is_running(*node)).collect();
-    if pair_in_reach(sim, running.iter().map(|(node, _)| *node)).is_none() {
+    if connected_pair(sim, running.iter().map(|(node, _)| *node)).is_none() {
         return Ok(());
     }
     for job in 0..JOBS {
@@ -97,7 +103,7 @@ fn each_job_has_one_owner(sim: &Sim) -> Result<(), String> {
         if owners.clone().next().is_none() {
             return Err(format!("job {job} has no owner"));
         }
-        if let Some((one, other)) = pair_in_reach(sim, owners) {
+        if let Some((one, other)) = connected_pair(sim, owners) {
             return Err(format!("job {job} runs on nodes {one} and {other}"));
         }
     }
@@ -105,7 +111,7 @@ fn each_job_has_one_owner(sim: &Sim) -> Result<(), String> {
 }
 
 /// Returns two of these nodes that can reach each other.
-fn pair_in_reach(sim: &Sim, nodes: impl Iterator<Item = usize> + Clone) -> Option<(usize, usize)> {
+fn connected_pair(sim: &Sim, nodes: impl Iterator<Item = usize> + Clone) -> Option<(usize, usize)> {
     let mut pairs = nodes.clone().flat_map(|one| nodes.clone().map(move |other| (one, other)));
     pairs.find(|&(one, other)| one < other && !sim.is_cut(one, other) && !sim.is_cut(other, one))
 }

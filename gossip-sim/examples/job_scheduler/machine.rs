@@ -45,19 +45,23 @@ impl Scheduler {
         }
     }
 
-    fn add_up(&mut self, event: &Event<u32>) {
+    fn apply_event(&mut self, event: &Event<u32>) {
         let Event::Member(event) = event else { return };
         match event {
-            MemberEvent::Up { member } => _ = self.members.insert(member.id()),
+            MemberEvent::Up { member } => {
+                self.members.insert(member.id());
+            }
             // Reassign a suspect's jobs without waiting until it is marked as dead.
             MemberEvent::Suspected { member }
             | MemberEvent::Failed { member, .. }
-            | MemberEvent::Left { member } => _ = self.members.remove(&member.id()),
+            | MemberEvent::Left { member } => {
+                self.members.remove(&member.id());
+            }
             _ => {}
         }
     }
 
-    fn read_table(&mut self, cx: &Cx<'_>) {
+    fn read_member_list(&mut self, cx: &Cx<'_>) {
         let live = cx.node().members().filter(|member| member.status().is_live());
         self.members = live.map(|member| member.id()).collect();
     }
@@ -66,8 +70,8 @@ impl Scheduler {
 impl App for Scheduler {
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>) {
         match self.follow {
-            Follow::Events => self.add_up(event),
-            Follow::Table => self.read_table(cx),
+            Follow::Events => self.apply_event(event),
+            Follow::Table => self.read_member_list(cx),
         }
         self.take_jobs(cx);
     }
@@ -79,11 +83,15 @@ fn owner(job: u64, members: &BTreeSet<NodeId>) -> Option<NodeId> {
     members.iter().copied().max_by_key(|id| score(job, *id))
 }
 
-/// Hashes a job and a member.
+/// Hashes a job and a member, using FNV-1a with an extra shift that mixes the high bits into the low ones.
 fn score(job: u64, id: NodeId) -> u64 {
-    let bytes = id.as_bytes().iter().chain(&job.to_le_bytes()).copied().collect::<Vec<_>>();
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| {
-        let hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
-        hash ^ hash >> 29
-    })
+    const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const FNV_PRIME: u64 = 0x0100_0000_01b3;
+
+    let mut hash = FNV_OFFSET_BASIS;
+    for &byte in id.as_bytes().iter().chain(&job.to_le_bytes()) {
+        hash = (hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
+        hash ^= hash >> 29;
+    }
+    hash
 }

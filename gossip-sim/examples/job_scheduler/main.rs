@@ -35,7 +35,7 @@ mod tests {
     fn proptest_finds_the_bug_and_shrinks_it() {
         let found = hunt(Follow::Events).expect("the bug");
         assert!(found.cases <= CASES && found.faults.len() <= 5, "{found:?}");
-        assert_eq!(hunt(Follow::Events), Some(found), "the hunt repeats itself");
+        assert_eq!(hunt(Follow::Events), Some(found), "the search is deterministic");
     }
 
     #[test]
