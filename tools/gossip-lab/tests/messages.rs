@@ -41,7 +41,8 @@ fn message_reaches_survivors_and_joiners() {
 #[test]
 fn member_that_was_cut_off_fetches_all_messages() {
     for swarm in [false, true] {
-        let (case, conditions) = (Case::Fetch, Conditions::lan(0.0));
+        let case = Case::Fetch;
+        let conditions = Conditions::lan(0.0);
         let fetch =
             Delivery { case, swarm, nodes: 4, messages: 200, rate: 100, bytes: 50, conditions };
         let outcome = Scenario::Delivery(fetch).run(1).unwrap();

@@ -42,7 +42,8 @@ fn compare(preset: &str, conditions: Conditions) {
     for (nodes, end) in [(5, ';'), (20, '.')] {
         let mut times = times(nodes, conditions);
         times.sort_unstable_by(f64::total_cmp);
-        let (median, worst) = (times[times.len() / 2], times[times.len() - 1]);
+        let median = times[times.len() / 2];
+        let worst = times[times.len() - 1];
         let expected =
             format!("/// - in a cluster of {nodes}: median {median:.1} s, worst {worst:.1} s{end}");
         assert!(

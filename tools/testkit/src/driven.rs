@@ -214,7 +214,9 @@ impl<A: Address> Driven<A> {
 
     fn drain(&mut self, now: Instant, result: Result<(), Reject>, reply: Vec<u8>) -> Outputs<A> {
         let Self { node, buf, in_flight, .. } = self;
-        let (mut transmits, mut requests, mut events) = (Vec::new(), Vec::new(), Vec::new());
+        let mut transmits = Vec::new();
+        let mut requests = Vec::new();
+        let mut events = Vec::new();
         while let Some(transmit) = node.poll_transmit(now, buf) {
             transmits.push((transmit.to, transmit.bytes.to_vec()));
             assert!(transmits.len() < MAX_OUTPUTS, "endless datagrams");

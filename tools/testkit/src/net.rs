@@ -246,7 +246,8 @@ impl Net {
         if self.keeps_events {
             at.events.append(&mut outputs.events);
         }
-        let (due, life) = (self.now + REQUEST_RTT, at.life);
+        let due = self.now + REQUEST_RTT;
+        let life = at.life;
         for (to, mut bytes) in outputs.transmits.drain(..) {
             self.edit(from, &mut bytes);
             self.send(from, to, bytes);

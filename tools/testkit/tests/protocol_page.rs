@@ -77,7 +77,8 @@ fn messages(vector: &str) -> Vec<(u8, usize)> {
 
 #[test]
 fn examples_equal_their_vectors() {
-    let (examples, vectors) = (examples(), vectors());
+    let examples = examples();
+    let vectors = vectors();
     assert!(examples.len() >= 3, "the pages have examples");
     for (name, text) in examples {
         assert_eq!(text, vectors[name].trim_end(), "example of {name}.hex");
@@ -86,7 +87,8 @@ fn examples_equal_their_vectors() {
 
 #[test]
 fn table_of_kinds_matches_vectors() {
-    let (kinds, vectors) = (kinds(), vectors());
+    let kinds = kinds();
+    let vectors = vectors();
     // Three are hashes, two are encrypted, and one has an unknown kind.
     let others = ["hashes", "key_hashes", "swarm_hashes", "sealed", "sealed_aes", "unknown_kind"];
     for (name, vector) in vectors.iter().filter(|(name, _)| !others.contains(&name.as_str())) {

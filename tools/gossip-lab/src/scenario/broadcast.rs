@@ -105,7 +105,8 @@ impl Broadcast {
 
     fn publish_during_join(&self, sim: &mut Sim, random: &mut Random) -> Result<Published, Error> {
         let Self { nodes, join, conditions, .. } = *self;
-        let (begin, sender) = (sim.now(), listener::draw(sim, random));
+        let begin = sim.now();
+        let sender = listener::draw(sim, random);
         for index in nodes..nodes + join {
             sim.add(local(index), conditions.config());
         }

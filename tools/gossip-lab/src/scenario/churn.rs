@@ -41,7 +41,8 @@ impl Churn {
         let grace = Duration::from_secs(grace);
         let config = conditions.config().with(|config| config.members.retention = grace);
         let mut sim = conditions.settled_cluster(seed, nodes, &config)?;
-        let (begin, before) = (super::seconds(&sim), sim.total_traffic());
+        let begin = super::seconds(&sim);
+        let before = sim.total_traffic();
         let each = (nodes / 5).max(1);
         let churn_interval = Duration::from_secs(60) / each as u32;
         let replaced = (2 * grace.as_micros() / churn_interval.as_micros()) as usize;

@@ -153,7 +153,8 @@ pub(super) fn latency(text: &str) -> Result<Latency, String> {
     let Some((min, max)) = text.split_once('-') else {
         return milliseconds(text).map(Latency::Constant);
     };
-    let (min, max) = (milliseconds(min)?, milliseconds(max)?);
+    let min = milliseconds(min)?;
+    let max = milliseconds(max)?;
     if min > max {
         return Err("the minimum must come first".into());
     }

@@ -33,7 +33,8 @@ impl Crash {
         let mut sim = conditions.settled_cluster(seed, nodes, &conditions.config())?;
         sim.run_for(Duration::from_millis(seed.wrapping_mul(37) % 4_000));
         let victim = (seed % (nodes as u64 - 1)) as usize + 1;
-        let (begin, id) = (super::seconds(&sim), sim.id(victim));
+        let begin = super::seconds(&sim);
+        let id = sim.id(victim);
         sim.record(move |logged| logged.failed().is_some_and(|member| member.id() == id));
         let notices = sim.crash_and_watch(victim, Duration::from_secs(300));
         let figures = Figures {

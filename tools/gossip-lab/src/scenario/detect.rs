@@ -161,8 +161,8 @@ impl Run {
         let wire_stats = Arc::new(Mutex::new(WireStats::default()));
         let churn_interval =
             (churn > 0.0).then(|| Duration::from_secs_f64(6e3 / churn / nodes as f64));
-        let (random, next) =
-            (Random::new(seed, STREAM), sim.now() + churn_interval.unwrap_or_default());
+        let random = Random::new(seed, STREAM);
+        let next = sim.now() + churn_interval.unwrap_or_default();
         let mut run = Self { sim, config, random, wire_stats, churn_interval, next, replaced: 0 };
         let tap = Arc::clone(&run.wire_stats);
         run.sim.tap(move |passing| lock(&tap).datagram(passing));

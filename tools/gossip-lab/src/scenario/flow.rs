@@ -204,7 +204,8 @@ impl Flow {
 
 impl Running {
     fn run(mut self) -> Result<Outcome, Error> {
-        let (before, begin) = (Totals::of(&self.sim), self.transfer.begin);
+        let before = Totals::of(&self.sim);
+        let begin = self.transfer.begin;
         let mut last_taken = begin;
         loop {
             let Self { sim, transfer, .. } = &mut self;
@@ -263,7 +264,8 @@ impl Running {
         let counters = || self.sim.apps::<Counter>().map(|(_, counter)| counter);
         let arrivals = counters().map(|counter| &counter.large);
         let transfer = self.transfer.figures(arrivals, |node| self.sim.access_stats(node));
-        let (plan, took) = (&self.transfer.plan, transfer.transfer_s);
+        let plan = &self.transfer.plan;
+        let took = transfer.transfer_s;
         let each = self.count(|counter| counter.large.count) as f64 / plan.receivers() as f64;
         let after = Totals::of(&self.sim);
         let parts = (after.learned - before.learned) as f64;

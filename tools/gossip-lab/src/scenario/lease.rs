@@ -95,7 +95,8 @@ impl Lease {
         done: impl Fn() + Sync,
     ) -> Result<(Outcome, Option<Failure>), Error> {
         let samples = in_parallel(self.samples, threads, |number| {
-            let (_done, seed) = (CallOnDrop(&done), first.wrapping_add(number));
+            let _done = CallOnDrop(&done);
+            let seed = first.wrapping_add(number);
             self.sample(seed).map_err(|error| format!("seed {seed}: {error}"))
         });
         let samples = samples.into_iter().collect::<Result<Vec<_>, _>>()?;
@@ -221,7 +222,8 @@ impl Cluster {
     fn hold_in_minority(mut self) -> f64 {
         let side = vec![self.holder, if self.holder < SEATS { SEATS } else { 0 }];
         self.sim.apply(&Fault::Partition(side.clone()));
-        let (begin, mut last) = (self.sim.now(), self.sim.now());
+        let begin = self.sim.now();
+        let mut last = self.sim.now();
         while self.sim.now() < begin + MINUTE {
             let is_held = self.sim.lease_holder(NAME).is_some_and(|(it, _)| side.contains(&it));
             self.sim.run_for(Duration::from_millis(10));

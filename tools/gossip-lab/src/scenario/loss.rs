@@ -70,10 +70,13 @@ impl Loss {
         let suspicions = |sim: &Sim| {
             (0..nodes).map(|i| sim.node(i).stats().detector.suspicions_raised).sum::<u64>()
         };
-        let (raised, deaths_before) = (suspicions(&sim), sim.false_deaths());
-        let (begin, before) = (super::seconds(&sim), sim.total_traffic());
+        let raised = suspicions(&sim);
+        let deaths_before = sim.false_deaths();
+        let begin = super::seconds(&sim);
+        let before = sim.total_traffic();
         sim.record(|logged| logged.failed().is_some());
-        let (mut points, mut known) = (Vec::new(), raised);
+        let mut points = Vec::new();
+        let mut known = raised;
         for minute in 1..=minutes {
             sim.run_for(Duration::from_secs(60));
             let earlier = std::mem::replace(&mut known, suspicions(&sim));

@@ -26,7 +26,8 @@ pub(super) struct Cost {
 
 impl Cost {
     fn add(&mut self, datagram: &[u8]) {
-        let (mut is_probe, mut broadcast_bytes) = (false, 0);
+        let mut is_probe = false;
+        let mut broadcast_bytes = 0;
         for message in wire::messages(datagram) {
             match message.kind {
                 kind::PING | kind::ACK => is_probe = true,

@@ -41,7 +41,8 @@ impl Partition {
         sim.cut(move |from, to| (from < nodes / 2) != (to < nodes / 2));
         sim.run_for(Duration::from_secs(60 * minutes));
         sim.heal();
-        let (begin, before) = (super::seconds(&sim), sim.total_traffic());
+        let begin = super::seconds(&sim);
+        let before = sim.total_traffic();
         let limit = Duration::from_secs(600);
         let label = "pairs that know each other, %";
         let (took, curve) = run_and_sample(&mut sim, limit, label, known_share, Sim::all_know_all);

@@ -77,7 +77,9 @@ impl App for Answerer {
             }
             Event::Query(QueryEvent::Answered { .. }) => self.last_answer = Some(cx.now()),
             Event::Query(QueryEvent::Finished { answered, declined, silent, .. }) => {
-                let (answered, declined, silent) = (*answered, *declined, silent.len());
+                let answered = *answered;
+                let declined = *declined;
+                let silent = silent.len();
                 self.end = Some(End { at: cx.now(), answered, declined, silent });
             }
             _ => {}

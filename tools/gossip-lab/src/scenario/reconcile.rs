@@ -124,8 +124,8 @@ impl Reconcile {
         let limit = Duration::from_secs(600);
         let noticed = sim.run_until(limit, |sim| equal(sim) || syncs(sim) > before);
         let took = sim.run_until(limit, equal);
-        let (noticed, took) =
-            (seconds_or_timeout(noticed, "noticing")?, seconds_or_timeout(took, "equality")?);
+        let noticed = seconds_or_timeout(noticed, "noticing")?;
+        let took = seconds_or_timeout(took, "equality")?;
 
         let wire_stats = wire_stats.lock().unwrap_or_else(PoisonError::into_inner);
         let figures = Figures {

@@ -53,10 +53,13 @@ impl Scale {
         // Two packets per node and second.
         let span = Duration::from_secs((PACKETS / (2 * nodes as u64)).clamp(2, 3_600));
         let first = super::seconds(&sim);
-        let (sent, delivered, begin) = (sim.total_traffic(), sim.delivered(), Instant::now());
+        let sent = sim.total_traffic();
+        let delivered = sim.delivered();
+        let begin = Instant::now();
         sim.run_for(span);
         let took = begin.elapsed().as_secs_f64();
-        let (sent, packets) = (sim.total_traffic() - sent, (sim.delivered() - delivered) as f64);
+        let sent = sim.total_traffic() - sent;
+        let packets = (sim.delivered() - delivered) as f64;
         let taken =
             resident().zip(memory).map(|(after, before)| after.saturating_sub(before) as f64);
         let share = nodes as f64 * span.as_secs_f64();

@@ -51,7 +51,8 @@ impl Seal {
                 *best = best.min(time_batch(|| pair.send()));
             }
             let sealed = &mut pairs[1];
-            let (forged, foreign) = (sealed.corrupted(-1), sealed.corrupted(1));
+            let forged = sealed.corrupted(-1);
+            let foreign = sealed.corrupted(1);
             best[3] = best[3].min(time_batch(|| sealed.refuse(&forged)));
             best[4] = best[4].min(time_batch(|| sealed.refuse(&foreign)));
         }
@@ -95,7 +96,8 @@ impl Pair {
         let limit = std::time::Duration::from_secs(10);
         seconds_or_timeout(sim.run_until(limit, Sim::all_know_all), "both know each other")?;
         sim.run_for(limit);
-        let (sender, receiver) = (sim.node(0).clone(), sim.node(1).clone());
+        let sender = sim.node(0).clone();
+        let receiver = sim.node(1).clone();
         let mut pair =
             Self { sim, sender, receiver, payload: vec![7; payload], buf: vec![0; 2_048], len: 0 };
         pair.send();
@@ -104,7 +106,8 @@ impl Pair {
 
     /// Writes a datagram with the payload.
     fn send(&mut self) {
-        let (now, to) = (self.sim.now(), self.sim.id(1));
+        let now = self.sim.now();
+        let to = self.sim.id(1);
         let sent = self.sender.send(now, to, &self.payload, Delivery::Datagram);
         assert!(sent.is_ok(), "{sent:?}");
         let transmit = self.sender.poll_transmit(now, &mut self.buf);

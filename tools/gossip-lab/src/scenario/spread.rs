@@ -171,7 +171,8 @@ impl Spread {
 fn watch(sim: &mut Sim, origin: usize, time: Duration) -> Result<(Vec<f64>, usize), Error> {
     const STEP: Duration = Duration::from_millis(20);
     const LIMIT: Duration = Duration::from_secs(60);
-    let (id, begin) = (sim.id(origin), sim.now());
+    let id = sim.id(origin);
+    let begin = sim.now();
     let mut known = vec![f64::INFINITY; sim.len()];
     let mut residue = 0;
     loop {

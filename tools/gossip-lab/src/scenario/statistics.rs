@@ -27,7 +27,8 @@ pub(super) fn poisson_upper95(events: u64) -> f64 {
         let term = |i: f64| libm::exp(i * libm::log(mean) - mean - libm::lgamma(i + 1.0));
         (0..=events).map(|i| term(i as f64)).sum()
     };
-    let (mut low, mut high) = (events as f64, 2.0 * events as f64 + 10.0);
+    let mut low = events as f64;
+    let mut high = 2.0 * events as f64 + 10.0;
     for _ in 0..64 {
         let middle = (low + high) / 2.0;
         *(if seen(middle) > 0.05 { &mut low } else { &mut high }) = middle;

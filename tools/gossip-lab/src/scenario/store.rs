@@ -105,7 +105,8 @@ impl Store {
 fn join(sim: &mut Sim, config: Config) -> Result<(f64, f64, Curve), Error> {
     let joiner = sim.add(local(1), config);
     sim.join(joiner, [0]);
-    let (mut longest, mut last) = (0.0, Clock::now());
+    let mut longest = 0.0;
+    let mut last = Clock::now();
     let limit = Duration::from_secs(600);
     let label = "keys of the joiner";
     let held = |sim: &Sim| sim.node(joiner).stats().keys.learned as f64;

@@ -96,7 +96,8 @@ impl Stream {
         let mut random = Random::new(seed, STREAM);
         let sender = listener::draw(&sim, &mut random);
         let survivors = (0..nodes).collect();
-        let (sent, receivers) = (Vec::new(), 0);
+        let sent = Vec::new();
+        let receivers = 0;
         Running { options: self, sim, random, sender, survivors, sent, receivers }.run()
     }
 
@@ -125,7 +126,8 @@ impl Running<'_> {
     fn publish_all(&mut self, begin: Instant) -> Result<Instant, Error> {
         let Stream { rate, seconds, nodes, crash, churn, .. } = *self.options;
         let count = (rate * seconds) as usize;
-        let (mut crashed, mut replaced) = (begin, 0);
+        let mut crashed = begin;
+        let mut replaced = 0;
         let churn_interval = 60.0 / (churn * nodes as f64);
         for number in 0..count {
             self.sim.run_to(begin + self.options.span() * number as u32 / count as u32);

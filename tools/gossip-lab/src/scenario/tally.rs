@@ -128,7 +128,8 @@ impl Tally {
 /// Returns the longest time between two reports, or between one and the end, in seconds.
 fn longest_pause(received: &[Received], span: Span) -> f64 {
     let times = received.iter().map(|received| received.at).filter(|at| *at <= span.end);
-    let (mut longest, mut before) = (0.0_f64, span.begin);
+    let mut longest = 0.0_f64;
+    let mut before = span.begin;
     for at in times.chain([span.end]) {
         if at > span.begin {
             longest = longest.max(at.saturating_duration_since(before).as_secs_f64());

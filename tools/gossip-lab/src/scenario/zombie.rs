@@ -127,7 +127,8 @@ impl Run {
 
     /// Sets all keys. Then cuts the two replicas off, crashes the owner, and removes the shared key.
     fn begin(&mut self) -> Result<(), Error> {
-        let (writer, sim) = (self.replicas[0].0, &mut self.sim);
+        let writer = self.replicas[0].0;
+        let sim = &mut self.sim;
         let refused = |error: gossip_core::CommandError| error.to_string();
         sim.command(writer, |node, now| node.set_key(now, Scope::Shared, KEY, b"alive", None))
             .map_err(refused)?;
@@ -199,7 +200,8 @@ impl Run {
 
     /// Notes how many nodes show the removed key, and the keys of the crashed owner.
     fn observe_keys(&mut self) {
-        let (sim, now) = (&self.sim, self.sim.now());
+        let sim = &self.sim;
+        let now = self.sim.now();
         if sim.present().any(|node| sim.node(node).keys().get_shared(KEY).is_some()) {
             self.zombie_time = self.elapsed();
         }

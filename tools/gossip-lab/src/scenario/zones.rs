@@ -103,7 +103,8 @@ impl Zones {
     }
 
     fn cluster(&self, seed: u64, is_tagged: bool) -> Result<Sim, Error> {
-        let (this, conditions) = (*self, self.conditions);
+        let this = *self;
+        let conditions = self.conditions;
         let set_up = Conditions { loss: 0.0, ..conditions }.sim(seed, self.nodes);
         let mut sim = Sim::with_apps(self.nodes, set_up, &conditions.config(), Listener::new);
         sim.set_distances(move |from, to| this.distance(from, to));
@@ -120,7 +121,8 @@ impl Zones {
 
     /// Returns the copies that cross for each message, and what arrived.
     fn publish(&self, sim: &mut Sim, seed: u64) -> Result<(f64, Tally), Error> {
-        let (this, crossing) = (*self, Arc::new(AtomicU64::new(0)));
+        let this = *self;
+        let crossing = Arc::new(AtomicU64::new(0));
         let counter = Arc::clone(&crossing);
         let mut senders = HashMap::new();
         sim.tap(move |PacketTap { node, place, bytes, .. }: PacketTap<'_>| {
@@ -133,7 +135,9 @@ impl Zones {
                 counter.fetch_add(copies.count() as u64, Ordering::Relaxed);
             }
         });
-        let (begin, mut random, mut sent) = (sim.now(), Random::new(seed, STREAM), Vec::new());
+        let begin = sim.now();
+        let mut random = Random::new(seed, STREAM);
+        let mut sent = Vec::new();
         for number in 0..self.messages as usize {
             let sender = listener::draw(sim, &mut random);
             sent.push(listener::publish(sim, sender, number)?);

@@ -217,7 +217,8 @@ fn wide_record() -> Vec<u8> {
 fn published(choice: u8) -> Vec<u8> {
     const MEMBER: u8 = 1;
     let (life, moment) = Life::choose(choice);
-    let (forge, member) = (Forge::new(CLUSTER), id(MEMBER.into()));
+    let forge = Forge::new(CLUSTER);
+    let member = id(MEMBER.into());
     let known = life.at(moment).0.node.member(&member).map(|member| member.incarnation());
     let point = known.map(Point::from).unwrap_or_default();
     let origin = (forge.short(member), forge.target_tag(member, point));

@@ -80,7 +80,8 @@ impl Life {
     /// Returns a life, and the number of a moment in it.
     pub(crate) fn choose(choice: u8) -> (&'static Self, usize) {
         static ALL: [OnceLock<Life>; LIVES] = [const { OnceLock::new() }; LIVES];
-        let (number, moment) = (usize::from(choice) % LIVES, usize::from(choice) / LIVES);
+        let number = usize::from(choice) % LIVES;
+        let moment = usize::from(choice) / LIVES;
         (ALL[number].get_or_init(|| Self::record(number)), moment)
     }
 
@@ -182,7 +183,8 @@ fn replay(
     config: &Config,
 ) -> Vec<(Driven, Instant, usize)> {
     let mut driven = node(start, id(0), 2, 0, config);
-    let (mut now, mut done) = (start, 0);
+    let mut now = start;
+    let mut done = 0;
     let moment = |moment| {
         let count = calls.len() * moment / MOMENTS;
         for (at, input) in &calls[done..count] {

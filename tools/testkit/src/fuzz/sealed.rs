@@ -35,7 +35,8 @@ fn cluster() -> &'static (Net, Vec<Packet>) {
 /// Runs the target. Returns the counters of the nodes.
 pub fn sealed(input: &[u8]) -> Vec<Stats> {
     let (cluster, recorded) = cluster();
-    let (mut net, mut choices) = (cluster.clone(), Choices(input));
+    let mut net = cluster.clone();
+    let mut choices = Choices(input);
     let before: Vec<_> = net.nodes().map(|node| node.fingerprint()).collect();
     while !choices.is_empty() {
         let host = choices.below(HOSTS);
@@ -61,7 +62,8 @@ fn attempt(choices: &mut Choices<'_>, recorded: &[Packet]) -> Vec<u8> {
         let index = choices.word() as usize % recorded.len();
         recorded[index].bytes.clone()
     };
-    let (mut bytes, other) = (record(), record());
+    let mut bytes = record();
+    let other = record();
     match choices.below(6) {
         0 => {}
         1 => {

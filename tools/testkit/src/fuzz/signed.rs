@@ -64,8 +64,11 @@ pub fn signed(input: &[u8]) -> Run {
     let aliases = std::array::from_fn(|alias| {
         Record::new(identity(HONEST + alias).id(), (HONEST + alias) as u32)
     });
-    let (net, run, quarantined) = (cluster().clone(), Run::default(), [false; HONEST]);
-    let (mut world, choices) = (World { net, run, aliases, quarantined }, &mut Choices(input));
+    let net = cluster().clone();
+    let run = Run::default();
+    let quarantined = [false; HONEST];
+    let mut world = World { net, run, aliases, quarantined };
+    let choices = &mut Choices(input);
     for _ in 0..MAX_STEPS {
         if choices.is_empty() {
             break;
@@ -120,7 +123,8 @@ impl World {
 
     /// Gives an honest host a command.
     fn command(&mut self, host: usize, choices: &mut Choices<'_>) {
-        let (scope, key) = (choices.pick(&[Scope::Own, Scope::Shared]), choices.pick(&KEYS).into());
+        let scope = choices.pick(&[Scope::Own, Scope::Shared]);
+        let key = choices.pick(&KEYS).into();
         let input = match choices.below(6) {
             0 => Input::SetMeta { meta: meta(choices.pick(&ZONES)) },
             1 => Input::RemoveKey { scope, key },
@@ -157,7 +161,8 @@ impl World {
 
     /// Accuses one identity of the liar in the name of another.
     fn accuse(&mut self, host: usize, choices: &mut Choices<'_>) {
-        let (accused, accuser) = (choices.below(ALIASES), choices.below(ALIASES));
+        let accused = choices.below(ALIASES);
+        let accuser = choices.below(ALIASES);
         let mut record = self.aliases[accused].clone();
         let accusers = vec![forge().short(self.aliases[accuser].id)];
         let level = choices.byte() % 3;
@@ -231,7 +236,8 @@ impl World {
 
     /// Sends a host one message with a proof behind its fields.
     fn send(&mut self, host: usize, alias: usize, put: impl FnOnce(&mut Vec<u8>), proof: &[u8]) {
-        let ((kind, body), mut messages) = (split(put), Vec::new());
+        let (kind, body) = split(put);
+        let mut messages = Vec::new();
         put_message(&mut messages, kind, &[&body, proof].concat());
         self.deliver(host, alias, &messages);
     }
@@ -274,7 +280,8 @@ impl World {
 fn any_key(writer: Writer, choices: &mut Choices<'_>) -> KeyRecord {
     let stamp = if choices.below(16) == 0 { u64::MAX } else { choices.byte().into() };
     let key = KeyRecord::new(writer, stamp, choices.pick(&KEYS));
-    let (round, age) = (choices.pick(&[0, u8::MAX]), choices.pick(&[0, 0, 1_999, u32::MAX]));
+    let round = choices.pick(&[0, u8::MAX]);
+    let age = choices.pick(&[0, 0, 1_999, u32::MAX]);
     if choices.below(4) == 0 {
         return KeyRecord { round, age, deleted: true, value: Ok(Vec::new()), ..key };
     }

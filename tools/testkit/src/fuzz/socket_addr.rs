@@ -111,7 +111,8 @@ pub struct Run {
 /// reader receives all that the node sends.
 pub fn socket_addr(plan: &Plan) -> Run {
     let Prepared { nodes: [mut node, _, mut reader], envelopes } = PREPARED.clone();
-    let (mut now, mut run) = (START + Duration::from_secs(10), Run::default());
+    let mut now = START + Duration::from_secs(10);
+    let mut run = Run::default();
     for packet in plan.packets.iter().take(MAX_PACKETS) {
         for _ in 0..packet.timeouts % MAX_TIMEOUTS {
             let Some(due) = node.node.poll_timeout() else { break };

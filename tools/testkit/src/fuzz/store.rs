@@ -275,7 +275,8 @@ impl Run {
     }
 
     fn remove(&mut self, host: usize, shared: bool, key: u8) {
-        let (now, key) = (self.net.now, name(key));
+        let now = self.net.now;
+        let key = name(key);
         let done = self.node(host).remove_key(now, scope(shared), &key);
         if done.is_ok() && !shared {
             self.own[host].remove(&key);
@@ -301,7 +302,8 @@ impl Run {
 
     fn forge(&self, lie: &Lie) -> KeyRecord {
         // One writer more than there are hosts.
-        let (forge, host) = (Forge::new(CLUSTER), usize::from(lie.writer) % (HOSTS + 1));
+        let forge = Forge::new(CLUSTER);
+        let host = usize::from(lie.writer) % (HOSTS + 1);
         let short = forge.short(id(host));
         let life = self.net.hosts.get(host).map_or(1, |host| {
             let local = host.driven.node.local();

@@ -24,7 +24,8 @@ pub fn streams(input: &[u8]) -> Decoded {
     assert_eq!(decoded, decode(bytes, [usize::MAX; 2]));
     if let Ok(datagrams @ [(sender, _), ..]) = decoded.as_deref() {
         assert!(sender.is_assignable() && sender.canonical() == *sender, "{sender}");
-        let (mut hello, mut encoded) = (Vec::new(), Vec::new());
+        let mut hello = Vec::new();
+        let mut encoded = Vec::new();
         write_hello(&mut hello, *sender);
         // An IPv4 address may have come in its mapped form.
         let hello_len = 3 + usize::from(bytes[2]);
@@ -41,7 +42,9 @@ pub fn streams(input: &[u8]) -> Decoded {
 }
 
 fn decode(mut bytes: &[u8], sizes: [usize; 2]) -> Decoded {
-    let (mut decoder, mut datagrams, mut heap) = (Decoder::default(), Vec::new(), 0);
+    let mut decoder = Decoder::default();
+    let mut datagrams = Vec::new();
+    let mut heap = 0;
     let mut sizes = sizes.into_iter().cycle();
     while let Some(size) = sizes.next().filter(|_| !bytes.is_empty()) {
         let (space, grown) = allocated(|| decoder.space());

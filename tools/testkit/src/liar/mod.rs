@@ -237,8 +237,11 @@ impl Run {
 
 /// Describes a record in one line.
 fn describe(member: &Member<u32>) -> String {
-    let (id, status, address) = (member.id(), member.status(), member.address());
-    let (incarnation, meta) = (member.incarnation(), member.meta().len());
+    let id = member.id();
+    let status = member.status();
+    let address = member.address();
+    let incarnation = member.incarnation();
+    let meta = member.meta().len();
     format!("{id} {status:?} {incarnation:?} at {address} with {meta} B")
 }
 

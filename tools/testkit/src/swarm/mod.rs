@@ -85,7 +85,8 @@ impl Net {
     ) -> T {
         let count = self.members.len() as u32;
         let swarm = &mut self.members[member];
-        let (was_stopped, gained) = (swarm.is_stopped(), swarm.stats().contacts.gained);
+        let was_stopped = swarm.is_stopped();
+        let gained = swarm.stats().contacts.gained;
         let result = call(swarm, self.now);
         let mut buf = [0; 2_048];
         while let Some(transmit) = swarm.poll_transmit(self.now, &mut buf) {

@@ -72,7 +72,8 @@ impl Security {
 /// Encrypts a text, and returns its tag. The cipher is a stream, so this also decrypts.
 fn apply_cipher(head: &[u8], text: &mut [u8]) -> [u8; 16] {
     let cipher = XChaCha20Poly1305::new(&derive::<32>(b"gossip seal\x01").into());
-    let (nonce, around) = (head.last_chunk::<24>().unwrap(), [head, &[0; 17]].concat());
+    let nonce = head.last_chunk::<24>().unwrap();
+    let around = [head, &[0; 17]].concat();
     cipher.encrypt_inout_detached(nonce.into(), &around, text.into()).unwrap().into()
 }
 
@@ -95,7 +96,8 @@ mod signed {
         static ALL: [OnceLock<(Identity, Author)>; 256] = [const { OnceLock::new() }; 256];
         ALL[usize::from(number)].get_or_init(|| {
             let [identity, authority] = [[number; 32], [u8::MAX; 32]].map(Identity::new);
-            let (id, key) = (identity.id(), Some([number; 32].into()));
+            let id = identity.id();
+            let key = Some([number; 32].into());
             let certificate = authority.certify(SWARM, id);
             let credentials = [&identity.public_key().0[..], &certificate.0].concat();
             let identity = identity.admit(Admission::Certified(authority.public_key()));

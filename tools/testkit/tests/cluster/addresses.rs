@@ -39,11 +39,13 @@ fn node_takes_no_address_of_others() {
 #[test]
 fn record_without_assignable_address_is_refused() {
     let mut node = on_ip("10.0.0.1:1").unwrap();
-    let (from, forge) = ("10.0.0.2:1".parse().unwrap(), Forge::new(CLUSTER));
+    let from = "10.0.0.2:1".parse().unwrap();
+    let forge = Forge::new(CLUSTER);
     let mut hear = |number, address: &str| {
         let mut record = Record::new(id(2), 0);
         record.point.number = number;
-        let (address, mut messages) = (address.parse::<SocketAddr>().unwrap(), Vec::new());
+        let address = address.parse::<SocketAddr>().unwrap();
+        let mut messages = Vec::new();
         record.put_at(postcard::to_slice(&address, &mut [0; 32]).unwrap(), &mut messages);
         let mut datagram = forge.datagram(forge.short(id(2)), &messages);
         node.handle_datagram(NOW, &from, &mut datagram).unwrap();

@@ -64,7 +64,10 @@ fn packets_per_delivery(mut members: Vec<impl Member>, mut now: Instant) -> (f64
     let is_fragment = |datagram: &Datagram| datagram.1.len() > 900;
     let deadline = now + Duration::from_secs(60);
     let mut inputs = vec![Vec::new(); MEMBERS];
-    let (mut published, mut delivered, mut runs, mut others) = (0, 0, 0, 0);
+    let mut published = 0;
+    let mut delivered = 0;
+    let mut runs = 0;
+    let mut others = 0;
     while delivered < MEMBERS * MESSAGES {
         now = now + Duration::from_millis(1);
         assert!(now < deadline, "{delivered} deliveries");

@@ -44,7 +44,8 @@ fn set(scope: Scope, key: &str, value: &[u8]) -> Input {
 
 /// Returns the writer that stands for a host in its current generation.
 fn owner(net: &Net, host: usize) -> Writer {
-    let (forge, local) = (Forge::new(CLUSTER), net.hosts[host].driven.node.local());
+    let forge = Forge::new(CLUSTER);
+    let local = net.hosts[host].driven.node.local();
     Writer::Owner(forge.short(local.id()), forge.target_tag(local.id(), local.incarnation().into()))
 }
 
@@ -87,7 +88,8 @@ fn all_true(net: &Net) -> bool {
 
 fn check_quotas(net: &Net) {
     for node in net.nodes() {
-        let (keys, config) = (node.keys(), &node.config().keys);
+        let keys = node.keys();
+        let config = &node.config().keys;
         // A node takes more from others than it writes itself, and as many tombstones.
         assert!(keys.iter().count() <= 9 * config.max as usize / 8);
         assert!(keys.records() <= 3 * config.max as usize);
@@ -307,7 +309,8 @@ fn stranger_gets_few_bytes_for_a_want() {
     sync.push(0);
     put_message(&mut messages, 0x48, &sync);
     let bytes = forge.datagram(1, &messages);
-    let (stranger, len) = (99, bytes.len());
+    let stranger = 99;
+    let len = bytes.len();
     net.tapped = Some(Vec::new());
     net.apply(0, &Input::Datagram { from: stranger, bytes });
     net.run_for(Duration::from_secs(1), true);

@@ -67,7 +67,8 @@ fn newer(from: u32, datagram: &mut Vec<u8>) {
     if from.is_multiple_of(2) {
         return;
     }
-    let (envelope, mut rest) = (&datagram[..ENVELOPE], contents(datagram));
+    let envelope = &datagram[..ENVELOPE];
+    let mut rest = contents(datagram);
     let mut bytes = envelope.to_vec();
     write_message(&mut bytes, UNKNOWN, &[NEW_FIELDS]);
     while let [kind, behind @ ..] = rest {
@@ -108,7 +109,8 @@ fn mixed_cluster(config: &Config) {
         let stats = node.stats();
         let received = &stats.received;
         assert!(received.unknown > 0, "node {} met no newer node", node.local().address());
-        let (detector, member) = (&received.detector, &received.member);
+        let detector = &received.detector;
+        let member = &received.member;
         let known = [detector.ping, detector.ack, member.record, member.wide_record];
         assert!(known.iter().all(|count| *count > 0), "{received:?}");
         assert_eq!(stats.rejected, RejectStats::default());

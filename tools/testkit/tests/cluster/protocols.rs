@@ -33,7 +33,8 @@ fn topic() -> Topic {
 
 /// Passes all datagrams of one node to another, which must accept them.
 fn pass(from: &mut Node<u32>, to: &mut Node<u32>, now: Instant) {
-    let (mut buf, source) = ([0; 1_500], *from.local().address());
+    let mut buf = [0; 1_500];
+    let source = *from.local().address();
     while let Some(transmit) = from.poll_transmit(now, &mut buf) {
         to.handle_datagram(now, &source, &mut transmit.bytes.to_vec()).unwrap();
     }
@@ -64,7 +65,8 @@ fn question() -> QuestionId {
 
 #[test]
 fn node_without_keys_refuses_writes_and_finds_nothing() {
-    let (mut other, mut exported) = (full(2), Vec::new());
+    let mut other = full(2);
+    let mut exported = Vec::new();
     other.set_key(NOW, Scope::Shared, b"key", b"", None).unwrap();
     other.export_shared_keys(NOW, &mut exported);
 
@@ -78,7 +80,8 @@ fn node_without_keys_refuses_writes_and_finds_nothing() {
     node.set_wall_clock(NOW, 1_700_000_000_000);
     let barrier = node.keys_barrier(NOW);
 
-    let (keys, own) = (node.keys(), node.local().id());
+    let keys = node.keys();
+    let own = node.local().id();
     assert!(keys.get(&own, b"key").is_none() && keys.get_shared(b"key").is_none());
     assert_eq!([keys.of(&own).count(), keys.iter().count(), keys.records(), keys.bytes()], [0; 4]);
     assert_eq!([keys.fingerprint(), keys.shared_fingerprint()], [0; 2]);
@@ -137,7 +140,8 @@ fn keyring_needs_encryption() {
 
 #[test]
 fn node_with_membership_only_skips_and_counts_the_messages_of_other_protocols() {
-    let (mut sender, mut earlier) = (full(1), full(2));
+    let mut sender = full(1);
+    let mut earlier = full(2);
     earlier.join(NOW, [1]);
     let now = run(&mut sender, &mut earlier, NOW);
 

@@ -43,8 +43,10 @@ impl Net {
 
     /// Delivers a datagram of a member, if it has one.
     fn deliver_next(&mut self, member: usize) -> Option<()> {
-        let ((addresses, swarm), buf) = (&mut self.members[member], &mut [0; 1_200]);
-        let (from, transmit) = (*addresses.first()?, swarm.poll_transmit(self.now, buf)?);
+        let (addresses, swarm) = &mut self.members[member];
+        let buf = &mut [0; 1_200];
+        let from = *addresses.first()?;
+        let transmit = swarm.poll_transmit(self.now, buf)?;
         for (_, to) in self.members.iter_mut().filter(|to| to.0.contains(&transmit.to)) {
             to.handle_datagram(self.now, &from, &mut transmit.bytes.to_vec()).unwrap();
         }
@@ -139,7 +141,8 @@ fn verdicts_in_any_order_keep_the_order_of_messages() {
     let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
     (1..=4).for_each(|byte| _ = net.members[1].1.publish(net.now, &[byte], Order::Fifo).unwrap());
     net.deliver_all();
-    let (pending, life) = (net.events(0), net.members[1].1.life());
+    let pending = net.events(0);
+    let life = net.members[1].1.life();
     let judge = |net: &mut Net, number: usize, verdict| {
         let Event::Pending { ticket, ref message } = pending[number - 1] else { panic!() };
         net.members[0].1.judge(net.now, ticket, verdict).then(|| Event::Message(message.clone()))

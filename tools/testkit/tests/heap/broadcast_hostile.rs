@@ -58,7 +58,8 @@ fn net(config: &Config) -> Net {
 
 /// Returns the name of a host's current generation.
 fn life(net: &Net, host: usize) -> (u32, u32) {
-    let (forge, local) = (Forge::new(CLUSTER), net.hosts[host].driven.node.local());
+    let forge = Forge::new(CLUSTER);
+    let local = net.hosts[host].driven.node.local();
     (forge.short(local.id()), forge.target_tag(local.id(), local.incarnation().into()))
 }
 
@@ -123,7 +124,9 @@ fn growth(net: &mut Net, flood: impl FnOnce(&mut Net)) -> usize {
 fn flood_of_receipts_names_and_requests_leaves_nothing() {
     let _guard = lock_heap();
     let mut net = net(&config());
-    let (own, honest, hostile) = (life(&net, 0), life(&net, 1), life(&net, HOSTILE));
+    let own = life(&net, 0);
+    let honest = life(&net, 1);
+    let hostile = life(&net, HOSTILE);
     let heap = growth(&mut net, |net| {
         for number in 0..5_000u64 {
             let mut messages = Vec::new();
@@ -287,8 +290,10 @@ fn unverified_address_gets_three_times_its_bytes() {
         net.apply(1, &Input::Publish { topic: news(), payload, order: Order::Fifo });
     }
     net.run_for(Duration::from_secs(1), true);
-    let (honest, hostile) = (life(&net, 1), life(&net, HOSTILE));
-    let (mut copies, mut pings) = (0, 0);
+    let honest = life(&net, 1);
+    let hostile = life(&net, HOSTILE);
+    let mut copies = 0;
+    let mut pings = 0;
     for number in 0..200 {
         let mut messages = Vec::new();
         copy(hostile, 1 + number).put(&mut messages);

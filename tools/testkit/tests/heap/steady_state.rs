@@ -66,11 +66,13 @@ impl Cluster {
         self.is_lossy = false;
         self.gossip(2_000);
 
-        let (delivered, learned) = (self.delivered, self.learned());
+        let delivered = self.delivered;
+        let learned = self.learned();
         let region = Region::new(HEAP);
         self.gossip(100_000);
         let stats = region.change();
-        let (delivered, learned) = (self.delivered - delivered, self.learned() - learned);
+        let delivered = self.delivered - delivered;
+        let learned = self.learned() - learned;
         println!("{delivered} datagrams, {learned} records learnt");
         assert!(learned > 5_000, "rumours moved");
         assert_eq!((stats.allocations, stats.reallocations), (0, 0));

@@ -63,7 +63,8 @@ fn flood(net: &mut Net, count: u64, message: impl Fn(u64) -> Vec<u8>) {
 #[track_caller]
 fn check(mut net: Net, max: usize) -> Stats {
     let clone = net.members[0].clone();
-    let (stats, region) = (*clone.stats(), Region::new(HEAP));
+    let stats = *clone.stats();
+    let region = Region::new(HEAP);
     net.members[0] = clone;
     let heap = region.change().bytes_deallocated;
     assert!(heap <= max, "{heap} bytes of heap");
@@ -132,7 +133,8 @@ fn leaves_fill_their_room_and_displace_nobody() {
 #[test]
 fn only_its_cookie_moves_a_peer() {
     let _guard = lock_heap();
-    let (mut net, [here, there]) = (net(), [1, 2].map(|it| FakePeer { name: 9, ..fake_peer(it) }));
+    let mut net = net();
+    let [here, there] = [1, 2].map(|it| FakePeer { name: 9, ..fake_peer(it) });
     assert!(net.handshake_with(here, 0, &nat_info(0, 7)));
     // Anybody can forge a ping from its address.
     net.inject(here, 0, &with_tail(&ping(here.name, NEEDS, false, 0), &nat_info(0, 8))).unwrap();
@@ -297,10 +299,12 @@ fn endless_payload_is_refused() {
 #[test]
 fn fragments_stay_within_the_window() {
     let _guard = lock_heap();
-    let (mut net, author) = (net(), author(0));
+    let mut net = net();
+    let author = author(0);
     flood(&mut net, 1_000, |number| {
         // The last fragment of each payload is missing.
-        let (payload, index) = (number / 7, number % 7);
+        let payload = number / 7;
+        let index = number % 7;
         let copy = fragment(&author, 8 * payload + index + 1, index);
         MessageCopy { fragment: Some([index, index, 8]), ..copy }.message()
     });
@@ -336,7 +340,8 @@ fn duties_without_receipts_are_bounded() {
 #[test]
 fn fragments_around_a_lost_number_stay_within_the_window() {
     let _guard = lock_heap();
-    let (mut net, author) = (net(), author(0));
+    let mut net = net();
+    let author = author(0);
     flood(&mut net, 1_000, |number| {
         let sequence = number + u64::from(number > 1);
         MessageCopy { recent: 0, payload: &[], ..fragment(&author, sequence, number - 1) }.message()
@@ -348,7 +353,8 @@ fn fragments_around_a_lost_number_stay_within_the_window() {
 #[test]
 fn order_outlasts_an_unordered_payload_that_a_flood_evicts() {
     let _guard = lock_heap();
-    let (mut net, first) = (net(), author(0));
+    let mut net = net();
+    let first = author(0);
     flood(&mut net, 2, |number| {
         let fragment = Some([number - 1, number - 1, 2]);
         MessageCopy {
@@ -386,7 +392,8 @@ fn unordered_messages_behind_a_hole_are_bounded() {
 #[test]
 fn unordered_messages_that_wait_for_themselves_are_bounded() {
     let _guard = lock_heap();
-    let (mut net, author) = (net(), author(0));
+    let mut net = net();
+    let author = author(0);
     flood(&mut net, 6_000, |number| {
         // The second fragment comes first, and calls the first one the message before.
         let index = number % 2;
@@ -410,8 +417,8 @@ fn origins_give_back_the_room_of_what_has_waited() {
 #[test]
 fn additions_to_a_whole_message_make_no_holes() {
     let _guard = lock_heap();
-    let (mut net, author) =
-        (net_of(Security::default(), &config().with(|it| it.judge = true)), author(0));
+    let mut net = net_of(Security::default(), &config().with(|it| it.judge = true));
+    let author = author(0);
     flood(&mut net, 1, |_| MessageCopy::new(&author, 1).message());
     flood(&mut net, 5_000, |number| {
         // A number right behind those that are said to be gone always finds room.
@@ -429,7 +436,8 @@ fn additions_to_a_whole_message_make_no_holes() {
 #[test]
 fn long_line_expires_about_as_fast_as_it_came() {
     let _guard = lock_heap();
-    let (mut net, author) = (net_of(Security::default(), &Config::default()), author(0));
+    let mut net = net_of(Security::default(), &Config::default());
+    let author = author(0);
     let start = std::time::Instant::now();
     flood(&mut net, 10_000, |number| {
         MessageCopy { fragment: Some([0, 0, 2]), ..MessageCopy::new(&author, number) }.message()

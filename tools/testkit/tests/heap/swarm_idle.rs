@@ -47,7 +47,8 @@ fn rounds(members: &mut [Swarm<u32>], now: &mut Instant, count: usize) {
 fn drain(members: &mut [Swarm<u32>], now: Instant, member: usize) {
     let mut buf = [0; 1_200];
     while let Some(transmit) = members[member].poll_transmit(now, &mut buf) {
-        let (to, len) = (transmit.to as usize, transmit.bytes.len());
+        let to = transmit.to as usize;
+        let len = transmit.bytes.len();
         members[to].handle_datagram(now, &(member as u32), &mut buf[..len]).unwrap();
         drain(members, now, to);
     }

@@ -91,7 +91,8 @@ fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
 fn false_surplus_in_a_head_voids_no_signed_message() {
     let _guard = lock_heap();
     let security = Security { is_sealed: false, is_signed: true };
-    let (mut net, author) = (net_of(security, &config()), security.author(100, 0));
+    let mut net = net_of(security, &config());
+    let author = security.author(100, 0);
     let accomplice = FakePeer { name: 8, address: 101 };
     assert!(net.handshake(accomplice, 0));
     for liar in [LIAR, accomplice] {
@@ -128,7 +129,8 @@ fn only_accepted_messages_travel_on() {
 #[test]
 fn message_that_is_not_accepted_makes_no_head() {
     let _guard = lock_heap();
-    let (mut net, author) = (net_of(Security::default(), &judged()), Author::open(100));
+    let mut net = net_of(Security::default(), &judged());
+    let author = Author::open(100);
     let ticket = submit(&mut net, &copy(&author, b"spam"));
     assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Ignore)));
     net.inject(LIAR, 0, &MessageCopy::new(&author, 1).head([0; 3])).unwrap();

@@ -104,7 +104,8 @@ impl Delivery {
 
     fn cost(&self, run: &mut Run, random: &mut Random) -> Value {
         let idle = |run: &mut Run| run.traffic(|run| run.run_for(60 * SECOND));
-        let (before, begin) = (idle(run), run.now);
+        let before = idle(run);
+        let begin = run.now;
         let busy = run.traffic(|run| {
             self.stream(run, random, 0..self.nodes, self.messages);
             run.run_for(WINDOW);
@@ -122,7 +123,8 @@ impl Delivery {
     }
 
     fn split(&self, run: &mut Run, random: &mut Random) -> Result<Value, Error> {
-        let (half, end) = (self.nodes / 2, run.now + SPLIT);
+        let half = self.nodes / 2;
+        let end = run.now + SPLIT;
         run.members.cut(0..half);
         let most = self.rate.saturating_mul(SPLIT.as_secs() as u32 / 2);
         self.stream(run, random, 0..self.nodes, self.messages.min(most));

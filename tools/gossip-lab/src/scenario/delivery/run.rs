@@ -99,9 +99,11 @@ impl Run {
 
     /// Does something that takes time. Returns the datagrams and the bytes that a member sent per second meanwhile.
     pub(super) fn traffic(&mut self, action: impl FnOnce(&mut Self)) -> [f64; 2] {
-        let (begin, before) = (self.now, self.members.sent());
+        let begin = self.now;
+        let before = self.members.sent();
         action(self);
-        let (span, after) = ((self.now - begin).as_secs_f64(), self.members.sent());
+        let span = (self.now - begin).as_secs_f64();
+        let after = self.members.sent();
         [0, 1].map(|kind| (after[kind] - before[kind]) as f64 / span / self.nodes as f64)
     }
 }

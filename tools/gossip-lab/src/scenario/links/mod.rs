@@ -112,7 +112,8 @@ impl Display for Run {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         match &self.result {
             Ok(Measured { owed, heard, goodput_share, copies }) => {
-                let (lost, copies) = (owed - heard, copies.unwrap_or_default());
+                let lost = owed - heard;
+                let copies = copies.unwrap_or_default();
                 write!(
                     f,
                     "goodput {goodput_share:.2}  lost {lost:4} of {owed:4}  copies {copies:.2}"

@@ -195,7 +195,8 @@ impl Swarm {
             Some(plan) => run.transfer(plan, &idle).map(|(cost, figures)| (cost, Some(figures)))?,
             None => (run.stream(&idle)?, None),
         };
-        let (all, timed) = (run.sim.reach(), run.sim.reach_among(|machine| machine.lag.is_zero()));
+        let all = run.sim.reach();
+        let timed = run.sim.reach_among(|machine| machine.lag.is_zero());
         let owed = timed.delays.len() + timed.gaps + timed.missing;
         let time = |percent: usize| {
             Some(timed.delays.get((owed * percent).div_ceil(100).checked_sub(1)?)?.as_secs_f64())
@@ -229,7 +230,8 @@ impl Swarm {
     fn plan(&self, network: Network) -> Result<Option<Plan>, Error> {
         let Self { nodes, rate, limits, .. } = *self;
         let publishers = self.publishers.unwrap_or(1) as usize;
-        let (messages, bytes) = (self.messages.into(), self.bytes as usize);
+        let messages = self.messages.into();
+        let bytes = self.bytes as usize;
         let plan = Plan { nodes, publishers, messages, bytes, rate, network, limits };
         plan.check()?;
         let is_bulk = self.publishers.is_some() || limits.has_rate() || limits.crash_last;
@@ -316,7 +318,8 @@ impl Run {
     /// Publishes the messages, and waits until all members have them.
     fn stream(&mut self, idle: &Idle) -> Result<Cost, Error> {
         let Swarm { messages, rate, crash, .. } = self.options;
-        let (totals, begin) = (Totals::of(&self.sim), self.sim.now());
+        let totals = Totals::of(&self.sim);
+        let begin = self.sim.now();
         let elapsed = |sim: &SwarmSim| sim.now().saturating_duration_since(begin).as_secs_f64();
         let mut repaired_s = None;
         let mut is_repaired = |sim: &SwarmSim| {
@@ -340,7 +343,8 @@ impl Run {
 
     /// Runs a bulk transfer in place of the messages of random members.
     fn transfer(&mut self, plan: Plan, idle: &Idle) -> Result<(Cost, transfer::Figures), Error> {
-        let (totals, begin) = (Totals::of(&self.sim), self.sim.now());
+        let totals = Totals::of(&self.sim);
+        let begin = self.sim.now();
         let (messages, figures) = bulk::run(&mut self.sim, plan)?;
         let elapsed = self.sim.now().saturating_duration_since(begin).as_secs_f64();
         let [datagrams, _, copies, parts] = totals.since(&self.sim);

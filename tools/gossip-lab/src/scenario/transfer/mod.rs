@@ -69,7 +69,8 @@ pub(super) struct Transfer {
 
 impl Transfer {
     pub(super) fn new(plan: Plan, begin: Instant) -> Self {
-        let (payload, accepted) = (vec![0; plan.bytes], vec![0; plan.publishers]);
+        let payload = vec![0; plan.bytes];
+        let accepted = vec![0; plan.publishers];
         Self { plan, begin, busy: 0, payload, accepted, progress: (0, begin) }
     }
 
@@ -131,7 +132,9 @@ impl Transfer {
         arrivals: impl Iterator<Item = &'a Arrivals>,
         stats: impl Fn(usize) -> AccessStats,
     ) -> Figures {
-        let (mut limited_heard, mut others, mut received) = (0, Vec::new(), Vec::new());
+        let mut limited_heard = 0;
+        let mut others = Vec::new();
+        let mut received = Vec::new();
         let mut last = self.begin + STEP;
         let all: Vec<_> = arrivals.collect();
         for (member, &arrivals) in all.iter().enumerate() {

@@ -116,7 +116,8 @@ mod tests {
     fn least(publishers: usize, limit: Limited, rates: [Option<f64>; 2]) -> Option<f64> {
         let [uplink, downlink] = rates;
         let limits = Limits { uplink, downlink, queue: 0, limit, tcp: false, crash_last: false };
-        let (messages, network) = (publishers as u64, Network::lan().loss(0.5));
+        let messages = publishers as u64;
+        let network = Network::lan().loss(0.5);
         let plan =
             Plan { nodes: 5, publishers, messages, bytes: 125_000, rate: None, network, limits };
         plan.least_seconds(&[0, 1, 2, 3, 4].map(|member| messages - u64::from(member < publishers)))
@@ -124,7 +125,8 @@ mod tests {
 
     #[test]
     fn the_tightest_bottleneck_sets_the_least_time() {
-        let (up, down) = ([Some(1.0), None], [None, Some(1.0)]);
+        let up = [Some(1.0), None];
+        let down = [None, Some(1.0)];
         assert_eq!(least(1, Limited::Publishers, up), Some(2.0));
         assert_eq!(least(1, Limited::All, up), Some(2.0));
         assert_eq!(least(5, Limited::All, up), Some(8.0));

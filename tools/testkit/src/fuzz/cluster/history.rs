@@ -115,7 +115,8 @@ impl History {
                 self.hosts[host].forgotten[number_of(topic)] = self.messages.len();
             }
             TopicEvent::Gap { topic, origin, first, last } => {
-                let (origin, topic) = (host_with(origin), number_of(topic));
+                let origin = host_with(origin);
+                let topic = number_of(topic);
                 self.gaps += 1;
                 if remembers {
                     self.record_gap(host, Gap { origin, topic, first, last });

@@ -216,7 +216,8 @@ impl Run {
             }
             Step::Subscribe { host, topic } => self.subscribe(host_of(host), number_of(topic)),
             Step::Unsubscribe { host, topic } => {
-                let (host, topic) = (host_of(host), number_of(topic));
+                let host = host_of(host);
+                let topic = number_of(topic);
                 self.net.apply(host, &Input::Unsubscribe { topic: topic_of(topic) });
                 self.history.unsubscribe(host, topic);
             }
@@ -250,7 +251,8 @@ impl Run {
         if !self.net.hosts[host].up {
             return;
         }
-        let (now, number) = (self.net.now, self.history.messages.len());
+        let now = self.net.now;
+        let number = self.history.messages.len();
         let payload = history::payload(number, len);
         let order = if ordered { Order::Fifo } else { Order::None };
         if let Ok(sequence) = self.node(host).publish(now, topic_of(topic), &payload, order) {

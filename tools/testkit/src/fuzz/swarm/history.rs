@@ -120,7 +120,8 @@ impl History {
     }
 
     fn on_message(&mut self, member: usize, message: &Message) {
-        let (order, sequence) = (self.authenticate(message), message.sequence);
+        let order = self.authenticate(message);
+        let sequence = message.sequence;
         let stream = self.streams.entry((member, (message.origin, message.life))).or_default();
         if self.validates && message.origin != self.ids[member] {
             assert!(stream.accepted.contains(&message.payload), "not accepted: {message:?}");

@@ -95,7 +95,8 @@ impl Liar {
             7 | 8 => self.repeat(choices),
             15 => {
                 // A fake peer takes the name of another one, whose cookie it may have.
-                let (tail, name) = (lie.nat_info(), lie.choices.pick(&self.names));
+                let tail = lie.nat_info();
+                let name = lie.choices.pick(&self.names);
                 self.names[place] = name;
                 net.handshake_with(FakePeer { name, ..fake_peer }, member, &tail);
                 return;
@@ -135,7 +136,8 @@ fn noise(choices: &mut Choices<'_>) -> Vec<u8> {
 
 /// Offers a member peers around a name, which then fall silent.
 fn crowd(name: u64, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
-    let (first, shift) = (FIRST_FAKE_PEER + u32::from(choices.byte()), choices.below(64));
+    let first = FIRST_FAKE_PEER + u32::from(choices.byte());
+    let shift = choices.below(64);
     for number in 0..choices.pick(&[3, 3, 7, 33]) {
         net.handshake(
             FakePeer { name: name ^ u64::from(number) << shift, address: first + number },

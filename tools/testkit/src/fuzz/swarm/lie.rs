@@ -30,7 +30,8 @@ impl Lie<'_, '_> {
     }
 
     fn message(&mut self) -> Vec<u8> {
-        let (kind, body) = (kind::PING + self.choices.below(20) as u8, Body::default());
+        let kind = kind::PING + self.choices.below(20) as u8;
+        let body = Body::default();
         match kind {
             kind::PING | kind::ACK => self.ping_or_ack(kind),
             PING_WITH_NAT => with_tail(&self.ping_or_ack(kind::PING), &self.nat_info()),
@@ -65,7 +66,9 @@ impl Lie<'_, '_> {
 
     /// Returns a ping or an ack.
     fn ping_or_ack(&mut self, kind: u8) -> Vec<u8> {
-        let (name, interest, is_walk) = (self.name(), self.interest(), self.choices.flag());
+        let name = self.name();
+        let interest = self.interest();
+        let is_walk = self.choices.flag();
         match kind {
             kind::PING => ping(name, interest, is_walk, self.number()),
             _ => ack(name, self.echo, interest, is_walk, self.choices.flag()),
@@ -101,7 +104,8 @@ impl Lie<'_, '_> {
 
     /// Returns one referral or punch, or one for each of many subtrees.
     fn peers(&mut self, kind: u8) -> Vec<u8> {
-        let (name, first) = (self.name(), self.choices.below(16) as u32);
+        let name = self.name();
+        let first = self.choices.below(16) as u32;
         let one = |number: u32| {
             peer(kind, name ^ u64::from(number % 4) << (number / 4 * 2), first + number)
         };
@@ -120,7 +124,8 @@ impl Lie<'_, '_> {
         for _ in 0..self.choices.below(6) {
             self.mutate(&mut copy);
         }
-        let (mut messages, stride) = (Vec::new(), self.choices.pick(&[1, 2]));
+        let mut messages = Vec::new();
+        let stride = self.choices.pick(&[1, 2]);
         for _ in 0..self.choices.pick(&[1, 1, 2, 3, 8]) {
             messages.extend(copy.message());
             copy.sequence = copy.sequence.wrapping_add(stride);
@@ -145,8 +150,8 @@ impl Lie<'_, '_> {
             7 => copy.is_ordered = false,
             8 => copy.surplus = Some([self.number(), self.number()]),
             _ => {
-                let (distance, count) =
-                    (self.number() % below, self.choices.pick(&[1, 2, 3, 8, 1 << 16]));
+                let distance = self.number() % below;
+                let count = self.choices.pick(&[1, 2, 3, 8, 1 << 16]);
                 copy.fragment = Some([distance, self.number().min(distance) % count, count]);
             }
         }

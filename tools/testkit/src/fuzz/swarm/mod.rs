@@ -59,7 +59,8 @@ impl Run {
         // Encryption and signatures are slow, so they are rare.
         let is_sealed = choices.below(8) == 1;
         let is_signed = choices.below(16) == 1;
-        let (count, has_liar) = (2 + choices.below(5) as u8, choices.flag());
+        let count = 2 + choices.below(5) as u8;
+        let has_liar = choices.flag();
         let mut net = Net::joined(count, Security { is_sealed, is_signed }, &config(choices));
         let liar = has_liar.then(|| Liar::new(&mut net));
         Self { history: History::new(&net, has_liar), net, liar }
@@ -137,8 +138,8 @@ impl Run {
 
     fn restart(&mut self, member: usize, step: u8) {
         let net = &mut self.net;
-        let (local, config) =
-            (net.security.local(member as u8), net.members[member].config().clone());
+        let local = net.security.local(member as u8);
+        let config = net.members[member].config().clone();
         net.members[member] = Swarm::new(net.now, local, config, [!step; 32]).unwrap();
         net.call(member, |swarm, now| swarm.set_seeds(now, [0, 1]));
         self.history.on_restart(member);

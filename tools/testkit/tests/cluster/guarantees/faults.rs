@@ -110,7 +110,8 @@ fn publish_past_a_slow_member(seed: u64, mbit: f64) -> bool {
     [1, SLOW].into_iter().for_each(|node| sim.subscribe(node, topic()));
     sim.record(|logged| matches!(logged.event, Event::Topic(_)));
 
-    let (start, payload) = (sim.now(), vec![7; MIB / 4]);
+    let start = sim.now();
+    let payload = vec![7; MIB / 4];
     for _ in 0..MESSAGES {
         let deadline = sim.now() + Duration::from_millis(5_500);
         while sim.command(0, |node, now| node.publish(now, topic(), &payload, Order::Fifo)).is_err()

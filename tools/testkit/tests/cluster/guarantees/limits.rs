@@ -42,7 +42,8 @@ fn call_limits(sim: &mut Sim) -> [usize; 2] {
 
 /// Makes calls from node 0 until it is busy. Returns how many it accepted.
 fn fill_with_calls(sim: &mut Sim, callee: usize, topic: u32) -> usize {
-    let (to, topic) = (sim.id(callee), Topic::new(&topic.to_string()));
+    let to = sim.id(callee);
+    let topic = Topic::new(&topic.to_string());
     let mut call = || sim.command(0, |node, now| node.call(now, to, topic, b"", SECOND));
     let accepted = (0..).take_while(|_| call().is_ok()).count();
     assert_eq!(call(), Err(CommandError::Busy));
@@ -125,7 +126,8 @@ fn leases_are_limited_as_documented() {
     let durations = [99, 100, 3_600_000, 3_600_001];
     assert_eq!(durations.map(|millis| leases(millis).err()), [refused, None, None, refused]);
 
-    let (mut leases, now) = (leases(4_000).unwrap(), Clocks::new(Instant::ORIGIN, 0));
+    let mut leases = leases(4_000).unwrap();
+    let now = Clocks::new(Instant::ORIGIN, 0);
     let refused = Some(LeaseError::Name);
     let names = [0, 1, 128, 129].map(|len| leases.acquire(now, &"a".repeat(len)).err());
     assert_eq!(names, [refused, None, None, refused]);

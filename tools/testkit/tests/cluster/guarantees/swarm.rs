@@ -88,7 +88,8 @@ fn payload_must_leave_within_15_seconds() {
 
 /// Returns the time that member 0 takes to publish 16 MiB.
 fn publish_bulk(sim: &mut SwarmSim) -> Duration {
-    let (start, payload) = (sim.now(), vec![7; MIB / 4]);
+    let start = sim.now();
+    let payload = vec![7; MIB / 4];
     for _ in 0..64 {
         while sim.publish(0, &payload).is_err() {
             sim.run_for(SECOND / 100);
