@@ -1,10 +1,19 @@
-//! Statistics of samples.
+//! Random draws, and statistics of samples.
 
 use gossip_sim::raw::Random;
 
 /// Draws a number whose logarithm is uniform, so that each order of magnitude is as likely.
 pub(super) fn log_uniform(random: &mut Random, min: f64, max: f64) -> f64 {
     min * libm::pow(max / min, random.below(1_001) as f64 / 1e3)
+}
+
+/// Returns all members except `spared` random ones.
+pub(super) fn all_but(random: &mut Random, members: usize, spared: usize) -> Vec<usize> {
+    let mut rest: Vec<_> = (0..members).collect();
+    for _ in 0..spared {
+        rest.remove(random.below(rest.len() as u64) as usize);
+    }
+    rest
 }
 
 pub(super) fn mean(numbers: &[f64]) -> f64 {

@@ -9,7 +9,7 @@ use gossip_sim::raw::Random;
 use gossip_sim::{Link, SharedLink};
 
 use super::load::{Crossing, Load, Workload};
-use crate::scenario::statistics::log_uniform;
+use crate::scenario::statistics::{all_but, log_uniform};
 
 /// A random stream that no node uses.
 const STREAM: u64 = u64::MAX - 8;
@@ -187,15 +187,6 @@ fn draw_incident(random: &mut Random, members: usize) -> Incident {
             Incident::MassCrash { members: all_but(random, members, spared), loses_power }
         }
     }
-}
-
-/// Returns all members except `spared` random ones.
-pub(super) fn all_but(random: &mut Random, members: usize, spared: usize) -> Vec<usize> {
-    let mut rest: Vec<_> = (0..members).collect();
-    for _ in 0..spared {
-        rest.remove(random.below(rest.len() as u64) as usize);
-    }
-    rest
 }
 
 impl Display for Plan {

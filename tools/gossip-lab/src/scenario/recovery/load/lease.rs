@@ -9,7 +9,7 @@ use gossip_sim::raw::Random;
 
 use super::process::Process;
 use super::{Crossing, Generator, Symptom, Workload};
-use crate::scenario::recovery::plan::all_but;
+use crate::scenario::statistics::all_but;
 
 const NAME: &str = "load";
 
