@@ -1,6 +1,6 @@
-//! Choices from the bytes of an input.
+//! Turns the bytes of a fuzz input into choices.
 
-/// The rest of an input. An input that has ended gives zeros.
+/// The unread part of a fuzz input. It yields zeros once it is exhausted.
 pub(crate) struct Choices<'a>(pub(crate) &'a [u8]);
 
 impl Choices<'_> {

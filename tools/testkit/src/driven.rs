@@ -1,4 +1,4 @@
-//! A driver of a node that checks the node's invariants after every call.
+//! A test driver that checks a node's invariants after every call.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use gossip_core::{
 };
 
 /// Number of bytes that every datagram and frame reserves for encryption.
-const SEAL: usize = 44;
+const ENCRYPTION_RESERVE: usize = 44;
 
-/// The part of it that the check takes.
-const CHECK: usize = 4;
+/// The part of that reserve that the checksum uses.
+const CHECKSUM: usize = 4;
 
 /// Length of an envelope.
 const ENVELOPE: usize = 9;
@@ -28,16 +28,16 @@ const FRAME_HEADER: usize = 17;
 /// Number of outputs of one call that counts as endless.
 const MAX_OUTPUTS: usize = 200_000;
 
-/// Length of the shortest message that earns a datagram.
+/// Length of the shortest message that can trigger a datagram.
 const MIN_MESSAGE_LEN: usize = 6;
 
-/// Maximum number of hot records of a node.
+/// Maximum number of records that a node spreads as rumours at a time.
 const MAX_HOT_RECORDS: usize = 48;
 
-/// Number of datagrams that one call may earn besides rumours, bulk and answers.
+/// Number of datagrams that one call may send besides rumours, bulk data and responses.
 const MAX_OTHER_DATAGRAMS: usize = 24;
 
-/// A call of a node.
+/// A call into a node.
 #[derive(Clone, Debug)]
 pub enum Input<A = u32> {
     Datagram { from: A, bytes: Vec<u8> },
@@ -62,7 +62,7 @@ pub enum Input<A = u32> {
 }
 
 impl<A> Input<A> {
-    /// Returns the number of bytes from other nodes.
+    /// Returns the number of bytes that this input carries from another node.
     pub fn received_bytes(&self) -> usize {
         match self {
             Self::Datagram { bytes, .. } => bytes.len(),
@@ -89,18 +89,18 @@ pub struct Driven<A = u32> {
     pub node: Node<A>,
     /// The requests in flight.
     pub in_flight: Vec<RequestId>,
-    /// The log of all calls, if the target wants one.
+    /// The log of all calls. Set it to `Some` to enable logging.
     pub log: Option<Vec<(Instant, Input<A>)>>,
     /// The time of the last call.
     now: Instant,
     /// Set if a call ever came later than the node asked for.
-    late: bool,
-    /// Set if the outputs of an earlier call are not drained.
-    held: bool,
-    /// Numbers of calls and of their bytes since the node was drained.
+    was_late: bool,
+    /// Set if the outputs of an earlier call have not been drained.
+    has_undrained_output: bool,
+    /// The number of calls, and of bytes that they carried, since the node was last drained.
     calls: usize,
     received: usize,
-    /// The members after the last check, and the fingerprint of their table.
+    /// The members at the last check, and the fingerprint of the member list.
     known: Vec<(NodeId, Incarnation)>,
     fingerprint: Option<u64>,
     buf: Vec<u8>,
@@ -114,8 +114,8 @@ impl<A: Address> Driven<A> {
             in_flight: Vec::new(),
             log: None,
             now,
-            late: false,
-            held: false,
+            was_late: false,
+            has_undrained_output: false,
             calls: 0,
             received: 0,
             known: Vec::new(),
@@ -126,7 +126,7 @@ impl<A: Address> Driven<A> {
     /// Makes a call without draining the outputs, which stay in the node.
     pub fn hold(&mut self, now: Instant, input: &Input<A>) {
         self.record_call(now, input);
-        self.held = true;
+        self.has_undrained_output = true;
         // The result and the reply do not matter here.
         let _ = self.call(now, input, &mut Vec::new());
     }
@@ -138,9 +138,9 @@ impl<A: Address> Driven<A> {
         self.check_node(now, input);
         self.check_requests(input, &outputs);
         if outputs.result.is_err() {
-            self.check_refused(&before, &outputs);
+            self.check_rejected(&before, &outputs);
         }
-        self.held = false;
+        self.has_undrained_output = false;
         outputs
     }
 
@@ -157,10 +157,10 @@ impl<A: Address> Driven<A> {
         outputs
     }
 
-    /// Notes the time of a call, and whether it is later than the node asked for.
+    /// Records the time of a call, and whether it is later than the node asked for.
     fn record_call(&mut self, now: Instant, input: &Input<A>) {
         let due = self.node.poll_timeout().map(|due| due.max(self.now));
-        self.late |= due.is_some_and(|due| due < now);
+        self.was_late |= due.is_some_and(|due| due < now);
         self.now = now;
         self.calls += 1;
         self.received += input.received_bytes();
@@ -199,7 +199,7 @@ impl<A: Address> Driven<A> {
             Input::SetKey { scope, key, value, ttl } => {
                 let _ = node.set_key(now, *scope, key, value, *ttl);
             }
-            Input::RemoveKey { scope, key } => drop(node.remove_key(now, *scope, key).ok()),
+            Input::RemoveKey { scope, key } => _ = node.remove_key(now, *scope, key),
             Input::Publish { topic, payload, order } => {
                 let _ = node.publish(now, *topic, payload, *order);
             }
@@ -231,7 +231,7 @@ impl<A: Address> Driven<A> {
             events.push(event);
             assert!(events.len() < MAX_OUTPUTS, "endless events");
         }
-        assert!(node.poll_transmit(now, buf).is_none(), "a drained node has no datagram");
+        assert!(node.poll_transmit(now, buf).is_none(), "a drained node still sends");
         // The corpus has no use for requests that are no longer in flight.
         let excess = in_flight.len().saturating_sub(node.config().requests.max_in_flight);
         in_flight.drain(..excess);
@@ -243,33 +243,34 @@ impl<A: Address> Driven<A> {
         let config = self.node.config();
         for (_, bytes) in &outputs.transmits {
             assert!(
-                bytes.len() <= MIN_MTU.max(config.datagram_budget - unused(bytes)),
-                "a datagram above its budget"
+                bytes.len() <= MIN_MTU.max(config.datagram_budget - unused_reserve(bytes)),
+                "a datagram exceeds `datagram_budget`"
             );
         }
         let frames = outputs.requests.iter().map(|(_, frame)| frame);
         for frame in frames.chain([&outputs.reply]) {
             assert!(
-                frame.len() <= config.requests.max_frame - unused(frame),
-                "a frame above its limit"
+                frame.len() <= config.requests.max_frame - unused_reserve(frame),
+                "a frame exceeds `requests.max_frame`"
             );
         }
         assert!(outputs.requests.len() <= config.requests.max_in_flight, "too many requests");
         assert!(outputs.events.len() <= config.queues.max_events * 3 / 2 + 1, "too many events");
     }
 
-    /// Checks that calls and bytes earn a limited number of datagrams and bytes: the rumours of each
-    /// call, an answer to each message, and the burst of bulk.
+    /// Checks that the output is bounded by the input: the rumours of each call, one response per received message, and
+    /// one burst of bulk data.
     fn check_work(&mut self, outputs: &Outputs<A>) {
         let config = self.node.config();
-        let each = usize::from(config.rumors.fanout) * MAX_HOT_RECORDS + MAX_OTHER_DATAGRAMS;
-        let earned = self.calls * each + self.received / MIN_MESSAGE_LEN;
+        let per_call = usize::from(config.rumors.fanout) * MAX_HOT_RECORDS + MAX_OTHER_DATAGRAMS;
+        let allowed = self.calls * per_call + self.received / MIN_MESSAGE_LEN;
         let burst = config.repair.bytes_per_second as usize / 4;
         let datagrams = outputs.transmits.len();
-        assert!(datagrams <= earned + burst / ENVELOPE, "{datagrams} datagrams");
+        assert!(datagrams <= allowed + burst / ENVELOPE, "{datagrams} datagrams");
         let bytes: usize = outputs.transmits.iter().map(|(_, bytes)| bytes.len()).sum();
-        assert!(bytes <= (earned + 1) * config.datagram_budget + burst, "{bytes} bytes");
-        (self.calls, self.received) = (0, 0);
+        assert!(bytes <= (allowed + 1) * config.datagram_budget + burst, "{bytes} bytes");
+        self.calls = 0;
+        self.received = 0;
     }
 
     fn check_node(&mut self, now: Instant, input: &Input<A>) {
@@ -278,18 +279,18 @@ impl<A: Address> Driven<A> {
         if matches!(input, Input::Timeout) {
             assert!(due.is_none_or(|due| due > now), "due at {due:?} again at {now:?}");
         }
-        assert_eq!(due.is_none(), node.is_stopped(), "awake until stopped");
+        assert_eq!(due.is_none(), node.is_stopped(), "only a stopped node has no deadline");
         assert!(
-            self.late || node.stats().traffic.pauses == 0,
+            self.was_late || node.stats().traffic.pauses == 0,
             "the node saw a pause although no call was late"
         );
-        // Equal fingerprints mean equal tables.
+        // The member list needs no check while its fingerprint is unchanged.
         if self.fingerprint != Some(self.node.fingerprint()) {
             self.check_members();
         }
     }
 
-    /// Checks what a driver that pools connections reads from the node.
+    /// Checks the request state that a driver with a connection pool relies on.
     fn check_requests(&self, input: &Input<A>, outputs: &Outputs<A>) {
         let node = &self.node;
         for (request, _) in &outputs.requests {
@@ -323,8 +324,8 @@ impl<A: Address> Driven<A> {
         self.fingerprint = Some(node.fingerprint());
     }
 
-    /// Checks that a refused input changed only the counters of refused inputs.
-    fn check_refused(&self, (stats, fingerprint): &(Stats, u64), outputs: &Outputs<A>) {
+    /// Checks that a rejected input changed nothing but the rejection counters.
+    fn check_rejected(&self, (stats, fingerprint): &(Stats, u64), outputs: &Outputs<A>) {
         let now = self.node.stats();
         assert_eq!(now.received, stats.received);
         assert_eq!(now.traffic.datagrams_received, stats.traffic.datagrams_received);
@@ -332,13 +333,14 @@ impl<A: Address> Driven<A> {
         assert_eq!(self.node.fingerprint(), *fingerprint);
         let Outputs { reply, transmits, requests, events, .. } = outputs;
         let silent = transmits.is_empty() && requests.is_empty() && events.is_empty();
-        assert!(self.held || silent, "an output for a refused input");
+        assert!(self.has_undrained_output || silent, "a rejected input caused output");
         assert!(reply.is_empty());
     }
 }
 
 /// Returns the part of the reserve for encryption that a datagram or frame does not use.
-fn unused(bytes: &[u8]) -> usize {
-    let is_sealed = bytes.first().is_some_and(|head| head & 1 == 1);
-    if is_sealed { 0 } else { SEAL - CHECK }
+fn unused_reserve(bytes: &[u8]) -> usize {
+    // The lowest flag in the envelope marks encryption.
+    let is_encrypted = bytes.first().is_some_and(|head| head & 1 == 1);
+    if is_encrypted { 0 } else { ENCRYPTION_RESERVE - CHECKSUM }
 }

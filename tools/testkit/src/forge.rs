@@ -6,13 +6,13 @@ use siphasher::sip::SipHasher13;
 /// Number of bytes before the messages of a datagram or frame.
 pub const ENVELOPE: usize = 9;
 
-/// Number of bytes behind them.
+/// Length of the checksum that follows the messages.
 pub const CHECK: usize = 4;
 
 /// The version and the flags in an envelope.
 const VERSION: u8 = 0x10;
 
-/// The round of a record that is no rumour.
+/// The round of a record that is not spread as a rumour.
 pub const NOT_A_RUMOR: u8 = u8::MAX;
 
 /// The kinds of messages.
@@ -52,11 +52,11 @@ pub mod kind {
     pub const ANSWER: u8 = 0xa1;
 }
 
-/// The phases of a claim.
+/// The phases of a member's claim about itself.
 pub const UP: u8 = 0;
 pub const LEFT: u8 = 2;
 
-/// The keys of a cluster, and all that follows from its name.
+/// Builds packets and hashes for one cluster, with the hash keys that its name determines.
 #[derive(Clone, Copy, Debug)]
 pub struct Forge {
     pub keys: (u64, u64),
@@ -77,20 +77,20 @@ impl Forge {
         self.hash(&id.0) as u32
     }
 
-    /// Returns the tag by which a ping names its target.
+    /// Returns the target tag, which identifies one generation of a member.
     pub fn target_tag(self, id: NodeId, point: Point) -> u32 {
-        let life = [&id.0[..], &point.epoch.to_le_bytes(), &point.nonce.to_le_bytes()];
-        self.hash(&life.concat()) as u32
+        let generation = [&id.0[..], &point.epoch.to_le_bytes(), &point.nonce.to_le_bytes()];
+        self.hash(&generation.concat()) as u32
     }
 
-    /// Returns a complete datagram or frame: the envelope of a sender, and messages.
+    /// Returns a complete datagram or frame: the sender's envelope, the messages and the checksum.
     pub fn datagram(self, sender: u32, messages: &[u8]) -> Vec<u8> {
         let tag = self.hash(b"gossip") as u32;
         let bytes = [&[VERSION][..], &tag.to_le_bytes(), &sender.to_le_bytes(), messages].concat();
         self.checked(bytes)
     }
 
-    /// Returns a datagram or frame with the check at its end.
+    /// Appends the checksum to a datagram or frame.
     pub fn checked(self, mut bytes: Vec<u8>) -> Vec<u8> {
         let key = [&b"check 0"[..], b"check 1"].map(|half| self.hash(half));
         let check = SipHasher13::new_with_keys(key[0], key[1]).hash(&bytes) as u32;
@@ -99,7 +99,7 @@ impl Forge {
     }
 }
 
-/// An incarnation, which may be implausible.
+/// An incarnation whose fields may be out of range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Point {
     pub epoch: u64,
@@ -122,7 +122,7 @@ impl Point {
     }
 }
 
-/// A record whose address is a number.
+/// A member record whose address is a number.
 #[derive(Clone, Debug)]
 pub struct Record {
     pub round: u8,
@@ -136,12 +136,12 @@ pub struct Record {
     pub accusation: Option<Accusation>,
 }
 
-/// An accusation in a record.
+/// A suspicion or a death in a record.
 #[derive(Clone, Debug)]
 pub struct Accusation {
     pub point: Point,
     pub level: u8,
-    /// Short ids, ascending.
+    /// The accusers' short ids in ascending order.
     pub accusers: Vec<u32>,
 }
 
@@ -194,7 +194,7 @@ impl Record {
 /// The writer of a key in a forged record.
 #[derive(Clone, Copy, Debug)]
 pub enum Writer {
-    /// The short id of the owner, and the tag of its generation.
+    /// The owner's short id, and the target tag of its generation.
     Owner(u32, u32),
     /// The short id of the last writer.
     Last(u32),
@@ -215,7 +215,7 @@ pub struct KeyRecord {
 }
 
 impl KeyRecord {
-    /// Returns the record of a short value that is no rumour.
+    /// Returns a record with a short value that is not spread as a rumour.
     pub fn new(writer: Writer, stamp: u64, key: &[u8]) -> Self {
         Self {
             round: NOT_A_RUMOR,
@@ -235,11 +235,11 @@ impl KeyRecord {
         put_varint(&mut body, self.age.into());
         let is_shared = matches!(self.writer, Writer::Last(_));
         let flags = [is_shared, self.deleted, self.ttl.is_some(), self.value.is_err()];
-        body.push((0..).zip(flags).map(|(bit, set)| u8::from(set) << bit).sum());
+        body.push(pack_flags(&flags));
         match self.writer {
-            Writer::Owner(short, life) => {
+            Writer::Owner(short, generation) => {
                 body.extend(short.to_le_bytes());
-                body.extend(life.to_le_bytes());
+                body.extend(generation.to_le_bytes());
                 put_varint(&mut body, self.stamp);
             }
             Writer::Last(short) => {
@@ -259,15 +259,15 @@ impl KeyRecord {
     }
 }
 
-/// A copy of a message to all members, on a topic that hashes to `topic`.
+/// One copy of a broadcast message, on a topic that hashes to `topic`.
 #[derive(Clone, Copy, Debug)]
 pub struct MessageCopy<'a> {
-    /// The short id of the origin, and the tag of its generation.
+    /// The origin's short id, and the target tag of its generation.
     pub origin: (u32, u32),
     pub sequence: u64,
     pub recent: u64,
     pub topic: u32,
-    /// The part of the ring that the receiver should serve, or none if it asked for the copy.
+    /// The part of the ring to which the receiver should forward the copy, or `None` for a retransmission.
     pub range: Option<(u32, u32)>,
     pub payload: &'a [u8],
 }
@@ -284,34 +284,36 @@ impl MessageCopy<'_> {
         // No age, and no hops.
         body.extend([0, 0]);
         body.extend(self.topic.to_le_bytes());
-        for end in self.range.iter().flat_map(|&(first, last)| [first, last]) {
-            body.extend(end.to_le_bytes());
+        if let Some((first, last)) = self.range {
+            body.extend(first.to_le_bytes());
+            body.extend(last.to_le_bytes());
         }
         put_bytes(&mut body, self.payload);
         put_message(messages, kind::COPY, &body);
     }
 }
 
-/// Appends acknowledgements of messages: origins and numbers.
-pub fn put_received(messages: &mut Vec<u8>, receipts: &[(u32, u32)]) {
-    let words = receipts.iter().flat_map(|&(origin, sequence)| [origin, sequence]);
+/// Appends acks, each with an origin's short id and a sequence number.
+pub fn put_received(messages: &mut Vec<u8>, acks: &[(u32, u32)]) {
+    let words = acks.iter().flat_map(|&(origin, sequence)| [origin, sequence]);
     let body: Vec<u8> = words.flat_map(u32::to_le_bytes).collect();
     put_items(messages, kind::RECEIVED, &body);
 }
 
-/// Appends names of messages: the highest number of an origin, and how many members may hold.
-pub fn put_have(messages: &mut Vec<u8>, names: &[((u32, u32), u64, u16)]) {
+/// Appends announcements, each with an origin, its highest sequence number and a count of recent messages.
+pub fn put_have(messages: &mut Vec<u8>, announcements: &[((u32, u32), u64, u16)]) {
     let mut body = Vec::new();
-    for &(origin, high, count) in names {
+    for &(origin, high, count) in announcements {
         put_origin(&mut body, origin);
         body.extend(high.to_le_bytes());
         body.extend(count.to_le_bytes());
+        // The age.
         body.extend([0; 4]);
     }
     put_items(messages, kind::HAVE, &body);
 }
 
-/// Appends a sum, one bucket, the head of a member with its last number, and the end of an answer.
+/// Appends a heads message of each form: a sum, one bucket, a member's head with the sequence number `last`, and next.
 pub fn put_heads(
     messages: &mut Vec<u8>,
     (id, point): (NodeId, Point),
@@ -325,12 +327,14 @@ pub fn put_heads(
     let mut next = vec![3];
     put_origin(&mut next, origin);
     next.push(last);
-    for body in [&[0, 1, 2, 3, 4, 5, 6, 7, 8, 0][..], &[1, 0, 0, 100, 2, 0, 0], &head, &next] {
+    let sum = [0, 1, 2, 3, 4, 5, 6, 7, 8, 0];
+    let bucket = [1, 0, 0, 100, 2, 0, 0];
+    for body in [&sum[..], &bucket, &head, &next] {
         put_message(messages, kind::HEADS, body);
     }
 }
 
-/// Appends requests for messages: the first number, and how many.
+/// Appends retransmission requests, each with an origin, the first sequence number and a count.
 pub fn put_ask(messages: &mut Vec<u8>, asks: &[((u32, u32), u64, u16)]) {
     let mut body = Vec::new();
     for &(origin, first, count) in asks {
@@ -341,12 +345,13 @@ pub fn put_ask(messages: &mut Vec<u8>, asks: &[((u32, u32), u64, u16)]) {
     put_items(messages, kind::ASK, &body);
 }
 
-/// Appends a stability check of an origin to all members, and the answer to one.
+/// Appends an origin's stability check for all members, and the response to it.
 pub fn put_stability_check(messages: &mut Vec<u8>, origin: (u32, u32), high: u8) {
     let mut body = Vec::new();
     put_origin(&mut body, origin);
     body.push(high);
     let answer = [&body[..], &[0, 0]].concat();
+    // The whole range of short ids, a timeout of 100 ms, and an empty list.
     body.extend([0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 100, 0]);
     put_message(messages, kind::STABILITY_CHECK, &body);
     put_message(messages, kind::STABILITY_ANSWER, &answer);
@@ -359,9 +364,14 @@ fn put_items(messages: &mut Vec<u8>, kind: u8, items: &[u8]) {
     put_message(messages, kind, &body);
 }
 
-fn put_origin(body: &mut Vec<u8>, (short, life): (u32, u32)) {
+fn put_origin(body: &mut Vec<u8>, (short, generation): (u32, u32)) {
     body.extend(short.to_le_bytes());
-    body.extend(life.to_le_bytes());
+    body.extend(generation.to_le_bytes());
+}
+
+/// Packs flags into a byte, the first into the lowest bit.
+pub(crate) fn pack_flags(flags: &[bool]) -> u8 {
+    flags.iter().enumerate().map(|(bit, &is_set)| u8::from(is_set) << bit).sum()
 }
 
 /// Appends a message.

@@ -1,6 +1,6 @@
 //! Test networks, forged datagrams and the bodies of the fuzz targets, for tests, `fuzz` and the benchmarks.
 //!
-//! They are one library so that they, and the generic node below them, are compiled once.
+//! They form one library so that they, and the generic node below them, are compiled only once.
 
 #![allow(
     missing_docs,

@@ -15,16 +15,16 @@ use crate::tamper::Tamper;
 /// The name of the cluster. The stored inputs contain its tag.
 pub const CLUSTER: &str = "fuzz";
 
-/// Number of datagrams in a second that counts as endless. Marking a crowd as dead takes up to half as many.
+/// Number of datagrams per second that counts as a storm. Marking a crowd as dead takes up to half as many.
 const STORM_THRESHOLD: u32 = 45_000;
 
-/// The travel time of a datagram.
+/// The one-way latency of a datagram.
 const LATENCY: Duration = Duration::from_millis(1);
 
-/// The round-trip time of a request.
+/// The RTT of a request.
 const REQUEST_RTT: Duration = Duration::from_millis(300);
 
-/// Maximum number of datagrams in flight, and of requests. The network loses more.
+/// Maximum number of datagrams in flight, and of requests. Beyond it, the network drops the oldest.
 const MAX_IN_FLIGHT: usize = 256;
 
 /// The smallest MTU for keys and topics.
@@ -38,7 +38,7 @@ pub struct Host {
     pub up: bool,
     /// The events of all its generations, if the network keeps them.
     pub events: Vec<Event<u32>>,
-    life: u32,
+    generation: u32,
     epoch: u64,
 }
 
@@ -57,7 +57,7 @@ pub struct PendingRequest {
     due: Instant,
     host: usize,
     /// The generation of the host that sent the request.
-    life: u32,
+    generation: u32,
     request: Request<u32>,
     frame: Vec<u8>,
 }
@@ -90,7 +90,7 @@ impl PendingRequest {
     }
 }
 
-/// The network: hosts, the time, and all that is in flight.
+/// The network: the hosts, the time, and everything in flight.
 #[derive(Clone)]
 pub struct Net {
     pub hosts: Vec<Host>,
@@ -102,13 +102,13 @@ pub struct Net {
     /// Addresses that can reach no other by datagram or request.
     pub isolated: Vec<u32>,
     pub loss: Loss,
-    /// The datagrams that left since the last look, if somebody looks.
+    /// The datagrams that were sent. Set it to `Some` to enable recording.
     pub tapped: Option<Vec<Packet>>,
     /// Set if the driver checks all invariants of the nodes.
     pub checked: bool,
     /// Set if the hosts keep their events.
     pub keeps_events: bool,
-    /// Changes each datagram and frame on its way. Its first argument is the sender's address.
+    /// Rewrites each datagram and frame in transit. Its first argument is the sender's address.
     pub rewrite: fn(u32, &mut Vec<u8>),
     /// The edits that wait for a message of their kind.
     pub tampers: Vec<Tamper>,
@@ -118,7 +118,7 @@ pub struct Net {
     pub unreachable: Option<ConnectionOutcome>,
     /// The hosts that have neither keys nor topics from their next restart on.
     pub light: Vec<usize>,
-    /// Number of datagrams sent since a time, for at most a second.
+    /// The start of the current second, and the number of datagrams sent in it.
     sent: (Instant, u32),
     /// The configuration of hosts that restart.
     pub config: Config,
@@ -130,12 +130,12 @@ pub fn id(host: usize) -> NodeId {
     NodeId::from_u128(host as u128 + 1)
 }
 
-/// Returns a new node. It is the same in all runs of a target.
+/// Returns a new node, which is identical in all runs of a target.
 pub fn node(now: Instant, id: NodeId, epoch: u64, address: u32, config: &Config) -> Driven {
-    node_with_keys(now, id, epoch, address, (config, &KeyRing::default()), false)
+    node_with_keyring(now, id, epoch, address, (config, &KeyRing::default()), false)
 }
 
-fn node_with_keys(
+fn node_with_keyring(
     now: Instant,
     id: NodeId,
     epoch: u64,
@@ -163,14 +163,14 @@ impl Net {
         Self::sealed(ids, epoch, config, KeyRing::default())
     }
 
-    /// Returns such a network of hosts with keys.
+    /// Like [`new`](Self::new), but with encryption.
     pub fn sealed(ids: &[NodeId], epoch: u64, config: &Config, keyring: KeyRing) -> Self {
         let now = Instant::from_micros(1_000_000_000);
         let hosts = ids.iter().zip(0..).map(|(&id, address)| Host {
-            driven: node_with_keys(now, id, epoch, address, (config, &keyring), false),
+            driven: node_with_keyring(now, id, epoch, address, (config, &keyring), false),
             up: true,
             events: Vec::new(),
-            life: 0,
+            generation: 0,
             epoch,
         });
         Self {
@@ -210,7 +210,7 @@ impl Net {
             self.apply(host, &Input::Join { seeds: vec![0] });
         }
         self.run_until(60, |net| net.nodes().all(Node::is_settled));
-        assert!(self.all_see(self.hosts.len() - 1), "a settled node knows all");
+        assert!(self.all_see(self.hosts.len() - 1), "a converged node misses a member");
     }
 
     /// Returns the nodes of all running hosts.
@@ -218,7 +218,7 @@ impl Net {
         self.hosts.iter().filter(|host| host.up).map(|host| &host.driven.node)
     }
 
-    /// Returns whether every running node is settled and sees `peers` live peers.
+    /// Returns whether every running node has converged and lists `peers` live peers.
     pub fn all_see(&self, peers: usize) -> bool {
         self.nodes().all(|node| node.is_settled() && node.live_peer_count() == peers)
     }
@@ -247,14 +247,14 @@ impl Net {
             at.events.append(&mut outputs.events);
         }
         let due = self.now + REQUEST_RTT;
-        let life = at.life;
+        let generation = at.generation;
         for (to, mut bytes) in outputs.transmits.drain(..) {
             self.edit(from, &mut bytes);
             self.send(from, to, bytes);
         }
         for (request, mut frame) in outputs.requests.drain(..) {
             self.edit(from, &mut frame);
-            self.requests.push_back(PendingRequest { due, host, life, request, frame });
+            self.requests.push_back(PendingRequest { due, host, generation, request, frame });
         }
         self.packets.drain(..self.packets.len().saturating_sub(MAX_IN_FLIGHT));
         self.requests.drain(..self.requests.len().saturating_sub(MAX_IN_FLIGHT));
@@ -316,11 +316,11 @@ impl Net {
     /// Restarts a host in a new generation, which keeps only the id.
     pub fn restart(&mut self, host: usize, address: u32) {
         let at = &mut self.hosts[host];
-        at.life += 1;
+        at.generation += 1;
         at.epoch = (at.epoch + 1).min(Epoch::MAX.get());
         at.up = true;
         let id = at.driven.node.local().id();
-        at.driven = node_with_keys(
+        at.driven = node_with_keyring(
             self.now,
             id,
             at.epoch,
@@ -330,7 +330,7 @@ impl Net {
         );
     }
 
-    /// Cuts a host from all others.
+    /// Isolates a host from all others.
     pub fn isolate(&mut self, host: usize) {
         self.isolated.push(*self.hosts[host].driven.node.local().address());
     }
@@ -345,7 +345,7 @@ impl Net {
         }
     }
 
-    /// Advances the time. All timeouts are on time.
+    /// Advances the time, and handles every timeout when it is due.
     pub fn run_for(&mut self, time: Duration, deliver: bool) {
         let end = self.now + time;
         while self.next(deliver).is_some_and(|next| next <= end) {
@@ -358,12 +358,12 @@ impl Net {
     pub fn next(&self, deliver: bool) -> Option<Instant> {
         let up = self.hosts.iter().filter(|host| host.up);
         let timeouts = up.filter_map(|host| host.driven.node.poll_timeout());
-        let arrivals = [
-            self.packets.iter().map(|packet| packet.due).min(),
-            self.requests.iter().map(|pending| pending.due).min(),
-        ];
-        let arrivals = arrivals.into_iter().flatten().filter(|_| deliver);
-        timeouts.chain(arrivals).min()
+        if !deliver {
+            return timeouts.min();
+        }
+        let packets = self.packets.iter().map(|packet| packet.due);
+        let requests = self.requests.iter().map(|pending| pending.due);
+        timeouts.chain(packets).chain(requests).min()
     }
 
     /// Advances to the next event.
@@ -401,8 +401,11 @@ impl Net {
     }
 
     pub fn deliver(&mut self, Packet { from, to, bytes, .. }: Packet) {
-        let cut = self.cut.contains(&(from, to)) || self.cut.contains(&(to, from));
-        if let Some(host) = self.host_at(to).filter(|_| !cut && !self.is_isolated(from, to)) {
+        let is_cut = self.cut.contains(&(from, to)) || self.cut.contains(&(to, from));
+        if is_cut || self.is_isolated(from, to) {
+            return;
+        }
+        if let Some(host) = self.host_at(to) {
             self.apply(host, &Input::Datagram { from, bytes });
         }
     }
@@ -410,14 +413,14 @@ impl Net {
     /// Delivers a request and its reply.
     pub fn deliver_request(
         &mut self,
-        PendingRequest { host, life, request, frame, .. }: PendingRequest,
+        PendingRequest { host, generation, request, frame, .. }: PendingRequest,
     ) {
-        if self.hosts[host].life != life {
+        if self.hosts[host].generation != generation {
             return;
         }
         let from = *self.hosts[host].driven.node.local().address();
         let Request { id, to, .. } = request;
-        let receiver = self.host_at(to).filter(|_| !self.is_isolated(from, to));
+        let receiver = if self.is_isolated(from, to) { None } else { self.host_at(to) };
         if let Some(unreachable) = self.unreachable {
             let outcome =
                 if receiver.is_some() { ConnectionOutcome::Accepted } else { unreachable };
@@ -426,7 +429,10 @@ impl Net {
                 return;
             }
         }
-        let answer = receiver.and_then(|host| self.apply(host, &Input::Request { from, frame }));
+        let answer = match receiver {
+            Some(receiver) => self.apply(receiver, &Input::Request { from, frame }),
+            None => None,
+        };
         let input = match answer.filter(|answer| answer.result.is_ok()) {
             Some(Outputs { reply: mut frame, .. }) => {
                 self.edit(to, &mut frame);
@@ -440,21 +446,21 @@ impl Net {
     /// Replies to a request in place of its receiver.
     pub fn reply(
         &mut self,
-        PendingRequest { host, life, request, .. }: PendingRequest,
+        PendingRequest { host, generation, request, .. }: PendingRequest,
         frame: Vec<u8>,
     ) {
-        if self.hosts[host].life == life {
+        if self.hosts[host].generation == generation {
             self.apply(host, &Input::Reply { id: request.id, frame });
         }
     }
 
-    pub fn fail(&mut self, PendingRequest { host, life, request, .. }: PendingRequest) {
-        if self.hosts[host].life == life {
+    pub fn fail(&mut self, PendingRequest { host, generation, request, .. }: PendingRequest) {
+        if self.hosts[host].generation == generation {
             self.apply(host, &Input::Failed { id: request.id });
         }
     }
 
-    /// Returns whether either address can reach no other.
+    /// Returns whether either address is isolated.
     fn is_isolated(&self, from: u32, to: u32) -> bool {
         [from, to].iter().any(|address| self.isolated.contains(address))
     }

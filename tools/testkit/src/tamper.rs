@@ -6,7 +6,7 @@ use crate::forge::{ENVELOPE, Forge, messages, put_message};
 #[derive(Clone, Debug)]
 pub struct Tamper {
     pub kind: u8,
-    /// The position in the body. A negative one counts from behind the body, where new versions append their fields.
+    /// The position in the body. A negative one counts from its end, where new versions append their fields.
     pub offset: i8,
     pub removed: usize,
     pub inserted: Vec<u8>,

@@ -1,31 +1,30 @@
-//! Bounds of the heap that a node uses.
+//! Limits on the heap that a node may use.
 
 use gossip_core::{Address, Instant, MAX_META, Stats};
 use stats_alloc::{INSTRUMENTED_SYSTEM, Region};
 
 use crate::driven::{Driven, Input, Outputs};
 
-/// Heap of a node besides its members, queues and kept messages: bulk that waits, suspicions, rumours and seeds.
-const FIXED: usize = 48 << 10;
+/// Heap of a node besides its members, queues and retained messages: pending bulk data, suspicions, rumours and seeds.
+const FIXED_HEAP: usize = 48 << 10;
 
 /// Heap per member besides its metadata.
-const MEMBER: usize = 320;
+const MEMBER_HEAP: usize = 320;
 
-/// Heap of a copy that is not acknowledged, copies of a message, and maximum number of copies.
-const COPY: usize = 256;
-const PARTS: usize = 5;
+/// Heap per unacked copy, copies per message, and the maximum number of unacked copies.
+const PER_COPY: usize = 256;
+const COPIES_PER_MESSAGE: usize = 5;
 const MAX_COPIES: usize = 1 << 14;
 
-/// Maximum number of items of a message that waits.
+/// Maximum number of items in a queued message.
 const MAX_ITEMS: usize = 4_096;
 
-/// Bytes that one call may allocate, besides some for each member and each byte.
-const CALL: usize = 64 << 10;
+/// Bytes that one call may allocate: a fixed part, a part per member and a part per byte received or sent.
+const PER_CALL: usize = 64 << 10;
 const PER_MEMBER: usize = 256;
 const PER_BYTE: usize = 64;
 
-/// Makes a call and drains the node, which checks all invariants. Checks that both allocate a limited
-/// number of bytes.
+/// Makes a call and drains the node, which checks all invariants. Also checks how much that allocates.
 pub(crate) fn apply<A: Address>(
     host: &mut Driven<A>,
     now: Instant,
@@ -34,7 +33,7 @@ pub(crate) fn apply<A: Address>(
     let (outputs, allocated) = allocated(|| host.apply(now, input));
     let sent: usize = outputs.transmits.iter().map(|(_, bytes)| bytes.len()).sum();
     let members = host.node.members().count();
-    let limit = CALL + PER_MEMBER * members + PER_BYTE * (input.received_bytes() + sent);
+    let limit = PER_CALL + PER_MEMBER * members + PER_BYTE * (input.received_bytes() + sent);
     assert!(allocated <= limit, "a call allocated {allocated} bytes");
     outputs
 }
@@ -62,19 +61,19 @@ pub(crate) fn check_held<A: Address>(host: &Driven<A>) {
 fn check<A: Address>(host: &Driven<A>, queued: usize) {
     let payloads = host.in_flight.len() * host.node.config().requests.max_frame;
     let members = host.node.members().count();
-    // The kept messages, each with its place in two queues.
+    // The retained messages, each with an entry in two queues.
     let window = 3 * host.node.config().broadcast.window_bytes;
-    let window = window + COPY * copies(host.node.stats()).min(MAX_COPIES);
-    let limit = FIXED + members * (MEMBER + MAX_META) + payloads + queued + window;
+    let window = window + PER_COPY * copies(host.node.stats()).min(MAX_COPIES);
+    let limit = FIXED_HEAP + members * (MEMBER_HEAP + MAX_META) + payloads + queued + window;
     let heap = heap_of(host);
     assert!(heap <= limit, "{heap} bytes of heap");
 }
 
-/// Returns how many copies a node may wait for: those that it sent, or would have sent.
+/// Returns an upper bound on a node's unacked copies: those that it sent, withheld or dropped.
 fn copies(stats: &Stats) -> usize {
     let messages = stats.broadcast.published + stats.broadcast.learned;
     let unsent = stats.traffic.withheld + stats.traffic.transmits_dropped;
-    PARTS * messages as usize + (stats.sent.broadcast.copy + unsent) as usize
+    COPIES_PER_MESSAGE * messages as usize + (stats.sent.broadcast.copy + unsent) as usize
 }
 
 /// Returns the heap that a node uses, without spare capacity: all allocations of a clone.

@@ -1,4 +1,4 @@
-//! A fuzz target that hands arbitrary bytes to a node at any moment of its life.
+//! A fuzz target that hands arbitrary bytes to a node at any point of a recorded run.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use arbitrary::{Result, Unstructured};
 use gossip_core::{Instant, MessageStats};
 
 use super::bounds;
-use super::life::{CHOICES, HOSTS, Life, NEWCOMER, STRANGER};
+use super::recording::{CHOICES, HOSTS, NEWCOMER, Recording, STRANGER};
 use crate::driven::{Driven, Input, Outputs};
 use crate::forge::{
     Forge, MessageCopy, Point, contents, put_ask, put_have, put_heads, put_received,
@@ -14,7 +14,7 @@ use crate::forge::{
 };
 use crate::net::{CLUSTER, id};
 
-/// Numbers of messages by the name of their kind.
+/// Message counts by the name of their kind.
 pub type Counts = BTreeMap<&'static str, u64>;
 
 /// Returns the counters of `stats` by name. All names differ.
@@ -36,29 +36,28 @@ const UNKNOWN: u8 = 200;
 /// A node sends to an unverified address at most this many times the bytes that it received from it.
 const AMPLIFICATION: usize = 3;
 
-/// The ways in which bytes arrive.
+/// How a packet arrives, in the low bits of its mode.
 const DATAGRAM: u8 = 0;
 const REQUEST: u8 = 1;
 const REPLY: u8 = 2;
 const TRANSPORTS: u8 = 3;
 
-/// A flag of the way: the packet has no valid envelope.
+/// A mode flag: the packet has no valid envelope.
 const RAW: u8 = 0x80;
 
-/// A flag of the way: the driver does not drain the outputs before the next packet.
+/// A mode flag: the driver does not drain the outputs before the next packet.
 const HOLD: u8 = 0x40;
 
 /// Maximum number of packets of an input.
 const MAX_PACKETS: usize = 32;
 
-/// Maximum number of timeouts between the packets of an input, and number of those after them.
+/// Maximum number of timeouts between the packets of an input, and the number after the last packet.
 const MAX_TIMEOUTS: u8 = 48;
 const LAST_TIMEOUTS: u8 = 8;
 
-/// Runs the target. The first byte chooses a life, and a moment in it. Then packets follow, each with
-/// these fields:
+/// Runs the target. The first byte chooses a recording and a checkpoint in it. Packets follow, each with these fields:
 ///
-/// - the way, one byte;
+/// - the mode, one byte;
 /// - the sender, one byte;
 /// - the number of timeouts before it, one byte;
 /// - its length, two bytes;
@@ -67,28 +66,28 @@ const LAST_TIMEOUTS: u8 = 8;
 /// Returns the number of accepted messages of each kind.
 pub fn datagram(bytes: &[u8]) -> Counts {
     let mut bytes = Unstructured::new(bytes);
-    let (life, moment) = Life::choose(bytes.arbitrary().unwrap_or(0));
-    let (mut host, mut now) = life.at(moment);
+    let (recording, checkpoint) = Recording::choose(bytes.arbitrary().unwrap_or(0));
+    let (mut host, mut now) = recording.at(checkpoint);
     let before = host.node.stats().received;
-    let mut strangers = Unverified::default();
+    let mut unverified = Unverified::default();
     let mut timeouts = MAX_TIMEOUTS;
     for _ in 0..MAX_PACKETS {
         if bytes.is_empty() {
             break;
         }
-        let Ok((way, waits, input)) = packet(&mut bytes, life, &host) else { break };
+        let Ok((mode, waits, input)) = read_packet(&mut bytes, recording, &host) else { break };
         let waits = waits.min(timeouts);
         timeouts -= waits;
         now = wait(&mut host, now, waits);
         if let Input::Datagram { from, bytes } = &input {
-            strangers.record_received(*from, bytes.len());
+            unverified.record_received(*from, bytes.len());
         }
-        if way & HOLD != 0 {
+        if mode & HOLD != 0 {
             host.hold(now, &input);
         } else {
             let outputs = bounds::apply(&mut host, now, &input);
-            strangers.answered = host.node.stats().received.detector.ack > before.detector.ack;
-            strangers.check(&outputs);
+            unverified.answered = host.node.stats().received.detector.ack > before.detector.ack;
+            unverified.check(&outputs);
         }
     }
     bounds::check_held(&host);
@@ -110,34 +109,39 @@ struct Unverified {
 }
 
 impl Unverified {
-    fn are_at(address: u32) -> bool {
+    fn contains(address: u32) -> bool {
         address == NEWCOMER as u32 || address == STRANGER
     }
 
     fn record_received(&mut self, from: u32, len: usize) {
-        self.mixed |= !Self::are_at(from);
+        self.mixed |= !Self::contains(from);
         self.received += len;
     }
 
     fn check(&mut self, outputs: &Outputs) {
-        let sent = outputs.transmits.iter().filter(|(to, _)| Self::are_at(*to));
+        let sent = outputs.transmits.iter().filter(|(to, _)| Self::contains(*to));
         let sent: usize = sent.map(|(_, bytes)| bytes.len()).sum();
         let within = self.received == 0 || sent <= AMPLIFICATION * self.received;
         assert!(self.answered || self.mixed || within, "{sent} bytes for {}", self.received);
-        (self.received, self.mixed) = (0, false);
+        self.received = 0;
+        self.mixed = false;
     }
 }
 
-fn packet(bytes: &mut Unstructured<'_>, life: &Life, host: &Driven) -> Result<(u8, u8, Input)> {
-    let [way, from, waits] = bytes.arbitrary()?;
+fn read_packet(
+    bytes: &mut Unstructured<'_>,
+    recording: &Recording,
+    host: &Driven,
+) -> Result<(u8, u8, Input)> {
+    let [mode, from, waits] = bytes.arbitrary()?;
     let len = bytes.arbitrary::<u16>()?;
     let body = bytes.bytes(usize::from(len).min(bytes.len()))?;
     let sender = usize::from(from) % HOSTS;
     let from = if usize::from(from) < HOSTS { u32::from(from) } else { STRANGER };
-    let envelope = if way & RAW == 0 { &life.envelopes[sender][..] } else { &[] };
+    let envelope = if mode & RAW == 0 { &recording.envelopes[sender][..] } else { &[] };
     let frame = [envelope, body].concat();
     let frame = if envelope.is_empty() { frame } else { Forge::new(CLUSTER).checked(frame) };
-    let input = match (way & !(RAW | HOLD)) % TRANSPORTS {
+    let input = match (mode & !(RAW | HOLD)) % TRANSPORTS {
         REQUEST => Input::Request { from, frame },
         REPLY => match host.in_flight.get(sender % host.in_flight.len().max(1)) {
             Some(&id) => Input::Reply { id, frame },
@@ -145,7 +149,7 @@ fn packet(bytes: &mut Unstructured<'_>, life: &Life, host: &Driven) -> Result<(u
         },
         _ => Input::Datagram { from, bytes: frame },
     };
-    Ok((way, waits, input))
+    Ok((mode, waits, input))
 }
 
 /// Advances by the next `count` timeouts.
@@ -158,10 +162,10 @@ fn wait(host: &mut Driven, mut now: Instant, count: u8) -> Instant {
     now
 }
 
-/// Returns inputs that reach deep states: at moments of all lives, the packets that really followed,
-/// and packets of an unknown sender.
+/// Returns inputs that reach deep states: the packets that really followed a checkpoint, packets from an unknown
+/// sender, and broadcasts.
 pub fn seeds() -> impl Iterator<Item = Vec<u8>> {
-    // The steps are odd, so that they reach every life.
+    // The strides are odd, so that they reach every recording.
     let genuine = CHOICES.step_by(3).map(genuine);
     genuine
         .chain(CHOICES.step_by(17).map(from_unknown_node))
@@ -169,11 +173,11 @@ pub fn seeds() -> impl Iterator<Item = Vec<u8>> {
 }
 
 fn genuine(choice: u8) -> Vec<u8> {
-    let (life, moment) = Life::choose(choice);
+    let (recording, checkpoint) = Recording::choose(choice);
     let mut seed = vec![choice];
     let mut waits = 0;
-    for input in life.after(moment).take(12) {
-        let (way, from, bytes) = match input {
+    for input in recording.after(checkpoint).take(12) {
+        let (mode, from, bytes) = match input {
             Input::Datagram { from, bytes } => (DATAGRAM, *from as u8, bytes),
             Input::Request { from, frame } => (REQUEST, *from as u8, frame),
             Input::Reply { frame, .. } => (REPLY, 1, frame),
@@ -182,7 +186,7 @@ fn genuine(choice: u8) -> Vec<u8> {
                 continue;
             }
         };
-        seed.extend(encode(way, from, waits, contents(bytes)));
+        seed.extend(encode(mode, from, waits, contents(bytes)));
         waits = 0;
     }
     seed
@@ -190,10 +194,10 @@ fn genuine(choice: u8) -> Vec<u8> {
 
 /// Returns an input in which an unknown node joins, pings, and sends unsolicited messages.
 fn from_unknown_node(choice: u8) -> Vec<u8> {
-    let (life, _) = Life::choose(choice);
+    let (recording, _) = Recording::choose(choice);
     let from = NEWCOMER as u8;
-    let newcomer = encode(DATAGRAM, from, 0, &life.introduction);
-    let ping = encode(DATAGRAM, from, 4, Life::ping());
+    let newcomer = encode(DATAGRAM, from, 0, &recording.introduction);
+    let ping = encode(DATAGRAM, from, 4, Recording::ping());
     let digests = [&[DIGESTS, 69, 0, 0, 0, 0, 0], &[1; 64][..]].concat();
     let unsolicited = [&digests[..], &[SYNC_END, 5, 0, 0, 0, 0, 0, UNKNOWN, 1, 0]].concat();
     let unsolicited = [&unsolicited[..], &[STANDING, 8, 1, 0, 0, 0, 0, 0, 0, 0]].concat();
@@ -204,7 +208,7 @@ fn from_unknown_node(choice: u8) -> Vec<u8> {
     [&[choice], &newcomer[..], &ping, &ping, &ping, &rest].concat()
 }
 
-/// Returns the record of a member with a further address, of a form that no node knows.
+/// Returns a member record with a second address, in a form that no node knows.
 fn wide_record() -> Vec<u8> {
     const LEN: u8 = 2 + 16 + 6 + 3 + 4 + 2;
     let incarnation = [1, 0, 0, 0, 0, 0];
@@ -213,13 +217,13 @@ fn wide_record() -> Vec<u8> {
         .concat()
 }
 
-/// Returns an input in which a member passes messages of its own on, and asks for them.
+/// Returns an input in which a member pushes its own messages, and then requests them.
 fn published(choice: u8) -> Vec<u8> {
     const MEMBER: u8 = 1;
-    let (life, moment) = Life::choose(choice);
+    let (recording, checkpoint) = Recording::choose(choice);
     let forge = Forge::new(CLUSTER);
     let member = id(MEMBER.into());
-    let known = life.at(moment).0.node.member(&member).map(|member| member.incarnation());
+    let known = recording.at(checkpoint).0.node.member(&member).map(|member| member.incarnation());
     let point = known.map(Point::from).unwrap_or_default();
     let origin = (forge.short(member), forge.target_tag(member, point));
     let range = Some((0, u32::MAX));
@@ -232,16 +236,16 @@ fn published(choice: u8) -> Vec<u8> {
     put_stability_check(&mut messages, origin, 4);
     put_heads(&mut messages, (member, point), origin, 12);
     let copies = encode(DATAGRAM, MEMBER, 0, &messages);
-    // The node passed the copies on to some of the others.
-    let receipts = [(origin.0, 1), (origin.0, 4)];
+    // The node has forwarded the copies to some of its peers, which ack them.
+    let acks = [(origin.0, 1), (origin.0, 4)];
     let mut messages = Vec::new();
-    put_received(&mut messages, &receipts);
+    put_received(&mut messages, &acks);
     let received = (2..8).map(|from| encode(DATAGRAM, from, 0, &messages));
     let received: Vec<u8> = received.flatten().collect();
     [&[choice], &copies[..], &received, &copies].concat()
 }
 
-fn encode(way: u8, from: u8, waits: u8, body: &[u8]) -> Vec<u8> {
+fn encode(mode: u8, from: u8, waits: u8, body: &[u8]) -> Vec<u8> {
     let [low, high] = (body.len() as u16).to_le_bytes();
-    [&[way, from, waits, low, high], body].concat()
+    [&[mode, from, waits, low, high], body].concat()
 }

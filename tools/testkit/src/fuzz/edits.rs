@@ -1,4 +1,4 @@
-//! Draws the edits of messages from an input.
+//! Draws message edits from a fuzz input.
 
 use crate::choices::Choices;
 use crate::forge::put_varint;

@@ -57,7 +57,7 @@ const BURST: usize = 70;
 /// Number of probe intervals within which the nodes must converge after the last fault.
 const CONVERGENCE_INTERVALS: u32 = 600;
 
-/// What a run has reached.
+/// What a run has covered.
 #[derive(Debug, Default)]
 pub struct Outcome {
     pub mtu: usize,
@@ -70,7 +70,7 @@ pub struct Outcome {
     pub has_backoff: bool,
 }
 
-/// Runs the target. The first bytes choose the configuration, and the others the steps.
+/// Runs the target. The first bytes choose the configuration, and the rest choose the steps.
 pub fn exchanges(input: &[u8]) -> Outcome {
     let choices = &mut Choices(input);
     let mut run = Run::new(choices);
@@ -131,7 +131,7 @@ struct Run {
     are_streams_blocked: bool,
     /// The first payload byte of each open call, by caller and id. No two calls have the same.
     calls: BTreeMap<(usize, QueryId), u8>,
-    /// That byte of the calls that were delivered or refused.
+    /// The first payload byte of each call that was delivered or refused.
     handled: BTreeSet<u8>,
     outcome: Outcome,
 }

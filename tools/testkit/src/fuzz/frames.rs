@@ -1,5 +1,5 @@
-//! A fuzz target that hands arbitrary streams to a node at any moment of its life, as requests of
-//! others and as replies to its own.
+//! A fuzz target that hands arbitrary streams to a node at any point of a recorded run, as incoming requests and as
+//! replies to its own.
 
 use std::collections::VecDeque;
 use std::io;
@@ -9,7 +9,7 @@ use gossip_core::{Delivery, Instant, RequestId};
 use gossip_driver::frame::{Incoming, PREFIX, wrap};
 
 use super::bounds;
-use super::life::{HOSTS, Life, STRANGER};
+use super::recording::{HOSTS, Recording, STRANGER};
 use crate::driven::{Driven, Input, Outputs};
 use crate::forge::Forge;
 use crate::net::{CLUSTER, id};
@@ -27,26 +27,26 @@ const KINDS: u8 = 4;
 /// A flag of the kind: the stream has no valid envelope.
 const RAW: u8 = 0x80;
 
-/// A flag of the kind: the input holds the length in front of the frame as well.
+/// A flag of the kind: the input also supplies the frame's length prefix.
 const OWN_LENGTH: u8 = 0x40;
 
-/// An odd choice of a life has requests.
+/// The bit that selects a recording with reliable delivery.
 const WITH_REQUESTS: u8 = 1;
 
-/// The outcome of a run: numbers of exchanges.
+/// The outcome of a run: how many exchanges ended in each way.
 #[derive(Default)]
 pub struct Run {
     pub answered: u32,
     pub replies: u32,
     pub genuine_replies: u32,
     pub refused: u32,
-    /// Frames longer than the limit, and those that do not arrive completely.
+    /// Frames that exceed the limit, and truncated frames.
     pub too_long: u32,
     pub incomplete: u32,
 }
 
-/// Runs the target. The first byte chooses a life, and a moment in it. Then exchanges follow, each
-/// with these fields:
+/// Runs the target. The first byte chooses a recording and a checkpoint in it. Exchanges follow, each with these
+/// fields:
 ///
 /// - the kind, one byte;
 /// - the other node, one byte;
@@ -56,15 +56,15 @@ pub struct Run {
 pub fn frames(bytes: &[u8]) -> Run {
     let mut bytes = Unstructured::new(bytes);
     let choice = bytes.arbitrary::<u8>().unwrap_or(0) | WITH_REQUESTS;
-    let (life, moment) = Life::choose(choice);
-    let (host, now) = life.at(moment);
+    let (recording, checkpoint) = Recording::choose(choice);
+    let (host, now) = recording.at(checkpoint);
     let max = host.node.config().requests.max_frame;
     let mut side = Side { host, now, max, requests: VecDeque::new(), run: Run::default() };
     for _ in 0..MAX_EXCHANGES {
         if bytes.is_empty() {
             break;
         }
-        let Ok(exchange) = Exchange::take(&mut bytes, life) else { break };
+        let Ok(exchange) = Exchange::take(&mut bytes, recording) else { break };
         side.wait(exchange.timeouts % MAX_TIMEOUTS);
         side.exchange(&exchange);
     }
@@ -80,13 +80,13 @@ struct Exchange {
 }
 
 impl Exchange {
-    fn take(bytes: &mut Unstructured<'_>, life: &Life) -> Result<Self> {
+    fn take(bytes: &mut Unstructured<'_>, recording: &Recording) -> Result<Self> {
         let [kind, other, timeouts] = bytes.arbitrary()?;
         let len = bytes.arbitrary::<u16>()?;
         let contents = bytes.bytes(usize::from(len).min(bytes.len()))?;
         let own = if kind & OWN_LENGTH != 0 { contents.len().min(PREFIX) } else { 0 };
         let (prefix, messages) = contents.split_at(own);
-        let envelope = &life.envelopes[usize::from(other) % HOSTS];
+        let envelope = &recording.envelopes[usize::from(other) % HOSTS];
         let envelope = if kind & RAW == 0 { &envelope[..] } else { &[] };
         let frame = [envelope, messages].concat();
         let frame = if envelope.is_empty() { frame } else { Forge::new(CLUSTER).checked(frame) };
@@ -104,7 +104,7 @@ struct Side {
     now: Instant,
     /// Maximum length of a frame.
     max: usize,
-    /// Requests of the host since the beginning.
+    /// The host's requests that have had no genuine reply yet.
     requests: VecDeque<(RequestId, Vec<u8>)>,
     run: Run,
 }
@@ -142,9 +142,9 @@ impl Side {
             }
             GENUINE_REPLY => {
                 let Some((id, frame)) = self.requests.pop_front() else { return };
-                // The node at another moment answers, so the two tables differ.
-                let (life, moment) = Life::choose(exchange.other | WITH_REQUESTS);
-                let (mut peer, now) = life.at(moment);
+                // The same node at another checkpoint replies, so the two member lists differ.
+                let (recording, checkpoint) = Recording::choose(exchange.other | WITH_REQUESTS);
+                let (mut peer, now) = recording.at(checkpoint);
                 let answer = peer.apply(now, &Input::Request { from: 0, frame });
                 if answer.result.is_ok() {
                     self.check_readable(&answer.reply);

@@ -31,12 +31,12 @@ const RECOVERY_DURATIONS: u32 = 300;
 /// The wall clock at the origin of time, in milliseconds.
 const WALL: u64 = 1_700_000_000_000;
 
-/// The actions of a request that have no number, or more than one.
+/// The request actions that carry no number, or more than one.
 const RELEASE: u8 = 2;
 const ENQUEUE: u8 = 3;
 const OFFER: u8 = 5;
 
-/// What a run has reached.
+/// What a run has covered.
 #[derive(Debug, Default)]
 pub struct Outcome {
     pub acquired: usize,
@@ -176,7 +176,7 @@ impl Run {
     }
 
     fn run_for(&mut self, time: Duration) {
-        /// Number of wake-ups that counts as endless.
+        /// Number of wake-ups that counts as an infinite loop.
         const MAX_WAKE_UPS: usize = 100_000;
         let end = self.net.now + time;
         for _ in 0..MAX_WAKE_UPS {

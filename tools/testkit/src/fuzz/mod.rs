@@ -1,7 +1,7 @@
-//! The bodies of the fuzz targets: plain functions that `cargo fuzz` runs on its own inputs, and
-//! `cargo test` on a stored corpus. That of `liar` is [`crate::liar`], because `gossip-lab` runs it too.
+//! The bodies of the fuzz targets: plain functions that `cargo fuzz` runs on generated inputs, and `cargo test` on a
+//! stored corpus. The `liar` target is in [`crate::liar`], because `gossip-lab` runs it too.
 //!
-//! Some check how much a node allocates, so a program that calls them makes `stats_alloc::INSTRUMENTED_SYSTEM` its
+//! Some targets check how much a node allocates, so their caller must make `stats_alloc::INSTRUMENTED_SYSTEM` its
 //! global allocator.
 
 mod bounds;
@@ -13,11 +13,11 @@ pub mod exchanges;
 pub mod frames;
 pub mod keys_file;
 pub mod leases;
-mod life;
 pub mod node_ops;
 mod prepared;
 pub mod reconcile;
 mod record;
+mod recording;
 pub mod sealed;
 pub mod signed;
 pub mod snapshot;

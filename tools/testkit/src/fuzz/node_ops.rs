@@ -1,6 +1,5 @@
-//! A fuzz target with arbitrary commands, faults and times for a few nodes. The nodes exchange only
-//! the datagrams and requests that they really send. A run begins with a clone of their network at
-//! some moment.
+//! A fuzz target with arbitrary commands, faults and times for a few nodes. The nodes exchange only the datagrams and
+//! requests that they really send. A run begins with a clone of their network at a checkpoint.
 
 use std::time::Duration;
 
@@ -22,20 +21,27 @@ const IDS: [u8; HOSTS] = [0, 1, 2, 0];
 /// Maximum number of steps of a plan.
 const MAX_STEPS: usize = 64;
 
-/// Maximum number of arrivals and timeouts in the steps of a plan, and number of those after them.
+/// Maximum number of arrivals and timeouts in the steps of a plan, and the number after the last step.
 const MAX_MOVES: u8 = 64;
 const LAST_MOVES: u8 = 16;
 
 /// Maximum number of calls in a burst, enough to fill queues of the minimum size.
 const MAX_BURST: u8 = 24;
 
-/// The middle bits of [`Setup::budget`] in a mixed cluster.
+/// The three fields of [`Setup::budget`].
+const SIZE_BITS: u8 = 0xc0;
+const MIDDLE_BITS: u8 = 0x3c;
+const LIGHT_BITS: u8 = 0x03;
+
+/// The value of the middle bits in a cluster with membership-only nodes.
 const MIXED: u8 = 0x10;
 
-/// The events in the network from one moment to the next.
+/// What happens in the network between one checkpoint and the next.
 const HISTORY: [fn(&mut Net); 7] = [
     |net| {
-        (0..3).for_each(|host| join(net, host, 0));
+        for host in 0..3 {
+            join(net, host, 0);
+        }
         run_for(net, 3_000);
     },
     |net| {
@@ -57,13 +63,13 @@ const HISTORY: [fn(&mut Net); 7] = [
     |net| run_for(net, 6_000),
 ];
 
-/// Number of moments at which a run can begin.
-const MOMENTS: usize = HISTORY.len() + 1;
+/// Number of checkpoints at which a run can begin.
+const CHECKPOINTS: usize = HISTORY.len() + 1;
 
 /// The plan of a run.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Plan {
-    moment: u8,
+    checkpoint: u8,
     setup: Setup,
     steps: Vec<Step>,
 }
@@ -72,20 +78,20 @@ pub struct Plan {
 #[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Setup {
     requests: bool,
-    /// Set if tables and queues have their minimum size.
+    /// Set if the member list and the queues have their minimum size.
     min_sizes: bool,
     /// Set if all options that may be zero are zero.
     zero_options: bool,
     /// Set if the epochs are near their maximum.
     high_epochs: bool,
-    /// Its upper two bits choose the size of datagrams, and the others the [light hosts](Self::light).
+    /// Its upper two bits choose the size of datagrams, and the rest the [membership-only hosts](Self::light).
     budget: u8,
 }
 
 impl Setup {
     /// Returns one bit for each of the hosts 1 and 2, set if it has neither keys nor topics. Most setups have none.
     fn light(self) -> u8 {
-        if self.budget & 0x3c == MIXED { self.budget & 3 } else { 0 }
+        if self.budget & MIDDLE_BITS == MIXED { self.budget & LIGHT_BITS } else { 0 }
     }
 }
 
@@ -115,7 +121,7 @@ enum Step {
         host: u8,
         command: Command,
     },
-    /// A command comes several times before any output leaves the host.
+    /// A command is repeated before any output leaves the host.
     Burst {
         host: u8,
         command: Command,
@@ -138,12 +144,12 @@ enum Transit {
     Arrives,
     Twice,
     Lost,
-    Changed {
+    Corrupted {
         index: u8,
         byte: u8,
     },
-    /// It seems to come from another address.
-    Moved {
+    /// Its source address is spoofed.
+    Spoofed {
         from: u8,
     },
 }
@@ -187,31 +193,35 @@ fn config(setup: Setup) -> Config {
 
 /// Runs the target. Returns the counters of each host before and after.
 pub fn node_ops(plan: &Plan) -> Vec<[Stats; 2]> {
-    let moment = &moments(plan.setup)[usize::from(plan.moment) % MOMENTS];
-    let mut net = moment.clone();
+    let checkpoint = &checkpoints(plan.setup)[usize::from(plan.checkpoint) % CHECKPOINTS];
+    let mut net = checkpoint.clone();
     let mut moves = MAX_MOVES;
     for step in plan.steps.iter().take(MAX_STEPS) {
         run(&mut net, step, &mut moves);
     }
     advance(&mut net, true, LAST_MOVES);
-    net.hosts.iter().filter(|host| host.up).for_each(|host| bounds::check_drained(&host.driven));
+    for host in net.hosts.iter().filter(|host| host.up) {
+        bounds::check_drained(&host.driven);
+    }
     let stats = |net: &Net, host: usize| *net.hosts[host].driven.node.stats();
-    (0..HOSTS).map(|host| [stats(moment, host), stats(&net, host)]).collect()
+    (0..HOSTS).map(|host| [stats(checkpoint, host), stats(&net, host)]).collect()
 }
 
-/// Returns the network at all moments.
-fn moments(setup: Setup) -> &'static [Net; MOMENTS] {
-    static ALL: Prepared<Setup, [Net; MOMENTS]> = Prepared::new();
-    let setup = Setup { budget: setup.budget & 0xc0 | MIXED | setup.light(), ..setup };
+/// Returns the network at each checkpoint.
+fn checkpoints(setup: Setup) -> &'static [Net; CHECKPOINTS] {
+    static ALL: Prepared<Setup, [Net; CHECKPOINTS]> = Prepared::new();
+    let setup = Setup { budget: setup.budget & SIZE_BITS | MIXED | setup.light(), ..setup };
     ALL.get(setup, || {
         let ids = IDS.map(|host| id(usize::from(host)));
         let epoch = if setup.high_epochs { Epoch::MAX.get() - 1 } else { 1 };
         let mut net = Net::new(&ids, epoch, &config(setup));
         net.light = [1, 2].into_iter().filter(|&host| setup.light() & host as u8 != 0).collect();
-        net.light.clone().into_iter().for_each(|host| net.restart(host, host as u32));
+        for host in net.light.clone() {
+            net.restart(host, host as u32);
+        }
         net.hosts[HOSTS - 1].up = false;
-        std::array::from_fn(|moment| {
-            if let Some(before) = moment.checked_sub(1) {
+        std::array::from_fn(|checkpoint| {
+            if let Some(before) = checkpoint.checked_sub(1) {
                 HISTORY[before](&mut net);
             }
             net.clone()
@@ -228,7 +238,9 @@ fn run_for(net: &mut Net, millis: u64) {
 }
 
 fn advance(net: &mut Net, deliver: bool, moves: u8) {
-    (0..moves).for_each(|_| net.step(deliver));
+    for _ in 0..moves {
+        net.step(deliver);
+    }
 }
 
 fn run(net: &mut Net, step: &Step, moves: &mut u8) {
@@ -269,17 +281,18 @@ fn deliver(net: &mut Net, mut packet: Packet, transit: Transit) {
         Transit::Arrives => net.deliver(packet),
         Transit::Twice => net.deliver_twice(packet),
         Transit::Lost => {}
-        Transit::Changed { index, byte } => {
+        Transit::Corrupted { index, byte } => {
             let index = usize::from(index) % packet.bytes.len();
             packet.bytes[index] = byte;
-            // A sender that knows the cluster's name, except where the check itself is changed.
+            // Fix the checksum, as a sender that knows the cluster's name would, unless the checksum itself was
+            // changed.
             if index < packet.bytes.len() - CHECK {
                 packet.bytes.truncate(packet.bytes.len() - CHECK);
                 packet.bytes = Forge::new(CLUSTER).checked(packet.bytes);
             }
             net.deliver(packet);
         }
-        Transit::Moved { from } => {
+        Transit::Spoofed { from } => {
             packet.from = address_of(from);
             net.deliver(packet);
         }

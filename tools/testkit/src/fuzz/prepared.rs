@@ -1,4 +1,4 @@
-//! States with which many runs begin. Each is made once.
+//! A cache of the initial states that many runs share.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -10,7 +10,7 @@ impl<K: Ord, V> Prepared<K, V> {
         Self(Mutex::new(BTreeMap::new()))
     }
 
-    /// Returns the state of a key. The first call makes it.
+    /// Returns the state for a key, which the first call creates.
     pub(crate) fn get(&self, key: K, make: impl FnOnce() -> V) -> &'static V {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.entry(key).or_insert_with(|| Box::leak(Box::new(make())))

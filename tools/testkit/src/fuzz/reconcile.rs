@@ -1,5 +1,5 @@
-//! A fuzz target with two nodes that have different tables. Datagrams between them are lost, duplicated or
-//! late. Most of what they know is prepared once, in nodes that each run clones.
+//! A fuzz target for anti-entropy between two nodes with different member lists. Their datagrams are lost, duplicated
+//! or delayed. Most of each list is prepared once, in nodes that each run clones.
 
 use std::sync::LazyLock;
 use std::time::Duration;
@@ -8,17 +8,16 @@ use arbitrary::{Arbitrary, Result, Unstructured};
 use gossip_core::{CommandError, Config, Instant, Member, Stats};
 
 use super::bounds;
-use super::life::ENVELOPE;
 use super::prepared::Prepared;
 use super::record::Record;
 use crate::driven::{Driven, Input};
-use crate::forge::Forge;
+use crate::forge::{ENVELOPE, Forge};
 use crate::net::{CLUSTER, Net, id, node};
 
 /// Number of hosts.
 const HOSTS: usize = 2;
 
-/// The address from which the hosts learn of other members. No host has it, nor do these members.
+/// The address from which the hosts learn of other members. It belongs to no host or member.
 const SOURCE: u32 = 1_000;
 
 /// Number of members that the hosts learn of one by one.
@@ -39,15 +38,15 @@ const FRAMES: [usize; 2] = [4_096, 65_536];
 /// The time at which a run begins.
 const START: Instant = Instant::from_micros(1_000_000_000);
 
-/// Maximum number of steps, and of pauses in one. They take less than an hour.
+/// Maximum number of steps, and of pauses in one step. Together they take less than an hour.
 const MAX_STEPS: usize = 48;
 const MAX_PAUSES: u8 = 64;
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Maximum time until the tables are equal once no datagram is lost.
+/// Maximum time until the member lists converge once loss has stopped.
 const MAX_TIME: Duration = Duration::from_secs(300);
 
-/// Maximum number of synchronisations in that time.
+/// Maximum number of syncs in that time.
 const MAX_SYNCS: u64 = 64;
 
 /// Maximum number of other datagrams per second.
@@ -83,11 +82,10 @@ impl<'a, const N: usize> Arbitrary<'a> for Choice<N> {
 #[derive(Arbitrary, Clone, Debug)]
 enum Step {
     /// Some hosts learn of a member.
-    Teach { to: [bool; HOSTS], record: Record },
+    Inject { to: [bool; HOSTS], record: Record },
     /// A host changes its metadata.
     Change { host: u8, meta: u8 },
-    /// A datagram or request that is in flight is delivered or lost, in any order. Time passes if there is
-    /// none.
+    /// A datagram or request in flight is delivered or lost, in any order. Time passes if there is none.
     Deliver { index: u8, transit: Transit },
     /// Time passes, and nothing arrives.
     Wait { pauses: u8 },
@@ -105,11 +103,11 @@ pub struct Run {
     pub stats: [Stats; HOSTS],
     /// Number of datagrams and requests that were lost.
     pub lost: u32,
-    /// Number of those that were duplicated.
+    /// Number of datagrams and requests that were duplicated.
     pub twice: u32,
 }
 
-/// Runs the target: takes all steps, then delivers everything until the two tables are equal.
+/// Runs the target: takes all steps, then delivers everything until the member lists converge.
 pub fn reconcile(plan: &Plan) -> Run {
     let mut pair = Pair::new(plan);
     pair.join_each_other();
@@ -120,23 +118,21 @@ pub fn reconcile(plan: &Plan) -> Run {
     Run { stats: pair.stats(), lost: pair.lost, twice: pair.twice }
 }
 
-/// Returns a configuration in which only reconciliation is at work. The nodes probe no member for an
-/// hour, and so declare none dead.
+/// Returns a configuration in which only anti-entropy runs. The nodes probe no member for an hour, and so mark none as
+/// dead.
 fn config(setup: Setup) -> Config {
     let mut config = Config::lan();
     let hour = Duration::from_secs(3_600);
     config.requests.enabled = setup.requests;
     config.datagram_budget = BUDGETS[setup.budget.0];
     config.requests.max_frame = FRAMES[setup.frame.0];
-    (
-        config.detector.probe_interval,
-        config.detector.suspicion_timeout,
-        config.join.reconnect_interval,
-    ) = (hour, hour, hour);
+    config.detector.probe_interval = hour;
+    config.detector.suspicion_timeout = hour;
+    config.join.reconnect_interval = hour;
     config
 }
 
-/// A node that knows a crowd except for the members in all its gaps.
+/// A node that knows a crowd, except for the members that lie in all of its gaps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct PartialTable {
     host: usize,
@@ -172,14 +168,14 @@ impl PartialTable {
 
 /// The envelope of the datagrams from `SOURCE`.
 static SOURCE_ENVELOPE: LazyLock<Vec<u8>> = LazyLock::new(|| {
-    let mut teacher = node(START, id(HOSTS), 1, SOURCE, &config(Setup::default()));
-    let joining = teacher.apply_unchecked(START, &Input::Join { seeds: vec![0] });
+    let mut source = node(START, id(HOSTS), 1, SOURCE, &config(Setup::default()));
+    let joining = source.apply_unchecked(START, &Input::Join { seeds: vec![0] });
     joining.transmits[0].1[..ENVELOPE].to_vec()
 });
 
 struct Pair {
     net: Net,
-    /// A node that learns at once all that either host learns.
+    /// A node that immediately learns everything that either host learns.
     reference: Driven,
     /// Maximum length of metadata.
     max_meta: usize,
@@ -208,10 +204,10 @@ impl Pair {
     }
 
     /// Gives the records in a datagram to a host, or to the reference node.
-    fn inject_records(&mut self, student: usize, bytes: Vec<u8>) {
+    fn inject_records(&mut self, receiver: usize, bytes: Vec<u8>) {
         let input = Input::Datagram { from: SOURCE, bytes };
-        let outputs = if student < HOSTS {
-            self.net.apply(student, &input).expect("it is up")
+        let outputs = if receiver < HOSTS {
+            self.net.apply(receiver, &input).expect("it is up")
         } else {
             self.reference.apply_unchecked(self.net.now, &input)
         };
@@ -227,15 +223,19 @@ impl Pair {
     fn take(&mut self, step: &Step) {
         let net = &mut self.net;
         match *step {
-            Step::Teach { to, ref record } => {
+            Step::Inject { to, ref record } => {
                 let member = id(HOSTS + 1 + usize::from(record.member % MEMBERS));
                 let record = record.encode(member, self.max_meta);
                 let bytes = [&SOURCE_ENVELOPE[..], &record].concat();
                 let bytes = Forge::new(CLUSTER).checked(bytes);
+                for (host, learns) in to.into_iter().enumerate() {
+                    if learns {
+                        self.inject_records(host, bytes.clone());
+                    }
+                }
                 // The reference node learns the record if a host does.
-                let students = [to[0], to[1], to[0] || to[1]];
-                for (host, _) in students.iter().enumerate().filter(|(_, learns)| **learns) {
-                    self.inject_records(host, bytes.clone());
+                if to.contains(&true) {
+                    self.inject_records(HOSTS, bytes);
                 }
             }
             Step::Change { host, meta } => {
@@ -271,8 +271,8 @@ impl Pair {
         }
     }
 
-    /// Lets all three nodes apply the deaths that they were taught, for which they first ping in vain.
-    fn verify_verdicts(&mut self) {
+    /// Lets all three nodes apply the injected deaths, which they first verify with a ping that times out.
+    fn verify_deaths(&mut self) {
         let time = 2 * self.reference.node.config().detector.probe_timeout;
         self.net.run_for(time, false);
         while let Some(at) =
@@ -282,43 +282,47 @@ impl Pair {
         }
     }
 
-    /// Loses no more datagrams, and checks that the tables become equal and then stay silent.
+    /// Stops the loss, and checks that the member lists converge and that anti-entropy then stops.
     fn heal_and_check(&mut self) {
-        self.verify_verdicts();
+        self.verify_deaths();
         let start = self.net.now;
-        let under_way = self.net.packets.len() as u64;
+        let in_flight = self.net.packets.len() as u64;
         let [syncs, received] = self.work();
         self.join_each_other();
-        while !self.is_equal() {
-            assert!(self.net.now < start + MAX_TIME, "not equal after {MAX_TIME:?}");
+        while !self.has_converged() {
+            assert!(self.net.now < start + MAX_TIME, "not converged after {MAX_TIME:?}");
             self.net.step(true);
         }
         let seconds = 1 + self.net.now.saturating_duration_since(start).as_secs();
-        let [syncs, received] = [self.work()[0] - syncs, self.work()[1] - received];
+        let [syncs_after, received_after] = self.work();
+        let syncs = syncs_after - syncs;
+        let received = received_after - received;
         assert!(syncs <= MAX_SYNCS, "{syncs} synchronisations");
-        // In each synchronisation, either host may send all records. A datagram that was in flight
-        // may cause an answer, and that a further one.
+        // In each sync, either host may send all records. A datagram that was in flight may cause a response, and that
+        // response another.
         let members = self.net.hosts[0].driven.node.members().count() as u64;
-        let limit = 3 * under_way + MAX_DATAGRAMS * seconds + 2 * members * (2 + syncs);
+        let limit = 3 * in_flight + MAX_DATAGRAMS * seconds + 2 * members * (2 + syncs);
         assert!(
             received <= limit,
             "{received} datagrams for {syncs} synchronisations of {members}"
         );
         self.check_members();
-        // Repairs in progress end. After that, no host has a reason for another.
+        // Let the syncs in progress finish. After that, no host has a reason to start another.
         self.net.run_for(Duration::from_secs(1), true);
         let sent = self.sent();
         self.net.run_for(Duration::from_millis(500), true);
-        assert!(self.is_equal(), "equal, but not for long");
-        assert_eq!(self.sent(), sent, "equal tables, but still a repair");
-        self.net.hosts.iter().for_each(|host| bounds::check_drained(&host.driven));
+        assert!(self.has_converged(), "the member lists diverged again");
+        assert_eq!(self.sent(), sent, "anti-entropy continues after convergence");
+        for host in &self.net.hosts {
+            bounds::check_drained(&host.driven);
+        }
     }
 
     fn stats(&self) -> [Stats; HOSTS] {
         [0, 1].map(|host| *self.net.hosts[host].driven.node.stats())
     }
 
-    /// Returns the numbers of synchronisations and of datagrams received.
+    /// Returns the number of syncs, and of datagrams received.
     fn work(&self) -> [u64; 2] {
         let [one, other] = self.stats();
         [
@@ -327,14 +331,14 @@ impl Pair {
         ]
     }
 
-    /// Returns the number of messages that look for a difference. Requests for records do not count:
-    /// rumours of suspicions cause them too, and equal tables may differ in suspicions.
+    /// Returns the number of messages that search for a difference. Requests for records do not count: rumours of
+    /// suspicions cause them too, and converged member lists may differ in suspicions.
     fn sent(&self) -> u64 {
         let sent = self.stats().map(|stats| stats.sent.repair);
         sent.iter().map(|sent| sent.sync + sent.digests).sum()
     }
 
-    fn is_equal(&self) -> bool {
+    fn has_converged(&self) -> bool {
         let [one, other] = [0, 1].map(|host| self.net.hosts[host].driven.node.fingerprint());
         one == other
     }
@@ -343,19 +347,19 @@ impl Pair {
     fn check_members(&self) {
         for host in &self.net.hosts {
             let node = &host.driven.node;
-            let taught = self.reference.node.members().filter(|member| member.id() != id(HOSTS));
+            let injected = self.reference.node.members().filter(|member| member.id() != id(HOSTS));
             let mut count = HOSTS;
-            for member in taught {
+            for member in injected {
                 let known = node.member(&member.id()).map(convergent_fields);
                 assert_eq!(known, Some(convergent_fields(member)), "{}", member.id());
                 count += 1;
             }
-            assert_eq!(node.members().count(), count, "no other member");
+            assert_eq!(node.members().count(), count, "a host knows an extra member");
         }
     }
 }
 
-/// Returns the parts of a record that become equal on all nodes: all except suspicions.
+/// Returns the parts of a record that converge: everything except suspicions.
 fn convergent_fields(member: &Member<u32>) -> impl PartialEq + core::fmt::Debug + use<> {
     let departed = Some(member.status()).filter(|status| !status.is_live());
     (member.incarnation(), *member.address(), member.meta().to_vec(), departed)

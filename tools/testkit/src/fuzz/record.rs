@@ -1,4 +1,4 @@
-//! Encoded records with arbitrary contents.
+//! Encoded member records with arbitrary contents.
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
@@ -6,21 +6,16 @@ use std::sync::LazyLock;
 use arbitrary::Arbitrary;
 use gossip_core::NodeId;
 
-use crate::forge::Forge;
+use crate::forge::{Forge, LEFT, NOT_A_RUMOR, kind};
 use crate::net::{CLUSTER, id};
 
-/// Kinds and numbers of values of the wire format that this module needs.
-const RECORD: u8 = 0x20;
-const LEFT: u8 = 2;
+/// The number of phases and of accusation levels, and the level of a death.
 const PHASES: u8 = 3;
 const LEVELS: u8 = 2;
 const DEAD: u8 = 1;
 
-/// The round of a record that is no rumour.
-const NOT_A_RUMOR: u8 = u8::MAX;
-
-/// The limit of a number in one byte.
-const BYTE: u8 = 0x80;
+/// The continuation bit of a varint. Numbers below it take one byte.
+const VARINT_MORE: u8 = 0x80;
 
 /// A record of a member.
 #[derive(Arbitrary, Clone, Copy, Debug)]
@@ -60,14 +55,14 @@ impl Record {
     /// Returns the record as a message, with at most `max_meta` bytes of metadata. The address is a
     /// number in one byte.
     pub(crate) fn encode(&self, id: NodeId, max_meta: usize) -> Vec<u8> {
-        self.encode_at(id, &[self.address % BYTE], max_meta)
+        self.encode_at(id, &[self.address % VARINT_MORE], max_meta)
     }
 
     /// Returns the record as a message, with an encoded address.
     pub(crate) fn encode_at(&self, id: NodeId, address: &[u8], max_meta: usize) -> Vec<u8> {
         let meta = vec![self.address; usize::from(self.meta) % (max_meta + 1)];
         let mut body = vec![if self.is_rumor { 0 } else { NOT_A_RUMOR }];
-        body.extend(age(self.age % BYTE));
+        body.extend(age(self.age % VARINT_MORE));
         body.extend(id.0);
         body.extend(incarnation(self.incarnation));
         body.extend([self.phase % PHASES, 0, 0]);
@@ -78,7 +73,7 @@ impl Record {
             Some(accusation) => accusation.encode(&mut body),
             None => body.push(0),
         }
-        [&[RECORD], &length(body.len())[..], &body].concat()
+        [&[kind::RECORD], &length(body.len())[..], &body].concat()
     }
 }
 
@@ -97,8 +92,8 @@ impl Accusation {
     }
 }
 
-/// The short ids of the first three hosts. Every node of a target knows one of them, and so believes
-/// a death of which they accuse a member.
+/// The short ids of the first three hosts. Every node under test knows one of them, and so accepts a death that they
+/// report.
 static KNOWN: LazyLock<[u32; 3]> = LazyLock::new(|| {
     let forge = Forge::new(CLUSTER);
     let mut known = [0, 1, 2].map(|host| forge.short(id(host)));
@@ -108,16 +103,16 @@ static KNOWN: LazyLock<[u32; 3]> = LazyLock::new(|| {
 
 /// Encodes epoch, nonce and number.
 fn incarnation([epoch, nonce, number]: [u8; 3]) -> [u8; 6] {
-    [epoch % BYTE, nonce, 0, 0, 0, number % BYTE]
+    [epoch % VARINT_MORE, nonce, 0, 0, 0, number % VARINT_MORE]
 }
 
-/// Encodes seconds as milliseconds, in three bytes of seven bits.
+/// Encodes seconds as milliseconds, in a three-byte varint.
 fn age(seconds: u8) -> [u8; 3] {
     let millis = u32::from(seconds) * 1_000;
-    [millis as u8 | BYTE, (millis >> 7) as u8 | BYTE, (millis >> 14) as u8]
+    [millis as u8 | VARINT_MORE, (millis >> 7) as u8 | VARINT_MORE, (millis >> 14) as u8]
 }
 
-/// Encodes a number in two bytes of seven bits.
+/// Encodes a length as a two-byte varint.
 fn length(len: usize) -> [u8; 2] {
-    [len as u8 | BYTE, (len >> 7) as u8]
+    [len as u8 | VARINT_MORE, (len >> 7) as u8]
 }

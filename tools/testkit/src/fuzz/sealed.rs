@@ -1,5 +1,5 @@
-//! A fuzz target with an outsider next to an encrypted cluster. It has the cluster's name and recordings of
-//! all traffic, and no key. It must change nothing.
+//! A fuzz target with an attacker beside an encrypted cluster. It has the cluster's name and a recording of all
+//! traffic, but no encryption key. It must have no effect.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use crate::net::{CLUSTER, Net, Packet, id};
 const HOSTS: usize = 4;
 
 /// Bytes before the encrypted part of a datagram.
-const HEAD: usize = 37;
+const HEADER: usize = 37;
 
-/// A settled cluster, and its traffic until then.
+/// Returns a converged cluster, and its traffic until then.
 fn cluster() -> &'static (Net, Vec<Packet>) {
     static CLUSTER: OnceLock<(Net, Vec<Packet>)> = OnceLock::new();
     CLUSTER.get_or_init(|| {
         let ids: Vec<_> = (0..HOSTS).map(id).collect();
-        let ring = KeyRing::from(SealKey::new(Suite::default(), [7; 32]));
-        let mut net = Net::sealed(&ids, 1, &Config::lan(), ring);
+        let keyring = KeyRing::from(SealKey::new(Suite::default(), [7; 32]));
+        let mut net = Net::sealed(&ids, 1, &Config::lan(), keyring);
         net.tapped = Some(Vec::new());
         net.join_all();
         let recorded = net.tapped.take().unwrap_or_default();
@@ -51,12 +51,12 @@ pub fn sealed(input: &[u8]) -> Vec<Stats> {
     }
     net.run_for(Duration::from_secs(12), true);
     let after: Vec<_> = net.nodes().map(|node| node.fingerprint()).collect();
-    assert_eq!(before, after, "an outsider changed a table");
+    assert_eq!(before, after, "an outsider changed a member list");
     assert!(net.hosts.iter().all(|host| host.events.is_empty()), "an outsider caused an event");
     net.nodes().map(|node| *node.stats()).collect()
 }
 
-/// Composes a datagram without the key.
+/// Composes a datagram without the encryption key.
 fn attempt(choices: &mut Choices<'_>, recorded: &[Packet]) -> Vec<u8> {
     let mut record = || {
         let index = choices.word() as usize % recorded.len();
@@ -73,10 +73,10 @@ fn attempt(choices: &mut Choices<'_>, recorded: &[Packet]) -> Vec<u8> {
             }
         }
         2 => bytes.truncate(choices.word() as usize % bytes.len()),
-        // The marks of one datagram with the content of another.
+        // The header of one datagram with the ciphertext of another.
         3 => {
-            bytes.truncate(HEAD);
-            bytes.extend(&other[HEAD.min(other.len())..]);
+            bytes.truncate(HEADER);
+            bytes.extend(&other[HEADER.min(other.len())..]);
         }
         4 => {
             let mut messages = Vec::new();

@@ -1,5 +1,6 @@
-//! A fuzz target with a signed cluster in several zones, and a liar that has valid identities. The liar signs any
-//! record and key, and relays what honest members have signed with changes. It must speak for none of them.
+//! A fuzz target with a signed cluster in several zones, and a malicious member (the liar) that has valid identities.
+//! It signs arbitrary records and keys, and relays modified copies of what honest members have signed. It must not
+//! impersonate any of them.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -32,19 +33,21 @@ const KEYS: [&[u8]; 4] = [b"a", b"b", b"lease", b"\0seal"];
 const TTLS: [Option<u32>; 5] = [None, Some(1), Some(2_000), Some(600_000), Some(u32::MAX)];
 
 /// The value of each honest key, and the payload of each honest message.
-const TRUTH: &[u8] = b"true";
+const HONEST_VALUE: &[u8] = b"true";
+
+const SIGNATURE_LEN: usize = 64;
 
 /// The numbers of the signed statements.
 const CLAIM: u8 = 1;
 const ACCUSATION: u8 = 2;
 const KEY: u8 = 3;
 
-/// What a run has reached.
+/// What a run has covered.
 #[derive(Debug, Default)]
 pub struct Run {
     /// The counters of the honest nodes.
     pub stats: Vec<Stats>,
-    /// Numbers of the liar's records with a zone, and of its keys with a TTL, that a node showed afterwards.
+    /// How many of the liar's records with a zone, and of its keys with a TTL, a node accepted.
     pub zones: u32,
     pub expiring_keys: u32,
     /// Number of nodes that put restored keys in quarantine, and ended it.
@@ -88,7 +91,7 @@ pub fn signed(input: &[u8]) -> Run {
     world.finish()
 }
 
-/// A converged cluster, and its traffic until then.
+/// Returns a converged cluster, and its traffic until then.
 fn cluster() -> &'static Net {
     static NET: OnceLock<Net> = OnceLock::new();
     NET.get_or_init(|| {
@@ -128,13 +131,15 @@ impl World {
         let input = match choices.below(6) {
             0 => Input::SetMeta { meta: meta(choices.pick(&ZONES)) },
             1 => Input::RemoveKey { scope, key },
-            2 => {
-                Input::Publish { topic: Topic::new("a"), payload: TRUTH.into(), order: Order::Fifo }
-            }
+            2 => Input::Publish {
+                topic: Topic::new("a"),
+                payload: HONEST_VALUE.into(),
+                order: Order::Fifo,
+            },
             _ => {
                 // A TTL beyond 32 bits has a part that is not signed.
                 let ttl = choices.pick(&TTLS).map(|ttl| Duration::from_millis(2 * u64::from(ttl)));
-                Input::SetKey { scope, key, value: TRUTH.into(), ttl }
+                Input::SetKey { scope, key, value: HONEST_VALUE.into(), ttl }
             }
         };
         self.net.apply(host, &input);
@@ -159,7 +164,7 @@ impl World {
         self.run.zones += u32::from(record.meta == meta(ZONES[0]) && shown == Some(&record.meta));
     }
 
-    /// Accuses one identity of the liar in the name of another.
+    /// Suspects one of the liar's identities, or marks it as dead, in the name of another.
     fn accuse(&mut self, host: usize, choices: &mut Choices<'_>) {
         let accused = choices.below(ALIASES);
         let accuser = choices.below(ALIASES);
@@ -177,16 +182,18 @@ impl World {
     fn write_key(&mut self, host: usize, choices: &mut Choices<'_>) {
         let alias = choices.below(ALIASES);
         let (owner, point) = self.subject(alias, choices);
-        let life = forge().target_tag(owner, point);
-        let mut key = any_key(Writer::Owner(forge().short(owner), life), choices);
+        let generation = forge().target_tag(owner, point);
+        let mut key = any_key(Writer::Owner(forge().short(owner), generation), choices);
         let value = key.value.clone().unwrap_or_default();
         if choices.below(8) == 0 {
             key.value = Err(value.len() as u32);
         }
-        let mut fields = life.to_le_bytes().to_vec();
+        let mut fields = generation.to_le_bytes().to_vec();
         put_varint(&mut fields, key.stamp);
         fields.extend([u8::from(key.deleted), u8::from(key.ttl.is_some())]);
-        key.ttl.into_iter().for_each(|ttl| put_varint(&mut fields, ttl.into()));
+        if let Some(ttl) = key.ttl {
+            put_varint(&mut fields, ttl.into());
+        }
         put_bytes(&mut fields, &key.key);
         self.send(host, alias, |out| key.put(out), &sign(alias, KEY, &value, &fields));
         let shown = self.node(host).keys().get(&owner, &key.key).map(|shown| shown.value);
@@ -197,7 +204,7 @@ impl World {
     fn relay(&mut self, host: usize, choices: &mut Choices<'_>) {
         let recent = self.net.tapped.iter().flatten().rev();
         // Shorter datagrams have no signature.
-        let mut signed = recent.filter(|packet| packet.bytes.len() > ENVELOPE + 64);
+        let mut signed = recent.filter(|packet| packet.bytes.len() > ENVELOPE + SIGNATURE_LEN);
         let Some(packet) = signed.nth(choices.below(32)) else { return };
         let mut messages = contents(&packet.bytes).to_vec();
         for _ in 0..choices.below(4) {
@@ -224,7 +231,7 @@ impl World {
         self.net.apply(host, &Input::SetSeeds { seeds: (0..HONEST as u32).collect() });
     }
 
-    /// Returns for whom an identity of the liar speaks: mostly for itself.
+    /// Returns the member that a statement is about: usually the liar's own identity, and otherwise an honest victim.
     fn subject(&self, alias: usize, choices: &mut Choices<'_>) -> (NodeId, Point) {
         let host = choices.below(4 * HONEST);
         if host >= HONEST {
@@ -234,7 +241,7 @@ impl World {
         (victim.id(), victim.incarnation().into())
     }
 
-    /// Sends a host one message with a proof behind its fields.
+    /// Sends a host one message with a proof appended to its fields.
     fn send(&mut self, host: usize, alias: usize, put: impl FnOnce(&mut Vec<u8>), proof: &[u8]) {
         let (kind, body) = split(put);
         let mut messages = Vec::new();
@@ -251,11 +258,11 @@ impl World {
     fn check_keys(&self) {
         for (node, owner) in self.pairs() {
             let mut keys = node.keys().of(&owner.local().id());
-            assert!(keys.all(|key| key.value == TRUTH), "a forged key of an honest member");
+            assert!(keys.all(|key| key.value == HONEST_VALUE), "a forged key of an honest member");
         }
     }
 
-    /// Checks that all honest members come to see each other as they are.
+    /// Checks that the honest members converge on each other's true records.
     fn finish(mut self) -> Run {
         self.net.tapped = None;
         self.net.run_for(Duration::from_secs(20), true);

@@ -17,12 +17,12 @@ const MIN_ADDRESS_LEN: usize = 6;
 /// Bytes that a decoder may reserve for the members that a file announces.
 const RESERVED: usize = 1 << 20;
 
-/// Bytes that the reading of a file may allocate besides those for the members, and per byte of it.
+/// Bytes that reading a file may allocate besides those for the members: a fixed part, and a part per byte.
 const READING: usize = 4 << 10;
 const PER_BYTE: usize = 64;
 
-/// Runs the target. The first byte decides whether the checksum is added to the other bytes. Returns
-/// the snapshot if the file is intact.
+/// Runs the target. The first byte decides whether a valid checksum is appended to the rest. Returns the snapshot if
+/// the file is intact.
 pub fn snapshot(bytes: &[u8]) -> Option<Snapshot> {
     let (&choice, contents) = bytes.split_first()?;
     let mut contents = contents.to_vec();
@@ -32,15 +32,15 @@ pub fn snapshot(bytes: &[u8]) -> Option<Snapshot> {
     let snapshot = load(&contents)?;
     assert!(
         snapshot.members.len() <= contents.len() / MIN_ADDRESS_LEN,
-        "each member has its bytes"
+        "more members than the file can hold"
     );
     let encoded = save(&snapshot);
-    assert!(encoded.len() <= contents.len(), "no shorter form");
+    assert!(encoded.len() <= contents.len(), "the file has a shorter encoding than the saved one");
     assert_eq!(load(&encoded).as_ref(), Some(&snapshot));
     Some(snapshot)
 }
 
-/// Returns the bytes of the file of a snapshot.
+/// Returns the bytes of a saved snapshot.
 fn save(snapshot: &Snapshot) -> Vec<u8> {
     let file = tempfile::NamedTempFile::new_in(folder()).unwrap();
     snapshot.save(file.path()).unwrap();

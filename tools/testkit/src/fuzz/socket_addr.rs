@@ -1,5 +1,4 @@
-//! A fuzz target for a node on an IP network: datagrams and requests with addresses of all forms, in
-//! all lengths.
+//! A fuzz target for a node on an IP network: datagrams and requests of any length, with addresses of all forms.
 
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV6};
 use std::sync::LazyLock;
@@ -11,10 +10,9 @@ use gossip_core::{
 };
 
 use super::bounds;
-use super::life::ENVELOPE;
 use super::record::Record;
 use crate::driven::{Driven, Input, Outputs};
-use crate::forge::Forge;
+use crate::forge::{ENVELOPE, Forge, kind};
 use crate::net::CLUSTER;
 
 /// The time at which a run begins.
@@ -36,9 +34,6 @@ const MAX_METADATA: usize = MAX_META + 8;
 /// Length of the longest datagram that a node reads.
 const MAX_DATAGRAM: usize = 65_535;
 
-/// Kind of the message that only adds length.
-const PADDING: u8 = 0;
-
 /// The plan of a run.
 #[derive(Arbitrary, Clone, Debug)]
 pub struct Plan {
@@ -48,7 +43,7 @@ pub struct Plan {
 #[derive(Arbitrary, Clone, Debug)]
 struct Packet {
     timeouts: u8,
-    from: Place,
+    from: AddressForm,
     /// The prepared node in the envelope.
     sender: u8,
     by_request: bool,
@@ -58,7 +53,7 @@ struct Packet {
 
 /// An address in one of its forms.
 #[derive(Arbitrary, Clone, Copy, Debug)]
-enum Place {
+enum AddressForm {
     V4 { ip: [u8; 4], port: u16 },
     V6 { ip: [u8; 16], port: u16, flow: u32, scope: u32 },
     Mapped { ip: [u8; 4], port: u16 },
@@ -69,10 +64,10 @@ enum Place {
 enum Content {
     Record {
         record: Record,
-        place: Place,
+        place: AddressForm,
     },
     /// A record with these bytes in place of its address.
-    Misplaced {
+    RawAddress {
         record: Record,
         address: Vec<u8>,
     },
@@ -85,10 +80,10 @@ enum Content {
 #[derive(Arbitrary, Clone, Copy, Debug)]
 enum Length {
     Whole,
-    Cut {
+    Truncated {
         len: u16,
     },
-    /// A padding brings it to this length or a little more.
+    /// Padding extends it to this length or slightly more.
     Padded {
         len: u16,
     },
@@ -99,7 +94,7 @@ enum Length {
 pub struct Run {
     pub accepted: u32,
     pub refused: u32,
-    /// Numbers of new members by the form of the address in their record.
+    /// The number of new members, by the form of the address in their record.
     pub v4: u32,
     pub v6: u32,
     pub mapped: u32,
@@ -123,9 +118,12 @@ pub fn socket_addr(plan: &Plan) -> Run {
         let bytes = packet.encode(&envelopes);
         run.longest = run.longest.max(bytes.len());
         let from = packet.from.address();
-        let input = |from| match packet.by_request {
-            true => Input::Request { from, frame: bytes.clone() },
-            false => Input::Datagram { from, bytes: bytes.clone() },
+        let input = |from| {
+            if packet.by_request {
+                Input::Request { from, frame: bytes.clone() }
+            } else {
+                Input::Datagram { from, bytes: bytes.clone() }
+            }
         };
         let before = node.clone();
         let outputs = bounds::apply(&mut node, now, &input(from));
@@ -214,7 +212,7 @@ fn mapped(address: SocketAddr) -> SocketAddr {
     }
 }
 
-impl Place {
+impl AddressForm {
     fn address(self) -> SocketAddr {
         match self {
             Self::V4 { ip, port } => (ip, port).into(),
@@ -231,13 +229,16 @@ impl Place {
 impl Packet {
     fn encode(&self, envelopes: &[Vec<u8>; NODES]) -> Vec<u8> {
         let mut bytes = envelopes[usize::from(self.sender) % NODES].clone();
-        self.contents.iter().for_each(|content| bytes.extend(content.encode()));
+        for content in &self.contents {
+            bytes.extend(content.encode());
+        }
         match self.length {
             Length::Whole => {}
-            Length::Cut { len } => bytes.truncate(len.into()),
+            Length::Truncated { len } => bytes.truncate(len.into()),
             Length::Padded { len } => {
                 let missing = usize::from(len).saturating_sub(bytes.len());
-                let header = [PADDING, missing as u8 | 0x80, (missing >> 7) as u8 | 0x80];
+                // The length is a three-byte varint.
+                let header = [kind::PADDING, missing as u8 | 0x80, (missing >> 7) as u8 | 0x80];
                 bytes.extend(header.into_iter().chain([(missing >> 14) as u8]));
                 bytes.resize(bytes.len() + missing, 0);
             }
@@ -249,19 +250,21 @@ impl Packet {
         bytes
     }
 
-    /// Checks that the address in the only record of a packet enters the table in its canonical form.
+    /// Checks that the address in a packet's only record enters the member list in its canonical form.
     fn check_record(&self, before: &Node, after: &Node, run: &mut Run) {
         let [Content::Record { record, place }] = self.contents[..] else { return };
         let id = record_id(&record);
-        let is_new = before.member(&id).is_none();
-        let Some(member) = after.member(&id).filter(|_| is_new) else { return };
+        if before.member(&id).is_some() {
+            return;
+        }
+        let Some(member) = after.member(&id) else { return };
         let address = place.address();
         assert_eq!(*member.address(), address.canonical());
-        *match address {
-            SocketAddr::V4(_) => &mut run.v4,
-            SocketAddr::V6(_) if member.address().is_ipv4() => &mut run.mapped,
-            SocketAddr::V6(_) => &mut run.v6,
-        } += 1;
+        match address {
+            SocketAddr::V4(_) => run.v4 += 1,
+            SocketAddr::V6(_) if member.address().is_ipv4() => run.mapped += 1,
+            SocketAddr::V6(_) => run.v6 += 1,
+        }
     }
 }
 
@@ -271,7 +274,7 @@ impl Content {
             Self::Record { record, place } => {
                 record.encode_at(record_id(record), &encode(place.address()), MAX_METADATA)
             }
-            Self::Misplaced { record, address } => {
+            Self::RawAddress { record, address } => {
                 record.encode_at(record_id(record), address, MAX_METADATA)
             }
             Self::Raw { bytes } => bytes.clone(),
@@ -328,7 +331,7 @@ fn read(reader: &mut Driven<SocketAddr>, now: Instant, outputs: &Outputs<SocketA
     }
 }
 
-/// Checks that tables with equal fingerprints have equal members.
+/// Checks that equal fingerprints mean equal member lists.
 fn check_equal(one: &Node, other: &Node) {
     if one.fingerprint() != other.fingerprint() {
         return;

@@ -1,5 +1,5 @@
-//! A fuzz target with keys: a few nodes set and remove some, restart and lose datagrams, and a liar
-//! forges records of keys. In the end the keys of all nodes are equal, if no quota is exhausted.
+//! A fuzz target for keys: a few nodes set and remove keys, restart and lose datagrams, while an attacker forges key
+//! records. The keys must converge in the end, unless a quota is exhausted.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,30 +17,29 @@ const HOSTS: usize = 3;
 /// Number of different keys.
 const KEYS: u8 = 6;
 
-/// Maximum number of steps of a plan, and maximum time of all.
+/// Maximum number of steps in a plan, and their maximum total time.
 const MAX_STEPS: usize = 48;
 const MAX_TIME: Duration = Duration::from_secs(400);
 
-/// Maximum number of steps that set many keys, and the unit of these.
+/// Maximum number of steps that set many keys, and the keys per unit of such a step's count.
 const MAX_FILLS: usize = 2;
 const FILL: u16 = 4;
 
-/// Times to live, in milliseconds.
+/// TTLs in milliseconds.
 const TTLS: [u32; 4] = [1, 900, 5_000, 60_000];
 
 /// Lengths of values. The last does not fit into a datagram.
 const LENGTHS: [usize; 4] = [0, 3, 200, 2_000];
 
-/// The wall clock at the begin of a run, and by how much those of the hosts differ, in milliseconds.
+/// The wall clock at the start of a run, and the skew between consecutive hosts, in milliseconds.
 const WALL: u64 = 1_700_000_000_000;
 const SKEW: u64 = 20_000;
 
-/// Time within which the keys must be equal after the last fault. The longest TTL and the grace
-/// are shorter.
+/// Seconds after the last fault within which the keys must converge. The longest TTL and the grace period are shorter.
 const CONVERGENCE_TIMEOUT: u64 = 300;
 
-/// Time after which no tombstone is left, nor a key with a TTL.
-const LAST_GRACE: Duration = Duration::from_secs(150);
+/// Time after which all tombstones and all keys with a TTL have expired.
+const EXPIRY_TIME: Duration = Duration::from_secs(150);
 
 /// The plan of a run.
 #[derive(Arbitrary, Clone, Debug)]
@@ -53,7 +52,7 @@ pub struct Plan {
 #[derive(Arbitrary, Clone, Copy, Debug)]
 struct Setup {
     requests: bool,
-    /// Set if the quotas are small. Lies can then make the nodes differ.
+    /// Set if the quotas are small. Forged records can then prevent convergence.
     small_quotas: bool,
     /// Set if the nodes have wall clocks.
     has_wall_clocks: bool,
@@ -74,18 +73,18 @@ enum Step {
         shared: bool,
         key: u8,
     },
-    /// A host receives records that the liar forged. It sends from the address of another.
-    Lie {
+    /// A host receives forged records, with another host's source address.
+    Forged {
         to: u8,
         from: u8,
         by_request: bool,
-        records: Vec<Lie>,
+        records: Vec<Forged>,
     },
     /// Time passes, and datagrams arrive if they are not lost.
     Flow {
         millis: u16,
     },
-    /// All that is in flight is lost.
+    /// Everything in flight is lost.
     Drop,
     Loss {
         percent: u8,
@@ -110,7 +109,7 @@ enum Step {
 
 /// A forged record of a key.
 #[derive(Arbitrary, Clone, Debug)]
-struct Lie {
+struct Forged {
     round: u8,
     age: u16,
     writer: u8,
@@ -128,7 +127,7 @@ enum Stamp {
     Small(u8),
     /// Near the wall clock, by this number of milliseconds.
     Near(i16),
-    /// Just below or above the greatest counter that an owner surpasses.
+    /// Just below or above the greatest counter that an owner can supersede.
     Middle(i8),
     Last(u8),
 }
@@ -180,7 +179,7 @@ fn config(setup: Setup) -> Config {
     config
 }
 
-/// The keys that the application of a host set in its current generation: the value and the end of each.
+/// The keys that a host's application has set in its current generation, each with its value and expiry.
 type Own = BTreeMap<Vec<u8>, (Vec<u8>, Option<Instant>)>;
 
 struct Run {
@@ -197,7 +196,9 @@ impl Run {
         let mut net = Net::new(&ids, 1, &config);
         net.join_all();
         let mut run = Self { net, setup, own: [const { Own::new() }; HOSTS], fills: 0 };
-        (0..HOSTS).for_each(|host| run.set_clock(host));
+        for host in 0..HOSTS {
+            run.set_clock(host);
+        }
         run
     }
 
@@ -229,8 +230,8 @@ impl Run {
                 self.set(host_of(host), shared, name(key), value, ttl);
             }
             Step::Remove { host, shared, key } => self.remove(host_of(host), shared, key),
-            Step::Lie { to, from, by_request, ref records } => {
-                self.lie(host_of(to), host_of(from), by_request, records);
+            Step::Forged { to, from, by_request, ref records } => {
+                self.inject(host_of(to), host_of(from), by_request, records);
             }
             Step::Flow { millis } => self.net.run_for(Duration::from_millis(millis.into()), true),
             Step::Drop => {
@@ -248,7 +249,7 @@ impl Run {
         }
     }
 
-    /// Sets a key, and notes it if it is the host's own.
+    /// Sets a key, and records it if the host owns it.
     fn set(
         &mut self,
         host: usize,
@@ -267,10 +268,11 @@ impl Run {
 
     fn fill(&mut self, host: usize, count: u8) {
         self.fills += 1;
+        if self.fills > MAX_FILLS {
+            return;
+        }
         for number in 0..FILL * u16::from(count) {
-            if self.fills <= MAX_FILLS {
-                self.set(host, false, number.to_be_bytes().to_vec(), Vec::new(), None);
-            }
+            self.set(host, false, number.to_be_bytes().to_vec(), Vec::new(), None);
         }
     }
 
@@ -284,12 +286,12 @@ impl Run {
         self.net.apply(host, &Input::Timeout);
     }
 
-    /// Hands forged records to a host. They seem to come from another.
-    fn lie(&mut self, to: usize, from: usize, by_request: bool, records: &[Lie]) {
+    /// Hands forged records to a host, with another host's source address.
+    fn inject(&mut self, to: usize, from: usize, by_request: bool, records: &[Forged]) {
         let forge = Forge::new(CLUSTER);
         let mut messages = Vec::new();
-        for lie in records.iter().take(8) {
-            self.forge(lie).put(&mut messages);
+        for forged in records.iter().take(8) {
+            self.forge(forged).put(&mut messages);
         }
         let bytes = forge.datagram(forge.short(id(from)), &messages);
         let from = from as u32;
@@ -300,27 +302,31 @@ impl Run {
         }
     }
 
-    fn forge(&self, lie: &Lie) -> KeyRecord {
-        // One writer more than there are hosts.
+    fn forge(&self, forged: &Forged) -> KeyRecord {
         let forge = Forge::new(CLUSTER);
-        let host = usize::from(lie.writer) % (HOSTS + 1);
+        // The last choice is a writer that does not exist.
+        let host = usize::from(forged.writer) % (HOSTS + 1);
         let short = forge.short(id(host));
-        let life = self.net.hosts.get(host).map_or(1, |host| {
+        let generation = self.net.hosts.get(host).map_or(1, |host| {
             let local = host.driven.node.local();
             forge.target_tag(local.id(), local.incarnation().into())
         });
-        let value = vec![lie.value; usize::from(lie.value) % 20];
+        let value = vec![forged.value; usize::from(forged.value) % 20];
         KeyRecord {
-            round: lie.round,
-            age: lie.age.into(),
-            writer: if lie.shared { Writer::Last(short) } else { Writer::Owner(short, life) },
-            stamp: lie.stamp.value(self.net.now),
-            deleted: lie.deleted,
-            ttl: lie.ttl.filter(|_| !lie.deleted).map(ttl_of),
-            key: name(lie.key),
-            value: match (lie.deleted, lie.absent) {
+            round: forged.round,
+            age: forged.age.into(),
+            writer: if forged.shared {
+                Writer::Last(short)
+            } else {
+                Writer::Owner(short, generation)
+            },
+            stamp: forged.stamp.value(self.net.now),
+            deleted: forged.deleted,
+            ttl: if forged.deleted { None } else { forged.ttl.map(ttl_of) },
+            key: name(forged.key),
+            value: match (forged.deleted, forged.absent) {
                 (true, _) => Ok(Vec::new()),
-                (false, true) => Err(lie.value.into()),
+                (false, true) => Err(forged.value.into()),
                 (false, false) => Ok(value),
             },
         }
@@ -344,11 +350,11 @@ impl Run {
         }
     }
 
-    /// Ends all faults and lies, and checks that the keys become equal.
+    /// Ends all faults and forgeries, and checks that the keys converge.
     fn heal_and_check(&mut self) {
         self.net.isolated.clear();
         self.net.loss = Loss::new(0, 0);
-        // A node that leaves stops.
+        // Give the nodes that are leaving time to stop.
         self.net.run_for(Duration::from_secs(10), true);
         for host in 0..HOSTS {
             if self.node(host).is_stopped() {
@@ -360,13 +366,16 @@ impl Run {
         if self.setup.small_quotas {
             self.net.run_for(Duration::from_secs(30), true);
         } else {
-            self.net.run_until(CONVERGENCE_TIMEOUT, |net| net.all_see(HOSTS - 1) && agree(net));
+            self.net
+                .run_until(CONVERGENCE_TIMEOUT, |net| net.all_see(HOSTS - 1) && has_converged(net));
             self.check();
             // This removes the internal keys with the zones' RTTs.
             self.set_zones([""; HOSTS]);
-            self.net.run_for(LAST_GRACE, true);
-            assert!(agree(&self.net), "equal, but not for long");
-            self.net.nodes().for_each(check_nothing_lingers);
+            self.net.run_for(EXPIRY_TIME, true);
+            assert!(has_converged(&self.net), "the keys diverged again");
+            for node in self.net.nodes() {
+                check_nothing_lingers(node);
+            }
         }
         self.check();
     }
@@ -388,8 +397,8 @@ fn ttl_of(ttl: u8) -> u32 {
     TTLS[usize::from(ttl) % TTLS.len()]
 }
 
-/// Returns whether all nodes have equal keys and are settled.
-fn agree(net: &Net) -> bool {
+/// Returns whether all nodes have equal keys and report them as converged.
+fn has_converged(net: &Net) -> bool {
     let mut fingerprints = net.nodes().map(|node| node.keys().fingerprint());
     let first = fingerprints.next();
     fingerprints.all(|other| Some(other) == first)
@@ -397,14 +406,14 @@ fn agree(net: &Net) -> bool {
 }
 
 fn check_own(node: &Node<u32>, own: &Own, now: Instant) {
-    let shown = node.keys().of(&node.local().id());
-    let shown: BTreeMap<_, _> = shown.map(|value| (value.key, value.value)).collect();
+    let visible = node.keys().of(&node.local().id());
+    let visible: BTreeMap<_, _> = visible.map(|value| (value.key, value.value)).collect();
     let set = own.iter().filter(|(_, (_, end))| end.is_none_or(|end| end > now));
     let set: BTreeMap<_, _> = set.map(|(key, (value, _))| (&key[..], &value[..])).collect();
-    assert_eq!(shown, set, "the own keys of {}", node.local().id());
+    assert_eq!(visible, set, "the own keys of {}", node.local().id());
 }
 
-/// Checks that a node holds the keys that it shows, counts their bytes, and holds nothing else.
+/// Checks that a node stores only its visible keys, and counts their bytes correctly.
 fn check_nothing_lingers(node: &Node<u32>) {
     let keys = node.keys();
     assert_eq!(keys.records(), keys.iter().count());
@@ -414,12 +423,12 @@ fn check_nothing_lingers(node: &Node<u32>) {
 
 pub(super) fn check_quotas(node: &Node<u32>, config: &KeysConfig) {
     let keys = node.keys();
-    // A node takes more from others than it writes itself, and has as many tombstones.
+    // A node keeps 12.5% headroom for replicated keys, and has a separate quota for tombstones.
     assert!(keys.iter().count() <= 9 * config.max as usize / 8);
     assert!(keys.records() <= 9 * config.max as usize / 8 + config.max as usize);
-    let shown: usize = keys.iter().map(|value| value.key.len() + value.value.len()).sum();
-    assert!(shown <= 9 * config.max_bytes / 8);
-    assert!(shown <= keys.bytes(), "more bytes than are counted");
+    let visible: usize = keys.iter().map(|value| value.key.len() + value.value.len()).sum();
+    assert!(visible <= 9 * config.max_bytes / 8);
+    assert!(visible <= keys.bytes(), "more bytes than are counted");
     for owner in (0..HOSTS).map(id) {
         assert!(keys.of(&owner).count() <= 2 * config.max_per_member as usize);
         let bytes = keys.of(&owner).map(|value| value.key.len() + value.value.len());

@@ -10,14 +10,14 @@ use super::bounds::allocated;
 /// Bytes that a decoder may allocate: the largest datagram with its length.
 const MAX_BUFFER: usize = 2 + u16::MAX as usize;
 
-/// The datagrams of a stream with their sender, or why it is refused.
+/// The datagrams of a stream with their sender, or the reason for rejecting it.
 pub type Decoded = Result<Vec<(SocketAddr, Vec<u8>)>, WireError>;
 
-/// Decodes a stream. The first two bytes of the input give the sizes of the reads, and are no part of it.
+/// Decodes a stream. The first two bytes of the input give the read sizes, and are not part of the stream.
 ///
 /// # Panics
 ///
-/// The result depends on the reads, differs from the bytes when it is encoded again, or takes too much memory.
+/// Panics if the result depends on the read sizes, does not re-encode to the same bytes, or takes too much memory.
 pub fn streams(input: &[u8]) -> Decoded {
     let Some((sizes, bytes)) = input.split_first_chunk::<2>() else { return Ok(Vec::new()) };
     let decoded = decode(bytes, sizes.map(|size| 1 + usize::from(size).pow(2)));
@@ -34,9 +34,14 @@ pub fn streams(input: &[u8]) -> Decoded {
             assert_eq!(from, sender);
             write_datagram(&mut encoded, datagram);
         }
-        let rest = bytes[hello_len..].strip_prefix(&*encoded).expect("the datagrams are the bytes");
+        let rest = bytes[hello_len..]
+            .strip_prefix(&*encoded)
+            .expect("the datagrams re-encode to the input");
         let next = rest.split_first_chunk().map(|(len, rest)| (u16::from_be_bytes(*len), rest));
-        assert!(next.is_none_or(|(len, rest)| rest.len() < len.into()), "a datagram is left");
+        assert!(
+            next.is_none_or(|(len, rest)| rest.len() < len.into()),
+            "a datagram was not decoded"
+        );
     }
     decoded
 }
@@ -45,8 +50,10 @@ fn decode(mut bytes: &[u8], sizes: [usize; 2]) -> Decoded {
     let mut decoder = Decoder::default();
     let mut datagrams = Vec::new();
     let mut heap = 0;
-    let mut sizes = sizes.into_iter().cycle();
-    while let Some(size) = sizes.next().filter(|_| !bytes.is_empty()) {
+    for size in sizes.into_iter().cycle() {
+        if bytes.is_empty() {
+            break;
+        }
         let (space, grown) = allocated(|| decoder.space());
         heap += grown;
         assert!(!space.is_empty() && heap <= MAX_BUFFER, "{heap} bytes of heap");

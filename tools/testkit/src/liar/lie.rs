@@ -1,4 +1,4 @@
-//! Lies: messages whose fields are interesting values relative to the truth.
+//! Forged messages whose fields are close to the true values, or at their limits.
 
 use gossip_core::NodeId;
 
@@ -12,7 +12,7 @@ use crate::net::{Net, Packet, id};
 /// Number of members that the liar invents.
 const INVENTED: usize = 8;
 
-/// Number of the liar among the ids. The invented members follow.
+/// The index of the liar's id. The invented members follow.
 const LIAR: usize = 100;
 
 /// Addresses of the liar.
@@ -22,9 +22,12 @@ pub(crate) const LIARS: [u32; 2] = [100, 101];
 const UNUSED_ADDRESS: u32 = 200;
 
 /// The last epoch with which a node can start.
-const LAST: u64 = (1 << 43) - 1;
+const LAST_EPOCH: u64 = (1 << 43) - 1;
 
-/// The knowledge of the liar.
+/// The highest epoch that the wire format allows.
+const MAX_WIRE_EPOCH: u64 = (1 << 48) - 1;
+
+/// What the liar knows.
 pub(crate) struct Truth<'a> {
     pub(crate) forge: Forge,
     pub(crate) net: &'a Net,
@@ -54,7 +57,7 @@ impl Truth<'_> {
         *self.net.hosts[host].driven.node.local().address()
     }
 
-    /// Returns the claim of a member: its own, or another node's knowledge of it.
+    /// Returns a member's record, as the member itself or another node knows it.
     fn claim(&self, member: NodeId, choices: &mut Choices<'_>) -> Record {
         let observer = &self.net.hosts[choices.below(self.net.hosts.len())].driven.node;
         let mut nodes = self.net.hosts.iter().map(|host| &host.driven.node);
@@ -71,7 +74,7 @@ impl Truth<'_> {
         record
     }
 
-    /// Appends a false record.
+    /// Appends a forged record.
     fn put_record(&self, choices: &mut Choices<'_>, max_meta: usize, out: &mut Vec<u8>) {
         let mut record = self.claim(self.member(choices), choices);
         let truth = record.point;
@@ -81,16 +84,13 @@ impl Truth<'_> {
         record.point = point(truth, choices);
         record.phase = choices.pick(&[UP, UP, 1, LEFT]);
         record.versions = choices.pick(&[[0, 0], [0, 0], [1, 9], [9, 1]]);
-        record.address = match choices.below(2) {
-            0 => record.address,
-            _ => self.address(choices),
-        };
+        if choices.below(2) != 0 {
+            record.address = self.address(choices);
+        }
         let lengths = [0, 0, 8, 48, 100, 200, 400];
-        match choices.below(lengths.len() + 2) {
-            choice if choice < lengths.len() => {
-                record.meta = vec![choice as u8; lengths[choice].min(max_meta)];
-            }
-            _ => {}
+        let choice = choices.below(lengths.len() + 2);
+        if choice < lengths.len() {
+            record.meta = vec![choice as u8; lengths[choice].min(max_meta)];
         }
         if choices.below(2) == 0 {
             let point = match choices.below(3) {
@@ -153,7 +153,7 @@ impl Truth<'_> {
         self.forge.datagram(self.short(choices), &bytes)
     }
 
-    /// Returns a datagram of one to four lies.
+    /// Returns a datagram with one to four forged messages.
     pub(crate) fn compose(&self, choices: &mut Choices<'_>, max_meta: usize) -> Vec<u8> {
         let sender = self.short(choices);
         let mut messages = Vec::new();
@@ -163,7 +163,7 @@ impl Truth<'_> {
         self.forge.datagram(sender, &messages)
     }
 
-    /// Appends a lie. Every second is a record.
+    /// Appends a forged message. Half of them are records.
     fn put(&self, choices: &mut Choices<'_>, max_meta: usize, out: &mut Vec<u8>) {
         let kinds = [
             kind::PADDING,
@@ -264,11 +264,19 @@ impl Truth<'_> {
 /// Chooses an incarnation close to the true one, or at a limit.
 fn point(truth: Point, choices: &mut Choices<'_>) -> Point {
     let Point { epoch, nonce, number } = truth;
-    let epochs = [epoch, epoch, epoch + 1, epoch.saturating_sub(1), LAST, LAST + 1, (1 << 48) - 1];
+    let epochs = [
+        epoch,
+        epoch,
+        epoch + 1,
+        epoch.saturating_sub(1),
+        LAST_EPOCH,
+        LAST_EPOCH + 1,
+        MAX_WIRE_EPOCH,
+    ];
     let nonces = [nonce, nonce, 0, u32::MAX];
     let numbers = [number, number.saturating_add(1), number.saturating_sub(1), u32::MAX];
     Point {
-        epoch: choices.pick(&epochs).min((1 << 48) - 1),
+        epoch: choices.pick(&epochs).min(MAX_WIRE_EPOCH),
         nonce: choices.pick(&nonces),
         number: choices.pick(&numbers),
     }

@@ -1,5 +1,5 @@
-//! A fuzz target with a liar among honest nodes. The liar knows everything that a member can know.
-//! When it falls silent the honest nodes must agree again, whatever it said.
+//! A fuzz target with a malicious member (the liar) among honest nodes. It knows everything that a member can know.
+//! Once it goes silent, the honest nodes must converge, whatever it has sent.
 
 mod lie;
 
@@ -16,24 +16,24 @@ use lie::{LIARS, Truth};
 /// Number of datagrams that the liar remembers.
 const MAX_REMEMBERED: usize = 32;
 
-/// Time within which the honest nodes must agree after the last lie.
+/// Time after the last forged packet within which the honest nodes must converge.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(1_200);
 
-/// Number of bytes of an input that suffice indefinitelyy run.
+/// An input length that is enough for every run.
 pub const ENOUGH: usize = 1 << 15;
 
 /// The end of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// The honest nodes agree, after this time of silence.
+    /// The honest nodes converged this long after the liar went silent.
     Agreement(Duration),
-    /// The honest nodes never agreed.
+    /// The honest nodes did not converge.
     Disagreement(String),
     /// An honest node has stopped.
     Silence(usize),
 }
 
-/// Runs the target. Returns the end of the run, and the counters of the nodes.
+/// Runs the target. Returns the outcome, and the counters of the nodes.
 pub fn liar(input: &[u8]) -> (Outcome, Vec<Stats>) {
     let mut choices = Choices(input);
     let mut run = Run::new(&mut choices);
@@ -73,7 +73,9 @@ impl Run {
             seen: Vec::new(),
             max_meta,
         };
-        (0..hosts).for_each(|host| run.join_host(host));
+        for host in 0..hosts {
+            run.join_host(host);
+        }
         run.run_for(Duration::from_secs(3), None);
         run
     }
@@ -89,7 +91,7 @@ impl Run {
         Truth { forge: self.forge, net: &self.net, seen: &self.seen }
     }
 
-    /// Lets time pass, something happen, and the liar lie.
+    /// Lets time pass, sometimes lets an honest host act, and then sends one forged packet.
     fn round(&mut self, choices: &mut Choices<'_>) {
         let millis = choices.pick(&[0, 1, 20, 100, 500, 1_000, 2_000, 4_000]);
         let answers = choices.below(2) == 0;
@@ -112,7 +114,7 @@ impl Run {
         }
     }
 
-    /// Lets time pass. The liar remembers datagrams. Given choices, it answers at its addresses.
+    /// Lets time pass while the liar records datagrams. If it has choices, it also responds at its addresses.
     fn run_for(&mut self, time: Duration, mut answers: Option<&mut Choices<'_>>) {
         let end = self.net.now + time;
         while self.net.next(true).is_some_and(|next| next <= end) {
@@ -143,7 +145,7 @@ impl Run {
         }
     }
 
-    /// Acknowledges a ping.
+    /// Acks a ping.
     fn answer(&mut self, packet: &Packet) {
         let Some((_, ping)) = messages(&packet.bytes).find(|(kind, _)| *kind == kind::PING) else {
             return;
@@ -156,7 +158,7 @@ impl Run {
         self.net.send(packet.to, packet.from, bytes);
     }
 
-    /// Lets an honest host do something. Two always stay.
+    /// Lets an honest host act. At least two always keep running.
     fn act_honestly(&mut self, choices: &mut Choices<'_>) {
         let host = choices.below(self.net.hosts.len());
         let running = self.running();
@@ -182,7 +184,7 @@ impl Run {
         }
     }
 
-    /// Returns the hosts that are to agree.
+    /// Returns the hosts that must converge.
     fn running(&self) -> Vec<usize> {
         let hosts = 0..self.net.hosts.len();
         hosts.filter(|host| self.net.hosts[*host].up && !self.leavers.contains(host)).collect()
@@ -209,15 +211,17 @@ impl Run {
         }
     }
 
-    /// Returns the first difference between the tables of the running hosts and the truth.
+    /// Returns the first error in the member lists of the running hosts.
     fn difference(&self, running: &[usize]) -> Option<String> {
         let mut fingerprints = Vec::new();
         for &host in running {
             let node = &self.net.hosts[host].driven.node;
-            let lives = |of: NodeId| running.iter().any(|&host| id(host) == of);
+            let is_running = |of: NodeId| running.iter().any(|&host| id(host) == of);
             let listed = |member: &&Member<u32>| member.status().is_live();
-            if let Some(ghost) = node.members().filter(listed).find(|member| !lives(member.id())) {
-                return Some(format!("host {host} lists a dead member: {}", describe(ghost)));
+            if let Some(stale) =
+                node.members().filter(listed).find(|member| !is_running(member.id()))
+            {
+                return Some(format!("host {host} lists a dead member: {}", describe(stale)));
             }
             for &other in running {
                 let own = self.net.hosts[other].driven.node.local();

@@ -3,7 +3,7 @@
 use gossip_core::NodeId;
 use sha2::{Digest, Sha256};
 
-use crate::forge::{put_bytes, put_message, put_varint};
+use crate::forge::{pack_flags, put_bytes, put_message, put_varint};
 
 /// The kinds of messages.
 pub mod kind {
@@ -28,8 +28,8 @@ pub const NEEDS: u8 = 4;
 /// The flag of a leaf in its [`nat_info`].
 pub const LEAF: u8 = 1;
 
-/// The level of a copy without a duty.
-pub const NO_DUTY: u8 = 32;
+/// The level of a copy that its receiver need not forward.
+pub const NO_FORWARDING: u8 = 32;
 
 const TOPIC: [u8; 4] = [1, 0, 0, 0];
 
@@ -50,7 +50,9 @@ impl Body {
     }
 
     pub fn varints(mut self, numbers: impl IntoIterator<Item = u64>) -> Self {
-        numbers.into_iter().for_each(|number| put_varint(&mut self.0, number));
+        for number in numbers {
+            put_varint(&mut self.0, number);
+        }
         self
     }
 
@@ -73,10 +75,11 @@ pub fn ping(from: u64, interest: u8, is_walk: bool, filled: u64) -> Vec<u8> {
 
 pub fn ack(from: u64, echo: Token, interest: u8, is_walk: bool, asks: bool) -> Vec<u8> {
     let body = Body::default().name(from).raw(echo).raw([interest, is_walk.into(), asks.into()]);
-    if asks { body.raw(Token::default()) } else { body }.message(kind::ACK)
+    let body = if asks { body.raw(Token::default()) } else { body };
+    body.message(kind::ACK)
 }
 
-/// Returns the tail of a ping or an ack. Its cookie is its fingerprint as well.
+/// Returns the NAT info at the end of a ping or an ack. Its cookie doubles as its fingerprint.
 pub fn nat_info(flags: u8, cookie: u8) -> [u8; 7] {
     [flags, cookie, 0, cookie, 0, 0, 0]
 }
@@ -105,22 +108,22 @@ pub fn ask(origin: u64, first: u64, count: u16) -> Vec<u8> {
     Body::default().bytes(&item.0).message(kind::ASK)
 }
 
-/// Returns the token that a member's message wants repeated.
+/// Returns the token that a member's message expects to be echoed.
 pub fn token((kind, body): (u8, &[u8])) -> Option<Token> {
-    let place = match kind {
+    let offset = match kind {
         kind::COPY => 0,
         kind::PING => 8,
         kind::ACK => 19,
         _ => return None,
     };
-    body[place..].first_chunk().copied()
+    body[offset..].first_chunk().copied()
 }
 
 /// The origin that a copy claims.
 #[derive(Clone, Debug)]
 pub struct Author {
     pub id: NodeId,
-    pub life: u32,
+    pub generation: u32,
     pub credentials: Vec<u8>,
     /// The key that signs its copies.
     pub key: Option<ed25519_dalek::SigningKey>,
@@ -128,22 +131,23 @@ pub struct Author {
 
 impl Author {
     pub fn open(number: u8) -> Self {
-        Self { id: NodeId([number; 16]), life: 0, credentials: Vec::new(), key: None }
+        Self { id: NodeId([number; 16]), generation: 0, credentials: Vec::new(), key: None }
     }
 
     pub fn name(&self) -> u64 {
-        let text = Body::default().raw("gossip name").raw(self.id.0).raw(self.life.to_le_bytes());
+        let text =
+            Body::default().raw("gossip name").raw(self.id.0).raw(self.generation.to_le_bytes());
         let hash = Sha256::digest(text.raw(&self.credentials).0);
         u64::from_le_bytes(*hash.first_chunk().unwrap()).rotate_left(32)
     }
 }
 
-/// A copy, which may be implausible.
+/// One copy of a message, whose fields may be out of range.
 #[derive(Clone, Copy, Debug)]
 pub struct MessageCopy<'a> {
     pub author: &'a Author,
     pub origin: u64,
-    /// The level of the duty, if it is pushed.
+    /// The level from which the receiver must forward it, if it is pushed.
     pub level: Option<u8>,
     pub sequence: u64,
     pub predecessor: u64,
@@ -158,12 +162,12 @@ pub struct MessageCopy<'a> {
 }
 
 impl<'a> MessageCopy<'a> {
-    /// Returns an ordered message without a duty, whose origin still has all earlier ones.
+    /// Returns an ordered message that need not be forwarded, and whose origin still retains all earlier ones.
     pub fn new(author: &'a Author, sequence: u64) -> Self {
         Self {
             author,
             origin: author.name(),
-            level: Some(NO_DUTY),
+            level: Some(NO_FORWARDING),
             sequence,
             predecessor: (sequence > 1).into(),
             recent: sequence.saturating_sub(1),
@@ -178,25 +182,25 @@ impl<'a> MessageCopy<'a> {
 
     pub fn message(&self) -> Vec<u8> {
         let body = Body::default().raw(Token::default()).raw([self.level.unwrap_or(0)]);
-        let body = body.raw(self.author.id.0).raw(self.author.life.to_le_bytes());
-        body.bytes(&self.author.credentials).raw(self.with(self.payload)).message(kind::COPY)
+        let body = body.raw(self.author.id.0).raw(self.author.generation.to_le_bytes());
+        body.bytes(&self.author.credentials).raw(self.encode_with(self.payload)).message(kind::COPY)
     }
 
-    /// Returns the head whose last message this is, with an old number that is dropped, its surplus and its age.
+    /// Returns a head for this message. `old` is the sequence number, surplus and age of the last dropped one.
     pub fn head(&self, old: [u64; 3]) -> Vec<u8> {
-        let Author { id, life, credentials, key } = self.author;
-        let proof = key.as_ref().map(|_| self.with(&Sha256::digest(self.payload)));
+        let Author { id, generation, credentials, key } = self.author;
+        let proof = key.as_ref().map(|_| self.encode_with(&Sha256::digest(self.payload)));
         let surplus = self.surplus.map_or(0, |[total, _]| total);
-        let body = Body::default().raw([2]).raw(id.0).raw([0]).raw(life.to_le_bytes());
+        let body = Body::default().raw([2]).raw(id.0).raw([0]).raw(generation.to_le_bytes());
         let body = body.bytes(credentials).varints([self.sequence, surplus, self.age.into()]);
         body.varints(old).raw([1]).bytes(&proof.unwrap_or_default()).message(kind::HEADS)
     }
 
-    /// Returns the fields of the copy and its signature, with some bytes as its payload.
-    fn with(&self, payload: &[u8]) -> Vec<u8> {
+    /// Returns the fields and the signature of the copy, with these bytes in place of its payload.
+    fn encode_with(&self, payload: &[u8]) -> Vec<u8> {
         let flags = [self.is_ordered, self.fragment.is_some(), self.level.is_some()];
         let body = Body::default()
-            .raw([(0..).zip(flags).map(|(bit, set)| u8::from(set) << bit).sum()])
+            .raw([pack_flags(&flags)])
             .name(self.origin)
             .varints([self.sequence, self.predecessor, self.recent, self.age.into()])
             .raw([self.hops])

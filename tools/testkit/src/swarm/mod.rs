@@ -18,7 +18,7 @@ const SWARM: &str = "test";
 /// Number of peers in one subtree: six, and 24 guests.
 pub const PER_SUBTREE: usize = 30;
 
-/// Number of datagrams at one instant beyond which members answer each other indefinitely.
+/// Number of datagrams at one instant that counts as an infinite exchange.
 const STORM_THRESHOLD: usize = 100_000;
 
 #[derive(Clone, Debug)]
@@ -28,7 +28,7 @@ pub struct Packet {
     pub bytes: Vec<u8>,
 }
 
-/// The name and the address under which a test talks to members.
+/// The name and the address that a test uses to talk to members.
 #[derive(Clone, Copy, Debug)]
 pub struct FakePeer {
     pub name: u64,
@@ -40,7 +40,7 @@ pub struct Net {
     pub security: Security,
     /// The members, by address.
     pub members: Vec<Swarm<u32>>,
-    /// The datagrams on their way to members.
+    /// The datagrams in flight to members.
     pub packets: VecDeque<Packet>,
     /// The datagrams to all other addresses.
     pub outside: Vec<Packet>,
@@ -58,17 +58,16 @@ impl Net {
         let now = Instant::ORIGIN;
         let member = |number| Swarm::new(now, security.local(number), config.clone(), [number; 32]);
         let members = (0..count).map(|number| member(number).unwrap()).collect();
-        let (packets, outside, events, blackholed, loss_pattern, forged) = Default::default();
         let mut net = Self {
             now,
             security,
             members,
-            packets,
-            outside,
-            events,
-            blackholed,
-            loss_pattern,
-            forged,
+            packets: VecDeque::new(),
+            outside: Vec::new(),
+            events: Vec::new(),
+            blackholed: 0,
+            loss_pattern: 0,
+            forged: 0,
         };
         for member in 0..count.into() {
             net.call(member, |swarm, now| swarm.set_seeds(now, [0]));
@@ -90,7 +89,7 @@ impl Net {
         let result = call(swarm, self.now);
         let mut buf = [0; 2_048];
         while let Some(transmit) = swarm.poll_transmit(self.now, &mut buf) {
-            assert!(!was_stopped, "a member sends after its end");
+            assert!(!was_stopped, "a member sends after it has stopped");
             assert!(transmit.bytes.len() <= swarm.config().datagram_budget);
             let packet =
                 Packet { from: member as u32, to: transmit.to, bytes: transmit.bytes.into() };
@@ -101,7 +100,7 @@ impl Net {
             }
         }
         while let Some(event) = swarm.poll_event() {
-            assert!(!was_stopped, "a member reports after its end: {event}");
+            assert!(!was_stopped, "a member reports after it has stopped: {event}");
             self.events.push((member, event));
         }
         assert_eq!(swarm.poll_timeout().is_none(), swarm.is_stopped());
@@ -124,14 +123,19 @@ impl Net {
         if self.loss_pattern & 1 == 0 && self.blackholed.unbounded_shr(packet.to) & 1 == 0 {
             let result = self.receive(packet);
             let is_read = matches!(result, Ok(()) | Err(Reject::Stopped | Reject::Replayed));
-            assert!(is_read, "a member refuses the datagram of another: {result:?}");
+            assert!(is_read, "a member rejects a genuine datagram: {result:?}");
         }
         true
     }
 
-    /// Delivers all datagrams, and the answers to them.
+    /// Delivers all datagrams, and the responses to them.
     pub fn deliver_all(&mut self) {
-        assert!((0..STORM_THRESHOLD).any(|_| !self.step()), "the members never fall silent");
+        for _ in 0..STORM_THRESHOLD {
+            if !self.step() {
+                return;
+            }
+        }
+        panic!("the members never go silent");
     }
 
     pub fn wake(&mut self, member: usize) {
@@ -140,7 +144,7 @@ impl Net {
         assert!(deadline.is_none_or(|at| at > self.now), "the deadline is not in the future");
     }
 
-    /// Lets time pass, in which datagrams take none.
+    /// Lets time pass. Datagrams have no latency.
     pub fn run_for(&mut self, time: Duration) {
         let end = self.now + time;
         loop {
@@ -172,27 +176,21 @@ impl Net {
         self.receive(packet)
     }
 
-    /// Goes through the handshake. Returns whether the fake peer is a peer of the member then.
+    /// Performs the handshake. Returns whether the member has accepted the fake peer.
     pub fn handshake(&mut self, fake_peer: FakePeer, member: usize) -> bool {
         self.handshake_with(fake_peer, member, &[])
     }
 
-    /// Does as [`handshake`](Self::handshake), with a tail behind the ping and the ack.
+    /// Like [`handshake`](Self::handshake), but appends `tail` to the ping and the ack.
     pub fn handshake_with(&mut self, fake_peer: FakePeer, member: usize, tail: &[u8]) -> bool {
         let before = self.outside.len();
-        let _ = self.inject(
-            fake_peer,
-            member,
-            &with_tail(&ping(fake_peer.name, NEEDS, false, u64::MAX), tail),
-        );
+        let request = with_tail(&ping(fake_peer.name, NEEDS, false, u64::MAX), tail);
+        let _ = self.inject(fake_peer, member, &request);
         let answer =
             self.outside.get(before).map(|packet| self.security.unseal(packet.bytes.clone()));
         if let Some(echo) = answer.and_then(|answer| messages(&answer).find_map(token)) {
-            let _ = self.inject(
-                fake_peer,
-                member,
-                &with_tail(&ack(fake_peer.name, echo, NEEDS, false, false), tail),
-            );
+            let response = with_tail(&ack(fake_peer.name, echo, NEEDS, false, false), tail);
+            let _ = self.inject(fake_peer, member, &response);
         }
         self.members[member].contacts().any(|contact| *contact.address() == fake_peer.address)
     }
@@ -203,7 +201,7 @@ fn check_peers(swarm: &Swarm<u32>) {
     let (names, mut addresses): (Vec<u64>, Vec<u32>) =
         swarm.contacts().map(|contact| (contact.position(), *contact.address())).unzip();
     addresses.sort_unstable();
-    assert!(addresses.is_sorted_by(u32::lt), "two contacts have one address");
+    assert!(addresses.is_sorted_by(u32::lt), "two peers share an address");
     assert!(names.is_sorted_by(u64::lt) && !names.contains(&swarm.position()));
     let common_digits = |one: u64, other: u64| (one ^ other).leading_zeros() / 2;
     let (leaves, tree): (Vec<_>, Vec<_>) = swarm.contacts().partition(|contact| contact.is_leaf());
@@ -211,5 +209,5 @@ fn check_peers(swarm: &Swarm<u32>) {
     let names: Vec<u64> = tree.iter().map(|contact| contact.position()).collect();
     let mut subtrees = names
         .chunk_by(|one, other| common_digits(*one, *other) > common_digits(*one, swarm.position()));
-    assert!(subtrees.all(|subtree| subtree.len() <= PER_SUBTREE), "too many contacts");
+    assert!(subtrees.all(|subtree| subtree.len() <= PER_SUBTREE), "too many peers in a subtree");
 }

@@ -1,5 +1,5 @@
-//! Strangers and a peer that flood a member of a swarm: memory stays within its bounds, refusals are counted, and
-//! honest messages arrive afterwards.
+//! Floods against a swarm member, from unknown senders and from a peer. Memory stays bounded, rejections are counted,
+//! and honest messages arrive afterwards.
 
 use std::time::Duration;
 
@@ -42,8 +42,8 @@ fn net() -> Net {
     net_of(Security::default(), &config())
 }
 
-fn author(life: u64) -> Author {
-    Author { life: life as u32, ..Author::open(100) }
+fn author(generation: u64) -> Author {
+    Author { generation: generation as u32, ..Author::open(100) }
 }
 
 /// Returns one of many fake peers, spread over all names.
@@ -72,29 +72,29 @@ fn check(mut net: Net, max: usize) -> Stats {
     net.events.clear();
     net.call(1, |swarm, now| swarm.publish(now, b"honest", Order::Fifo)).unwrap();
     net.run_for(Duration::from_millis(5));
-    let heard = net.events.iter().filter(|event| {
+    let received = net.events.iter().filter(|event| {
         matches!(event, (0, Event::Message(message) | Event::Pending { message, .. })
             if message.payload == b"honest")
     });
-    assert_eq!(heard.count(), 1);
+    assert_eq!(received.count(), 1);
     stats
 }
 
 #[test]
-fn strangers_take_no_memory_and_get_little() {
+fn unknown_senders_use_no_memory_and_obey_the_amplification_limit() {
     let _guard = lock_heap();
     let mut net = net();
     for number in 0..3_000 {
-        let stranger = fake_peer(number);
+        let sender = fake_peer(number);
         let message = match number % 6 {
-            0 => ping(stranger.name, NEEDS, true, 0),
-            1 => ack(stranger.name, number.to_le_bytes(), NEEDS, true, true),
-            2 => peer(kind::REFERRAL, number, stranger.address),
+            0 => ping(sender.name, NEEDS, true, 0),
+            1 => ack(sender.name, number.to_le_bytes(), NEEDS, true, true),
+            2 => peer(kind::REFERRAL, number, sender.address),
             3 => have(0, number, 1, 1, 0),
             4 => ask(number, 1, 100),
             _ => MessageCopy::new(&author(number), 1).message(),
         };
-        let packet = net.packet(stranger, 0, &message);
+        let packet = net.packet(sender, 0, &message);
         let allowed = if number % 6 == 0 { 3 * packet.bytes.len() } else { 0 };
         net.receive(packet).unwrap();
         assert!(net.outside.drain(..).map(|packet| packet.bytes.len()).sum::<usize>() <= allowed);
@@ -103,7 +103,7 @@ fn strangers_take_no_memory_and_get_little() {
 }
 
 #[test]
-fn guests_fill_their_subtrees_and_displace_nobody() {
+fn guest_peers_are_limited_per_subtree_and_in_total() {
     let _guard = lock_heap();
     let mut net = net();
     let own = net.members[0].position();
@@ -120,7 +120,7 @@ fn guests_fill_their_subtrees_and_displace_nobody() {
 
 /// A hub accepts at most `max_leaves` leaves, and they displace none of its other peers.
 #[test]
-fn leaves_fill_their_room_and_displace_nobody() {
+fn hub_accepts_at_most_max_leaves() {
     let _guard = lock_heap();
     let mut net = net_of(Security::default(), &config().with(|config| config.max_leaves = 200));
     let taken =
@@ -131,7 +131,7 @@ fn leaves_fill_their_room_and_displace_nobody() {
 
 /// A peer moves to another address only with its 32-bit cookie and a reply from that address.
 #[test]
-fn only_its_cookie_moves_a_peer() {
+fn peer_changes_its_address_only_with_its_cookie() {
     let _guard = lock_heap();
     let mut net = net();
     let [here, there] = [1, 2].map(|it| FakePeer { name: 9, ..fake_peer(it) });
@@ -144,7 +144,7 @@ fn only_its_cookie_moves_a_peer() {
 }
 
 #[test]
-fn false_addresses_drive_no_member_out_of_the_tree() {
+fn forged_nat_info_does_not_turn_a_member_into_a_leaf() {
     let _guard = lock_heap();
     let mut net = Net::joined(5, Security::default(), &config());
     let own = net.members[0].position();
@@ -153,7 +153,7 @@ fn false_addresses_drive_no_member_out_of_the_tree() {
         let liar = FakePeer { name: own ^ 1 << number, ..fake_peer(number) };
         let tail = |seen| nat_info(LEAF * (number % 2) as u8, seen);
         assert!(net.handshake_with(liar, 0, &tail(number as u8)));
-        // An attempt fails just after the liar has made the member doubt all peers.
+        // A connection attempt fails just after the liar has made the member recheck all its peers.
         let _ = net.inject(liar, 0, &peer(kind::REFERRAL, !own ^ number, 5_000 + number as u32));
         net.run_for(Duration::from_millis(50));
         net.inject(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &tail(200))).unwrap();
@@ -164,7 +164,7 @@ fn false_addresses_drive_no_member_out_of_the_tree() {
 }
 
 #[test]
-fn false_moves_save_no_dead_peer() {
+fn forged_address_changes_do_not_keep_a_dead_peer_alive() {
     let _guard = lock_heap();
     let mut net = net();
     let liar = fake_peer(1);
@@ -179,7 +179,7 @@ fn false_moves_save_no_dead_peer() {
 }
 
 #[test]
-fn rights_end_with_a_refusal_in_the_same_datagram() {
+fn copy_after_a_peering_refusal_in_the_same_datagram_is_ignored() {
     let _guard = lock_heap();
     let mut net = net();
     let messages = [ping(LIAR.name, 0, false, u64::MAX), MessageCopy::new(&author(0), 1).message()];
@@ -189,7 +189,7 @@ fn rights_end_with_a_refusal_in_the_same_datagram() {
 
 /// After its first half minute, a leaf keeps the hubs that answer, whatever names other hubs choose.
 #[test]
-fn strangers_displace_no_hub_of_a_leaf() {
+fn new_hubs_do_not_displace_the_hubs_of_a_leaf() {
     let _guard = lock_heap();
     let mut net = Net::joined(1, Security::default(), &config());
     let hubs = [1, 2, 3].map(fake_peer);
@@ -210,7 +210,7 @@ fn strangers_displace_no_hub_of_a_leaf() {
 }
 
 #[test]
-fn referrals_bring_few_pings() {
+fn flood_of_referrals_causes_few_pings() {
     let _guard = lock_heap();
     let mut net = net();
     let own = net.members[0].position();
@@ -226,7 +226,7 @@ fn referrals_bring_few_pings() {
 }
 
 #[test]
-fn names_of_unknown_origins_are_bounded() {
+fn announcements_of_unknown_origins_are_bounded() {
     let _guard = lock_heap();
     let mut net = net();
     flood(&mut net, 8_000, |number| have(0, number, 1 << 62, 1, 0));
@@ -242,7 +242,7 @@ fn heads_are_bounded() {
 }
 
 #[test]
-fn origins_displace_each_other() {
+fn new_origins_evict_old_ones() {
     let _guard = lock_heap();
     let mut net = net();
     flood(&mut net, 2_000, |number| MessageCopy::new(&author(number), 2).message());
@@ -260,7 +260,7 @@ fn holes_are_bounded() {
 }
 
 #[test]
-fn holes_give_back_their_room() {
+fn expired_holes_free_their_memory() {
     let _guard = lock_heap();
     let mut net = net();
     for author in (0..32).map(author) {
@@ -273,7 +273,7 @@ fn holes_give_back_their_room() {
         net.call(1, |swarm, now| swarm.publish(now, b"tick", Order::Fifo)).unwrap();
         net.run_for(Duration::from_secs(20));
     }
-    // The queues of a busy member keep their room. The holes of one origin took 40 kB.
+    // The queues of a busy member keep their capacity. The holes of one origin take 40 kB.
     check(net, FULL);
 }
 
@@ -312,7 +312,7 @@ fn fragments_stay_within_the_window() {
 }
 
 #[test]
-fn unjudged_messages_stay_within_the_window() {
+fn unvalidated_messages_stay_within_the_window() {
     let _guard = lock_heap();
     let mut net = net_of(Security::default(), &config().with(|config| config.judge = true));
     flood(&mut net, 1_000, |number| {
@@ -324,7 +324,7 @@ fn unjudged_messages_stay_within_the_window() {
 }
 
 #[test]
-fn duties_without_receipts_are_bounded() {
+fn unacked_forwarded_copies_are_bounded() {
     let _guard = lock_heap();
     let mut net = net();
     let own = net.members[0].position();
@@ -351,7 +351,7 @@ fn fragments_around_a_lost_number_stay_within_the_window() {
 }
 
 #[test]
-fn order_outlasts_an_unordered_payload_that_a_flood_evicts() {
+fn order_holds_after_a_flood_evicts_an_unordered_payload() {
     let _guard = lock_heap();
     let mut net = net();
     let first = author(0);
@@ -390,12 +390,12 @@ fn unordered_messages_behind_a_hole_are_bounded() {
 }
 
 #[test]
-fn unordered_messages_that_wait_for_themselves_are_bounded() {
+fn unordered_messages_with_cyclic_predecessors_are_bounded() {
     let _guard = lock_heap();
     let mut net = net();
     let author = author(0);
     flood(&mut net, 6_000, |number| {
-        // The second fragment comes first, and calls the first one the message before.
+        // The second fragment comes first, and names the first one as its predecessor.
         let index = number % 2;
         let copy = MessageCopy::new(&author, number + 2 * index - 1);
         MessageCopy { is_ordered: false, fragment: Some([index, index, 2]), ..copy }.message()
@@ -404,7 +404,7 @@ fn unordered_messages_that_wait_for_themselves_are_bounded() {
 }
 
 #[test]
-fn origins_give_back_the_room_of_what_has_waited() {
+fn reorder_buffers_free_their_memory() {
     let _guard = lock_heap();
     let mut net = net();
     for author in (0..40).map(author) {
@@ -415,18 +415,18 @@ fn origins_give_back_the_room_of_what_has_waited() {
 }
 
 #[test]
-fn additions_to_a_whole_message_make_no_holes() {
+fn extra_fragments_for_a_complete_message_create_no_holes() {
     let _guard = lock_heap();
     let mut net = net_of(Security::default(), &config().with(|it| it.judge = true));
     let author = author(0);
     flood(&mut net, 1, |_| MessageCopy::new(&author, 1).message());
     flood(&mut net, 5_000, |number| {
-        // A number right behind those that are said to be gone always finds room.
-        let says = MessageCopy {
+        // A sequence number right after those that are claimed to have expired is always accepted.
+        let claim = MessageCopy {
             recent: (1 << 30) - 2 * number,
             ..fragment(&author, (1 << 30) + number, 1)
         };
-        [says, fragment(&author, 3 * number, 1)]
+        [claim, fragment(&author, 3 * number, 1)]
             .map(|copy| MessageCopy { payload: &[], ..copy }.message())
             .concat()
     });
@@ -434,7 +434,7 @@ fn additions_to_a_whole_message_make_no_holes() {
 }
 
 #[test]
-fn long_line_expires_about_as_fast_as_it_came() {
+fn long_backlog_expires_about_as_fast_as_it_arrived() {
     let _guard = lock_heap();
     let mut net = net_of(Security::default(), &Config::default());
     let author = author(0);
@@ -442,10 +442,10 @@ fn long_line_expires_about_as_fast_as_it_came() {
     flood(&mut net, 10_000, |number| {
         MessageCopy { fragment: Some([0, 0, 2]), ..MessageCopy::new(&author, number) }.message()
     });
-    let came = start.elapsed();
+    let arrival_time = start.elapsed();
     net.events.clear();
     net.now = net.now + Config::default().broadcast.window;
     net.wake(0);
     assert_eq!(net.events.len(), 10_000);
-    assert!(start.elapsed() < 50 * came, "{:?} after {came:?}", start.elapsed());
+    assert!(start.elapsed() < 50 * arrival_time, "{:?} after {arrival_time:?}", start.elapsed());
 }

@@ -1,4 +1,4 @@
-//! All that the nodes published and reported, and what must hold of it.
+//! Everything that the nodes published and reported, and the invariants of that history.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,12 +7,15 @@ use gossip_core::{Instant, Stats, TopicEvent};
 
 use super::{HOSTS, Outcome, TOPICS, host_with, number_of};
 
+/// Payloads above this length cannot fit into one of the run's datagrams.
+const LARGE_PAYLOAD: usize = 400;
+
 /// A message that a host published.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Message {
     pub(super) host: usize,
     /// The number of the host's generation.
-    pub(super) life: usize,
+    pub(super) generation: usize,
     pub(super) topic: usize,
     pub(super) ordered: bool,
     pub(super) sequence: u64,
@@ -24,16 +27,16 @@ pub(super) struct Message {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Host {
     /// The number of generations that have begun.
-    pub(super) lives: usize,
+    pub(super) generations: usize,
     started: Instant,
-    /// Since when the host subscribes to each topic without a break.
+    /// When the current subscription to each topic began.
     subscribed: [Option<Instant>; TOPICS],
-    /// The numbers of reported messages.
+    /// The indices of the reported messages.
     reported: BTreeSet<usize>,
     /// The last sequence number of ordered messages, by origin, its generation, and topic.
     last: BTreeMap<(usize, usize, usize), u64>,
     gaps: Vec<Gap>,
-    /// By topic: the number of messages that were published before its last gap from 0 to 0.
+    /// For each topic, the number of messages that were published before the host's last gap from 0 to 0.
     forgotten: [usize; TOPICS],
 }
 
@@ -79,8 +82,8 @@ impl History {
 
     /// Begins a generation of a host.
     pub(super) fn begin(&mut self, host: usize, now: Instant) {
-        let lives = self.hosts[host].lives + 1;
-        self.hosts[host] = Host { lives, started: now, ..Host::default() };
+        let generations = self.hosts[host].generations + 1;
+        self.hosts[host] = Host { generations, started: now, ..Host::default() };
     }
 
     pub(super) fn subscribe(&mut self, host: usize, topic: usize, now: Instant) {
@@ -91,21 +94,21 @@ impl History {
         self.hosts[host].subscribed[topic] = None;
     }
 
-    /// Enters an event, and checks that it is true. A host that `remembers` reports nothing twice, and
-    /// keeps the order.
+    /// Records an event, and checks that it matches what was published. A host that `remembers` all origins must also
+    /// report each message at most once, and in order.
     pub(super) fn record(&mut self, host: usize, event: &TopicEvent, remembers: bool) {
         match *event {
             TopicEvent::Published { topic, origin, sequence, ref payload, .. } => {
                 let number = self.number(payload);
                 let message = self.messages[number];
-                let told = (host_with(origin), number_of(topic), sequence);
+                let logged = (host_with(origin), number_of(topic), sequence);
                 assert_eq!(
-                    told,
+                    logged,
                     (message.host, message.topic, message.sequence),
                     "message {number}"
                 );
                 self.reported += 1;
-                self.large += usize::from(message.len > 400);
+                self.large += usize::from(message.len > LARGE_PAYLOAD);
                 if remembers {
                     self.record_message(host, number, message);
                 }
@@ -127,16 +130,16 @@ impl History {
     }
 
     fn record_message(&mut self, host: usize, number: usize, message: Message) {
-        let Message { host: origin, life, topic, sequence, ordered, .. } = message;
-        let is_first_life = self.hosts[origin].lives == 1;
+        let Message { host: origin, generation, topic, sequence, ordered, .. } = message;
+        let is_first_generation = self.hosts[origin].generations == 1;
         let Host { reported, last, gaps, .. } = &mut self.hosts[host];
         assert!(reported.insert(number), "host {host} reports {message:?} twice");
         if ordered {
-            let last = last.entry((origin, life, topic)).or_default();
+            let last = last.entry((origin, generation, topic)).or_default();
             assert!(*last < sequence, "host {host} reports {message:?} after {last}");
             *last = sequence;
         }
-        if is_first_life {
+        if is_first_generation {
             let mut gaps = gaps.iter().filter(|gap| (gap.origin, gap.topic) == (origin, topic));
             let gap = gaps.find(|gap| gap.contains(sequence));
             assert!(gap.is_none(), "host {host} reports {message:?} after {gap:?}");
@@ -147,7 +150,7 @@ impl History {
         let Gap { origin, topic, first, last } = gap;
         assert!(first <= last);
         // A gap does not say which generation it belongs to.
-        if self.hosts[origin].lives == 1 {
+        if self.hosts[origin].generations == 1 {
             let Host { reported, gaps, .. } = &self.hosts[host];
             let mut others =
                 gaps.iter().filter(|other| (other.origin, other.topic) == (origin, topic));
@@ -161,50 +164,57 @@ impl History {
         self.hosts[host].gaps.push(gap);
     }
 
-    /// Returns the number of the message with a payload.
+    /// Returns the index of the message with this payload.
     fn number(&self, bytes: &[u8]) -> usize {
         let number = bytes.first_chunk().map(|bytes| u32::from_le_bytes(*bytes) as usize);
-        let number = number.filter(|&number| number < self.messages.len()).expect("a true payload");
-        assert!(bytes == payload(number, self.messages[number].len), "message {number} is changed");
+        let number = number
+            .filter(|&number| number < self.messages.len())
+            .expect("the payload was published");
+        assert!(
+            bytes == payload(number, self.messages[number].len),
+            "message {number} is corrupted"
+        );
         number
     }
 
-    /// Checks that each host has reported each message since its start and its subscription, or a gap.
-    /// Unless `all`, a host may have met an origin when its first messages had expired.
+    /// Checks that each host has reported a message or a gap for everything published since it started and subscribed.
+    /// Unless `all` is set, a host may have learnt of an origin only after its first messages had expired.
     pub(super) fn check_complete(&self, all: bool) {
         for (number, host) in self.hosts.iter().enumerate() {
             for origin in 0..HOSTS {
                 let all = all || origin == number;
-                let met = if all { 0 } else { self.first_known(host, origin) };
+                let first_known = if all { 0 } else { self.first_known(host, origin) };
                 let due = self.messages.iter().enumerate().filter(|(_, message)| {
                     let since = host.subscribed[message.topic].map(|since| since.max(host.started));
-                    (message.host, message.life) == (origin, self.hosts[origin].lives)
+                    (message.host, message.generation) == (origin, self.hosts[origin].generations)
                         && since.is_some_and(|since| message.at > since)
-                        && message.sequence > met
+                        && message.sequence > first_known
                 });
                 for (index, message) in due {
                     let has = host.reported.contains(&index) || self.is_in_gap(host, index);
-                    assert!(has, "host {number} reports nothing of {message:?}");
+                    assert!(has, "host {number} reports no message or gap for {message:?}");
                 }
             }
         }
     }
 
-    /// Returns the first number of an origin's current generation that a host reported.
+    /// Returns the first sequence number of an origin's current generation that a host reported.
     fn first_known(&self, host: &Host, origin: usize) -> u64 {
-        let life = self.hosts[origin].lives;
+        let generation = self.hosts[origin].generations;
         let reported = host.reported.iter().map(|&number| self.messages[number]);
-        let own = reported.filter(|message| (message.host, message.life) == (origin, life));
+        let own =
+            reported.filter(|message| (message.host, message.generation) == (origin, generation));
         own.map(|message| message.sequence).min().unwrap_or(u64::MAX)
     }
 
-    /// Returns whether a gap names one of a message's numbers, or one from 0 to 0 came after it.
+    /// Returns whether a gap covers one of a message's sequence numbers, or a gap from 0 to 0 followed the message.
     fn is_in_gap(&self, host: &Host, number: usize) -> bool {
-        let Message { host: origin, life, topic, sequence, .. } = self.messages[number];
+        let Message { host: origin, generation, topic, sequence, .. } = self.messages[number];
         let later = self.messages[number + 1..].iter();
-        // The numbers of its fragments end before the next message on the topic.
-        let mut later =
-            later.filter(|other| (other.host, other.life, other.topic) == (origin, life, topic));
+        // The sequence numbers of its fragments end before the next message on the topic.
+        let mut later = later.filter(|other| {
+            (other.host, other.generation, other.topic) == (origin, generation, topic)
+        });
         let end = later.next().map_or(u64::MAX, |next| next.sequence);
         let mut gaps = host.gaps.iter().filter(|gap| (gap.origin, gap.topic) == (origin, topic));
         number < host.forgotten[topic] || gaps.any(|gap| gap.first < end && gap.last >= sequence)

@@ -1,5 +1,5 @@
-//! A fuzz target with messages to all members: a few nodes publish on some topics over a bad network,
-//! crash, restart and join late. Each node reports what is true, and the nodes fall silent in the end.
+//! A fuzz target for broadcasts: a few nodes publish on several topics over a faulty network, crash, restart and join
+//! late. Each node must report only what was published, and broadcast traffic must stop in the end.
 
 mod history;
 
@@ -18,15 +18,15 @@ use crate::net::{Loss, Net, Packet, id};
 pub(super) const HOSTS: usize = 5;
 const LATE: usize = HOSTS - 1;
 
-/// Number of topics, and of those to which every node subscribes at its start.
+/// Number of topics, and how many of them every node subscribes to at its start.
 pub(super) const TOPICS: usize = 3;
 const SUBSCRIBED: usize = 2;
 
-/// Maximum number of steps of a plan, and maximum time of all.
+/// Maximum number of steps in a plan, and their maximum total time.
 const MAX_STEPS: usize = 64;
 const MAX_TIME: Duration = Duration::from_secs(120);
 
-/// Maximum number of datagrams that the network holds back.
+/// Maximum number of datagrams that the network delays.
 const MAX_HELD: usize = 64;
 
 /// Lengths of payloads. The last ones need several datagrams.
@@ -38,10 +38,10 @@ const MAX_BURST: u8 = 32;
 /// Time within which all nodes must know each other after the last fault, in seconds.
 const CONVERGENCE_TIMEOUT: u64 = 300;
 
-/// Time after which everything is reported once the faults have ended. It is longer than any hold.
+/// Time after the last fault within which everything must be reported. It exceeds any `broadcast.hold`.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Time after the last message in which no node sends anything about it, behind the window.
+/// Time for which the nodes must send no broadcast traffic once the last message has expired.
 const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
 /// The plan of a run.
@@ -55,11 +55,11 @@ pub struct Plan {
 #[derive(Arbitrary, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Setup {
     requests: bool,
-    /// Set if the window holds few bytes.
+    /// Set if the retention window holds few bytes.
     small_window: bool,
-    /// Set if the window is short, and so is the hold.
+    /// Set if `broadcast.window` and `broadcast.hold` are short.
     short_window: bool,
-    /// Set if a node tells only two origins apart. It then forgets what it has reported.
+    /// Set if a node tracks only two origins. It then forgets what it has reported.
     few_origins: bool,
 }
 
@@ -70,9 +70,11 @@ impl Setup {
         config.datagram_budget = 400;
         config.join.reconnect_interval = Duration::from_secs(2);
         let broadcast = &mut config.broadcast;
-        (broadcast.window_bytes, broadcast.max_payload) = (128 << 10, 32 << 10);
+        broadcast.window_bytes = 128 << 10;
+        broadcast.max_payload = 32 << 10;
         if self.small_window {
-            (broadcast.window_bytes, broadcast.max_payload) = (8 << 10, 2 << 10);
+            broadcast.window_bytes = 8 << 10;
+            broadcast.max_payload = 2 << 10;
         }
         if self.short_window {
             broadcast.window = Duration::from_secs(3);
@@ -110,12 +112,12 @@ enum Step {
     Flow {
         millis: u16,
     },
-    /// The network holds a datagram back, or a copy of it.
+    /// The network delays a datagram, or a duplicate of it.
     Hold {
         index: u8,
         copy: bool,
     },
-    /// A datagram that was held back arrives.
+    /// A delayed datagram arrives.
     Arrive {
         index: u8,
     },
@@ -139,7 +141,7 @@ enum Step {
     Crash {
         host: u8,
     },
-    /// A host begins a new generation, or its first.
+    /// A host starts or restarts in a new generation.
     Restart {
         host: u8,
     },
@@ -151,7 +153,7 @@ pub struct Outcome {
     pub stats: Vec<Stats>,
     pub reported: usize,
     pub gaps: usize,
-    /// Number of payloads in several datagrams that were reported.
+    /// Number of reported payloads that needed several datagrams.
     pub large: usize,
 }
 
@@ -182,7 +184,9 @@ impl Run {
         let net = NETS.get(setup, || joined(&setup.config())).clone();
         let history = History::new(net.now);
         let mut run = Self { net, setup, history, held: Vec::new() };
-        (0..LATE).for_each(|host| run.begin(host));
+        for host in 0..LATE {
+            run.begin(host);
+        }
         run
     }
 
@@ -193,7 +197,9 @@ impl Run {
     /// Begins a generation of a host.
     fn begin(&mut self, host: usize) {
         self.history.begin(host, self.net.now);
-        (0..SUBSCRIBED).for_each(|topic| self.subscribe(host, topic));
+        for topic in 0..SUBSCRIBED {
+            self.subscribe(host, topic);
+        }
     }
 
     fn subscribe(&mut self, host: usize, topic: usize) {
@@ -256,14 +262,14 @@ impl Run {
         let payload = history::payload(number, len);
         let order = if ordered { Order::Fifo } else { Order::None };
         if let Ok(sequence) = self.node(host).publish(now, topic_of(topic), &payload, order) {
-            let life = self.history.hosts[host].lives;
-            let message = Message { host, life, topic, ordered, sequence, len, at: now };
+            let generation = self.history.hosts[host].generations;
+            let message = Message { host, generation, topic, ordered, sequence, len, at: now };
             self.history.messages.push(message);
         }
         self.net.apply(host, &Input::Timeout);
     }
 
-    /// Takes a datagram, or a copy of it, out of those in flight.
+    /// Delays a datagram in flight, or a duplicate of it.
     fn hold(&mut self, index: usize, copy: bool) {
         let index = index % self.net.packets.len().max(1);
         let packet = if copy {
@@ -289,7 +295,7 @@ impl Run {
         self.net.apply(host, &Input::Join { seeds });
     }
 
-    /// Enters the events since the last call into the history.
+    /// Adds the events since the last call to the history.
     fn record_events(&mut self) {
         for host in 0..HOSTS {
             for event in self.net.hosts[host].events.drain(..) {
@@ -315,9 +321,11 @@ impl Run {
         }
         self.net.run_until(CONVERGENCE_TIMEOUT, |net| net.all_see(HOSTS - 1));
         self.net.run_for(REPORT_TIMEOUT, true);
-        // A last message on each topic shows what is missing.
+        // A final message on each topic reveals missing ones.
         for host in 0..HOSTS {
-            (0..TOPICS).for_each(|topic| self.publish(host, topic, true, LENGTHS[0]));
+            for topic in 0..TOPICS {
+                self.publish(host, topic, true, LENGTHS[0]);
+            }
         }
         self.net.run_for(REPORT_TIMEOUT, true);
         self.record_events();
@@ -329,23 +337,25 @@ impl Run {
         self.check_silence();
     }
 
-    /// Checks that broadcasts cost nothing but the comparison of heads once the last message is old.
+    /// Checks that only the comparison of heads causes broadcast traffic once the last message has expired.
     fn check_silence(&mut self) {
-        // A message that a node learns late stays for another window.
+        // A node that receives a message late retains it for another window.
         self.net.run_for(2 * self.setup.config().broadcast.window, true);
         let sent = |net: &Net| {
             let mut sent: Vec<_> = net.nodes().map(|node| node.stats().sent.broadcast).collect();
-            sent.iter_mut().for_each(|sent| sent.heads = 0);
+            for sent in &mut sent {
+                sent.heads = 0;
+            }
             sent
         };
         let before = sent(&self.net);
         self.net.run_for(QUIET_PERIOD, true);
-        assert_eq!(sent(&self.net), before, "broadcasts of old messages");
+        assert_eq!(sent(&self.net), before, "expired messages still cause traffic");
         self.record_events();
     }
 }
 
-/// Returns a network of all hosts but the late one, which know each other.
+/// Returns a converged network of all hosts except the late one.
 fn joined(config: &Config) -> Net {
     let ids: Vec<_> = (0..HOSTS).map(id).collect();
     let mut net = Net::new(&ids, 1, config);
@@ -355,7 +365,9 @@ fn joined(config: &Config) -> Net {
         net.apply(host, &Input::Join { seeds: vec![0] });
     }
     net.run_until(60, |net| net.all_see(LATE - 1));
-    net.hosts.iter_mut().for_each(|host| host.events.clear());
+    for host in &mut net.hosts {
+        host.events.clear();
+    }
     net
 }
 
@@ -365,10 +377,10 @@ fn topic_of(number: usize) -> Topic {
 
 /// Returns the number of a topic.
 fn number_of(topic: Topic) -> usize {
-    (0..TOPICS).find(|&number| topic_of(number) == topic).expect("a topic to which hosts subscribe")
+    (0..TOPICS).find(|&number| topic_of(number) == topic).expect("the topic belongs to this run")
 }
 
-/// Returns the number of a host with an id.
+/// Returns the index of the host with this id.
 fn host_with(origin: gossip_core::NodeId) -> usize {
-    (0..HOSTS).find(|&host| id(host) == origin).expect("a host published")
+    (0..HOSTS).find(|&host| id(host) == origin).expect("the origin is a host")
 }

@@ -1,4 +1,4 @@
-//! The driver makes reliable sends to a server that damages its replies, and follows them with any bytes.
+//! The driver makes reliable sends to a server that corrupts its replies and follows them with arbitrary bytes.
 
 use std::future::{pending, ready};
 use std::iter;
@@ -13,6 +13,7 @@ use super::{KEEP_ALIVE, LENGTHS, MAX_REQUESTS, Outcome, split_frame, with_prefix
 use crate::choices::Choices;
 use crate::net::id;
 
+/// The trailer with which a server closes the connection, and asks the client to use fewer.
 const BUSY: u8 = 2;
 
 /// The longest backoff before the first retry.

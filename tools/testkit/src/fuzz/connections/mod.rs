@@ -18,7 +18,7 @@ const KEEP_ALIVE: u8 = 1;
 /// Payload lengths. The last ones are around the size of the driver's read buffer, and beyond twice that size.
 const LENGTHS: [usize; 5] = [0, 30, 300, 8_150, 17_000];
 
-/// What a run has reached.
+/// What a run has covered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Server { kept_alive: usize, has_last_reply: bool, error: Option<std::io::ErrorKind> },

@@ -13,7 +13,11 @@ use crate::net::{CLUSTER, id};
 
 pub(super) fn run(input: &[u8], chunk: usize) -> Outcome {
     let outcome = serve(&mut Choices(input), chunk);
-    assert_eq!(outcome, serve(&mut Choices(input), usize::MAX), "the sizes of reads matter");
+    assert_eq!(
+        outcome,
+        serve(&mut Choices(input), usize::MAX),
+        "the outcome depends on the read sizes"
+    );
     outcome
 }
 

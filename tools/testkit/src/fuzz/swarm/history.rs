@@ -11,13 +11,13 @@ use crate::swarm::Net;
 /// More origins than a run has.
 pub(super) const ALL_ORIGINS: u32 = 4_096;
 
-/// Fewer events than one call can bring.
+/// An event queue that a single call can overflow.
 pub(super) const FEW_EVENTS: usize = 16;
 
 /// An id and its generation.
 type Origin = (NodeId, u32);
 
-/// What one member has heard of one origin.
+/// What one member has received from one origin.
 #[derive(Default)]
 struct Stream {
     reported: BTreeSet<u64>,
@@ -34,8 +34,8 @@ pub(super) struct History {
     is_authentic: bool,
     /// Whether members have room to remember all origins.
     remembers: bool,
-    /// For each member, whether it may pass over a message without a gap: it is a newcomer, has lagged, has forgotten
-    /// publishers or is lied to.
+    /// For each member, whether it may skip a message without a gap: it has restarted, lagged or forgotten publishers,
+    /// or the run has an attacker.
     may_skip: Vec<bool>,
     published: BTreeMap<(Origin, u64), (Order, Vec<u8>)>,
     streams: BTreeMap<(usize, Origin), Stream>,
@@ -50,7 +50,7 @@ impl History {
             validates: config.judge,
             is_authentic: !has_liar || net.security.is_signed,
             remembers: config.broadcast.max_origins == ALL_ORIGINS,
-            // A short queue may drop a gap, and says so only behind the next message.
+            // A short queue may drop a gap, and reports the lag only after the next message.
             may_skip: vec![has_liar || config.queues.max_events == FEW_EVENTS; net.members.len()],
             published: BTreeMap::new(),
             streams: BTreeMap::new(),
@@ -75,9 +75,9 @@ impl History {
         self.streams.retain(|(other, _), _| *other != member);
     }
 
-    /// Notes the validation result for the ticket at a place.
-    pub(super) fn on_validated(&mut self, place: usize, verdict: Verdict) {
-        let (member, _, message) = &self.tickets[place];
+    /// Records the validation result for the ticket at an index.
+    pub(super) fn on_validated(&mut self, index: usize, verdict: Verdict) {
+        let (member, _, message) = &self.tickets[index];
         let stream = self.streams.entry((*member, (message.origin, message.life))).or_default();
         if verdict == Verdict::Accept {
             stream.accepted.insert(message.payload.clone());
@@ -110,13 +110,15 @@ impl History {
         }
     }
 
-    /// Asserts that a message was published, and returns its order, unless it may be a lie.
+    /// Asserts that a message was published, and returns its order. Returns `None` if it may be forged.
     fn authenticate(&self, message: &Message) -> Option<Order> {
-        (self.is_authentic && self.ids.contains(&message.origin)).then(|| {
-            let published = self.published.get(&((message.origin, message.life), message.sequence));
-            let same = published.filter(|(_, payload)| *payload == message.payload);
-            same.unwrap_or_else(|| panic!("nobody has published {message:?}")).0
-        })
+        if !self.is_authentic || !self.ids.contains(&message.origin) {
+            return None;
+        }
+        match self.published.get(&((message.origin, message.life), message.sequence)) {
+            Some((order, payload)) if *payload == message.payload => Some(*order),
+            _ => panic!("nobody has published {message:?}"),
+        }
     }
 
     fn on_message(&mut self, member: usize, message: &Message) {
@@ -126,7 +128,10 @@ impl History {
         if self.validates && message.origin != self.ids[member] {
             assert!(stream.accepted.contains(&message.payload), "not accepted: {message:?}");
         }
-        let Some(order) = order.filter(|_| self.remembers) else { return };
+        let Some(order) = order else { return };
+        if !self.remembers {
+            return;
+        }
         assert!(stream.reported.insert(sequence), "twice at {member}: {message:?}");
         assert!(stream.last_ordered < Some(sequence), "out of order at {member}: {message:?}");
         if order == Order::Fifo

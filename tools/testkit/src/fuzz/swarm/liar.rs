@@ -1,4 +1,4 @@
-//! A liar with the secret key, a certificate and many addresses. It cannot sign for members.
+//! A malicious peer (the liar) with the encryption key, a certificate and many addresses. It cannot sign for members.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -8,10 +8,13 @@ use crate::forge::messages;
 use crate::swarm::forge::{Body, Token, kind, token};
 use crate::swarm::{FakePeer, Net, Packet};
 
-/// An address that the liar spoofs, and at which it receives nothing. No varint of it has another form, except in its
-/// last byte.
-const STRANGER: u32 = u32::MAX - 1;
-const STRANGER_BEGINS: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
+/// An address that the liar spoofs, and at which it receives nothing. Its varint encodings differ only in their last
+/// byte, so their first bytes identify it.
+const SPOOFED: u32 = u32::MAX - 1;
+const SPOOFED_PREFIX: [u8; 4] = [0xfe, 0xff, 0xff, 0xff];
+
+/// A member sends an unverified address at most this many times the bytes that it received from it.
+const AMPLIFICATION: usize = 3;
 
 /// Number of messages that the liar remembers.
 const MAX_REMEMBERED: usize = 32;
@@ -21,9 +24,10 @@ pub(super) struct Liar {
     /// The last token from each member to each address.
     tokens: BTreeMap<(u32, u32), Token>,
     /// The kinds and bodies of the last messages.
-    heard: VecDeque<(u8, Vec<u8>)>,
-    /// Bytes that the unverified address may still get.
+    recorded: VecDeque<(u8, Vec<u8>)>,
+    /// Bytes that the unverified address may still receive.
     credit: usize,
+    /// The kinds of the forged messages that a member has accepted.
     pub(super) believed: BTreeSet<u8>,
 }
 
@@ -34,30 +38,39 @@ impl Liar {
         for member in 0..net.members.len() {
             assert!(net.handshake(FakePeer { name: names[0], address: FIRST_FAKE_PEER }, member));
         }
-        let (tokens, heard, credit, believed) = Default::default();
-        Self { names, tokens, heard, credit, believed }
+        Self {
+            names,
+            tokens: BTreeMap::new(),
+            recorded: VecDeque::new(),
+            credit: 0,
+            believed: BTreeSet::new(),
+        }
     }
 
     /// Takes the datagrams that went to no member.
     pub(super) fn listen(&mut self, net: &mut Net) {
         for Packet { from, to, bytes } in net.outside.drain(..) {
-            if to == STRANGER {
-                self.credit =
-                    self.credit.checked_sub(bytes.len()).expect("a stranger gets too much");
+            if to == SPOOFED {
+                self.credit = self
+                    .credit
+                    .checked_sub(bytes.len())
+                    .expect("the amplification limit is exceeded");
                 continue;
             }
             for (kind, body) in messages(&net.security.unseal(bytes)) {
-                self.tokens.extend(token((kind, body)).map(|token| ((from, to), token)));
-                self.heard.truncate(MAX_REMEMBERED - 1);
-                self.heard.push_front((kind, body.into()));
+                if let Some(token) = token((kind, body)) {
+                    self.tokens.insert((from, to), token);
+                }
+                self.recorded.truncate(MAX_REMEMBERED - 1);
+                self.recorded.push_front((kind, body.into()));
             }
         }
     }
 
     pub(super) fn act(&mut self, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
-        let place = choices.pick(&[0, 0, 0, 0, 0, 1, 2, 3]);
+        let index = choices.pick(&[0, 0, 0, 0, 0, 1, 2, 3]);
         let fake_peer =
-            FakePeer { name: self.names[place], address: FIRST_FAKE_PEER + place as u32 };
+            FakePeer { name: self.names[index], address: FIRST_FAKE_PEER + index as u32 };
         let echo =
             self.tokens.get(&(member as u32, fake_peer.address)).copied().unwrap_or_default();
         let action = choices.below(16);
@@ -68,16 +81,16 @@ impl Liar {
                 return;
             }
             1 => {
-                self.names[place] = lie.name();
-                net.handshake(FakePeer { name: self.names[place], ..fake_peer }, member);
+                self.names[index] = lie.name();
+                net.handshake(FakePeer { name: self.names[index], ..fake_peer }, member);
                 return;
             }
             2 => return crowd(lie.name(), net, member, choices),
             3 => {
                 let messages = lie.messages();
                 let packet =
-                    net.packet(FakePeer { address: STRANGER, ..fake_peer }, member, &messages);
-                self.credit += 3 * packet.bytes.len();
+                    net.packet(FakePeer { address: SPOOFED, ..fake_peer }, member, &messages);
+                self.credit += AMPLIFICATION * packet.bytes.len();
                 let _ = net.receive(packet);
                 return;
             }
@@ -85,38 +98,38 @@ impl Liar {
                 let mut packet = net.packet(fake_peer, member, &[]);
                 packet.bytes.truncate(choices.below(64));
                 packet.bytes.extend(noise(choices));
-                if !names_stranger(&packet.bytes) {
+                if !mentions_spoofed(&packet.bytes) {
                     let _ = net.receive(packet);
                 }
                 return;
             }
             5 => noise(choices),
             6 => Body::default().raw(noise(choices)).message(kind::PING + choices.below(14) as u8),
-            7 | 8 => self.repeat(choices),
+            7 | 8 => self.replay(choices),
             15 => {
-                // A fake peer takes the name of another one, whose cookie it may have.
+                // A fake peer takes another fake peer's name, whose cookie it may have.
                 let tail = lie.nat_info();
                 let name = lie.choices.pick(&self.names);
-                self.names[place] = name;
+                self.names[index] = name;
                 net.handshake_with(FakePeer { name, ..fake_peer }, member, &tail);
                 return;
             }
             _ => lie.messages(),
         };
-        let doubts = |net: &Net| net.members[member].stats().datagrams.unsolicited;
-        let before = doubts(net);
-        if !names_stranger(&messages)
+        let unsolicited = |net: &Net| net.members[member].stats().datagrams.unsolicited;
+        let before = unsolicited(net);
+        if !mentions_spoofed(&messages)
             && net.inject(fake_peer, member, &messages).is_ok()
-            && doubts(net) == before
+            && unsolicited(net) == before
         {
             self.believed.extend(messages.first());
         }
     }
 
-    /// Returns a message of a member, perhaps with one byte changed.
-    fn repeat(&self, choices: &mut Choices<'_>) -> Vec<u8> {
+    /// Replays a member's message, possibly with one byte changed.
+    fn replay(&self, choices: &mut Choices<'_>) -> Vec<u8> {
         let (kind, mut body) =
-            self.heard.get(choices.below(MAX_REMEMBERED)).cloned().unwrap_or_default();
+            self.recorded.get(choices.below(MAX_REMEMBERED)).cloned().unwrap_or_default();
         if let Some(byte) = body.get_mut(choices.below(256)) {
             *byte ^= choices.byte();
         }
@@ -125,8 +138,8 @@ impl Liar {
 }
 
 /// Returns whether messages may refer to the unverified address. A member pings the addresses that its peers name.
-fn names_stranger(messages: &[u8]) -> bool {
-    messages.windows(STRANGER_BEGINS.len()).any(|bytes| bytes == STRANGER_BEGINS)
+fn mentions_spoofed(messages: &[u8]) -> bool {
+    messages.windows(SPOOFED_PREFIX.len()).any(|bytes| bytes == SPOOFED_PREFIX)
 }
 
 fn noise(choices: &mut Choices<'_>) -> Vec<u8> {
@@ -134,7 +147,7 @@ fn noise(choices: &mut Choices<'_>) -> Vec<u8> {
     choices.bytes(len)
 }
 
-/// Offers a member peers around a name, which then fall silent.
+/// Offers a member many peers with names close to `name`, which then go silent.
 fn crowd(name: u64, net: &mut Net, member: usize, choices: &mut Choices<'_>) {
     let first = FIRST_FAKE_PEER + u32::from(choices.byte());
     let shift = choices.below(64);

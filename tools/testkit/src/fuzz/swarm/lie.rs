@@ -1,4 +1,4 @@
-//! Messages of every kind, with fields that are close to the truth or at their bounds.
+//! Forged messages of every kind, with fields that are nearly right or at their bounds.
 
 use crate::choices::Choices;
 use crate::swarm::Net;
@@ -79,7 +79,7 @@ impl Lie<'_, '_> {
         nat_info(self.choices.byte(), self.choices.below(4) as u8)
     }
 
-    /// Returns a sum, buckets, the end of an answer, or a head.
+    /// Returns a heads message: a sum, buckets, next, or a head.
     fn heads(&mut self) -> Vec<u8> {
         let form = self.choices.below(6) as u8;
         let body = Body::default().raw([form]);
@@ -157,14 +157,14 @@ impl Lie<'_, '_> {
         }
     }
 
-    /// Returns one of the liar's generations, or a member with the liar's key.
+    /// Returns one of the liar's generations, or a member's identity with the liar's signing key.
     fn author(&mut self) -> Author {
         let security = self.net.security;
         let mut author = security.author(AUTHOR, self.choices.pick(&[0, 0, 0, 0, 1, 2, 3, 4]));
         let number = self.choices.below(16);
         if let Some(member) = self.net.members.get(number) {
-            Author { id: author.id, life: author.life, credentials: author.credentials, .. } =
-                security.author(number as u8, member.life());
+            let victim = security.author(number as u8, member.life());
+            author = Author { key: author.key, ..victim };
         }
         author
     }

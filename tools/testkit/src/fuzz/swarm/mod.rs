@@ -1,6 +1,5 @@
-//! A fuzz target with a few members of a swarm on a bad network, and a liar who becomes their peer. The network
-//! checks the contract of each call. The history checks what applications receive, and the liar checks what an
-//! unverified address gets.
+//! A fuzz target with a few swarm members on a faulty network, and a malicious peer (the liar). The network checks the
+//! contract of each call, the history checks what applications receive, and the liar checks the amplification limit.
 
 mod history;
 mod liar;
@@ -19,17 +18,17 @@ use crate::choices::Choices;
 use crate::swarm::Net;
 use crate::swarm::security::Security;
 
-/// Numbers of steps and of datagrams of one member after which a run ends.
+/// A run ends after this many steps, or once a member has sent this many datagrams.
 const MAX_STEPS: u8 = 200;
 const MAX_DATAGRAMS: u64 = 1_500;
 
-/// Heap of a member with all that a run can bring.
+/// The most heap that a member may use.
 const MAX_HEAP: usize = 2 << 20;
 
-/// What a run has reached.
+/// What a run has covered.
 pub struct Outcome {
     pub stats: Vec<Stats>,
-    /// The kinds of the lies that a member has believed.
+    /// The kinds of the forged messages that a member has accepted.
     pub believed: BTreeSet<u8>,
 }
 
@@ -38,8 +37,8 @@ pub fn swarm(input: &[u8]) -> Outcome {
     let choices = &mut Choices(input);
     let mut run = Run::new(choices);
     for step in 0..MAX_STEPS {
-        let is_tired = |swarm: &Swarm<u32>| swarm.stats().datagrams.sent > MAX_DATAGRAMS;
-        if choices.is_empty() || run.net.members.iter().any(is_tired) {
+        let is_over_budget = |swarm: &Swarm<u32>| swarm.stats().datagrams.sent > MAX_DATAGRAMS;
+        if choices.is_empty() || run.net.members.iter().any(is_over_budget) {
             break;
         }
         run.step(step, choices);
@@ -62,13 +61,15 @@ impl Run {
         let count = 2 + choices.below(5) as u8;
         let has_liar = choices.flag();
         let mut net = Net::joined(count, Security { is_sealed, is_signed }, &config(choices));
-        let liar = has_liar.then(|| Liar::new(&mut net));
+        let liar = if has_liar { Some(Liar::new(&mut net)) } else { None };
         Self { history: History::new(&net, has_liar), net, liar }
     }
 
     fn step(&mut self, step: u8, choices: &mut Choices<'_>) {
         let member = choices.below(self.net.members.len());
-        if let Some(liar) = self.liar.as_mut().filter(|_| choices.flag()) {
+        if let Some(liar) = &mut self.liar
+            && choices.flag()
+        {
             return liar.act(&mut self.net, member, choices);
         }
         match choices.below(32) {
@@ -100,39 +101,46 @@ impl Run {
             if let Ok(sequence) = result {
                 self.history.on_published(&self.net.members[member], sequence, order, payload);
             } else {
-                // A small window makes a slow pace.
+                // A small window lowers the rate limit, so let time pass.
                 self.net.now = self.net.now + Duration::from_millis(300);
                 self.net.wake(member);
             }
         }
     }
 
-    /// Validates some of the last messages that were pending, whether they still are or not.
+    /// Validates some of the most recent pending messages, whether or not they are still pending.
     fn validate_pending(&mut self, choices: &mut Choices<'_>) {
         let verdict =
             choices.pick(&[Verdict::Accept, Verdict::Accept, Verdict::Ignore, Verdict::Reject]);
-        let places = (0..self.history.tickets.len()).rev().skip(choices.below(16));
-        for place in places.take(choices.pick(&[1, 1, 4, 64])) {
-            let (member, ticket, _) = self.history.tickets[place];
+        let indices = (0..self.history.tickets.len()).rev().skip(choices.below(16));
+        for index in indices.take(choices.pick(&[1, 1, 4, 64])) {
+            let (member, ticket, _) = self.history.tickets[index];
             if self.net.call(member, |swarm, now| swarm.judge(now, ticket, verdict)) {
                 assert!(!self.net.call(member, |swarm, now| swarm.judge(now, ticket, verdict)));
-                self.history.on_validated(place, verdict);
+                self.history.on_validated(index, verdict);
             }
         }
     }
 
     fn inject_fault(&mut self, choices: &mut Choices<'_>) {
         let Net { packets, blackholed, loss_pattern, .. } = &mut self.net;
-        let place = choices.below(packets.len().clamp(1, 256));
+        let index = choices.below(packets.len().clamp(1, 256));
         match choices.below(8) {
-            0 => drop(packets.remove(place)),
-            1 => packets.extend(packets.get(place).cloned()),
-            2 => packets.rotate_left(place),
+            0 => drop(packets.remove(index)),
+            1 => packets.extend(packets.get(index).cloned()),
+            2 => packets.rotate_left(index),
             3 => packets.make_contiguous().reverse(),
             4 => *blackholed = choices.byte(),
             5 => *loss_pattern = choices.word(),
-            6 => (*blackholed, *loss_pattern) = (0, 0),
-            _ => (0..=place).for_each(|_| _ = self.net.step()),
+            6 => {
+                *blackholed = 0;
+                *loss_pattern = 0;
+            }
+            _ => {
+                for _ in 0..=index {
+                    self.net.step();
+                }
+            }
         }
     }
 
@@ -155,13 +163,14 @@ impl Run {
         }
     }
 
-    /// Lets all that waits be repaired or given up.
+    /// Lets every missing message be recovered or reported as a gap.
     fn finish(mut self) -> Outcome {
         for swarm in &self.net.members {
             let (_clone, heap) = allocated(|| swarm.clone());
             assert!(heap <= MAX_HEAP, "{heap} bytes of heap");
         }
-        (self.net.blackholed, self.net.loss_pattern) = (0, 0);
+        self.net.blackholed = 0;
+        self.net.loss_pattern = 0;
         self.net.run_for(Duration::from_millis(600));
         self.net.now = self.net.now + self.net.members[0].config().broadcast.window;
         self.net.run_for(Duration::ZERO);

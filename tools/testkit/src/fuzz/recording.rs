@@ -1,5 +1,5 @@
-//! Recorded lives of a node in which everything happens. A target begins with a clone of the node at
-//! one of many moments.
+//! Recorded runs of a node through joins, failures, restarts and leaves. A target begins with a clone of the node at
+//! one of many checkpoints.
 
 use std::ops::{Range, RangeInclusive};
 use std::sync::OnceLock;
@@ -8,12 +8,10 @@ use std::time::Duration;
 use gossip_core::{Config, Delivery, Instant};
 
 use crate::driven::{Driven, Input};
-use crate::forge::contents;
+use crate::forge::{ENVELOPE, contents, kind};
 use crate::net::{Net, id, node};
 
-/// Lengths and kinds of the wire format that this module needs.
-pub(crate) const ENVELOPE: usize = 9;
-const PING: u8 = 0x10;
+/// Length of the body of a ping.
 const PING_BODY: u8 = 13;
 
 /// Number of hosts. Host 0 is the node under test.
@@ -22,37 +20,36 @@ pub(crate) const HOSTS: usize = 21;
 /// The last host, which is not yet a member.
 pub(crate) const NEWCOMER: usize = HOSTS - 1;
 
-/// The hosts that are down in lives with a crowd.
+/// The hosts that are down in recordings with a crowd.
 const IDLE: Range<usize> = 12..19;
 
 /// An address without a host.
 pub(crate) const STRANGER: u32 = 1_000;
 
-/// Number of additional members, which do not answer, in lives with a crowd. They do not fit into one
-/// page.
+/// Number of additional members, which never respond, in recordings with a crowd. They do not fit into one page.
 const CROWD: usize = 520;
 
-/// Number of lives: with and without requests, with and without a crowd.
-const LIVES: usize = 4;
+/// Number of recordings: with and without reliable delivery, and with and without a crowd.
+const RECORDINGS: usize = 4;
 
-/// Number of moments of each life, so that one byte chooses a life and a moment.
-const MOMENTS: usize = 64;
+/// Number of checkpoints per recording, so that one byte chooses a recording and a checkpoint.
+const CHECKPOINTS: usize = 64;
 
-/// All choices of a life and a moment.
-pub(crate) const CHOICES: RangeInclusive<u8> = 0..=(LIVES * MOMENTS - 1) as u8;
+/// All choices of a recording and a checkpoint.
+pub(crate) const CHOICES: RangeInclusive<u8> = 0..=(RECORDINGS * CHECKPOINTS - 1) as u8;
 
+/// The bits in the number of a recording.
 const REQUESTS: usize = 1;
 const CROWDED: usize = 2;
 
-/// Returns a configuration with small limits: a synchronisation of the hosts needs a request, and
-/// inputs can fill the queues, the table and the pace of
-/// repair.
-fn config(life: usize) -> Config {
+/// Returns a configuration with small limits: a sync of the hosts needs a stream, and inputs can fill the queues and
+/// the member list, and reach the anti-entropy rate limit.
+fn config(recording: usize) -> Config {
     let mut config = Config::lan();
-    config.requests.enabled = life & REQUESTS != 0;
+    config.requests.enabled = recording & REQUESTS != 0;
     config.datagram_budget = 244;
     config.requests.max_frame = 4_096;
-    config.members.max = if life & CROWDED != 0 { CROWD as u32 + 24 } else { 24 };
+    config.members.max = if recording & CROWDED != 0 { CROWD as u32 + 24 } else { 24 };
     config.queues.max_events = 32;
     config.queues.max_transmits = 32;
     config.requests.max_in_flight = 4;
@@ -65,24 +62,24 @@ fn config(life: usize) -> Config {
     config
 }
 
-/// The recorded life of host 0 in a cluster in which everything happens.
-pub(crate) struct Life {
+/// The recorded calls of host 0.
+pub(crate) struct Recording {
     calls: Vec<(Instant, Input)>,
-    /// The node at each moment, the time, and the number of calls before it.
-    moments: Vec<(Driven, Instant, usize)>,
+    /// For each checkpoint: the node, the time, and the number of calls before it.
+    checkpoints: Vec<(Driven, Instant, usize)>,
     /// The envelope of each host's datagrams.
     pub(crate) envelopes: Vec<Vec<u8>>,
     /// The messages with which the newcomer would join.
     pub(crate) introduction: Vec<u8>,
 }
 
-impl Life {
-    /// Returns a life, and the number of a moment in it.
+impl Recording {
+    /// Returns a recording, and the index of a checkpoint in it.
     pub(crate) fn choose(choice: u8) -> (&'static Self, usize) {
-        static ALL: [OnceLock<Life>; LIVES] = [const { OnceLock::new() }; LIVES];
-        let number = usize::from(choice) % LIVES;
-        let moment = usize::from(choice) / LIVES;
-        (ALL[number].get_or_init(|| Self::record(number)), moment)
+        static ALL: [OnceLock<Recording>; RECORDINGS] = [const { OnceLock::new() }; RECORDINGS];
+        let number = usize::from(choice) % RECORDINGS;
+        let checkpoint = usize::from(choice) / RECORDINGS;
+        (ALL[number].get_or_init(|| Self::record(number)), checkpoint)
     }
 
     fn record(number: usize) -> Self {
@@ -102,7 +99,9 @@ impl Life {
         net.hosts[0].up = false;
         if number & CROWDED != 0 {
             // Each running host has to learn the whole crowd.
-            net.hosts[IDLE].iter_mut().for_each(|host| host.up = false);
+            for host in &mut net.hosts[IDLE] {
+                host.up = false;
+            }
         }
         net.packets.retain(|packet| ![0, NEWCOMER as u32].contains(&packet.from));
         if number & CROWDED != 0 {
@@ -113,13 +112,13 @@ impl Life {
         net.restart(0, 0);
         let start = net.now;
         net.hosts[0].driven.log = Some(Vec::new());
-        Self::everything_happens(&mut net);
+        Self::play_script(&mut net);
         let calls = net.hosts[0].driven.log.take().unwrap();
-        let moments = replay(start, &calls, &config);
-        Self { calls, moments, envelopes, introduction }
+        let checkpoints = replay(start, &calls, &config);
+        Self { calls, checkpoints, envelopes, introduction }
     }
 
-    fn everything_happens(net: &mut Net) {
+    fn play_script(net: &mut Net) {
         let send = |to, delivery| Input::Send { to: id(to), payload: b"hello".to_vec(), delivery };
         net.apply(0, &Input::Join { seeds: vec![1, STRANGER] });
         run_for(net, 2);
@@ -154,29 +153,29 @@ impl Life {
 
     /// Returns a ping for host 0.
     pub(crate) fn ping() -> &'static [u8] {
-        let (life, _) = Self::choose(0);
-        let datagrams = life.calls.iter().filter_map(|(_, input)| match input {
+        let (recording, _) = Self::choose(0);
+        let datagrams = recording.calls.iter().filter_map(|(_, input)| match input {
             Input::Datagram { bytes, .. } => Some(contents(bytes)),
             _ => None,
         });
-        let mut pings = datagrams.filter(|messages| messages.starts_with(&[PING, PING_BODY]));
+        let mut pings = datagrams.filter(|messages| messages.starts_with(&[kind::PING, PING_BODY]));
         &pings.next().unwrap()[..2 + usize::from(PING_BODY)]
     }
 
-    /// Returns a clone of host 0 at a moment, and the time.
-    pub(crate) fn at(&self, moment: usize) -> (Driven, Instant) {
-        let (driven, now, _) = &self.moments[moment];
+    /// Returns a clone of host 0 at a checkpoint, and the time.
+    pub(crate) fn at(&self, checkpoint: usize) -> (Driven, Instant) {
+        let (driven, now, _) = &self.checkpoints[checkpoint];
         (driven.clone(), *now)
     }
 
-    /// Returns the calls of host 0 after a moment.
-    pub(crate) fn after(&self, moment: usize) -> impl Iterator<Item = &Input> {
-        let (.., count) = self.moments[moment];
+    /// Returns the calls of host 0 after a checkpoint.
+    pub(crate) fn after(&self, checkpoint: usize) -> impl Iterator<Item = &Input> {
+        let (.., count) = self.checkpoints[checkpoint];
         self.calls[count..].iter().map(|(_, input)| input)
     }
 }
 
-/// Repeats the calls of host 0. Returns its clones at all moments.
+/// Replays the calls of host 0. Returns a clone of it at each checkpoint.
 fn replay(
     start: Instant,
     calls: &[(Instant, Input)],
@@ -185,16 +184,17 @@ fn replay(
     let mut driven = node(start, id(0), 2, 0, config);
     let mut now = start;
     let mut done = 0;
-    let moment = |moment| {
-        let count = calls.len() * moment / MOMENTS;
+    let mut checkpoints = Vec::new();
+    for checkpoint in 0..CHECKPOINTS {
+        let count = calls.len() * checkpoint / CHECKPOINTS;
         for (at, input) in &calls[done..count] {
             driven.apply_unchecked(*at, input);
             now = *at;
         }
         done = count;
-        (driven.clone(), now, count)
-    };
-    (0..MOMENTS).map(moment).collect()
+        checkpoints.push((driven.clone(), now, count));
+    }
+    checkpoints
 }
 
 /// Introduces members that do not exist to host 1.
