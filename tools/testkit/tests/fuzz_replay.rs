@@ -1,4 +1,4 @@
-//! A replay of the stored fuzzing corpus. It must pass, and reach all kinds of messages.
+//! Replays the stored fuzzing corpus, which must pass and cover every kind of message.
 
 use std::alloc::System;
 use std::fs;
@@ -61,11 +61,10 @@ fn sum(runs: impl Iterator<Item = Counts>) -> Counts {
     total
 }
 
-/// Kinds of queries, encryption and wall clocks, which these targets do not use.
+/// The message kinds for queries, encryption and wall clocks, which these targets do not use.
 const UNUSED: [&str; 4] = ["question", "answer", "gift", "wall_clock"];
 
-/// Asserts that messages of every kind were accepted, except those of some kinds, those about keys
-/// and the unused ones.
+/// Asserts that messages of every kind were accepted, apart from `except`, the kinds for keys and the unused kinds.
 fn check_reached(total: &Counts, except: &[&str]) {
     let mut kinds = total.iter().filter(|(kind, _)| {
         !kind.starts_with("key") && !UNUSED.contains(kind) && !except.contains(*kind)
@@ -90,7 +89,7 @@ fn stored_operations_reach_counters_of_rare_events() {
     let _guard = lock_heap();
     let stats: Vec<_> =
         plans("node_ops").flat_map(|plan: node_ops::Plan| node_ops(&plan)).collect();
-    // A few nodes need no digests, synchronise by datagrams, and know all kinds. None has several addresses.
+    // So few nodes need no digests, sync by datagram, and know all kinds. None has several addresses.
     let total = sum(stats.iter().map(|[before, after]| {
         let before = counts(&before.received);
         let after = counts(&after.received).into_iter();
@@ -115,7 +114,7 @@ fn stored_operations_reach_counters_of_rare_events() {
 
 #[test]
 fn stored_operations_pass_beside_nodes_without_keys_and_topics() {
-    /// The place of the byte of the setup that chooses those nodes.
+    /// The offset of the setup byte that chooses those nodes.
     const SETUP: usize = 5;
     let _guard = lock_heap();
     let inputs = corpus("node_ops").into_iter().filter(|input| input.len() > SETUP);
@@ -126,7 +125,7 @@ fn stored_operations_pass_beside_nodes_without_keys_and_topics() {
 }
 
 #[test]
-fn stored_differences_are_repaired_in_every_way() {
+fn stored_differences_cover_all_anti_entropy_messages() {
     let _guard = lock_heap();
     let runs: Vec<_> = plans("reconcile").map(|plan: reconcile::Plan| reconcile(&plan)).collect();
     let stats: Vec<_> = runs.iter().flat_map(|run| run.stats).collect();
@@ -141,7 +140,7 @@ fn stored_differences_are_repaired_in_every_way() {
 
 /// Forged input makes no node panic, and the honest nodes converge once it stops.
 #[test]
-fn stored_lies_do_no_lasting_harm() {
+fn honest_nodes_converge_after_stored_forgeries() {
     let _guard = lock_heap();
     let mut stats = Vec::new();
     for (number, input) in corpus("liar").iter().enumerate() {
@@ -162,7 +161,7 @@ fn stored_lies_do_no_lasting_harm() {
 }
 
 #[test]
-fn stored_attempts_of_outsiders_are_refused() {
+fn stored_packets_without_the_encryption_key_are_rejected() {
     let _guard = lock_heap();
     let stats: Vec<_> = corpus("sealed").iter().flat_map(|input| sealed(input)).collect();
     let mut refused = Counts::new();
@@ -174,7 +173,7 @@ fn stored_attempts_of_outsiders_are_refused() {
 }
 
 #[test]
-fn stored_signed_lies_speak_for_no_honest_member() {
+fn stored_signed_forgeries_impersonate_no_honest_member() {
     let _guard = lock_heap();
     let runs: Vec<_> = corpus("signed").iter().map(|input| signed(input)).collect();
     let reached = |count: fn(&signed::Run) -> u32| runs.iter().any(|run| count(run) > 0);
@@ -187,7 +186,7 @@ fn stored_signed_lies_speak_for_no_honest_member() {
 }
 
 #[test]
-fn stored_keys_become_equal() {
+fn stored_keys_converge() {
     let _guard = lock_heap();
     let stats: Vec<_> = plans("store").flat_map(|plan: store::Plan| store(&plan)).collect();
     let total = sum(stats.iter().map(|stats| counts(&stats.sent)));
@@ -197,7 +196,7 @@ fn stored_keys_become_equal() {
     for stats in &stats {
         stats.keys.each(|name, count| *reached.entry(name).or_default() += count);
     }
-    // An owner has refuted forged keys before they exceed its quota. The tests of hostile members do that.
+    // An owner refutes forged keys before they exceed its quota. The tests of hostile members cover that counter.
     reached.remove("over_quota");
     assert!(reached.values().all(|count| *count > 0), "{reached:?}");
 }
@@ -213,17 +212,21 @@ fn stored_messages_reach_all_or_leave_gaps() {
     for stats in runs.iter().flat_map(|run| &run.stats) {
         stats.broadcast.each(|name, count| *counters.entry(name).or_default() += count);
     }
-    // Nobody forges, and a few nodes leave neither a copy nor a thousand holes behind. The simulator tests `unsent`.
+    // These take forgeries, or a backlog of copies or a thousand holes, which so few nodes never have. The simulator
+    // tests `unsent`.
     counters.retain(|name, _| !["forged", "not_passed_on", "refused", "unsent"].contains(name));
     assert!(counters.values().all(|count| *count > 0), "{counters:?}");
 }
 
 #[test]
-fn stored_swarms_keep_their_laws() {
+fn stored_swarms_preserve_invariants() {
     let _guard = lock_heap();
     let runs: Vec<_> = corpus("swarm").iter().map(|input| swarm(input)).collect();
     for kind in kind::PING..=kind::HEADS {
-        assert!(runs.iter().any(|run| run.believed.contains(&kind)), "no lie of kind {kind:#x}");
+        assert!(
+            runs.iter().any(|run| run.believed.contains(&kind)),
+            "no forgery of kind {kind:#x}"
+        );
     }
     let mut counters = Counts::new();
     for stats in runs.iter().flat_map(|run| &run.stats) {
@@ -233,14 +236,14 @@ fn stored_swarms_keep_their_laws() {
             }
         });
     }
-    // These take floods or signatures, which the tests of the heap and the simulator have.
+    // These take floods or signatures, which the heap tests and the simulator cover.
     let rare = ["not_passed_on", "refused", "over_origin_rate", "over_peer_rate", "not_admitted"];
     counters.retain(|name, _| !rare.contains(name));
     assert!(counters.values().all(|count| *count > 0), "{counters:?}");
 }
 
 #[test]
-fn stored_packets_bring_addresses_of_all_forms() {
+fn stored_packets_cover_all_address_forms() {
     let _guard = lock_heap();
     let runs: Vec<_> =
         plans("socket_addr").map(|plan: socket_addr::Plan| socket_addr(&plan)).collect();
@@ -254,7 +257,7 @@ fn stored_packets_bring_addresses_of_all_forms() {
 }
 
 #[test]
-fn stored_streams_end_in_every_way() {
+fn stored_frames_cover_every_outcome() {
     let _guard = lock_heap();
     let runs: Vec<_> = corpus("frames").iter().map(|bytes| frames(bytes)).collect();
     let reached = |count: fn(&frames::Run) -> u32| runs.iter().any(|run| count(run) > 0);
@@ -267,7 +270,7 @@ fn stored_streams_end_in_every_way() {
 }
 
 #[test]
-fn stored_streams_have_both_families_and_every_wrong_hello() {
+fn stored_streams_cover_both_address_families_and_every_hello_error() {
     let _guard = lock_heap();
     let results: Vec<_> = corpus("streams").iter().map(|bytes| streams(bytes)).collect();
     let senders = || results.iter().flatten().flatten().map(|(sender, _)| sender);
@@ -290,7 +293,7 @@ fn stored_snapshot_files_are_intact_or_damaged() {
 }
 
 #[test]
-fn stored_keys_files_are_restored_or_refused_in_every_way() {
+fn stored_keys_files_cover_every_outcome() {
     use keys_file::Outcome::{Damaged, Exceeds, Malformed, Restored};
 
     let _guard = lock_heap();
@@ -302,7 +305,7 @@ fn stored_keys_files_are_restored_or_refused_in_every_way() {
 }
 
 #[test]
-fn stored_connections_are_reused_and_end_in_every_way() {
+fn stored_connections_cover_reuse_and_every_error() {
     use connections::Outcome::{Client, Server};
 
     let _guard = lock_heap();

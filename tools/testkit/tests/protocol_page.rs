@@ -22,7 +22,7 @@ const ENVELOPE: usize = 9;
 /// Length of the checksum at the end.
 const CHECK: usize = 4;
 
-/// Returns the vectors by name. All except the hashes are datagrams.
+/// Returns the test vectors by name. All except the hashes are datagrams.
 fn vectors() -> BTreeMap<String, String> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../gossip-core/tests/vectors");
     let files = fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());

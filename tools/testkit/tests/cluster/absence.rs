@@ -8,7 +8,7 @@ use testkit::net::{Net, id};
 
 const GRACE: Duration = Duration::from_secs(60);
 
-/// Milliseconds since 1970 at the begin of a test.
+/// Milliseconds since 1970 at the start of a test.
 const WALL: u64 = 1_800_000_000_000;
 
 fn config() -> Config {
@@ -23,41 +23,41 @@ fn remove(key: &str) -> Input {
     Input::RemoveKey { scope: Scope::Shared, key: key.into() }
 }
 
-fn agree(net: &Net) -> bool {
+fn has_converged(net: &Net) -> bool {
     let mut fingerprints = net.nodes().map(|node| node.keys().fingerprint());
     let first = fingerprints.next();
     fingerprints.all(|other| Some(other) == first)
 }
 
-fn shows(net: &Net, host: usize, key: &str) -> bool {
+fn has_key(net: &Net, host: usize, key: &str) -> bool {
     net.hosts[host].driven.node.keys().get_shared(key.as_bytes()).is_some()
 }
 
 #[test]
-fn knowledge_of_a_removal_outlives_all_that_saw_it() {
+fn removed_key_stays_removed_after_all_witnesses_restart() {
     const AWAY: usize = 4;
     let mut net = Net::joined(5, &config());
     net.apply(1, &set("removed"));
     net.apply(1, &set("kept"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     net.isolate(AWAY);
     net.apply(2, &remove("removed"));
     net.run_for(2 * GRACE, true);
     for host in 0..AWAY {
         net.restart(host, host as u32);
         net.apply(host, &Input::Join { seeds: (0..AWAY as u32).collect() });
-        net.run_until(30, |net| (0..AWAY).all(|host| shows(net, host, "kept")));
+        net.run_until(30, |net| (0..AWAY).all(|host| has_key(net, host, "kept")));
         net.run_for(Duration::from_secs(15), true);
     }
     net.isolated.clear();
-    net.run_until(120, |net| net.all_see(AWAY) && agree(net));
+    net.run_until(120, |net| net.all_see(AWAY) && has_converged(net));
     for host in 0..=AWAY {
-        assert_eq!((shows(&net, host, "removed"), shows(&net, host, "kept")), (false, true));
+        assert_eq!((has_key(&net, host, "removed"), has_key(&net, host, "kept")), (false, true));
     }
 }
 
 #[test]
-fn write_of_a_returned_member_is_no_ghost() {
+fn writes_during_a_long_isolation_survive_the_return() {
     let mut net = Net::joined(3, &config());
     net.isolate(2);
     for round in 0..20 {
@@ -67,12 +67,12 @@ fn write_of_a_returned_member_is_no_ghost() {
         net.run_for(GRACE / 8, true);
     }
     net.isolated.clear();
-    net.run_until(60, |net| net.all_see(2) && agree(net));
-    assert!((0..20).all(|round| shows(&net, 0, &format!("away {round}"))));
-    assert!((0..20).all(|round| !shows(&net, 2, &format!("here {round}"))));
+    net.run_until(60, |net| net.all_see(2) && has_converged(net));
+    assert!((0..20).all(|round| has_key(&net, 0, &format!("away {round}"))));
+    assert!((0..20).all(|round| !has_key(&net, 2, &format!("here {round}"))));
 }
 
-/// Sets the wall clock of a host, this many seconds ahead of the right time.
+/// Sets a host's wall clock this many seconds ahead of the true time.
 fn set_clock(net: &mut Net, host: usize, ahead: u64) {
     let now = net.now;
     let wall = WALL + now.as_micros() / 1_000 + 1_000 * ahead;
@@ -80,7 +80,7 @@ fn set_clock(net: &mut Net, host: usize, ahead: u64) {
     net.apply(host, &Input::Timeout);
 }
 
-/// Takes what a host has reported about clocks.
+/// Takes a host's detector events, which report clock differences.
 fn reports(net: &mut Net, host: usize) -> Vec<DetectorEvent> {
     let events = std::mem::take(&mut net.hosts[host].events);
     let report = |event| match event {
@@ -91,9 +91,11 @@ fn reports(net: &mut Net, host: usize) -> Vec<DetectorEvent> {
 }
 
 #[test]
-fn both_sides_report_a_wrong_clock_until_it_is_right() {
+fn both_sides_report_clock_skew_until_it_is_corrected() {
     let mut net = Net::joined(3, &config());
-    (0..3).for_each(|host| set_clock(&mut net, host, if host == 2 { 300 } else { 0 }));
+    for host in 0..3 {
+        set_clock(&mut net, host, if host == 2 { 300 } else { 0 });
+    }
     net.apply(2, &set("early"));
     net.run_for(Duration::from_secs(90), true);
     assert!(net.nodes().all(|node| node.keys().get_shared(b"early").is_some()));

@@ -1,4 +1,4 @@
-//! IP addresses at which nobody can reach a node.
+//! IP addresses that a node cannot advertise.
 
 use std::net::SocketAddr;
 
@@ -26,7 +26,7 @@ fn on_ip(address: &str) -> Result<Node, ConfigError> {
 }
 
 #[test]
-fn node_takes_no_address_of_others() {
+fn node_rejects_unassignable_local_address() {
     for text in NOT_ASSIGNABLE {
         assert_eq!(on_ip(text).unwrap_err(), ConfigError::NotAssignable, "{text}");
         let error = on_ip("10.0.0.1:1").unwrap().set_address(NOW, text.parse().unwrap());
@@ -41,7 +41,7 @@ fn record_without_assignable_address_is_refused() {
     let mut node = on_ip("10.0.0.1:1").unwrap();
     let from = "10.0.0.2:1".parse().unwrap();
     let forge = Forge::new(CLUSTER);
-    let mut hear = |number, address: &str| {
+    let mut receive = |number, address: &str| {
         let mut record = Record::new(id(2), 0);
         record.point.number = number;
         let address = address.parse::<SocketAddr>().unwrap();
@@ -52,10 +52,10 @@ fn record_without_assignable_address_is_refused() {
         (node.live_peer_count(), node.stats().members.not_assignable)
     };
     for (count, text) in (1..).zip(NOT_ASSIGNABLE) {
-        assert_eq!(hear(0, text), (0, count), "{text}");
+        assert_eq!(receive(0, text), (0, count), "{text}");
     }
-    assert_eq!(hear(1, "10.0.0.2:1"), (1, 8));
-    assert_eq!(hear(2, "0.0.0.0:1"), (1, 9));
+    assert_eq!(receive(1, "10.0.0.2:1"), (1, 8));
+    assert_eq!(receive(2, "0.0.0.0:1"), (1, 9));
     let known = node.member(&id(2)).unwrap();
     assert_eq!((known.address(), known.incarnation().number), (&from, 1));
 }

@@ -96,7 +96,9 @@ fn cluster_batches_fragments_and_acks() {
     // The pings that verify members would count as other datagrams.
     net.run_for(Duration::from_secs(60), true);
     let mut nodes: Vec<_> = net.nodes().cloned().collect();
-    nodes.iter_mut().for_each(|node| node.subscribe(Topic::new("large")));
+    for node in &mut nodes {
+        node.subscribe(Topic::new("large"));
+    }
     let (runs, others) = packets_per_delivery(nodes, net.now);
     assert!(runs < 1.3 && others < 1.0, "{runs} runs and {others} other datagrams");
 }

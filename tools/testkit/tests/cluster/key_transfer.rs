@@ -1,4 +1,4 @@
-//! The keys of a cluster cross a newcomer's link about once, in about the time that the link needs.
+//! A joining node downloads each key about once, in about the time that its link needs.
 
 use std::time::Duration;
 
@@ -43,7 +43,7 @@ fn has(node: usize, keys: usize) -> impl Fn(&Sim) -> bool {
 
 /// Lets a node join over a link, and checks the time and the bytes that its keys take.
 #[track_caller]
-fn assert_crosses_once(nodes: usize, keys: usize, len: usize, mbit: f64) {
+fn assert_downloaded_once(nodes: usize, keys: usize, len: usize, mbit: f64) {
     let mut sim = cluster(nodes, keys, len);
     let newcomer = join_behind(&mut sim, mbit);
     let needed = Duration::from_secs_f64((8 * keys * len) as f64 / (mbit * 1e6));
@@ -57,28 +57,28 @@ fn assert_crosses_once(nodes: usize, keys: usize, len: usize, mbit: f64) {
 }
 
 #[test]
-fn large_values_cross_once() {
+fn large_values_are_downloaded_once() {
     for (nodes, mbit) in [(3, 20.0), (3, 8.0), (3, 4.0), (1, 2.0), (8, 2.0)] {
-        assert_crosses_once(nodes, 1_000, 4_000, mbit);
+        assert_downloaded_once(nodes, 1_000, 4_000, mbit);
     }
 }
 
 #[test]
-fn values_that_fit_into_datagrams_cross_once() {
+fn values_that_fit_into_datagrams_are_downloaded_once() {
     for (nodes, mbit) in [(3, 4.0), (1, 1.0)] {
-        assert_crosses_once(nodes, 1_000, 1_000, mbit);
+        assert_downloaded_once(nodes, 1_000, 1_000, mbit);
     }
 }
 
 #[test]
-fn few_very_large_values_cross_once() {
-    assert_crosses_once(3, 40, 100_000, 2.0);
+fn few_very_large_values_are_downloaded_once() {
+    assert_downloaded_once(3, 40, 100_000, 2.0);
 }
 
 /// The result depends on the seed: on a link this slow, about a quarter of them exceed the bounds.
 #[test]
-fn link_that_carries_no_full_frame_within_the_timeout_gets_keys_once() {
-    assert_crosses_once(3, 1_000, 4_000, 0.25);
+fn values_are_downloaded_once_if_a_full_frame_would_time_out() {
+    assert_downloaded_once(3, 1_000, 4_000, 0.25);
 }
 
 #[test]

@@ -25,7 +25,7 @@ fn config() -> Config {
     Config::lan().with(|config| config.keys.grace = seconds(600))
 }
 
-/// Returns a value of a key of a member.
+/// Returns the value of a member's key.
 fn get(node: &Node<u32>, owner: NodeId, key: &str) -> Option<Vec<u8>> {
     node.keys().get(&owner, key.as_bytes()).map(|value| value.value.to_vec())
 }
@@ -34,15 +34,15 @@ fn shared(node: &Node<u32>, key: &str) -> Option<Vec<u8>> {
     node.keys().get_shared(key.as_bytes()).map(|value| value.value.to_vec())
 }
 
-/// Returns whether all running nodes have equal keys and are settled.
-fn agree(net: &Net) -> bool {
+/// Returns whether all running nodes have equal keys and report them as converged.
+fn has_converged(net: &Net) -> bool {
     let mut fingerprints = net.nodes().map(|node| node.keys().fingerprint());
     let first = fingerprints.next();
     fingerprints.all(|other| Some(other) == first)
         && net.nodes().all(|node| node.keys().is_settled())
 }
 
-/// Takes the events about keys that a host has seen.
+/// Takes the key events that a host has seen.
 fn events(net: &mut Net, host: usize) -> Vec<KeyEvent> {
     let events = std::mem::take(&mut net.hosts[host].events);
     let key = |event| match event {
@@ -79,7 +79,7 @@ fn owned_key_reaches_every_member() {
 fn equal_value_changes_nothing() {
     let mut net = Net::joined(3, &config());
     net.apply(0, &set(OWN, "a", b"1"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     let before = net.hosts[0].driven.node.keys().fingerprint();
     events(&mut net, 0);
     net.apply(0, &set(OWN, "a", b"1"));
@@ -93,20 +93,20 @@ fn last_write_of_a_shared_key_wins() {
     net.apply(1, &set(SHARED, "config", b"first"));
     net.run_until(2, |net| net.nodes().all(|node| shared(node, "config").is_some()));
     net.apply(8, &set(SHARED, "config", b"second"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     assert!(net.nodes().all(|node| shared(node, "config").as_deref() == Some(b"second")));
-    // Concurrent writes end in one value.
+    // Concurrent writes converge on one value.
     for host in 0..10 {
         net.apply(host, &set(SHARED, "config", format!("by {host}").as_bytes()));
     }
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     net.apply(4, &remove(SHARED, "config"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     assert!(net.nodes().all(|node| shared(node, "config").is_none()));
 }
 
 #[test]
-fn loss_and_partition_end_in_equal_keys() {
+fn keys_converge_after_loss_and_partition() {
     let mut net = Net::joined(10, &config());
     net.loss = Loss::new(20, 7);
     net.checked = false;
@@ -119,7 +119,7 @@ fn loss_and_partition_end_in_equal_keys() {
         net.run_for(Duration::from_millis(50), true);
     }
     net.isolated.clear();
-    net.run_until(20, agree);
+    net.run_until(20, has_converged);
     for node in net.nodes() {
         assert_eq!(node.keys().iter().count(), 205);
         assert!((0..10).all(|host| node.keys().of(&id(host)).count() == 20));
@@ -127,17 +127,20 @@ fn loss_and_partition_end_in_equal_keys() {
 }
 
 #[test]
-fn new_life_voids_the_keys_of_the_former() {
+fn restart_voids_the_previous_generations_keys() {
     let mut net = Net::joined(6, &config());
     for key in 0..50 {
         net.apply(5, &set(OWN, &format!("key {key}"), b"old"));
     }
-    net.run_until(5, |net| agree(net) && net.nodes().all(|node| node.keys().iter().count() == 50));
+    net.run_until(5, |net| {
+        has_converged(net) && net.nodes().all(|node| node.keys().iter().count() == 50)
+    });
     net.restart(5, 5);
     net.apply(5, &Input::Join { seeds: vec![0] });
     net.apply(5, &set(OWN, "key 7", b"new"));
     net.run_until(10, |net| {
-        agree(net) && net.nodes().all(|node| get(node, id(5), "key 7") == Some(b"new".to_vec()))
+        has_converged(net)
+            && net.nodes().all(|node| get(node, id(5), "key 7") == Some(b"new".to_vec()))
     });
     for node in net.nodes() {
         assert_eq!(node.keys().iter().count(), 1);
@@ -148,11 +151,11 @@ fn new_life_voids_the_keys_of_the_former() {
 }
 
 #[test]
-fn dead_owner_keeps_its_keys_and_leaver_does_not() {
+fn keys_survive_their_owners_death_but_not_its_leave() {
     let mut net = Net::joined(6, &config());
     net.apply(4, &set(OWN, "a", b"4"));
     net.apply(5, &set(OWN, "a", b"5"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     net.hosts[5].up = false;
     net.run_until(60, |net| net.all_know(5, Status::Dead));
     for node in net.nodes() {
@@ -169,7 +172,7 @@ fn dead_owner_keeps_its_keys_and_leaver_does_not() {
 }
 
 #[test]
-fn key_with_time_to_live_ends_everywhere() {
+fn key_with_ttl_expires_everywhere() {
     let mut net = Net::joined(6, &config());
     let ttl = Some(seconds(5));
     let key = |value: &[u8]| Input::SetKey {
@@ -187,37 +190,37 @@ fn key_with_time_to_live_ends_everywhere() {
     net.run_for(Duration::from_millis(1_100), true);
     assert!(net.nodes().all(|node| get(node, id(2), "lease").is_none()));
     net.run_for(seconds(120), true);
-    assert!(net.nodes().all(|node| node.keys().records() == 0), "nothing lingers");
+    assert!(net.nodes().all(|node| node.keys().records() == 0), "no tombstone is left");
 }
 
 #[test]
-fn removed_key_is_forgotten_after_grace_and_stays_away() {
+fn removed_key_stays_removed_after_its_tombstone_expires() {
     let mut net = Net::joined(6, &config());
     net.apply(2, &set(SHARED, "zombie", b"alive"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     net.isolate(5);
     net.apply(2, &remove(SHARED, "zombie"));
     net.run_for(seconds(550), true);
     net.isolated.clear();
-    net.run_until(60, |net| net.all_see(5) && agree(net));
+    net.run_until(60, |net| net.all_see(5) && has_converged(net));
     assert!(net.nodes().all(|node| shared(node, "zombie").is_none()));
     net.run_for(seconds(200), true);
     assert!(net.nodes().all(|node| node.keys().records() == 0), "no tombstone is left");
 }
 
 #[test]
-fn node_isolated_for_longer_than_grace_brings_no_removed_key_back() {
+fn isolation_beyond_the_grace_period_does_not_resurrect_a_key() {
     let config = Config::lan().with(|config| config.keys.grace = seconds(60));
     let mut net = Net::joined(6, &config);
     net.apply(2, &set(SHARED, "zombie", b"alive"));
     net.apply(2, &set(SHARED, "kept", b"alive"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     net.isolate(5);
     net.apply(2, &remove(SHARED, "zombie"));
     net.run_for(seconds(180), true);
     assert!(shared(&net.hosts[5].driven.node, "zombie").is_some());
     net.isolated.clear();
-    net.run_until(60, |net| net.all_see(5) && agree(net));
+    net.run_until(60, |net| net.all_see(5) && has_converged(net));
     assert!(net.nodes().all(|node| shared(node, "zombie").is_none()));
     assert!(net.nodes().all(|node| shared(node, "kept").is_some()));
 }
@@ -256,7 +259,7 @@ fn restored_keys_yield_to_newer_ones() {
     let mut net = Net::joined(4, &config());
     net.apply(1, &set(SHARED, "changed", b"old"));
     net.apply(1, &set(SHARED, "removed", b"old"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     let mut bytes = Vec::new();
     net.hosts[3].driven.node.export_shared_keys(net.now, &mut bytes);
     net.hosts[3].up = false;
@@ -267,7 +270,7 @@ fn restored_keys_yield_to_newer_ones() {
     let node = &mut net.hosts[3].driven.node;
     assert_eq!(node.restore_shared_keys(net.now, &bytes, seconds(100)), Ok(2));
     net.apply(3, &Input::Join { seeds: vec![0] });
-    net.run_until(10, |net| net.all_see(3) && agree(net));
+    net.run_until(10, |net| net.all_see(3) && has_converged(net));
     for node in net.nodes() {
         assert_eq!(shared(node, "changed"), Some(b"new".to_vec()));
         assert_eq!(shared(node, "removed"), None);
@@ -275,7 +278,7 @@ fn restored_keys_yield_to_newer_ones() {
 }
 
 #[test]
-fn node_refuses_bytes_that_are_no_keys() {
+fn restore_rejects_malformed_bytes() {
     let mut net = Net::joined(1, &config());
     net.apply(0, &set(SHARED, "a", b"1"));
     let mut bytes = Vec::new();
@@ -289,32 +292,32 @@ fn node_refuses_bytes_that_are_no_keys() {
 }
 
 #[test]
-fn late_return_brings_no_removed_key_back() {
+fn late_return_during_a_join_does_not_resurrect_a_key() {
     let config = Config::lan().with(|config| config.keys.grace = seconds(60));
     for joins_at in [0, 1, 3] {
         let mut net = Net::joined(6, &config);
         net.apply(2, &set(SHARED, "zombie", b"alive"));
-        net.run_until(5, agree);
+        net.run_until(5, has_converged);
         net.hosts[4].up = false;
         net.isolate(5);
         net.apply(2, &remove(SHARED, "zombie"));
         net.run_for(seconds(61), true);
         net.isolated.clear();
         net.run_for(seconds(joins_at), true);
-        // A newcomer remembers no removed key, and may show it until it meets a member that does.
+        // A new node knows of no removal, and may have the key until it meets a member that does.
         net.restart(4, 4);
         net.apply(4, &Input::Join { seeds: vec![5, 0] });
         net.run_until(60, |net| {
             let others = net.nodes().take(4);
             assert!(others.into_iter().all(|node| shared(node, "zombie").is_none()));
-            net.all_see(5) && agree(net)
+            net.all_see(5) && has_converged(net)
         });
         assert!(net.nodes().all(|node| shared(node, "zombie").is_none()));
     }
 }
 
 #[test]
-fn large_value_travels_by_request() {
+fn large_value_is_replicated_over_a_stream() {
     let mut net = Net::joined(6, &config());
     let value = vec![7; 200_000];
     net.apply(1, &set(OWN, "large", &value));
@@ -341,12 +344,12 @@ fn joiner_learns_all_keys() {
     net.restart(3, 3);
     net.apply(3, &Input::Join { seeds: vec![0] });
     net.run_until(20, |net| {
-        net.nodes().all(|node| node.keys().iter().count() == 1_000) && agree(net)
+        net.nodes().all(|node| node.keys().iter().count() == 1_000) && has_converged(net)
     });
 }
 
 #[test]
-fn commands_refuse_what_has_no_room() {
+fn writes_beyond_the_limits_are_rejected() {
     let config = Config::lan().with(|config| {
         config.requests.enabled = false;
         config.keys.max_per_member = 3;
@@ -363,13 +366,13 @@ fn commands_refuse_what_has_no_room() {
     assert_eq!(set(b"a", &vec![0; limit]), Ok(()));
     assert_eq!([set(b"b", b"1"), set(b"c", b"1")], [Ok(()), Ok(())]);
     assert_eq!(set(b"d", b"1"), Err(CommandError::StoreFull));
-    assert_eq!(set(b"a", b"short"), Ok(()), "it has a place");
+    assert_eq!(set(b"a", b"short"), Ok(()), "an existing key needs no new slot");
     assert_eq!(node.remove_key(net.now, OWN, b"d"), Ok(false));
     assert_eq!(node.remove_key(net.now, OWN, b"a"), Ok(true));
 }
 
 #[test]
-fn key_of_impossible_length_is_unknown() {
+fn lookup_with_an_invalid_key_length_finds_nothing() {
     let net = Net::joined(2, &config());
     let keys = net.hosts[0].driven.node.keys();
     for key in [&[][..], &[0; 256], &[0; 10_000]] {
@@ -382,15 +385,17 @@ fn shared_keys_outlive_an_outage_of_the_whole_network() {
     let config = Config::lan().with(|config| config.keys.grace = seconds(60));
     let mut net = Net::joined(6, &config);
     net.apply(2, &set(SHARED, "a", b"1"));
-    net.run_until(5, agree);
-    (0..6).for_each(|host| net.isolate(host));
+    net.run_until(5, has_converged);
+    for host in 0..6 {
+        net.isolate(host);
+    }
     net.run_for(seconds(300), true);
     net.isolated.clear();
-    net.run_until(60, |net| net.all_see(5) && agree(net));
+    net.run_until(60, |net| net.all_see(5) && has_converged(net));
     assert!(net.nodes().all(|node| shared(node, "a").is_some()));
 }
 
-/// Lets an owner remove a key and die while another node is isolated for these seconds.
+/// Lets an owner remove a key and crash while another node is isolated for `away` seconds.
 fn check_dead_owner(grace: u64, retention: u64, away: u64) {
     const OWNER: usize = 4;
     const AWAY: usize = 5;
@@ -402,21 +407,23 @@ fn check_dead_owner(grace: u64, retention: u64, away: u64) {
     net.apply(OWNER, &set(OWN, "removed", b"old"));
     net.apply(OWNER, &set(OWN, "kept", b"old"));
     net.apply(AWAY, &set(OWN, "mine", b"mine"));
-    net.run_until(5, agree);
+    net.run_until(5, has_converged);
     net.isolate(AWAY);
     net.apply(OWNER, &remove(OWN, "removed"));
-    let shows =
+    let has_key =
         |net: &Net, host: usize, key| get(&net.hosts[host].driven.node, id(OWNER), key).is_some();
-    net.run_until(5, |net| (0..OWNER).all(|host| !shows(net, host, "removed")));
+    net.run_until(5, |net| (0..OWNER).all(|host| !has_key(net, host, "removed")));
     net.hosts[OWNER].up = false;
     net.run_for(seconds(away), true);
-    (0..OWNER).for_each(|host| drop(events(&mut net, host)));
+    for host in 0..OWNER {
+        events(&mut net, host);
+    }
     net.isolated.clear();
-    net.run_until(120, |net| net.all_see(OWNER) && agree(net));
+    net.run_until(120, |net| net.all_see(OWNER) && has_converged(net));
     let is_remembered = net.hosts[0].driven.node.member(&id(OWNER)).is_some();
     for host in [0, 1, 2, 3, AWAY] {
-        assert!(!shows(&net, host, "removed"), "{host} after {away} s");
-        assert_eq!(shows(&net, host, "kept"), is_remembered, "{host} after {away} s");
+        assert!(!has_key(&net, host, "removed"), "{host} after {away} s");
+        assert_eq!(has_key(&net, host, "kept"), is_remembered, "{host} after {away} s");
         assert!(get(&net.hosts[host].driven.node, id(AWAY), "mine").is_some());
     }
     for host in 0..OWNER {
@@ -430,7 +437,7 @@ fn check_dead_owner(grace: u64, retention: u64, away: u64) {
 }
 
 #[test]
-fn removed_key_of_a_dead_owner_stays_away() {
+fn removed_key_of_a_dead_owner_stays_removed() {
     for away in [50, 59, 61, 70, 200, 320, 500] {
         check_dead_owner(60, 300, away);
         check_dead_owner(300, 60, away);

@@ -1,5 +1,5 @@
-//! A hostile owner of keys, and a liar that forges those of others: memory stays within the quotas,
-//! other keys are unharmed, and each refusal is counted.
+//! A malicious member that floods its own keys and forges those of others. Memory stays within the quotas, other keys
+//! are unharmed, and each rejection is counted.
 
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use testkit::net::{CLUSTER, Net, id};
 const HONEST: usize = 3;
 const HOSTILE: usize = HONEST;
 
-/// A forged counter that no owner surpasses.
-const LAST: u64 = u64::MAX;
+/// A forged counter that no owner can supersede.
+const MAX_COUNTER: u64 = u64::MAX;
 
 /// The end of the year 9999.
 const YEAR_9999: u64 = 253_402_300_799_000 << 16;
@@ -27,13 +27,13 @@ fn config() -> Config {
     })
 }
 
-/// Returns a network in which each honest host owns a key, and the hostile one has fallen silent.
+/// Returns a network in which each honest host owns a key, and the hostile one has gone silent.
 fn net(config: &Config) -> Net {
     let mut net = Net::joined(HONEST + 1, config);
     for host in 0..HONEST {
         net.apply(host, &set(Scope::Own, "own", b"true"));
     }
-    net.run_until(10, |net| agree(net) && all_true(net));
+    net.run_until(10, |net| has_converged(net) && all_intact(net));
     net.hosts[HOSTILE].up = false;
     net
 }
@@ -56,7 +56,9 @@ fn last_writer(host: usize) -> Writer {
 /// Hands forged records to a host, as if the hostile member had sent them.
 fn inject(net: &mut Net, host: usize, records: &[KeyRecord]) {
     let mut messages = Vec::new();
-    records.iter().for_each(|record| record.put(&mut messages));
+    for record in records {
+        record.put(&mut messages);
+    }
     let forge = Forge::new(CLUSTER);
     let bytes = forge.datagram(forge.short(id(HOSTILE)), &messages);
     net.apply(host, &Input::Datagram { from: HOSTILE as u32, bytes });
@@ -67,13 +69,13 @@ fn count(net: &Net, host: usize, counter: fn(&KeyStats) -> u64) -> u64 {
 }
 
 /// Returns whether all running nodes have equal keys.
-fn agree(net: &Net) -> bool {
+fn has_converged(net: &Net) -> bool {
     let mut fingerprints = net.nodes().map(|node| node.keys().fingerprint());
     let first = fingerprints.next();
     fingerprints.all(|other| Some(other) == first)
 }
 
-fn is_true(net: &Net, owner: NodeId) -> bool {
+fn is_intact(net: &Net, owner: NodeId) -> bool {
     net.nodes().all(|node| {
         let keys = node.keys();
         keys.get(&owner, b"own").is_some_and(|value| value.value == b"true")
@@ -81,16 +83,16 @@ fn is_true(net: &Net, owner: NodeId) -> bool {
     })
 }
 
-/// Returns whether each honest host owns what it set, and nothing else, in the eyes of all.
-fn all_true(net: &Net) -> bool {
-    (0..HONEST).all(|host| is_true(net, id(host)))
+/// Returns whether all nodes see exactly the keys that each honest host has set.
+fn all_intact(net: &Net) -> bool {
+    (0..HONEST).all(|host| is_intact(net, id(host)))
 }
 
 fn check_quotas(net: &Net) {
     for node in net.nodes() {
         let keys = node.keys();
         let config = &node.config().keys;
-        // A node takes more from others than it writes itself, and as many tombstones.
+        // A node keeps 12.5% headroom for replicated keys, and has a separate quota for tombstones.
         assert!(keys.iter().count() <= 9 * config.max as usize / 8);
         assert!(keys.records() <= 3 * config.max as usize);
         assert!(keys.bytes() <= 2 * config.max_bytes);
@@ -110,8 +112,8 @@ fn flood_of_keys_stays_within_its_quota() {
         inject(&mut net, host, &[key(number)]);
     }
     check_quotas(&net);
-    net.run_until(60, agree);
-    assert!(all_true(&net));
+    net.run_until(60, has_converged);
+    assert!(all_intact(&net));
     for host in 0..HONEST {
         let kept = net.hosts[host].driven.node.keys().of(&id(HOSTILE)).count();
         assert_eq!(kept, 32, "all keep the same keys, twice the quota");
@@ -132,11 +134,11 @@ fn flood_of_shared_keys_leaves_owned_ones_alone() {
         inject(&mut net, 0, &[key(number)]);
     }
     check_quotas(&net);
-    assert_eq!(net.hosts[0].driven.node.keys().iter().count(), 225, "an eighth more");
+    assert_eq!(net.hosts[0].driven.node.keys().iter().count(), 225, "12.5% headroom");
     let learned = count(&net, 0, |stats| stats.learned) - (HONEST as u64 - 1);
     assert_eq!(count(&net, 0, |stats| stats.full) + learned, 1_000);
     net.run_for(Duration::from_secs(10), true);
-    assert!(all_true(&net));
+    assert!(all_intact(&net));
     let now = net.now;
     let node = &mut net.hosts[0].driven.node;
     assert_eq!(node.remove_key(now, Scope::Shared, &0u32.to_le_bytes()), Ok(true));
@@ -151,7 +153,7 @@ fn forged_keys_of_a_member_are_refuted() {
     for (host, stamp) in [(0, 7), (1, 1 << 40), (0, (1 << 63) - 1)] {
         inject(&mut net, host, &[KeyRecord::new(writer, stamp, b"own"), tombstone.clone()]);
         inject(&mut net, host, &[KeyRecord::new(writer, stamp, b"another")]);
-        net.run_until(30, |net| agree(net) && all_true(net));
+        net.run_until(30, |net| has_converged(net) && all_intact(net));
     }
     assert!(count(&net, 2, |stats| stats.refuted) >= 4);
     assert_eq!(count(&net, 2, |stats| stats.renewed), 0);
@@ -159,17 +161,17 @@ fn forged_keys_of_a_member_are_refuted() {
 
 /// A member that cannot supersede a forged version of its key starts a new generation, which voids the forgery.
 #[test]
-fn last_counter_is_voided_by_a_new_life() {
+fn forged_maximum_counter_starts_a_new_generation() {
     let mut net = net(&config());
     let writer = owner(&net, 2);
-    inject(&mut net, 0, &[KeyRecord::new(writer, LAST, b"own")]);
-    assert!(!is_true(&net, id(2)), "it is believed at first");
-    net.run_until(30, |net| agree(net) && all_true(net));
+    inject(&mut net, 0, &[KeyRecord::new(writer, MAX_COUNTER, b"own")]);
+    assert!(!is_intact(&net, id(2)), "the forgery is accepted at first");
+    net.run_until(30, |net| has_converged(net) && all_intact(net));
     assert!(count(&net, 2, |stats| stats.implausible) > 0);
     assert_eq!(count(&net, 2, |stats| stats.renewed), 1);
     net.apply(2, &set(Scope::Own, "own", b"changed"));
     net.apply(2, &set(Scope::Own, "own", b"true"));
-    net.run_until(30, |net| agree(net) && all_true(net));
+    net.run_until(30, |net| has_converged(net) && all_intact(net));
 }
 
 #[test]
@@ -180,21 +182,23 @@ fn forged_keys_beyond_the_quota_are_refuted() {
         let version = u64::from(number) + 2;
         inject(&mut net, 0, &[KeyRecord::new(writer, version, &number.to_le_bytes())]);
     }
-    net.run_until(60, |net| agree(net) && all_true(net));
+    net.run_until(60, |net| has_converged(net) && all_intact(net));
     check_quotas(&net);
     assert!(count(&net, 2, |stats| stats.refuted) >= 32);
 }
 
 /// Timestamps after the year 6429 are rejected, so a forged one cannot exhaust the clock of shared keys.
 #[test]
-fn stamps_of_the_year_9999_are_refused() {
-    for timed in [true, false] {
+fn timestamps_in_the_year_9999_are_rejected() {
+    for has_wall_clock in [true, false] {
         let mut net = net(&config());
-        for host in (0..HONEST).filter(|_| timed) {
-            let now = net.now;
-            net.hosts[host].driven.node.set_wall_clock(now, 1_700_000_000_000);
+        if has_wall_clock {
+            for host in 0..HONEST {
+                let now = net.now;
+                net.hosts[host].driven.node.set_wall_clock(now, 1_700_000_000_000);
+            }
         }
-        for stamp in [YEAR_9999, LAST] {
+        for stamp in [YEAR_9999, MAX_COUNTER] {
             inject(&mut net, 0, &[KeyRecord::new(last_writer(HOSTILE), stamp, b"config")]);
         }
         assert_eq!(count(&net, 0, |stats| stats.implausible), 2);
@@ -207,7 +211,7 @@ fn stamps_of_the_year_9999_are_refused() {
 
 /// No node accepts a write that exceeds the highest timestamp, so the writer must not keep it either.
 #[test]
-fn key_with_the_highest_stamp_refuses_writes() {
+fn key_with_the_highest_timestamp_rejects_writes() {
     let mut net = net(&config());
     inject(&mut net, 0, &[KeyRecord::new(last_writer(HOSTILE), 1 << 63, b"config")]);
     let node = &mut net.hosts[0].driven.node;
@@ -216,7 +220,7 @@ fn key_with_the_highest_stamp_refuses_writes() {
     assert_eq!(node.remove_key(net.now, Scope::Shared, b"config"), Err(CommandError::KeyFrozen));
 
     net.apply(0, &set(Scope::Shared, "other", b"true"));
-    net.run_until(60, |net| agree(net) && net.nodes().all(|node| node.keys().is_settled()));
+    net.run_until(60, |net| has_converged(net) && net.nodes().all(|node| node.keys().is_settled()));
     assert!(net.nodes().all(|node| node.keys().get_shared(b"other").is_some()));
 }
 
@@ -249,15 +253,15 @@ fn records_at_every_limit_do_no_harm() {
         "{keys:?}"
     );
     for malformed in [&[][..], &[1; 256]] {
-        let before = node_rejected(&net);
+        let before = malformed_count(&net);
         inject(&mut net, 0, &[new(malformed)]);
-        assert_eq!(node_rejected(&net), before + 1);
+        assert_eq!(malformed_count(&net), before + 1);
     }
     net.run_for(Duration::from_secs(5), true);
-    assert!(all_true(&net));
+    assert!(all_intact(&net));
 }
 
-fn node_rejected(net: &Net) -> u64 {
+fn malformed_count(net: &Net) -> u64 {
     net.hosts[0].driven.node.stats().rejected.malformed
 }
 
@@ -281,7 +285,7 @@ fn full_store_refuses_and_reports_once() {
 }
 
 #[test]
-fn store_without_room_holds_no_keys() {
+fn store_with_a_limit_of_zero_holds_no_keys() {
     let config = config().with(|config| config.keys.max = 0);
     let mut net = Net::joined(2, &config);
     assert!(net.hosts[0].driven.node.set_key(net.now, Scope::Own, b"a", b"1", None).is_err());
@@ -292,7 +296,7 @@ fn store_without_room_holds_no_keys() {
 
 /// The amplification limit applies to requests for keys from an unverified address.
 #[test]
-fn stranger_gets_few_bytes_for_a_want() {
+fn key_requests_obey_the_amplification_limit() {
     let mut net = net(&config());
     for number in 0..12 {
         net.apply(0, &set(Scope::Own, &format!("key {number}"), &[7; 300]));
@@ -303,19 +307,20 @@ fn stranger_gets_few_bytes_for_a_want() {
     put_bytes(&mut body, &[0xff; 4 * 100]);
     let mut messages = Vec::new();
     put_message(&mut messages, kind::KEY_WANT, &body);
-    // The whole range, with an empty list of keys: the receiver has all that is missing.
+    // A key sync of the whole range with an empty list, so all of the receiver's keys are missing.
+    const KEY_SYNC: u8 = 0x48;
     let mut sync = vec![0; 4];
     sync.extend([0xff; 4]);
     sync.push(0);
-    put_message(&mut messages, 0x48, &sync);
+    put_message(&mut messages, KEY_SYNC, &sync);
     let bytes = forge.datagram(1, &messages);
-    let stranger = 99;
+    let unverified = 99;
     let len = bytes.len();
     net.tapped = Some(Vec::new());
-    net.apply(0, &Input::Datagram { from: stranger, bytes });
+    net.apply(0, &Input::Datagram { from: unverified, bytes });
     net.run_for(Duration::from_secs(1), true);
-    let to_stranger = net.tapped.iter().flatten().filter(|packet| packet.to == stranger);
-    assert!(to_stranger.map(|packet| packet.bytes.len()).sum::<usize>() <= 3 * len);
+    let responses = net.tapped.iter().flatten().filter(|packet| packet.to == unverified);
+    assert!(responses.map(|packet| packet.bytes.len()).sum::<usize>() <= 3 * len);
 }
 
 #[test]

@@ -11,10 +11,13 @@ fn cluster_sees_failure_restart_and_leave() {
     net.isolate(9);
     net.run_until(60, |net| net.all_know(9, Status::Dead));
     for host in &net.hosts[..9] {
-        let failed = |event: &&Event<u32>| matches!(event, Event::Member(MemberEvent::Failed { member: m, .. }) if m.id() == id(9));
+        let failed = |event: &&Event<u32>| match event {
+            Event::Member(MemberEvent::Failed { member, .. }) => member.id() == id(9),
+            _ => false,
+        };
         assert_eq!(host.events.iter().filter(failed).count(), 1);
     }
-    check_nothing_refused(&net);
+    check_nothing_rejected(&net);
 
     net.isolated.clear();
     net.restart(9, 9);
@@ -25,10 +28,10 @@ fn cluster_sees_failure_restart_and_leave() {
     net.run_until(10, |net| net.hosts[4].driven.node.is_stopped());
     assert!(net.hosts[4].events.contains(&Event::Local(LocalEvent::Left)));
     net.run_until(10, |net| net.all_know(4, Status::Left));
-    check_nothing_refused(&net);
+    check_nothing_rejected(&net);
 }
 
-fn check_nothing_refused(net: &Net) {
+fn check_nothing_rejected(net: &Net) {
     for node in net.nodes() {
         assert_eq!(node.stats().rejected, RejectStats::default());
     }

@@ -1,4 +1,4 @@
-//! Relays that claim to have reached everybody, and a crash.
+//! Failure detection when some relays forge indirect acks.
 
 use std::time::Duration;
 
@@ -8,13 +8,13 @@ use testkit::net::{CLUSTER, Net, Packet, id};
 
 const HOSTS: usize = 20;
 
-/// The hosts from this one on crash, each in a run of its own.
+/// The first host that crashes. It and each later one crash in a separate run.
 const VICTIMS: usize = 10;
 
-/// Time within which all must know of a crash.
+/// Time within which every host must detect a crash.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Answers the requests of a datagram as if their targets had answered.
+/// Responds to the ping requests in a datagram as if their targets had acked.
 fn forge_indirect_acks(net: &mut Net, request: &Packet) {
     let asked = |(kind, _): &(u8, &[u8])| *kind == kind::PING_REQUEST;
     let mut answer = Vec::new();
@@ -31,7 +31,7 @@ fn forge_indirect_acks(net: &mut Net, request: &Packet) {
 /// Returns the times until all hosts know of each crash, with this number of lying relays.
 fn detection_times(liars: u32) -> Vec<Duration> {
     let joined = Net::joined(HOSTS, &Config::lan());
-    let notice = |victim| {
+    let detection_time = |victim| {
         let mut net = joined.clone();
         net.isolate(victim);
         net.tapped = Some(Vec::new());
@@ -43,18 +43,17 @@ fn detection_times(liars: u32) -> Vec<Duration> {
             );
             net.step(true);
             let packets = net.tapped.replace(Vec::new()).unwrap_or_default();
-            packets
-                .iter()
-                .filter(|packet| packet.to < liars)
-                .for_each(|it| forge_indirect_acks(&mut net, it));
+            for packet in packets.iter().filter(|packet| packet.to < liars) {
+                forge_indirect_acks(&mut net, packet);
+            }
         }
         net.now.saturating_duration_since(begin)
     };
-    (VICTIMS..HOSTS).map(notice).collect()
+    (VICTIMS..HOSTS).map(detection_time).collect()
 }
 
 #[test]
-fn one_lying_relay_in_five_hides_no_crash() {
+fn crash_is_detected_although_a_fifth_of_the_relays_forge_acks() {
     for liars in [0, HOSTS as u32 / 5] {
         let times = detection_times(liars);
         let mean = times.iter().sum::<Duration>() / times.len() as u32;

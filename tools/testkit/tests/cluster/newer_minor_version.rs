@@ -1,6 +1,5 @@
-//! A cluster in which half of the nodes run a newer minor version. These nodes send a kind of
-//! message that the others do not know, append fields to all known messages, and have further addresses. The
-//! cluster works all the same.
+//! A cluster in which half of the nodes run a newer minor version. They send an unknown kind of message, append fields
+//! to all known messages, and have additional addresses. The cluster must still work.
 //!
 //! The test network imitates the newer version: it rewrites the datagrams of these nodes as
 //! `docs/protocol.md` allows.
@@ -23,9 +22,9 @@ const WIDE_RECORD: u8 = 0x22;
 /// Fields that this version does not know.
 const NEW_FIELDS: &[u8] = b"\xff\x00news";
 
-/// Reads a length in bytes of seven bits, the lowest first. Returns it and the remaining bytes.
+/// Reads a varint. Returns it and the remaining bytes.
 fn read_length(bytes: &[u8]) -> (usize, &[u8]) {
-    let last = bytes.iter().position(|byte| byte & 0x80 == 0).expect("a length ends");
+    let last = bytes.iter().position(|byte| byte & 0x80 == 0).expect("a varint ends");
     let (varint, rest) = bytes.split_at(last + 1);
     (varint.iter().rev().fold(0, |length, byte| length << 7 | usize::from(byte & 0x7f)), rest)
 }
@@ -44,8 +43,8 @@ fn write_message(bytes: &mut Vec<u8>, kind: u8, parts: &[&[u8]]) {
     bytes.extend(parts.iter().copied().flatten());
 }
 
-/// Returns the place of the address in a record.
-fn place_of_address(record: &[u8]) -> usize {
+/// Returns the offset of the address in a record.
+fn address_offset(record: &[u8]) -> usize {
     let (_, behind_age) = read_length(&record[1..]);
     let (_, behind_epoch) = read_length(&behind_age[16..]);
     let (_, behind_number) = read_length(&behind_epoch[4..]);
@@ -53,9 +52,9 @@ fn place_of_address(record: &[u8]) -> usize {
     record.len() - behind_number.len() + 3
 }
 
-/// Writes a record with a further address, of a form that this version does not know.
+/// Writes a record with a second address, in a form that this version does not know.
 fn write_wide_record(bytes: &mut Vec<u8>, record: &[u8]) {
-    let (head, tail) = record.split_at(place_of_address(record));
+    let (head, tail) = record.split_at(address_offset(record));
     let (_, behind) = read_length(tail);
     let address = &tail[..tail.len() - behind.len()];
     let len = (address.len() + NEW_FIELDS.len()) as u8;
@@ -74,7 +73,7 @@ fn newer(from: u32, datagram: &mut Vec<u8>) {
     while let [kind, behind @ ..] = rest {
         let (length, behind) = read_length(behind);
         let (body, next) = behind.split_at(length);
-        // A version that has more fields writes the digest of the keys even without keys.
+        // A version that appends fields must write the key digest even if it has no keys.
         let keys: &[u8] = match (*kind, length) {
             (PING, 13) | (ACK, 11) => &[0; 4],
             _ => &[],
@@ -118,11 +117,11 @@ fn mixed_cluster(config: &Config) {
 }
 
 #[test]
-fn mixed_cluster_works_by_datagrams() {
+fn mixed_cluster_works_with_datagrams_only() {
     mixed_cluster(&Config::lan().with(|config| config.requests.enabled = false));
 }
 
 #[test]
-fn mixed_cluster_works_by_requests() {
+fn mixed_cluster_works_with_reliable_delivery() {
     mixed_cluster(&Config::lan());
 }

@@ -51,7 +51,7 @@ fn run(one: &mut Node<u32>, other: &mut Node<u32>, begin: Instant) -> Instant {
     begin + SECOND
 }
 
-/// Returns the id of a query that a full node has asked itself.
+/// Returns the id of a query that a full node has sent to itself.
 fn question() -> QuestionId {
     let mut node = full(1);
     node.accept_queries(topic());
@@ -145,7 +145,7 @@ fn node_with_membership_only_skips_and_counts_the_messages_of_other_protocols() 
     earlier.join(NOW, [1]);
     let now = run(&mut sender, &mut earlier, NOW);
 
-    // The member restarts, and the sender does not hear of it.
+    // The member restarts without the sender noticing.
     let mut node = builder(2).build(now, [3; 32]).unwrap();
     sender.set_key(now, Scope::Shared, b"key", b"", None).unwrap();
     sender.publish(now, topic(), b"", Order::Fifo).unwrap();

@@ -1,4 +1,4 @@
-//! Members of a swarm, driven by hand: what depends on their addresses, and on the timing of validation.
+//! Swarm members without a driver: behaviour that depends on their addresses, and on the timing of validation.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -30,15 +30,21 @@ impl Net {
 
     fn pair(config: &Config) -> Self {
         let mut net = Self::default();
-        (0..2).for_each(|host| net.start(&[addr(0, host)], config.clone()));
+        for host in 0..2 {
+            net.start(&[addr(0, host)], config.clone());
+        }
         assert_eq!([net.events(0), net.events(1)], [[up(addr(0, 1))], [up(addr(0, 0))]]);
         net
     }
 
     fn deliver_all(&mut self) {
-        while (0..self.members.len()).filter(|member| self.deliver_next(*member).is_some()).count()
-            > 0
-        {}
+        let mut has_delivered = true;
+        while has_delivered {
+            has_delivered = false;
+            for member in 0..self.members.len() {
+                has_delivered |= self.deliver_next(member).is_some();
+            }
+        }
     }
 
     /// Delivers a datagram of a member, if it has one.
@@ -56,7 +62,9 @@ impl Net {
     fn run_for(&mut self, seconds: u32) {
         for _ in 0..2 * seconds {
             self.now = self.now + Duration::from_millis(500);
-            self.members.iter_mut().for_each(|(_, swarm)| swarm.handle_timeout(self.now));
+            for (_, swarm) in &mut self.members {
+                swarm.handle_timeout(self.now);
+            }
             self.deliver_all();
         }
     }
@@ -83,7 +91,7 @@ fn seed_may_answer_from_another_address() {
 }
 
 #[test]
-fn member_without_seeds_comes_back_at_a_new_address() {
+fn member_without_seeds_reconnects_from_a_new_address() {
     let mut net = Net::pair(&Config::default());
     net.members[0].0 = vec![addr(9, 0)];
     net.run_for(20);
@@ -91,7 +99,7 @@ fn member_without_seeds_comes_back_at_a_new_address() {
 }
 
 #[test]
-fn restarted_member_replaces_its_former_self() {
+fn restarted_member_replaces_its_previous_generation() {
     let mut net = Net::pair(&Config::default());
     net.members[1].0.clear();
     net.start(&[addr(0, 1)], Config::default());
@@ -100,7 +108,7 @@ fn restarted_member_replaces_its_former_self() {
 }
 
 #[test]
-fn suspended_member_blames_nobody() {
+fn suspended_member_loses_no_peer() {
     let mut net = Net::pair(&Config::default());
     net.members[0].1.handle_timeout(net.now + Duration::from_secs(1));
     net.now = net.now + Duration::from_secs(3_600);
@@ -109,7 +117,7 @@ fn suspended_member_blames_nobody() {
 }
 
 #[test]
-fn pause_of_a_contact_is_not_its_round_trip() {
+fn pause_of_a_peer_does_not_inflate_its_rtt() {
     let mut net = Net::pair(&Config::default());
     net.now = net.now + Duration::from_secs(1);
     net.members[0].1.handle_timeout(net.now);
@@ -124,9 +132,13 @@ fn pause_of_a_contact_is_not_its_round_trip() {
 fn one_subnet_does_not_fill_a_subtree() {
     let mut net = Net::default();
     net.start(&[addr(0, 0)], Config::default());
-    (0..40).for_each(|host| net.start(&[addr(200, host)], Config::default()));
+    for host in 0..40 {
+        net.start(&[addr(200, host)], Config::default());
+    }
     net.run_for(5);
-    (1..25).for_each(|subnet| net.start(&[addr(subnet, 0)], Config::default()));
+    for subnet in 1..25 {
+        net.start(&[addr(subnet, 0)], Config::default());
+    }
     net.run_for(40);
     let first = &net.members[0].1;
     for digit in (0..4).filter(|digit| *digit != first.position() >> 62) {
@@ -137,31 +149,38 @@ fn one_subnet_does_not_fill_a_subtree() {
 }
 
 #[test]
-fn verdicts_in_any_order_keep_the_order_of_messages() {
+fn validation_in_any_order_preserves_message_order() {
     let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
-    (1..=4).for_each(|byte| _ = net.members[1].1.publish(net.now, &[byte], Order::Fifo).unwrap());
+    for byte in 1..=4 {
+        net.members[1].1.publish(net.now, &[byte], Order::Fifo).unwrap();
+    }
     net.deliver_all();
     let pending = net.events(0);
     let life = net.members[1].1.life();
-    let judge = |net: &mut Net, number: usize, verdict| {
+    let validate = |net: &mut Net, number: usize, verdict| {
         let Event::Pending { ticket, ref message } = pending[number - 1] else { panic!() };
         net.members[0].1.judge(net.now, ticket, verdict).then(|| Event::Message(message.clone()))
     };
-    let third = judge(&mut net, 3, Verdict::Accept).unwrap();
-    judge(&mut net, 2, Verdict::Ignore).unwrap();
-    assert_eq!((judge(&mut net, 2, Verdict::Accept), net.events(0)), (None, vec![]));
-    let first = judge(&mut net, 1, Verdict::Accept).unwrap();
+    let third = validate(&mut net, 3, Verdict::Accept).unwrap();
+    validate(&mut net, 2, Verdict::Ignore).unwrap();
+    assert_eq!((validate(&mut net, 2, Verdict::Accept), net.events(0)), (None, vec![]));
+    let first = validate(&mut net, 1, Verdict::Accept).unwrap();
     assert_eq!(net.events(0), [first, third]);
     net.run_for(31);
     let gap = Event::Gap { origin: NodeId::from_u128(1), life, first: 4, last: 4 };
-    assert_eq!((judge(&mut net, 4, Verdict::Accept), net.events(0)), (None, vec![gap]));
+    assert_eq!((validate(&mut net, 4, Verdict::Accept), net.events(0)), (None, vec![gap]));
 }
 
 #[test]
-fn goodbye_before_the_validation_evades_no_ban() {
-    let config = Config::default().with(|it| (it.judge, it.leave_timeout) = (true, Duration::ZERO));
+fn leaving_before_validation_does_not_evade_a_ban() {
+    let config = Config::default().with(|config| {
+        config.judge = true;
+        config.leave_timeout = Duration::ZERO;
+    });
     let mut net = Net::pair(&config);
-    (0..5).for_each(|_| _ = net.members[1].1.publish(net.now, b"spam", Order::None).unwrap());
+    for _ in 0..5 {
+        net.members[1].1.publish(net.now, b"spam", Order::None).unwrap();
+    }
     net.members[1].1.leave(net.now);
     while net.deliver_next(1).is_some() {}
     net.members[1].0.clear();
@@ -176,7 +195,7 @@ fn goodbye_before_the_validation_evades_no_ban() {
 }
 
 #[test]
-fn queue_of_events_holds_all_that_one_verdict_releases() {
+fn event_queue_holds_all_messages_that_one_validation_releases() {
     let mut net = Net::pair(&Config::default().with(|config| config.judge = true));
     let mut tickets = Vec::new();
     for _ in 0..40_000 {

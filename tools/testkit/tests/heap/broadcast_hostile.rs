@@ -1,5 +1,5 @@
-//! A member that floods others with forged messages of broadcasts: memory stays within its bounds, all
-//! that is honest arrives, refusals are counted, and no address gets more than it should.
+//! A member that floods others with forged broadcast messages. Memory stays bounded, honest messages arrive, rejections
+//! are counted, and the amplification limit holds.
 
 use std::time::Duration;
 
@@ -19,18 +19,18 @@ const HONEST: usize = 3;
 const HOSTILE: usize = HONEST;
 
 /// An address without a member.
-const STRANGER: u32 = 1_000;
+const UNVERIFIED: u32 = 1_000;
 
-/// The last sequence number.
-const LAST: u64 = 1 << 62;
+/// The highest sequence number.
+const MAX_SEQUENCE: u64 = 1 << 62;
 
 /// The whole ring.
 const ALL: Option<(u32, u32)> = Some((0, u32::MAX));
 
-/// Heap of a node of a few members that keeps no messages, with what is in flight.
+/// Heap of a node in a small cluster that retains no messages, including the packets in flight.
 const FIXED: usize = 256 << 10;
 
-/// Heap of 2^14 copies that are not acknowledged.
+/// Heap of 2^14 unacked copies.
 const COPIES: usize = 6 << 20;
 
 fn config() -> Config {
@@ -45,7 +45,7 @@ fn news() -> Topic {
     Topic::new("news")
 }
 
-/// Returns a network in which all honest hosts subscribe, and the hostile one has fallen silent.
+/// Returns a network in which all honest hosts subscribe, and the hostile one has gone silent.
 fn net(config: &Config) -> Net {
     let mut net = Net::joined(HONEST + 1, config);
     net.hosts[HOSTILE].up = false;
@@ -56,14 +56,14 @@ fn net(config: &Config) -> Net {
     net
 }
 
-/// Returns the name of a host's current generation.
-fn life(net: &Net, host: usize) -> (u32, u32) {
+/// Returns the short id and the target tag of a host's current generation.
+fn generation(net: &Net, host: usize) -> (u32, u32) {
     let forge = Forge::new(CLUSTER);
     let local = net.hosts[host].driven.node.local();
     (forge.short(local.id()), forge.target_tag(local.id(), local.incarnation().into()))
 }
 
-/// Returns a forged copy that its receiver should pass on to everybody.
+/// Returns a forged copy that its receiver should forward to all members.
 fn copy(origin: (u32, u32), sequence: u64) -> MessageCopy<'static> {
     MessageCopy { origin, sequence, recent: 0, topic: 1, range: ALL, payload: b"forged" }
 }
@@ -85,18 +85,20 @@ fn stats(net: &Net, host: usize) -> BroadcastStats {
     net.hosts[host].driven.node.stats().broadcast
 }
 
-/// Asserts that all honest hosts report what one of them publishes, once.
+/// Asserts that every honest host reports a message from one of them exactly once.
 fn check_delivery(net: &mut Net, from: usize, payload: &[u8]) {
-    net.hosts.iter_mut().for_each(|host| host.events.clear());
+    for host in &mut net.hosts {
+        host.events.clear();
+    }
     let publish = Input::Publish { topic: news(), payload: payload.into(), order: Order::Fifo };
     net.apply(from, &publish);
     net.run_for(Duration::from_secs(10), true);
     for host in &net.hosts[..HONEST] {
-        let told = host.events.iter().filter(|event| {
-            matches!(event, Event::Topic(TopicEvent::Published { origin, payload: told, .. })
-                if *origin == id(from) && told == payload)
+        let logged = host.events.iter().filter(|event| {
+            matches!(event, Event::Topic(TopicEvent::Published { origin, payload: received, .. })
+                if *origin == id(from) && received == payload)
         });
-        assert_eq!(told.count(), 1, "{:?}", host.events);
+        assert_eq!(logged.count(), 1, "{:?}", host.events);
     }
 }
 
@@ -121,23 +123,24 @@ fn growth(net: &mut Net, flood: impl FnOnce(&mut Net)) -> usize {
 
 /// Floods of acks, announcements and retransmission requests take bounded memory.
 #[test]
-fn flood_of_receipts_names_and_requests_leaves_nothing() {
+fn flood_of_acks_announcements_and_requests_takes_bounded_memory() {
     let _guard = lock_heap();
     let mut net = net(&config());
-    let own = life(&net, 0);
-    let honest = life(&net, 1);
-    let hostile = life(&net, HOSTILE);
+    let own = generation(&net, 0);
+    let honest = generation(&net, 1);
+    let hostile = generation(&net, HOSTILE);
     let heap = growth(&mut net, |net| {
         for number in 0..5_000u64 {
             let mut messages = Vec::new();
-            let high = LAST >> (number % 60);
-            let receipts: Vec<_> = (0..40).map(|at| (own.0, (40 * number + at) as u32)).collect();
-            put_received(&mut messages, &receipts);
+            let high = MAX_SEQUENCE >> (number % 60);
+            let acks: Vec<_> = (0..40).map(|at| (own.0, (40 * number + at) as u32)).collect();
+            put_received(&mut messages, &acks);
             for origin in [honest, hostile, (hostile.0, 7), (number as u32, 7)] {
-                let names = [(origin, high, 9), (origin, high, u16::MAX), (origin, u64::MAX, 1)];
+                let announcements =
+                    [(origin, high, 9), (origin, high, u16::MAX), (origin, u64::MAX, 1)];
                 put_have(
                     &mut messages,
-                    &names.map(|(origin, high, count)| {
+                    &announcements.map(|(origin, high, count)| {
                         (origin, high, u64::from(count).min(high) as u16)
                     }),
                 );
@@ -146,7 +149,7 @@ fn flood_of_receipts_names_and_requests_leaves_nothing() {
             inject(net, 0, &messages);
         }
     });
-    println!("{heap} bytes of heap after 200,000 receipts, 60,000 names and 40,000 requests");
+    println!("{heap} bytes of heap after 200,000 acks, 60,000 announcements and 40,000 requests");
     assert!(heap < FIXED, "{heap} bytes of heap");
     check_delivery(&mut net, 0, b"of the flooded");
     check_delivery(&mut net, 2, b"of another");
@@ -157,7 +160,7 @@ fn flood_of_copies_stays_within_the_window() {
     let _guard = lock_heap();
     let config = config();
     let mut net = net(&config);
-    let hostile = life(&net, HOSTILE);
+    let hostile = generation(&net, HOSTILE);
     let heap = growth(&mut net, |net| {
         for number in 0..5_000u64 {
             let mut messages = Vec::new();
@@ -181,10 +184,10 @@ fn flood_of_copies_stays_within_the_window() {
 }
 
 #[test]
-fn messages_of_no_known_life_are_counted() {
+fn counts_messages_from_unknown_origins() {
     let _guard = lock_heap();
     let mut net = net(&config());
-    let hostile = life(&net, HOSTILE);
+    let hostile = generation(&net, HOSTILE);
     for number in 0..1_000 {
         let mut messages = Vec::new();
         copy((number, 7), 1).put(&mut messages);
@@ -198,62 +201,62 @@ fn messages_of_no_known_life_are_counted() {
 }
 
 #[test]
-fn numbers_at_the_end_do_no_harm() {
+fn extreme_sequence_numbers_do_not_stop_delivery() {
     let _guard = lock_heap();
     let mut net = net(&config());
-    let origins = [1, 2, HOSTILE].map(|host| life(&net, host));
+    let origins = [1, 2, HOSTILE].map(|host| generation(&net, host));
     for origin in origins {
-        for sequence in [1, LAST - 1, LAST, LAST + 1, u64::MAX] {
+        for sequence in [1, MAX_SEQUENCE - 1, MAX_SEQUENCE, MAX_SEQUENCE + 1, u64::MAX] {
             for recent in [0, sequence - 1, sequence] {
                 let mut messages = Vec::new();
                 MessageCopy { recent, ..copy(origin, sequence) }.put(&mut messages);
                 let (_, outputs) = inject_from(&mut net, 0, HOSTILE as u32, &messages);
-                assert_eq!(outputs.result.is_ok(), sequence <= LAST && recent < sequence);
+                assert_eq!(outputs.result.is_ok(), sequence <= MAX_SEQUENCE && recent < sequence);
             }
         }
     }
-    // The origins learn of it, and begin new generations.
+    // The origins learn of the forgeries, and start new generations.
     net.run_for(Duration::from_secs(60), true);
     for host in 0..HONEST {
         check_delivery(&mut net, host, b"later");
     }
-    assert!(stats(&net, 0).lost >= LAST);
+    assert!(stats(&net, 0).lost >= MAX_SEQUENCE);
 }
 
 /// Forged sequence numbers do not silence a publisher, because it continues above them.
 #[test]
-fn origin_goes_on_above_forged_numbers() {
+fn publisher_continues_above_forged_sequence_numbers() {
     let _guard = lock_heap();
     let mut net = net(&config());
     check_delivery(&mut net, 2, b"before");
-    let origin = life(&net, 2);
+    let origin = generation(&net, 2);
     let mut messages = Vec::new();
     copy(origin, 1_000).put(&mut messages);
     inject(&mut net, 0, &messages);
     net.run_for(Duration::from_secs(5), true);
     assert_eq!(stats(&net, 2).forged, 1);
-    assert_eq!(life(&net, 2), origin, "the same life");
+    assert_eq!(generation(&net, 2), origin, "the generation is unchanged");
     check_delivery(&mut net, 2, b"after");
 }
 
 /// A forged sequence number above 2^61 makes the publisher start a new generation.
 #[test]
-fn origin_begins_a_new_life_above_huge_numbers() {
+fn huge_forged_sequence_number_starts_a_new_generation() {
     let _guard = lock_heap();
     let mut net = net(&config());
     check_delivery(&mut net, 2, b"before");
-    let origin = life(&net, 2);
+    let origin = generation(&net, 2);
     let mut messages = Vec::new();
-    copy(origin, LAST).put(&mut messages);
+    copy(origin, MAX_SEQUENCE).put(&mut messages);
     inject(&mut net, 0, &messages);
     net.run_for(Duration::from_secs(60), true);
     assert!(stats(&net, 2).forged >= 1);
-    assert_ne!(life(&net, 2), origin);
+    assert_ne!(generation(&net, 2), origin);
     check_delivery(&mut net, 2, b"after");
 }
 
 #[test]
-fn many_origins_push_out_no_honest_one() {
+fn invented_origins_evict_no_honest_one() {
     let _guard = lock_heap();
     let config = config();
     let mut net = net(&config);
@@ -275,14 +278,14 @@ fn many_origins_push_out_no_honest_one() {
     println!("{heap} bytes of heap with 1,000 members that do not exist");
     let before = stats(&net, 0);
     let mut messages = Vec::new();
-    let old = MessageCopy { recent: 0, ..copy(life(&net, 1), 1) };
+    let old = MessageCopy { recent: 0, ..copy(generation(&net, 1), 1) };
     old.put(&mut messages);
     inject(&mut net, 0, &messages);
     assert_eq!(stats(&net, 0).repeated, before.repeated + 1, "it is remembered");
 }
 
 #[test]
-fn unverified_address_gets_three_times_its_bytes() {
+fn unverified_address_gets_at_most_three_times_its_bytes() {
     let _guard = lock_heap();
     let mut net = net(&config());
     for number in 0..40u8 {
@@ -290,8 +293,8 @@ fn unverified_address_gets_three_times_its_bytes() {
         net.apply(1, &Input::Publish { topic: news(), payload, order: Order::Fifo });
     }
     net.run_for(Duration::from_secs(1), true);
-    let honest = life(&net, 1);
-    let hostile = life(&net, HOSTILE);
+    let honest = generation(&net, 1);
+    let hostile = generation(&net, HOSTILE);
     let mut copies = 0;
     let mut pings = 0;
     for number in 0..200 {
@@ -301,27 +304,27 @@ fn unverified_address_gets_three_times_its_bytes() {
         put_ask(&mut messages, &[(honest, 1, u16::MAX), (hostile, 1, u16::MAX)]);
         put_have(&mut messages, &[(honest, 1 << 40, 9), (hostile, 1 << 50, u16::MAX)]);
         net.tapped = Some(Vec::new());
-        let (received, outputs) = inject_from(&mut net, 0, STRANGER, &messages);
+        let (received, outputs) = inject_from(&mut net, 0, UNVERIFIED, &messages);
         assert_eq!(outputs.result, Ok(()));
         let sent = net.tapped.take().unwrap();
         let (sent, others): (Vec<_>, Vec<_>) =
-            sent.into_iter().partition(|packet| packet.to == STRANGER);
+            sent.into_iter().partition(|packet| packet.to == UNVERIFIED);
         let bytes: usize = sent.iter().map(|packet| packet.bytes.len()).sum();
         assert!(bytes <= 3 * received, "{bytes} bytes for {received}");
         copies += count(&sent, kind::COPY);
         pings += count(&sent, kind::PING);
-        assert_eq!(count(&others, kind::COPY), 0, "nothing is passed on");
+        assert_eq!(count(&others, kind::COPY), 0, "nothing is forwarded");
     }
-    assert!(copies > 0, "a little of what it asks for");
-    assert_eq!(pings, 200, "so that it gets more once it answers");
+    assert!(copies > 0, "a part of the request is served");
+    assert_eq!(pings, 200, "each request triggers address validation");
     net.tapped = Some(Vec::new());
     net.run_for(Duration::from_secs(5), true);
-    let later = net.tapped.take().unwrap().into_iter().filter(|packet| packet.to == STRANGER);
+    let later = net.tapped.take().unwrap().into_iter().filter(|packet| packet.to == UNVERIFIED);
     assert_eq!(later.count(), 0);
 }
 
 #[test]
-fn ack_from_behind_a_nat_validates_its_source_alone() {
+fn ack_from_behind_a_nat_validates_only_its_source() {
     let _guard = lock_heap();
     let mut net = net(&config());
     for number in 0..40u8 {
@@ -330,18 +333,18 @@ fn ack_from_behind_a_nat_validates_its_source_alone() {
     }
     net.run_for(Duration::from_secs(1), true);
     let mut request = Vec::new();
-    put_ask(&mut request, &[(life(&net, 1), 1, 40)]);
+    put_ask(&mut request, &[(generation(&net, 1), 1, 40)]);
     let ask_from = |net: &mut Net, address| {
         net.tapped = Some(Vec::new());
         inject_from(net, 0, address, &request);
         net.tapped.take().unwrap()
     };
-    let limited = ask_from(&mut net, STRANGER);
+    let limited = ask_from(&mut net, UNVERIFIED);
     let mut messages = limited.iter().flat_map(|packet| messages_in(&packet.bytes));
     let (_, ping) = messages.find(|(kind, _)| *kind == kind::PING).unwrap();
     // The nonce, a digest, "acquainted", and no appointment.
     let ack = [&[kind::ACK, 11], &ping[..4], &[0, 0, 0, 0, 1, 0, 0]].concat();
-    for (address, is_validated) in [(STRANGER + 1, false), (STRANGER, true)] {
+    for (address, is_validated) in [(UNVERIFIED + 1, false), (UNVERIFIED, true)] {
         inject_from(&mut net, 0, address, &ack);
         assert_eq!(count(&ask_from(&mut net, address), kind::COPY) == 40, is_validated);
     }
@@ -349,12 +352,12 @@ fn ack_from_behind_a_nat_validates_its_source_alone() {
 
 /// A forged member record directs only a few datagrams at a third party.
 #[test]
-fn named_address_gets_few_copies() {
+fn address_in_a_forged_record_gets_few_copies() {
     let _guard = lock_heap();
     let mut net = net(&config());
     // The hostile member claims that another one is at an address that never answers.
     let mut messages = Vec::new();
-    Record::new(id(50), STRANGER).put(&mut messages);
+    Record::new(id(50), UNVERIFIED).put(&mut messages);
     for host in 0..HONEST {
         inject(&mut net, host, &messages);
     }
@@ -366,7 +369,7 @@ fn named_address_gets_few_copies() {
         net.run_for(Duration::from_millis(20), true);
     }
     let tapped = net.tapped.take().unwrap();
-    let sent = tapped.iter().filter(|packet| packet.to == STRANGER).count();
-    // All tries of a few copies from each host.
+    let sent = tapped.iter().filter(|packet| packet.to == UNVERIFIED).count();
+    // Each host sends only a few copies, with their retransmissions.
     assert!(sent <= 8 * HONEST, "{sent} datagrams");
 }

@@ -1,4 +1,4 @@
-//! The heap memory per member in a table of ten thousand, all allocations of the node included.
+//! The heap memory per member in a list of ten thousand, including all allocations of the node.
 
 use gossip_core::Config;
 use stats_alloc::Region;

@@ -1,5 +1,4 @@
-//! A cluster in steady state that spreads rumours makes no allocation in 100,000 datagrams, with keys
-//! and without.
+//! A cluster that spreads rumours in its steady state allocates nothing during 100,000 datagrams, with or without keys.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use testkit::net::Net;
 
 use crate::{HEAP, lock_heap};
 
-/// The travel time of a datagram.
+/// The one-way latency of a datagram.
 const LATENCY: Duration = Duration::from_millis(1);
 
 /// The time between two changes of metadata.
@@ -74,7 +73,7 @@ impl Cluster {
         let delivered = self.delivered - delivered;
         let learned = self.learned() - learned;
         println!("{delivered} datagrams, {learned} records learnt");
-        assert!(learned > 5_000, "rumours moved");
+        assert!(learned > 5_000, "too few rumours were spread");
         assert_eq!((stats.allocations, stats.reallocations), (0, 0));
     }
 
@@ -87,7 +86,7 @@ impl Cluster {
             let ttl = Some(Duration::from_secs(1_000_000));
             self.nodes[host].set_key(self.now, Scope::Shared, &[host as u8], b"", ttl).unwrap();
             self.drain(host);
-            // The keys of all nodes at once would be worth a request.
+            // Setting the keys of all nodes at once would trigger a transfer by stream.
             self.gossip(1_000);
         }
     }
@@ -135,7 +134,7 @@ impl Cluster {
     fn drain(&mut self, host: usize) {
         let node = &mut self.nodes[host];
         while let Some(transmit) = node.poll_transmit(self.now, &mut self.buf) {
-            let mut bytes = self.pool.pop().expect("a buffer for each datagram under way");
+            let mut bytes = self.pool.pop().expect("a buffer for each datagram in flight");
             bytes.clear();
             bytes.extend_from_slice(transmit.bytes);
             self.packets.push_back((self.now + LATENCY, host, transmit.to as usize, bytes));

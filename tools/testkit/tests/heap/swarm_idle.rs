@@ -1,4 +1,4 @@
-//! The members of an idle swarm make no allocation.
+//! The members of an idle swarm allocate nothing.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ fn idle_members_allocate_nothing() {
         let Net { mut members, mut now, .. } = Net::joined(count, security, &Config::default());
         rounds(&mut members, &mut now, 240);
         let before: Vec<_> = members.iter().map(sent).collect();
-        // The harness of the tests may allocate at any moment, but not in each span.
+        // The test harness may allocate at any moment, but not in both spans.
         let spans = [(); 2].map(|()| {
             let region = Region::new(HEAP);
             rounds(&mut members, &mut now, 240);

@@ -1,4 +1,4 @@
-//! What a member of a swarm does not let through is neither reported nor passed on.
+//! A swarm member neither reports nor forwards a message that fails authentication or validation.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use testkit::swarm::{FakePeer, Net};
 use crate::lock_heap;
 use crate::swarm_hostile::{LIAR, config, net_of};
 
-/// Returns the first message of an origin, with the duty for all members.
+/// Returns an origin's first message, which its receiver must forward to all members.
 fn copy(author: &Author, payload: &[u8]) -> Vec<u8> {
     MessageCopy { level: Some(0), payload, ..MessageCopy::new(author, 1) }.message()
 }
@@ -26,7 +26,7 @@ fn spread(net: &mut Net) -> (usize, usize) {
 }
 
 #[test]
-fn forged_and_unadmitted_copies_end_at_the_first_member() {
+fn forged_and_unadmitted_copies_stop_at_the_first_member() {
     let _guard = lock_heap();
     let security = Security { is_sealed: true, is_signed: true };
     let [author, other] = [100, 101].map(|number| security.author(number, 0));
@@ -56,12 +56,12 @@ fn forged_and_unadmitted_copies_end_at_the_first_member() {
         assert_eq!((stats.broadcast.forged, stats.screening.not_admitted), counts, "{case}");
         assert_eq!(spread(&mut net), (0, 0), "{case}");
         net.inject(LIAR, 0, &by(author.clone())).unwrap();
-        assert_eq!(spread(&mut net), (3, 2), "the true copy after {case}");
+        assert_eq!(spread(&mut net), (3, 2), "the genuine copy after {case}");
     }
 }
 
 #[test]
-fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
+fn only_a_head_signed_by_its_origin_causes_a_gap() {
     let _guard = lock_heap();
     let security = Security { is_sealed: false, is_signed: true };
     let [author, other] = [100, 101].map(|number| security.author(number, 0));
@@ -88,7 +88,7 @@ fn only_a_head_that_its_origin_has_signed_makes_a_gap() {
 }
 
 #[test]
-fn false_surplus_in_a_head_voids_no_signed_message() {
+fn forged_surplus_in_a_head_suppresses_no_signed_message() {
     let _guard = lock_heap();
     let security = Security { is_sealed: false, is_signed: true };
     let mut net = net_of(security, &config());
@@ -110,15 +110,15 @@ fn submit(net: &mut Net, copy: &[u8]) -> Ticket {
     ticket
 }
 
-fn judged() -> Config {
+fn with_validation() -> Config {
     config().with(|config| config.judge = true)
 }
 
 #[test]
-fn only_accepted_messages_travel_on() {
+fn only_accepted_messages_are_forwarded() {
     let _guard = lock_heap();
     for verdict in [Verdict::Accept, Verdict::Ignore, Verdict::Reject] {
-        let mut net = net_of(Security::default(), &judged());
+        let mut net = net_of(Security::default(), &with_validation());
         let ticket = submit(&mut net, &copy(&Author::open(100), b"v1"));
         assert_eq!(spread(&mut net), (0, 0));
         assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, verdict)));
@@ -127,9 +127,9 @@ fn only_accepted_messages_travel_on() {
 }
 
 #[test]
-fn message_that_is_not_accepted_makes_no_head() {
+fn ignored_message_causes_no_gap() {
     let _guard = lock_heap();
-    let mut net = net_of(Security::default(), &judged());
+    let mut net = net_of(Security::default(), &with_validation());
     let author = Author::open(100);
     let ticket = submit(&mut net, &copy(&author, b"spam"));
     assert!(net.call(0, |swarm, now| swarm.judge(now, ticket, Verdict::Ignore)));
@@ -139,9 +139,10 @@ fn message_that_is_not_accepted_makes_no_head() {
 }
 
 #[test]
-fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
+fn validation_result_does_not_apply_to_another_payload_with_the_same_sequence_number() {
     let _guard = lock_heap();
-    let mut net = net_of(Security::default(), &judged().with(|it| it.broadcast.max_origins = 2));
+    let mut net =
+        net_of(Security::default(), &with_validation().with(|it| it.broadcast.max_origins = 2));
     let good = submit(&mut net, &copy(&Author::open(100), b"good"));
     net.run_for(Duration::from_millis(1));
     for other in [101, 102] {
@@ -154,11 +155,11 @@ fn verdict_does_not_pass_to_another_payload_with_the_same_number() {
 }
 
 #[test]
-fn contact_answers_only_for_payloads_that_it_brought_whole() {
+fn peer_is_banned_only_for_payloads_that_it_sent_completely() {
     let _guard = lock_heap();
     let other = FakePeer { name: u64::MAX, address: 101 };
     for (first, banned) in [(other, 0), (LIAR, 1)] {
-        let mut net = net_of(Security::default(), &judged());
+        let mut net = net_of(Security::default(), &with_validation());
         assert!(net.handshake(other, 0));
         for author in [100, 101, 102].map(Author::open) {
             let part = |index| MessageCopy {

@@ -22,7 +22,10 @@ fn cluster(nodes: usize, keyring: &KeyRing, config: &Config) -> Sim {
     let mut sim = Sim::new(SimConfig::new(1));
     for node in 0..nodes {
         sim.add(local(node).key_ring(keyring.clone()), config.clone());
-        sim.command(node, |node, _| (node.subscribe(topic()), node.accept_queries(topic())));
+        sim.command(node, |node, _| {
+            node.subscribe(topic());
+            node.accept_queries(topic());
+        });
     }
     sim.join_all(Duration::ZERO);
     sim.run_for(10 * SECOND);
@@ -95,7 +98,9 @@ fn redirected_datagram_never_reaches_the_application() {
         let recorded = record(&mut sim, action);
         assert_eq!(sim.take_log().len(), 1);
         let received = sim.node(2).stats().traffic.datagrams_received;
-        recorded.iter().for_each(|datagram| sim.inject(sim.address(0), 2, datagram));
+        for datagram in &recorded {
+            sim.inject(sim.address(0), 2, datagram);
+        }
         sim.run_for(SECOND);
         assert!(sim.node(2).stats().traffic.datagrams_received >= received + recorded.len() as u64);
         assert_eq!(sim.log(), []);
@@ -114,7 +119,9 @@ fn replay_is_rejected_within_the_documented_number_of_sessions() {
         sim.run_for(SECOND / 50);
     }
     sim.take_log();
-    recorded.iter().for_each(|datagram| sim.inject(sim.address(0), 1, datagram));
+    for datagram in &recorded {
+        sim.inject(sim.address(0), 1, datagram);
+    }
     sim.run_for(SECOND);
     assert_eq!(sim.node(1).stats().rejected.replayed, recorded.len() as u64);
     assert_eq!(sim.log(), []);

@@ -103,11 +103,13 @@ fn call_fails_before_its_timeout_if_the_callee_departs() {
 fn publish_past_a_slow_member(seed: u64, mbit: f64) -> bool {
     const MESSAGES: usize = 192;
     const SLOW: usize = 4;
-    let set_up = SimConfig { checks: false, ..SimConfig::new(seed) };
-    let mut sim = Sim::formed_cluster(5, set_up, &Config::lan());
+    let sim_config = SimConfig { checks: false, ..SimConfig::new(seed) };
+    let mut sim = Sim::formed_cluster(5, sim_config, &Config::lan());
     sim.run_for(10 * SECOND);
     sim.set_access(SLOW, Access::default().downlink(Link::mbit(mbit)));
-    [1, SLOW].into_iter().for_each(|node| sim.subscribe(node, topic()));
+    for node in [1, SLOW] {
+        sim.subscribe(node, topic());
+    }
     sim.record(|logged| matches!(logged.event, Event::Topic(_)));
 
     let start = sim.now();

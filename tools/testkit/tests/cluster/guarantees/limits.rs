@@ -45,7 +45,10 @@ fn fill_with_calls(sim: &mut Sim, callee: usize, topic: u32) -> usize {
     let to = sim.id(callee);
     let topic = Topic::new(&topic.to_string());
     let mut call = || sim.command(0, |node, now| node.call(now, to, topic, b"", SECOND));
-    let accepted = (0..).take_while(|_| call().is_ok()).count();
+    let mut accepted = 0;
+    while call().is_ok() {
+        accepted += 1;
+    }
     assert_eq!(call(), Err(CommandError::Busy));
     accepted
 }
@@ -110,7 +113,9 @@ fn reliable_send_is_busy_at_64_in_flight() {
     let to = sim.id(1);
     let send =
         |sim: &mut Sim| sim.command(0, |node, now| node.send(now, to, b"", Delivery::Request));
-    assert!((0..64).all(|_| send(&mut sim).is_ok()));
+    for _ in 0..64 {
+        assert!(send(&mut sim).is_ok());
+    }
     assert_eq!(send(&mut sim), Err(CommandError::Busy));
     sim.run_for(SECOND);
     assert!(send(&mut sim).is_ok());

@@ -16,7 +16,9 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 fn swarm(members: usize, config: Config) -> SwarmSim {
     let mut sim = SwarmSim::new(1, Network::lan(), config);
-    (0..members).for_each(|_| _ = sim.start(Machine::default()));
+    for _ in 0..members {
+        sim.start(Machine::default());
+    }
     sim.run_for(10 * SECOND);
     sim
 }
@@ -31,7 +33,9 @@ fn outcome(sim: &SwarmSim) -> (usize, usize, usize) {
 fn reconnects_after(partition: Duration, with_seed: bool) -> bool {
     let mut net = Net::joined(2, Security::default(), &Config::default());
     if !with_seed {
-        (0..2).for_each(|member| net.call(member, |swarm, now| swarm.set_seeds(now, [])));
+        for member in 0..2 {
+            net.call(member, |swarm, now| swarm.set_seeds(now, []));
+        }
     }
     net.blackholed = 0b11;
     net.run_for(partition);
@@ -119,7 +123,9 @@ fn leaf_gets_a_gap_for_messages_from_before_its_hubs_started() {
     sim.split(move |member| member == leaf);
     sim.publish(publisher, b"news").unwrap();
     sim.run_for(5 * SECOND);
-    (0..SEEDS).for_each(|hub| sim.restart(hub));
+    for hub in 0..SEEDS {
+        sim.restart(hub);
+    }
     sim.heal();
     sim.run_for(120 * SECOND);
     let (_, gaps, missing) = outcome(&sim);
