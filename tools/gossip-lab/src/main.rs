@@ -10,7 +10,7 @@ use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 
 use command::Options;
 
-/// Counts the heap, for the scenario `swarm`.
+/// Counts heap usage for the `swarm` scenario.
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 

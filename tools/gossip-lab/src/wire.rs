@@ -1,12 +1,12 @@
-//! The part of the wire (`docs/protocol.md`) that measurements need.
+//! The part of the wire format (`docs/protocol.md`) that measurements need.
 
 use std::iter;
 
 /// Bytes of an envelope.
 pub(crate) const ENVELOPE: usize = 9;
 
-/// Bytes of the check at the end.
-const CHECK: usize = 4;
+/// Bytes of the checksum at the end.
+const CHECKSUM: usize = 4;
 
 /// The kinds of messages that measurements distinguish.
 pub(crate) mod kind {
@@ -33,7 +33,7 @@ pub(crate) struct Message<'a> {
 
 /// Iterates over the messages of a well-formed datagram.
 pub(crate) fn messages(datagram: &[u8]) -> impl Iterator<Item = Message<'_>> {
-    let end = datagram.len().saturating_sub(CHECK);
+    let end = datagram.len().saturating_sub(CHECKSUM);
     let mut rest = datagram.get(ENVELOPE..end).unwrap_or_default();
     iter::from_fn(move || {
         let before = rest.len();
@@ -87,7 +87,7 @@ mod tests {
         datagram.extend([kind::ADVERTS, 13, 12]);
         datagram.extend([0; 12]);
         datagram.extend([kind::WANT, 5, 4, 1, 2, 3, 4]);
-        datagram.extend([0; CHECK]);
+        datagram.extend([0; CHECKSUM]);
         let read: Vec<_> = messages(&datagram).collect();
         assert_eq!(read.len(), 3);
         assert_eq!((read[0].kind, read[0].bytes), (kind::RECORD, end - ENVELOPE));

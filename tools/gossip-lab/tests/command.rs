@@ -10,7 +10,7 @@ fn run(arguments: &str) -> Output {
 }
 
 #[test]
-fn each_scenario_gives_one_object_with_its_fields() {
+fn each_scenario_prints_one_json_object_with_its_fields() {
     let cases: &[(&str, &str)] = &[
         ("join --nodes 8", "nodes all_know_s packets_per_node bytes_per_node seed_bytes"),
         (
@@ -110,7 +110,7 @@ fn each_scenario_gives_one_object_with_its_fields() {
 }
 
 #[test]
-fn goodput_is_the_share_of_the_link_that_a_paced_publisher_uses() {
+fn goodput_share_matches_the_rate_of_a_throttled_publisher() {
     // 1 Mbit/s of payload, for 10 s.
     for command in ["flow --payload", "swarm --bytes"] {
         for link in ["--uplink 10", "--downlink 10"] {
@@ -134,7 +134,7 @@ fn small_messages_keep_a_fast_link_busy() {
 }
 
 #[test]
-fn line_of_a_random_link_names_the_arguments_that_repeat_it() {
+fn links_prints_the_arguments_that_reproduce_each_run() {
     let text = |arguments: &str| String::from_utf8(run(arguments).stdout).unwrap();
     let lines = text("links --runs 2");
     let line = lines.lines().nth(1).unwrap();
@@ -172,7 +172,7 @@ fn same_arguments_give_same_figures() {
 }
 
 #[test]
-fn nonsense_is_answered_with_one_line() {
+fn invalid_arguments_print_a_one_line_error() {
     for arguments in [
         "",
         "jump",
@@ -210,10 +210,10 @@ fn nonsense_is_answered_with_one_line() {
         "soak --seeds 1 --trials 2",
     ] {
         let output = run(arguments);
-        let said = String::from_utf8(output.stderr).unwrap();
+        let stderr = String::from_utf8(output.stderr).unwrap();
         assert!(!output.status.success() && output.stdout.is_empty(), "{arguments}");
-        assert_eq!(said.lines().count(), 1, "{arguments}: {said}");
-        assert!(said.starts_with("error: "), "{arguments}: {said}");
+        assert_eq!(stderr.lines().count(), 1, "{arguments}: {stderr}");
+        assert!(stderr.starts_with("error: "), "{arguments}: {stderr}");
     }
 }
 

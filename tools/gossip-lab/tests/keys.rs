@@ -1,4 +1,4 @@
-//! Keys change, are removed, and end, in small clusters.
+//! Writes, replication and removal of keys in small clusters.
 
 use gossip_lab::scenario::{
     Conditions, Outcome, Scenario, state::State, store::Store, zombie::Zombie,
@@ -9,7 +9,7 @@ fn figure(outcome: &Outcome, name: &str) -> f64 {
 }
 
 #[test]
-fn changed_keys_are_read_soon_at_little_cost() {
+fn writes_have_low_staleness_and_traffic() {
     let conditions = Conditions::lan(0.05);
     let scenario = Scenario::State(State { nodes: 100, updates: 10, keys: 2, conditions });
     let outcome = scenario.run(1).unwrap();
@@ -18,12 +18,12 @@ fn changed_keys_are_read_soon_at_little_cost() {
     at_most("staleness_s_p99", 0.15);
     at_most("staleness_s_max", 1.0);
     at_most("bytes_per_node_s", 6_000.0);
-    // Two datagrams with a check of four bytes each.
+    // Two datagrams, each with a four-byte checksum.
     at_most("idle_bytes_per_node_s", 56.0 + 2.0 * 4.0);
 }
 
 #[test]
-fn joiner_copies_very_many_keys_without_a_pause() {
+fn joiner_replicates_a_large_store_without_missing_probes() {
     let scenario = Scenario::Store(Store { keys: 20_000, conditions: Conditions::lan(0.0) });
     let outcome = scenario.run(1).unwrap();
     assert!(figure(&outcome, "joined_s") <= 2.0, "{:?}", outcome.figures);

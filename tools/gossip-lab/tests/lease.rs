@@ -1,10 +1,10 @@
-//! The times and the traffic that leases promise, with five candidates, three seats and a duration of 4 s.
+//! The failover times and the traffic of leases, with five candidates, three voters and a duration of 4 s.
 
 use gossip_lab::scenario::Conditions;
 use gossip_lab::scenario::lease::Lease;
 
 #[test]
-fn the_next_holder_follows_in_time_and_a_holder_survives_restarts_and_loss() {
+fn failover_is_fast_and_holder_survives_restarts_and_loss() {
     let lease = Lease { runs: 0, samples: 5, conditions: Conditions::lan(0.0) };
     let (outcome, _) = lease.run(1, 1, || ()).unwrap();
     let figure = |name: &str| outcome.figures[name].as_f64().unwrap();

@@ -1,4 +1,4 @@
-//! Messages to all members in small clusters: cost, delay, order and gaps.
+//! Broadcasts in small clusters: cost, latency, order and gaps.
 
 use gossip_lab::scenario::delivery::{Case, Delivery};
 use gossip_lab::scenario::{Conditions, Outcome, Scenario, broadcast::Broadcast, stream::Stream};
@@ -7,8 +7,8 @@ fn figure(outcome: &Outcome, name: &str) -> f64 {
     outcome.figures[name].as_f64().unwrap()
 }
 
-/// Asserts that figures do not exceed their limits, and that some are above zero: a cluster that reports
-/// nothing would keep all limits.
+/// Asserts that figures do not exceed their limits, and that some are above zero, because a cluster that delivers
+/// nothing would meet all limits.
 fn at_most(outcome: &Outcome, limits: &[(&str, f64)]) {
     for &(name, _) in limits.iter().filter(|(name, _)| ["all_s", "copies"].contains(name)) {
         assert!(figure(outcome, name) > 0.0, "{name}: {:?}", outcome.figures);
@@ -19,7 +19,7 @@ fn at_most(outcome: &Outcome, limits: &[(&str, f64)]) {
 }
 
 #[test]
-fn message_costs_two_datagrams_of_each_node() {
+fn message_costs_two_datagrams_per_node() {
     let conditions = Conditions::lan(0.0);
     let broadcast = Broadcast { nodes: 200, messages: 10, crash: 0.0, join: 0, conditions };
     let outcome = Scenario::Broadcast(broadcast).run(1).unwrap();
@@ -39,7 +39,7 @@ fn message_reaches_survivors_and_joiners() {
 }
 
 #[test]
-fn member_that_was_cut_off_fetches_all_messages() {
+fn isolated_member_recovers_all_messages() {
     for swarm in [false, true] {
         let case = Case::Fetch;
         let conditions = Conditions::lan(0.0);
@@ -52,7 +52,7 @@ fn member_that_was_cut_off_fetches_all_messages() {
 }
 
 #[test]
-fn stream_survives_loss_and_crash_of_half() {
+fn stream_survives_loss_and_crash_of_half_the_nodes() {
     let stream = Stream {
         nodes: 100,
         rate: 50,

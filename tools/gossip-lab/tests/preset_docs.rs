@@ -1,4 +1,4 @@
-//! The documentation of the presets of `Config` says how soon a crash is noticed.
+//! The documentation of each `Config` preset states the measured failure detection time.
 
 use std::thread::available_parallelism;
 

@@ -1,5 +1,5 @@
-//! The cost and speed of the protocol by size and loss, as text that must match exactly. A change
-//! of the protocol shows as a change of these figures.
+//! Snapshots of the protocol's cost and speed by cluster size and loss. They must match exactly, so that any change to
+//! the protocol shows in these figures.
 
 use std::fmt::Write;
 use std::path::Path;
@@ -12,7 +12,7 @@ use gossip_lab::scenario::{
 const WRITE: &str = "GOSSIP_LAB_WRITE_SNAPSHOT";
 
 #[test]
-fn joining() {
+fn join_matches_snapshot() {
     let table = by_size_and_loss(|nodes, conditions| {
         Scenario::Join(Join { nodes, sealed: false, conditions })
     });
@@ -20,14 +20,14 @@ fn joining() {
 }
 
 #[test]
-fn spreading() {
+fn spread_matches_snapshot() {
     let table =
         by_size_and_loss(|nodes, conditions| Scenario::Spread(Spread { nodes, conditions }));
     compare("spread.txt", &table);
 }
 
 #[test]
-fn reconciling() {
+fn reconcile_matches_snapshot() {
     let cases = [(1_000, 1), (1_000, 10), (4_000, 10), (4_000, 100)];
     let rows = cases.iter().flat_map(|&(records, different)| {
         [0.0, 0.1, 0.3].map(|loss| {
@@ -48,7 +48,7 @@ fn by_size_and_loss(scenario: impl Fn(usize, Conditions) -> Scenario) -> String 
     table(rows)
 }
 
-/// Returns a line per case, of one seed.
+/// Returns one line per case, each with the same seed.
 fn table(cases: impl Iterator<Item = (String, Scenario)>) -> String {
     let mut text = String::new();
     for (case, scenario) in cases {
@@ -77,7 +77,7 @@ fn compare(name: &str, found: &str) {
     assert!(
         expected == found,
         "the figures of {name} have changed:\n{lines}\
-         If that is meant, write this one file anew and let it be reviewed:\n\
+         If this is intended, rewrite this snapshot and review the diff:\n\
          {WRITE}={name} cargo test -p gossip-lab --test quality\n"
     );
 }

@@ -24,7 +24,7 @@ fn keys_reach_every_member() {
 }
 
 #[test]
-fn topic_repair_ends() {
+fn topics_recover_on_congested_links() {
     // A site that joins over a slow link, and fragments on a bus with a short queue.
     for (seed, load) in [(1, Load::Topics), (2, Load::All)] {
         let runs = Recovery { runs: 1, load: Some(load) }.run(seed, 1, || ());

@@ -1,9 +1,9 @@
-//! A change spreads at a loss of 30 %.
+//! A change spreads despite 30% packet loss.
 
 use gossip_lab::scenario::{Conditions, Scenario, spread::Spread};
 
 #[test]
-fn at_thirty_percent_loss_hardly_anybody_is_missed_and_repair_is_quick() {
+fn change_reaches_all_nodes_quickly_at_thirty_percent_loss() {
     const NODES: usize = 300;
     let scenario = Scenario::Spread(Spread { nodes: NODES, conditions: Conditions::lan(0.3) });
     let outcome = scenario.run(1).unwrap();

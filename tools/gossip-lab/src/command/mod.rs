@@ -1,4 +1,4 @@
-//! The command: options, trials, and output.
+//! The command line: options, trials and output.
 
 mod plot;
 mod summary;
@@ -59,7 +59,9 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             let run = |done: OnProgress<'_>| {
                 let runs = scenario.run(options.seed, cores(), done);
                 if !options.json {
-                    runs.iter().for_each(|run| println!("{run}"));
+                    for run in &runs {
+                        println!("{run}");
+                    }
                 }
                 links::summarize(&runs)
             };
@@ -69,7 +71,9 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             let run = |done: OnProgress<'_>| {
                 let runs = scenario.run(options.seed, cores(), done);
                 if !options.json {
-                    runs.iter().for_each(|run| println!("{run}"));
+                    for run in &runs {
+                        println!("{run}");
+                    }
                 }
                 recovery::summarize(&runs)
             };
@@ -82,7 +86,9 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
                     if scenario.runs == 1 {
                         println!("{}", scenario.describe(options.seed));
                     }
-                    report.failures().for_each(|line| println!("{line}"));
+                    for line in report.failures() {
+                        println!("{line}");
+                    }
                     if let Some(explanation) = report.explain_first_failure() {
                         println!("\n{explanation}\n");
                     }
@@ -129,14 +135,14 @@ fn trials(options: &Options) -> Result<Vec<Outcome>, Error> {
     results.into_iter().collect()
 }
 
-/// What a scenario of many seeds calls after each.
+/// The callback that a multi-seed scenario calls after each seed.
 type OnProgress<'a> = &'a (dyn Fn() + Sync);
 
-/// Runs a scenario of many seeds. Fails if one of them does, with the arguments that show it again.
+/// Runs a multi-seed scenario. If a seed fails, the error includes the arguments that reproduce it.
 fn run_seeds(
     options: &Options,
     seeds: u64,
-    again: &str,
+    replay_arguments: &str,
     run: impl FnOnce(OnProgress<'_>) -> Result<(Outcome, Option<Failure>), Error>,
 ) -> Result<(), Error> {
     if options.trials > 1 {
@@ -152,7 +158,9 @@ fn run_seeds(
     print(options, &Summary::new(&outcomes, Map::new()))?;
     plot(options, &outcomes)?;
     let Some(Failure { seed, what }) = failure else { return Ok(()) };
-    Err(format!("{what}; to reproduce: cargo run --release -p gossip-lab -- {again} --seed {seed}"))
+    Err(format!(
+        "{what}; to reproduce: cargo run --release -p gossip-lab -- {replay_arguments} --seed {seed}"
+    ))
 }
 
 fn cores() -> usize {

@@ -6,11 +6,11 @@ use serde_json::{Map, Value, json};
 
 /// One figure over all trials.
 enum Figure {
-    /// Ascending.
+    /// The value in each trial, in ascending order.
     Numbers(Vec<f64>),
-    /// Figures of all trials together.
+    /// A value computed from the samples of all trials.
     Pooled(f64),
-    /// A value that is not a number: that of the first trial.
+    /// A value that is not a number, taken from the first trial.
     Other(Value),
 }
 
@@ -53,9 +53,9 @@ impl Summary {
             if let Figure::Numbers(numbers) = figure
                 && numbers.first() != numbers.last()
             {
-                let [min, median, most, max] = [0, 50, 99, 100].map(|p| percentile(numbers, p));
-                let differ = json!({ "min": min, "median": median, "p99": most, "max": max });
-                spread.insert(name.clone(), differ);
+                let [min, median, p99, max] = [0, 50, 99, 100].map(|p| percentile(numbers, p));
+                let distribution = json!({ "min": min, "median": median, "p99": p99, "max": max });
+                spread.insert(name.clone(), distribution);
             }
         }
         if trials > 1 {
@@ -64,7 +64,7 @@ impl Summary {
         object.into()
     }
 
-    /// Formats a table of the figures, and one for each figure that is a list.
+    /// Formats a table of the figures, and a separate table for each figure that is a list.
     pub(crate) fn tables(&self) -> String {
         let lists = self.0.iter().filter_map(|(_, figure)| list(figure));
         let lists = lists.filter(|objects| !objects.is_empty()).map(columns);
@@ -74,17 +74,20 @@ impl Summary {
 
     fn table(&self) -> Table {
         let mut table = styled();
-        let many = self
+        let has_several_trials = self
             .0
             .iter()
             .any(|(_, figure)| matches!(figure, Figure::Numbers(numbers) if numbers.len() > 1));
-        let columns: &[&str] =
-            if many { &["", "mean", "min", "median", "99 %", "max"] } else { &["", "figure"] };
+        let columns: &[&str] = if has_several_trials {
+            &["", "mean", "min", "median", "99 %", "max"]
+        } else {
+            &["", "figure"]
+        };
         table.set_header(columns);
         for (name, figure) in self.0.iter().filter(|(_, figure)| list(figure).is_none()) {
             let mut row = vec![name.clone()];
             match figure {
-                Figure::Numbers(numbers) if many => {
+                Figure::Numbers(numbers) if has_several_trials => {
                     row.push(text(mean(numbers)));
                     row.extend([0, 50, 99, 100].map(|p| text(percentile(numbers, p))));
                 }
@@ -94,7 +97,9 @@ impl Summary {
             }
             table.add_row(row);
         }
-        table.column_iter_mut().skip(1).for_each(|c| c.set_cell_alignment(CellAlignment::Right));
+        for column in table.column_iter_mut().skip(1) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
         table
     }
 }
@@ -105,7 +110,7 @@ fn styled() -> Table {
     table
 }
 
-/// Returns the objects of a figure that is a list of them.
+/// Returns the elements of a figure that is a list of objects.
 fn list(figure: &Figure) -> Option<Vec<&Map<String, Value>>> {
     let Figure::Other(Value::Array(values)) = figure else { return None };
     values.iter().map(Value::as_object).collect()
@@ -133,7 +138,9 @@ fn columns(objects: Vec<&Map<String, Value>>) -> Table {
         });
     table.set_header(rows.next().unwrap_or_default());
     table.add_rows(rows);
-    table.column_iter_mut().skip(1).for_each(|c| c.set_cell_alignment(CellAlignment::Right));
+    for column in table.column_iter_mut().skip(1) {
+        column.set_cell_alignment(CellAlignment::Right);
+    }
     table
 }
 
@@ -159,7 +166,7 @@ fn number(number: f64) -> Value {
     if number.fract() == 0.0 && number.abs() < 1e15 { json!(number as i64) } else { json!(number) }
 }
 
-/// Formats with at least three digits.
+/// Formats a number with at least three digits.
 fn text(number: f64) -> String {
     if number.fract() == 0.0 {
         return format!("{number:.0}");

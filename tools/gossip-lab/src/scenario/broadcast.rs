@@ -35,34 +35,34 @@ pub struct Broadcast {
     pub conditions: Conditions,
 }
 
-/// The stream of randomness that chooses senders and victims.
+/// The random stream that chooses publishers and victims.
 const STREAM: u64 = u64::MAX;
 
-/// Time for each message.
+/// Time between two messages.
 const MESSAGE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Time in which all further nodes join.
+/// Time within which all extra nodes join.
 const JOIN_PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
     messages: usize,
-    /// Copies that a surviving node sends for a message.
+    /// Copies sent per message and surviving node.
     copies: f64,
-    /// Datagrams that a surviving node sends for a message, besides those of probes.
+    /// Datagrams sent per message and surviving node, excluding probes.
     datagrams: f64,
-    /// Their bytes, with the headers of IPv4 and UDP.
+    /// The bytes of those datagrams, including IPv4 and UDP headers.
     bytes: f64,
-    /// Bytes that the summary of newest messages adds to the pings and acks of a node per second.
+    /// Bytes per node and second that message summaries add to pings and acks.
     summary_bytes_per_s: f64,
     /// The most hops to any node.
     last_hop_max: u8,
-    /// Seconds until a node has a message: half of them, 99 %, and all that have it after five seconds.
+    /// Latency in seconds: the median, the p99 and the maximum of the deliveries within five seconds.
     median_s: f64,
     p99_s: f64,
     all_s: f64,
-    /// Pairs of a surviving node and a message that it does not have after five seconds.
+    /// Deliveries to surviving nodes that are still missing after five seconds.
     missed: usize,
 }
 

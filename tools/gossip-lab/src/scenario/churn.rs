@@ -27,10 +27,9 @@ pub struct Churn {
 struct Figures {
     nodes: usize,
     replaced: usize,
-    /// Seconds beyond the retention, after the last replacement, until all departed members were
-    /// forgotten.
+    /// Seconds from the end of the last retention period until no node remembers a departed member.
     forgotten_s: f64,
-    /// Number of reports that a running node had failed.
+    /// Number of false positives that nodes reported.
     false_deaths: u64,
     bytes_per_node_and_second: f64,
 }
@@ -43,8 +42,8 @@ impl Churn {
         let mut sim = conditions.settled_cluster(seed, nodes, &config)?;
         let begin = super::seconds(&sim);
         let before = sim.total_traffic();
-        let each = (nodes / 5).max(1);
-        let churn_interval = Duration::from_secs(60) / each as u32;
+        let per_minute = (nodes / 5).max(1);
+        let churn_interval = Duration::from_secs(60) / per_minute as u32;
         let replaced = (2 * grace.as_micros() / churn_interval.as_micros()) as usize;
         for gone in 0..replaced {
             if gone % 2 == 0 {

@@ -27,8 +27,7 @@ pub struct Conditions {
 }
 
 impl Conditions {
-    /// Number of nodes up to which the invariants are checked at every event; that costs 24 bytes per
-    /// pair.
+    /// The largest cluster whose invariants are checked at every event, which costs 24 bytes per pair of nodes.
     const MAX_CHECKED_NODES: usize = 2_000;
 
     /// Returns a healthy local network with this loss.
@@ -55,7 +54,7 @@ impl Conditions {
         preset.with(|config| config.requests.enabled = self.requests == OnOff::On)
     }
 
-    /// Returns a settled cluster in which all know all, formed without loss.
+    /// Returns a converged cluster, formed without loss.
     pub(super) fn settled_cluster(
         &self,
         seed: u64,
@@ -66,8 +65,7 @@ impl Conditions {
         self.settle(Sim::cluster(nodes, lossless.sim(seed, nodes), config))
     }
 
-    /// Returns a settled cluster like [`settled_cluster`](Self::settled_cluster) in which each node runs
-    /// an application.
+    /// Like [`settled_cluster`](Self::settled_cluster), but each node runs an application.
     pub(super) fn settled_apps<A: App>(
         &self,
         seed: u64,
@@ -79,7 +77,7 @@ impl Conditions {
         self.settle(Sim::with_apps(nodes, lossless.sim(seed, nodes), config, make))
     }
 
-    /// Lets all nodes of a lossless simulation join, and settle. The loss begins then.
+    /// Joins all nodes of a lossless simulation, waits until they converge, and then enables the loss.
     pub(super) fn settle(&self, mut sim: Sim) -> Result<Sim, Error> {
         sim.join_all(Duration::ZERO);
         seconds_or_timeout(

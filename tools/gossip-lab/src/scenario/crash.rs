@@ -22,7 +22,7 @@ pub struct Crash {
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
-    /// Seconds until the first and the last node no longer list it as live.
+    /// Seconds until the first node, and the last, no longer lists the victim as live.
     first_notice_s: f64,
     last_notice_s: f64,
 }
@@ -31,6 +31,7 @@ impl Crash {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
         let Self { nodes, conditions } = *self;
         let mut sim = conditions.settled_cluster(seed, nodes, &conditions.config())?;
+        // The seed varies the time of the crash, and its victim.
         sim.run_for(Duration::from_millis(seed.wrapping_mul(37) % 4_000));
         let victim = (seed % (nodes as u64 - 1)) as usize + 1;
         let begin = super::seconds(&sim);
@@ -42,9 +43,9 @@ impl Crash {
             first_notice_s: seconds_or_timeout(notices.first, "the first notice")?,
             last_notice_s: seconds_or_timeout(notices.last, "the last notice")?,
         };
-        let share = |(place, logged): (usize, LoggedEvent)| {
+        let share = |(rank, logged): (usize, LoggedEvent)| {
             let since = logged.at.as_micros() as f64 / 1e6 - begin;
-            (since, 100.0 * (place + 1) as f64 / (nodes - 1) as f64)
+            (since, 100.0 * (rank + 1) as f64 / (nodes - 1) as f64)
         };
         let points = sim.take_log().into_iter().enumerate().map(share).collect();
         let label = "nodes that know of the crash, %";

@@ -33,13 +33,13 @@ pub struct Detect {
     pub conditions: Conditions,
 }
 
-/// Time without faults after each return.
+/// Time without faults after the victims have restarted.
 const SETTLE: Duration = Duration::from_secs(10);
 
-/// Time after which a crash must be known to all.
+/// Time within which every node must detect a crash.
 const LIMIT: Duration = Duration::from_secs(300);
 
-/// The samples: pings in probe intervals, the others in seconds.
+/// The names of the samples. Pings are measured in probe intervals, and the rest in seconds.
 const PINGS: &str = "the first ping";
 const DEATHS: &str = "the first verdict";
 const KNOWN: &str = "all know";
@@ -56,7 +56,7 @@ struct Figures {
     pooled: Pooled,
 }
 
-/// Figures of all trials together.
+/// Figures computed from the samples of all trials.
 #[derive(Serialize)]
 pub(super) struct Pooled {
     /// Time from a crash until the first ping reaches the host.
@@ -86,7 +86,7 @@ impl Pooled {
 #[derive(Default)]
 struct WireStats {
     /// Nodes by short id.
-    names: HashMap<[u8; 4], usize>,
+    nodes_by_short_id: HashMap<[u8; 4], usize>,
     /// Pairs of nodes that pinged each other while there was no fault.
     pairs: BTreeSet<(usize, usize)>,
     /// Time of the first ping to each crashed node.
@@ -94,21 +94,25 @@ struct WireStats {
 }
 
 impl WireStats {
-    fn datagram(&mut self, passing: PacketTap<'_>) {
-        let PacketTap { at, node, place, bytes } = passing;
+    fn datagram(&mut self, packet: PacketTap<'_>) {
+        let PacketTap { at, node, place, bytes } = packet;
         let name = wire::sender(bytes).try_into().unwrap_or_default();
         if place == Place::Departure {
-            self.names.insert(name, node);
-        } else if !wire::messages(bytes).any(|message| message.kind == kind::PING) {
-        } else if place == Place::NobodyThere {
+            self.nodes_by_short_id.insert(name, node);
+            return;
+        }
+        if !wire::messages(bytes).any(|message| message.kind == kind::PING) {
+            return;
+        }
+        if place == Place::NobodyThere {
             self.first.entry(node).or_insert(at);
-        } else if let Some(&from) = self.names.get(&name) {
+        } else if let Some(&from) = self.nodes_by_short_id.get(&name) {
             self.pairs.insert((from, node));
         }
     }
 }
 
-/// The cluster, and its replacements.
+/// A cluster under churn.
 struct Run {
     sim: Sim,
     config: Config,
@@ -126,7 +130,8 @@ impl Detect {
         let mut run = Run::new(self, seed)?;
         let mut samples = Samples::new();
         let mut left = crashes as usize;
-        for round in 2.. {
+        // The victims restart with this epoch, which must exceed their previous one.
+        for epoch in 2.. {
             if left == 0 {
                 break;
             }
@@ -134,9 +139,9 @@ impl Detect {
             left -= victims.len();
             run.crash(&victims, &mut samples)?;
             for &victim in &victims {
-                let through = run.draw_known_node();
-                run.sim.restart_with(victim, Epoch::new(round).unwrap_or_default());
-                run.sim.join(victim, [through]);
+                let seed_node = run.draw_known_node();
+                run.sim.restart_with(victim, Epoch::new(epoch).unwrap_or_default());
+                run.sim.join(victim, [seed_node]);
             }
             run.settle();
         }
@@ -144,7 +149,7 @@ impl Detect {
         pings.sort_unstable_by(f64::total_cmp);
         let interval = run.config.detector.probe_interval.as_secs_f64();
         let share =
-            |(place, ping)| (ping * interval, 100.0 * (place + 1) as f64 / f64::from(crashes));
+            |(rank, ping)| (ping * interval, 100.0 * (rank + 1) as f64 / f64::from(crashes));
         let points = pings.into_iter().enumerate().map(share).collect();
         let pooled = Pooled::new(&samples);
         let figures = Figures { nodes, crashes, churn_percent_per_minute: churn, pooled };
@@ -160,18 +165,19 @@ impl Run {
         let sim = conditions.settled_cluster(seed, nodes, &config)?;
         let wire_stats = Arc::new(Mutex::new(WireStats::default()));
         let churn_interval =
+            // The seconds per replacement: 60 / (churn / 100 * nodes).
             (churn > 0.0).then(|| Duration::from_secs_f64(6e3 / churn / nodes as f64));
         let random = Random::new(seed, STREAM);
         let next = sim.now() + churn_interval.unwrap_or_default();
         let mut run = Self { sim, config, random, wire_stats, churn_interval, next, replaced: 0 };
         let tap = Arc::clone(&run.wire_stats);
-        run.sim.tap(move |passing| lock(&tap).datagram(passing));
+        run.sim.tap(move |packet| lock(&tap).datagram(packet));
         run.sim.record(|logged| logged.failed().is_some());
         run.settle();
         Ok(run)
     }
 
-    /// Returns a random node that nearly all know.
+    /// Returns a random node that at least 98% of the nodes list as live.
     fn draw_known_node(&mut self) -> usize {
         let enough = self.sim.present().count() * 49 / 50;
         let known = self.sim.present().filter(|&index| self.sim.listed_by(index) >= enough);
@@ -180,15 +186,16 @@ impl Run {
         known.get(any).copied().unwrap_or_default()
     }
 
-    /// Returns at most this many nodes, of which none watches another.
+    /// Returns up to `count` nodes, none of which monitors another.
     fn victims(&mut self, count: usize) -> Vec<usize> {
         let mut victims = vec![self.draw_known_node()];
         for _ in 0..10 * count {
             let other = self.draw_known_node();
             let wire_stats = lock(&self.wire_stats);
-            let watches = |a, b| a == b || wire_stats.pairs.contains(&(a, b));
-            let apart = victims.iter().all(|&v| !watches(v, other) && !watches(other, v));
-            if apart && victims.len() < count {
+            let monitors = |a, b| a == b || wire_stats.pairs.contains(&(a, b));
+            let is_independent =
+                victims.iter().all(|&v| !monitors(v, other) && !monitors(other, v));
+            if is_independent && victims.len() < count {
                 victims.push(other);
             }
         }
@@ -202,7 +209,9 @@ impl Run {
         lock(&self.wire_stats).first.clear();
         self.sim.take_log();
         let begin = self.sim.now();
-        victims.iter().for_each(|&victim| self.sim.crash(victim));
+        for &victim in victims {
+            self.sim.crash(victim);
+        }
         let mut known = vec![None; victims.len()];
         self.run_until(LIMIT, |sim| {
             for (known, &victim) in known.iter_mut().zip(victims) {
@@ -231,13 +240,13 @@ impl Run {
         Ok(())
     }
 
-    /// Runs without faults, to learn which nodes watch which.
+    /// Runs without faults, to learn which nodes monitor each other.
     fn settle(&mut self) {
         lock(&self.wire_stats).pairs.clear();
         self.run_until(SETTLE, |_| false);
     }
 
-    /// Runs until a condition holds, while nodes come and go.
+    /// Runs with churn until a condition holds.
     fn run_until(&mut self, limit: Duration, mut condition: impl FnMut(&Sim) -> bool) {
         let end = self.sim.now() + limit;
         loop {
@@ -261,8 +270,8 @@ impl Run {
         self.replaced += 1;
         self.next = self.next + self.churn_interval.unwrap_or_default();
         let index = self.sim.add(local(self.sim.len()), self.config.clone());
-        let through = [self.draw_known_node(), self.draw_known_node()];
-        self.sim.join(index, through);
+        let seeds = [self.draw_known_node(), self.draw_known_node()];
+        self.sim.join(index, seeds);
     }
 }
 

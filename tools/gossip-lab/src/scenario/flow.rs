@@ -47,12 +47,11 @@ pub struct Flow {
     pub conditions: Conditions,
 }
 
-/// The time that a host takes for a datagram, and the number that wait in its socket, as measured on
-/// Linux.
+/// The time that a host needs per datagram, and the number that its socket buffers, as measured on Linux.
 const DATAGRAM_TIME: Duration = Duration::from_micros(3);
 const SOCKET_BACKLOG: usize = 277;
 
-/// Time between two small messages, their size, and the least time for which they are published.
+/// The interval between small messages, their size, and the minimum time for which they are published.
 const SMALL_PERIOD: Duration = Duration::from_millis(10);
 const SMALL_BYTES: usize = 50;
 const MIN_SMALL_DURATION: Duration = Duration::from_millis(300);
@@ -60,9 +59,9 @@ const MIN_SMALL_DURATION: Duration = Duration::from_millis(300);
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
-    /// Deliveries to others that follow from the messages that were taken.
+    /// Expected deliveries of the accepted messages.
     owed: u64,
-    /// Those that happened.
+    /// Completed deliveries.
     heard: u64,
     /// Gaps that nodes reported.
     gaps: u64,
@@ -74,13 +73,13 @@ struct Figures {
     /// Time until another node reports a small message.
     small_p99_ms: f64,
     small_max_ms: f64,
-    /// Small messages that were refused.
+    /// Small messages that were rejected.
     small_refused: u64,
-    /// How often a node was too busy to take a message.
+    /// How often a publisher was too busy to accept a message.
     busy: u64,
     /// The longest time for which no publisher could publish.
     longest_stop_ms: f64,
-    /// Datagrams sent for each with a part of a message that reaches a node.
+    /// Datagrams sent per message or fragment that reached a node.
     datagrams_per_delivery: f64,
     /// Datagrams lost in the network, in the queue of a link or at a full socket.
     lost: u64,
@@ -131,12 +130,12 @@ impl App for Counter {
     }
 }
 
-/// A flow that runs.
+/// The state of a run.
 struct Running {
     sim: Sim,
     transfer: Transfer,
     has_small: bool,
-    small_taken: u64,
+    small_accepted: u64,
     small_refused: u64,
     longest_stop: Duration,
 }
@@ -172,8 +171,12 @@ impl Flow {
         let sim_config = SimConfig { backlog: SOCKET_BACKLOG, ..lossless.sim(seed, nodes) };
         let sim = Sim::with_apps(nodes, sim_config, &conditions.config(), Counter::new);
         let mut sim = conditions.settle(sim)?;
-        (0..nodes).for_each(|node| sim.set_datagram_time(node, DATAGRAM_TIME));
-        plan.accesses().for_each(|(node, access)| sim.set_access(node, access));
+        for node in 0..nodes {
+            sim.set_datagram_time(node, DATAGRAM_TIME);
+        }
+        for (node, access) in plan.accesses() {
+            sim.set_access(node, access);
+        }
         if let Some(node) = plan.crashed() {
             sim.crash(node);
         }
@@ -181,7 +184,7 @@ impl Flow {
             transfer: Transfer::new(plan, sim.now()),
             sim,
             has_small: self.small.map_or(!self.limits.has_rate(), |small| small == OnOff::On),
-            small_taken: 0,
+            small_accepted: 0,
             small_refused: 0,
             longest_stop: Duration::ZERO,
         };
@@ -206,16 +209,16 @@ impl Running {
     fn run(mut self) -> Result<Outcome, Error> {
         let before = Totals::of(&self.sim);
         let begin = self.transfer.begin;
-        let mut last_taken = begin;
+        let mut last_accepted = begin;
         loop {
             let Self { sim, transfer, .. } = &mut self;
             let now = sim.now();
             if transfer.publish(now, |node, payload| publish(sim, node, large(), payload))? {
-                last_taken = now;
+                last_accepted = now;
             }
             let is_done = transfer.is_published();
             if !is_done {
-                let stop = now.saturating_duration_since(last_taken);
+                let stop = now.saturating_duration_since(last_accepted);
                 self.longest_stop = self.longest_stop.max(stop);
             }
             if !is_done || now < begin + MIN_SMALL_DURATION {
@@ -231,19 +234,21 @@ impl Running {
         Outcome::new(self.figures(before), Curve::default())
     }
 
-    /// Publishes a small message if it is time, each from the next publisher.
+    /// Publishes a small message if one is due. The publishers take turns.
     fn publish_small(&mut self) -> Result<(), Error> {
         let now = self.sim.now();
         let millis = now.saturating_duration_since(self.transfer.begin).as_millis();
         if !self.has_small || !millis.is_multiple_of(SMALL_PERIOD.as_millis()) {
             return Ok(());
         }
-        let number = (self.small_taken + self.small_refused) as usize;
+        let number = (self.small_accepted + self.small_refused) as usize;
         let mut payload = [0; SMALL_BYTES];
         stamp(&mut payload, now);
-        match publish(&mut self.sim, number % self.transfer.plan.publishers, small(), &payload)? {
-            true => self.small_taken += 1,
-            false => self.small_refused += 1,
+        let publisher = number % self.transfer.plan.publishers;
+        if publish(&mut self.sim, publisher, small(), &payload)? {
+            self.small_accepted += 1;
+        } else {
+            self.small_refused += 1;
         }
         Ok(())
     }
@@ -257,7 +262,7 @@ impl Running {
     }
 
     fn owed(&self) -> u64 {
-        (self.transfer.accepted() + self.small_taken) * self.transfer.plan.receivers()
+        (self.transfer.accepted() + self.small_accepted) * self.transfer.plan.receivers()
     }
 
     fn figures(&self, before: Totals) -> Figures {
@@ -266,9 +271,10 @@ impl Running {
         let transfer = self.transfer.figures(arrivals, |node| self.sim.access_stats(node));
         let plan = &self.transfer.plan;
         let took = transfer.transfer_s;
-        let each = self.count(|counter| counter.large.count) as f64 / plan.receivers() as f64;
+        let per_receiver =
+            self.count(|counter| counter.large.count) as f64 / plan.receivers() as f64;
         let after = Totals::of(&self.sim);
-        let parts = (after.learned - before.learned) as f64;
+        let fragments = (after.learned - before.learned) as f64;
         let delays: Vec<f64> = counters().flat_map(|counter| &counter.delays).copied().collect();
         Figures {
             nodes: plan.nodes,
@@ -276,22 +282,22 @@ impl Running {
             heard: self.heard(),
             gaps: self.count(|counter| counter.gaps),
             all_s: took,
-            messages_per_s: each / took,
-            mb_per_s: each * plan.bytes as f64 / 1e6 / took,
+            messages_per_s: per_receiver / took,
+            mb_per_s: per_receiver * plan.bytes as f64 / 1e6 / took,
             small_p99_ms: quantile(&delays, 0.99),
             small_max_ms: quantile(&delays, 1.0),
             small_refused: self.small_refused,
             busy: self.transfer.busy,
             longest_stop_ms: self.longest_stop.as_secs_f64() * 1e3,
-            datagrams_per_delivery: (after.datagrams - before.datagrams) as f64 / parts,
+            datagrams_per_delivery: (after.datagrams - before.datagrams) as f64 / fragments,
             lost: after.lost - before.lost,
-            copies: 1.0 + (after.repeated - before.repeated) as f64 / parts,
+            copies: 1.0 + (after.repeated - before.repeated) as f64 / fragments,
             transfer,
         }
     }
 }
 
-/// Lets a node publish. Returns whether it took the message, and was not busy.
+/// Publishes from a node. Returns `false` if it is busy.
 fn publish(sim: &mut Sim, node: usize, topic: Topic, payload: &[u8]) -> Result<bool, Error> {
     match sim.command(node, |node, now| node.publish(now, topic, payload, Order::Fifo)) {
         Ok(_) => Ok(true),

@@ -23,11 +23,11 @@ pub struct Join {
     pub conditions: Conditions,
 }
 
-/// The figures. Bytes are payload, requests and replies included.
+/// The figures. Byte counts are payload bytes, including requests and replies.
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
-    /// Seconds until all list all as live.
+    /// Seconds until every node lists every other as live.
     all_know_s: f64,
     /// Mean number of datagrams and frames that a node sent until then.
     packets_per_node: f64,
@@ -40,10 +40,10 @@ impl Join {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
         let Self { nodes, sealed, conditions } = *self;
         let key = sealed.then(|| SealKey::new(Suite::default(), [7; 32]));
-        let ring = key.map(KeyRing::from).unwrap_or_default();
+        let keyring = key.map(KeyRing::from).unwrap_or_default();
         let mut sim = Sim::new(conditions.sim(seed, nodes));
         for node in 0..nodes {
-            sim.add(local(node).key_ring(ring.clone()), conditions.config());
+            sim.add(local(node).key_ring(keyring.clone()), conditions.config());
         }
         sim.join_all(Duration::ZERO);
         let limit = Duration::from_secs(300);

@@ -15,11 +15,11 @@ use super::statistics::{mean, quantile};
 use super::{Conditions, Curve, Error, Outcome, seconds_or_timeout};
 
 const NODES: usize = 5;
-const SEATS: usize = 3;
+const VOTERS: usize = 3;
 const NAME: &str = "janitor";
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The stream of randomness that chooses the moments.
+/// The random stream that chooses the times.
 const STREAM: u64 = u64::MAX;
 
 /// Measures five candidates, three of them voters, and runs [`random_leases`] and [`random_lease_turns`] per seed.
@@ -65,7 +65,7 @@ struct Measured {
     holder_bytes_per_s: f64,
 }
 
-/// What one seed gives, each figure in a cluster of its own.
+/// The figures for one seed, each measured in a separate cluster.
 struct Sample {
     /// Seconds until the next holder.
     crash: f64,
@@ -74,7 +74,7 @@ struct Sample {
     leave: f64,
     /// Seconds from an isolated holder learning of its loss until the next holder acquires the lease.
     lost_before: f64,
-    /// Seconds for which a side with one seat has a holder.
+    /// Seconds for which a partition with one voter has a holder.
     minority: f64,
     lost_by_restarts: usize,
     lost_by_loss: usize,
@@ -133,7 +133,7 @@ impl Lease {
             leave: cluster()?.fail_over(Sim::leave)?,
             lost_before: split.since_loss()?,
             minority: cluster()?.hold_in_minority(),
-            lost_by_restarts: cluster()?.restart_seats(),
+            lost_by_restarts: cluster()?.restart_voters(),
             lost_by_loss: cluster()?.lose_packets(),
             bytes_per_node,
             holder_bytes,
@@ -164,7 +164,7 @@ impl Measured {
     }
 }
 
-/// Notes when its node loses the lease.
+/// Records when its node loses the lease.
 #[derive(Default)]
 struct Candidate {
     losses: Vec<Instant>,
@@ -191,8 +191,10 @@ impl Cluster {
         let config = conditions.config();
         let mut sim = conditions.settled_apps(seed, NODES, &config, |_| Candidate::default())?;
         let mut random = Random::new(seed, STREAM);
-        (0..NODES).for_each(|node| sim.set_seeds(node, 0..NODES));
-        sim.set_seats(0..SEATS);
+        for node in 0..NODES {
+            sim.set_seeds(node, 0..NODES);
+        }
+        sim.set_seats(0..VOTERS);
         for node in 0..NODES {
             sim.run_for(Duration::from_millis(random.below(500)));
             let wanted = sim.call(node, |_: &mut Candidate, cx| cx.acquire_lease(NAME));
@@ -217,31 +219,33 @@ impl Cluster {
         Ok(self.sim.now().saturating_duration_since(*lost).as_secs_f64())
     }
 
-    /// Cuts off the holder with one seat and one other candidate for a minute. Returns the seconds until that side had
-    /// a holder for the last time.
+    /// Partitions off the holder and one other candidate, so that their side has one voter, for a minute. Returns the
+    /// seconds until that side last had a holder.
     fn hold_in_minority(mut self) -> f64 {
-        let side = vec![self.holder, if self.holder < SEATS { SEATS } else { 0 }];
+        let side = vec![self.holder, if self.holder < VOTERS { VOTERS } else { 0 }];
         self.sim.apply(&Fault::Partition(side.clone()));
         let begin = self.sim.now();
         let mut last = self.sim.now();
         while self.sim.now() < begin + MINUTE {
             let is_held = self.sim.lease_holder(NAME).is_some_and(|(it, _)| side.contains(&it));
             self.sim.run_for(Duration::from_millis(10));
-            last = if is_held { self.sim.now() } else { last };
+            if is_held {
+                last = self.sim.now();
+            }
         }
         last.saturating_duration_since(begin).as_secs_f64()
     }
 
-    /// Restarts each seat but the holder in turn. Returns the number of tenures lost.
-    fn restart_seats(mut self) -> usize {
-        for seat in (0..SEATS).filter(|&seat| seat != self.holder) {
-            self.sim.restart(seat);
+    /// Restarts each voter except the holder in turn. Returns the number of tenures lost.
+    fn restart_voters(mut self) -> usize {
+        for voter in (0..VOTERS).filter(|&voter| voter != self.holder) {
+            self.sim.restart(voter);
             self.sim.run_for(3 * Leases::DURATION);
         }
         self.losses()
     }
 
-    /// Loses 30 % of the packets for 30 minutes. Returns the number of tenures lost.
+    /// Drops 30% of the packets for 30 minutes. Returns the number of tenures lost.
     fn lose_packets(mut self) -> usize {
         self.sim.apply(&Fault::Loss(0.3));
         self.sim.run_for(30 * MINUTE);
@@ -254,10 +258,11 @@ impl Cluster {
 
     /// Returns the bytes that the average node and the holder send per second.
     fn traffic(mut self) -> (f64, f64) {
-        let before = (self.sim.total_traffic(), self.sim.traffic(self.holder));
+        let all_before = self.sim.total_traffic();
+        let holder_before = self.sim.traffic(self.holder);
         self.sim.run_for(MINUTE);
-        let all = (self.sim.total_traffic() - before.0).bytes() as f64;
-        let holder = (self.sim.traffic(self.holder) - before.1).bytes() as f64;
+        let all = (self.sim.total_traffic() - all_before).bytes() as f64;
+        let holder = (self.sim.traffic(self.holder) - holder_before).bytes() as f64;
         (all / NODES as f64 / MINUTE.as_secs_f64(), holder / MINUTE.as_secs_f64())
     }
 }

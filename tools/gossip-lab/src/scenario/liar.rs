@@ -10,8 +10,8 @@ use super::{Curve, Error, Outcome};
 use gossip_sim::raw::Random;
 use testkit::liar::{self, ENOUGH, Outcome as End};
 
-/// Runs the `liar` fuzz target on random input. A member with full knowledge of the cluster lies to the honest nodes
-/// and then goes silent. The honest nodes must converge.
+/// Runs the `liar` fuzz target on random input. A member with full knowledge of the cluster sends forged messages to
+/// the honest nodes, and then goes silent. The honest nodes must converge.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Liar {
     /// Number of runs, with consecutive seeds starting at --seed.
@@ -22,20 +22,19 @@ pub struct Liar {
 /// A random stream that no node uses.
 const STREAM: u64 = u64::MAX - 3;
 
-/// Number of failures that are named.
+/// Maximum number of failed seeds that are listed.
 const MAX_LISTED_FAILURES: usize = 5;
 
 #[derive(Default, Serialize)]
 struct Figures {
     runs: u64,
-    /// Number of runs in which honest nodes never agreed, in which one stopped, and in which one
-    /// panicked.
+    /// Number of runs in which the honest nodes did not converge, in which one stopped, and in which one panicked.
     disagreements: usize,
     silent: usize,
     panics: usize,
     /// Seeds of the first failures.
     failures: Vec<u64>,
-    /// Seconds of silence until the honest nodes agreed.
+    /// Seconds from the last forged packet until the honest nodes converged.
     agreed_s_mean: f64,
     agreed_s_max: f64,
 }
@@ -90,7 +89,7 @@ impl Liar {
     }
 }
 
-/// Returns the choices of a run.
+/// Returns the fuzz input of a run.
 fn input(seed: u64) -> Vec<u8> {
     let mut random = Random::new(seed, STREAM);
     (0..ENOUGH / 32).flat_map(|_| random.bytes()).collect()

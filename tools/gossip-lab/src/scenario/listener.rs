@@ -1,4 +1,4 @@
-//! Nodes that note the messages to all members, and those that publish them.
+//! An application that records broadcasts, and helpers that publish them.
 
 use gossip_core::{Config, Event, Instant, NodeId, Order, Topic, TopicEvent};
 
@@ -9,7 +9,7 @@ use gossip_sim::{App, Cx, Sim};
 /// Bytes of a payload.
 const PAYLOAD: usize = 64;
 
-/// Returns the topic of all messages of the lab.
+/// Returns the topic of all the lab's messages.
 pub(super) fn topic() -> Topic {
     Topic::new("lab")
 }
@@ -63,7 +63,7 @@ impl App for Listener {
     }
 }
 
-/// Returns a settled cluster of listeners in which all know all, formed without loss.
+/// Returns a converged cluster of listeners, formed without loss.
 pub(super) fn cluster(
     conditions: Conditions,
     seed: u64,
@@ -73,18 +73,19 @@ pub(super) fn cluster(
     conditions.settled_apps(seed, nodes, config, Listener::new)
 }
 
-/// Crashes a share of the nodes in one moment, but not the node `spared`. Returns the victims.
+/// Crashes a fraction of the nodes at once, except the node `spared`. Returns the victims.
 pub(super) fn crash(sim: &mut Sim, share: f64, spared: usize, random: &mut Random) -> Vec<usize> {
-    let victims = ((sim.len() as f64 * share) as usize).min(sim.len() - 1);
-    let crash = |_| {
+    let count = ((sim.len() as f64 * share) as usize).min(sim.len() - 1);
+    let mut victims = Vec::new();
+    for _ in 0..count {
         let victim = draw_other(sim, spared, random);
         sim.crash(victim);
-        victim
-    };
-    (0..victims).map(crash).collect()
+        victims.push(victim);
+    }
+    victims
 }
 
-/// Returns a random node that takes part, but not the node `spared`. There must be one.
+/// Returns a random running node other than `spared`. There must be one.
 pub(super) fn draw_other(sim: &Sim, spared: usize, random: &mut Random) -> usize {
     loop {
         let node = draw(sim, random);
@@ -94,7 +95,7 @@ pub(super) fn draw_other(sim: &Sim, spared: usize, random: &mut Random) -> usize
     }
 }
 
-/// Returns a random node that takes part.
+/// Returns a random running node.
 pub(super) fn draw(sim: &Sim, random: &mut Random) -> usize {
     loop {
         let node = random.below(sim.len() as u64) as usize;
@@ -112,7 +113,7 @@ pub(super) struct Published {
     pub(super) at: Instant,
 }
 
-/// Lets a node publish the message with this number.
+/// Publishes the message with this number from a node.
 pub(super) fn publish(sim: &mut Sim, sender: usize, number: usize) -> Result<Published, Error> {
     let mut payload = [0; PAYLOAD];
     payload[..4].copy_from_slice(&(number as u32).to_le_bytes());

@@ -34,20 +34,20 @@ struct Figures {
     hours: f64,
     #[serde(flatten)]
     pooled: Pooled,
-    /// Incarnations that a node declared dead.
+    /// Incarnations that a node marked as dead.
     false_deaths: usize,
-    /// Number of reports of them.
+    /// Number of events that reported them.
     false_deaths_told: u64,
     suspicions: u64,
     datagrams_per_node_and_second: f64,
     bytes_per_node_and_second: f64,
 }
 
-/// Figures of all trials together.
+/// Figures computed from the samples of all trials.
 #[derive(Serialize)]
 pub(super) struct Pooled {
     false_deaths_per_member_hour: f64,
-    /// Upper bound of the rate at 95 % confidence.
+    /// Upper bound of the rate at 95% confidence.
     upper95: f64,
 }
 
@@ -70,17 +70,18 @@ impl Loss {
         let suspicions = |sim: &Sim| {
             (0..nodes).map(|i| sim.node(i).stats().detector.suspicions_raised).sum::<u64>()
         };
-        let raised = suspicions(&sim);
+        let suspicions_before = suspicions(&sim);
         let deaths_before = sim.false_deaths();
         let begin = super::seconds(&sim);
         let before = sim.total_traffic();
         sim.record(|logged| logged.failed().is_some());
         let mut points = Vec::new();
-        let mut known = raised;
+        let mut suspicions_so_far = suspicions_before;
         for minute in 1..=minutes {
             sim.run_for(Duration::from_secs(60));
-            let earlier = std::mem::replace(&mut known, suspicions(&sim));
-            points.push((60.0 * minute as f64, (known - earlier) as f64));
+            let total = suspicions(&sim);
+            points.push((60.0 * minute as f64, (total - suspicions_so_far) as f64));
+            suspicions_so_far = total;
         }
         let log = sim.take_log();
         let victims = log.iter().filter_map(LoggedEvent::failed);
@@ -103,7 +104,7 @@ impl Loss {
             pooled: Pooled::new(&samples),
             false_deaths: victims.len(),
             false_deaths_told: sim.false_deaths() - deaths_before,
-            suspicions: known - raised,
+            suspicions: suspicions_so_far - suspicions_before,
             datagrams_per_node_and_second: rate(sent.datagrams),
             bytes_per_node_and_second: rate(sent.bytes()),
         };

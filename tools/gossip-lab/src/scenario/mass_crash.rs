@@ -40,7 +40,9 @@ impl MassCrash {
         let network = Conditions::lan(0.0).sim(seed, nodes);
         let mut sim = Sim::formed_cluster(nodes, network, &Config::lan());
         sim.run_for(Duration::from_secs(10));
-        (left..nodes).for_each(|victim| sim.crash(victim));
+        for victim in left..nodes {
+            sim.crash(victim);
+        }
         let label = "dead members that a survivor lists as live";
         let listed = |sim: &Sim| sim.ghosts() as f64 / left as f64;
         let (took, curve) = run_and_sample(&mut sim, LIMIT, label, listed, Sim::all_know_all);

@@ -1,26 +1,25 @@
-//! The traffic that messages to all members add.
+//! Measures broadcast traffic.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::wire::{self, kind};
 use gossip_sim::{PacketTap, Place, Sim};
 
-/// Bytes of the headers of IPv4 and UDP.
+/// Bytes of the IPv4 and UDP headers.
 const HEADERS: u64 = 28;
 
-/// The traffic that messages to all members add.
+/// The traffic that broadcasts add.
 ///
-/// A ping or an ack would be sent without them. So a datagram with one counts only by the bytes of
-/// the summaries in it.
+/// Pings and acks would be sent anyway, so a datagram with one counts only with the bytes of its message summaries.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Cost {
     /// Copies sent.
     pub(super) copies: u64,
-    /// Datagrams with copies, acknowledgements, names or requests, without pings and acks.
+    /// Datagrams with copies, their acks, announcements or retransmission requests, excluding probes.
     pub(super) datagrams: u64,
-    /// Their bytes, with the headers of IPv4 and UDP.
+    /// The bytes of those datagrams, including IPv4 and UDP headers.
     pub(super) bytes: u64,
-    /// Bytes of names on pings and acks.
+    /// Bytes of the message summaries on probes.
     pub(super) summary_bytes: u64,
 }
 
@@ -47,16 +46,16 @@ impl Cost {
     }
 }
 
-/// The cost of all messages since the meter was set.
+/// Adds up the cost of all messages since it was installed.
 pub(super) struct Meter(Arc<Mutex<Cost>>);
 
 impl Meter {
     pub(super) fn set(sim: &mut Sim) -> Self {
         let cost = Arc::new(Mutex::new(Cost::default()));
         let tap = Arc::clone(&cost);
-        sim.tap(move |passing: PacketTap<'_>| {
-            if passing.place == Place::Departure {
-                tap.lock().unwrap_or_else(PoisonError::into_inner).add(passing.bytes);
+        sim.tap(move |packet: PacketTap<'_>| {
+            if packet.place == Place::Departure {
+                tap.lock().unwrap_or_else(PoisonError::into_inner).add(packet.bytes);
             }
         });
         Self(cost)

@@ -1,4 +1,4 @@
-//! The scenarios, one per file: options, figures, and run.
+//! The scenarios. Each module has the options, the figures and the run of one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -160,7 +160,8 @@ pub enum Scenario {
     /// With `topics` (2 to 5 publishers, 16 B to 20 kB), every message must reach every member within 5 s, without gaps
     /// or `Busy`. Each earlier message must have been delivered or reported as a gap.
     ///
-    /// With `all`, both apply, every call must succeed, and a lease with 2 to 4 candidates must be held if a quorum and a
+    /// With `all`, both apply, every call must succeed, and a lease with 2 to 4 candidates must be held if a quorum and
+    /// a
     /// candidate survive. Two holders fail the run at any time.
     ///
     /// The backlog that extends the deadline is one copy per zone, or one per remote member without zone tags. Each run
@@ -177,7 +178,8 @@ pub enum Scenario {
     /// restart with or without their files. Two in five runs have none.
     ///
     /// The checks see only what applications see. Each quotes a sentence of docs/guarantees.md, or states a goal that
-    /// is not guaranteed yet, and skips the cases that a documented limit excuses. `failures` counts the runs that break
+    /// is not guaranteed yet, and skips the cases that a documented limit excuses. `failures` counts the runs that
+    /// break
     /// a check or panic, and the coverage shows how often each check applied.
     ///
     /// Without --json, the first failure is shrunk to the steps that it needs. To shrink another, keep --of, and pass
@@ -213,11 +215,11 @@ pub enum Scenario {
 /// The result of one run.
 #[derive(Clone, Debug, Default)]
 pub struct Outcome {
-    /// The figures by name, in their order.
+    /// The figures by name, in output order.
     pub figures: Map<String, Value>,
     /// The curves of a plot.
     pub curves: Vec<Curve>,
-    /// Samples of figures that several trials give better together.
+    /// Raw samples, for figures that are computed over all trials together.
     pub samples: Samples,
 }
 
@@ -293,7 +295,7 @@ impl Scenario {
         }
     }
 
-    /// Returns the figures of the samples of all trials together, instead of the mean over trials.
+    /// Returns the figures that are computed from the samples of all trials, instead of as a mean over trials.
     ///
     /// # Errors
     ///
@@ -310,7 +312,7 @@ impl Scenario {
         }
     }
 
-    /// Returns whether trials must run alone, as where they measure time and memory.
+    /// Returns whether trials must run one at a time, because they measure wall-clock time or memory.
     #[must_use]
     pub const fn is_alone(&self) -> bool {
         matches!(self, Self::Scale(_) | Self::Seal(_) | Self::Store(_) | Self::Swarm(_))

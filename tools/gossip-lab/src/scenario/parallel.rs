@@ -1,4 +1,4 @@
-//! Many runs on all cores.
+//! Runs many seeds on all cores.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::Error;
 
-/// Returns the results of `run(0)` to `run(count - 1)` in order, computed by several threads. A run
-/// that panics gives its message as an error.
+/// Returns the results of `run(0)` to `run(count - 1)` in order, computed by several threads. The message of a panic
+/// becomes that run's error.
 pub fn in_parallel<T: Send>(
     count: u64,
     threads: usize,
@@ -18,9 +18,14 @@ pub fn in_parallel<T: Send>(
         catch_unwind(AssertUnwindSafe(|| run(number))).unwrap_or_else(|panic| Err(message(&*panic)))
     };
     let work = || {
-        let numbers = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-        let numbers = numbers.take_while(|&number| number < count);
-        numbers.map(|number| (number, guarded(number))).collect::<Vec<_>>()
+        let mut results = Vec::new();
+        loop {
+            let number = next.fetch_add(1, Ordering::Relaxed);
+            if number >= count {
+                return results;
+            }
+            results.push((number, guarded(number)));
+        }
     };
     let mut results: Vec<_> = std::thread::scope(|scope| {
         let threads: Vec<_> = (0..threads.max(1)).map(|_| scope.spawn(work)).collect();
@@ -30,7 +35,7 @@ pub fn in_parallel<T: Send>(
     results.into_iter().map(|(_, result)| result).collect()
 }
 
-/// A call at the end of a run, also after a panic.
+/// Calls a function when a run ends, even by a panic.
 pub(super) struct CallOnDrop<'a, F: Fn()>(pub(super) &'a F);
 
 impl<F: Fn()> Drop for CallOnDrop<'_, F> {

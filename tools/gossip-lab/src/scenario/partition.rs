@@ -22,14 +22,17 @@ pub struct Partition {
     pub conditions: Conditions,
 }
 
+/// Seconds after the partition within which the fingerprints must be equal.
+const CONVERGENCE_TIMEOUT_S: f64 = 1_200.0;
+
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
-    /// Seconds from the end of the cut until all list all again.
+    /// Seconds from the end of the partition until every node lists every other as live.
     all_know_s: f64,
-    /// Seconds from the end of the cut until all fingerprints are equal.
+    /// Seconds from the end of the partition until all fingerprints are equal.
     equal_s: f64,
-    /// Bytes that a node sent from the end of the cut until then.
+    /// Packets and bytes that a node sent in that time.
     packets_per_node: f64,
     bytes_per_node: f64,
 }
@@ -47,7 +50,7 @@ impl Partition {
         let label = "pairs that know each other, %";
         let (took, curve) = run_and_sample(&mut sim, limit, label, known_share, Sim::all_know_all);
         let all_know_s = seconds_or_timeout(took, "all know all")?;
-        while sim.converged().is_err() && super::seconds(&sim) < begin + 1_200.0 {
+        while sim.converged().is_err() && super::seconds(&sim) < begin + CONVERGENCE_TIMEOUT_S {
             sim.run_for(Duration::from_millis(100));
         }
         sim.converged()?;

@@ -27,7 +27,7 @@ pub struct Protocols {
 /// Number of keys, of messages and of queries. The full nodes take turns.
 const ROUNDS: usize = 20;
 
-/// The time after each of those.
+/// The time between two rounds.
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The time for which idle traffic is counted, in seconds.
@@ -50,9 +50,9 @@ struct Figures {
     leave_s: f64,
     /// Bytes that an idle full node sends per second.
     full_bytes_per_s: f64,
-    /// The same of a node with membership only, if there is one.
+    /// The same for a membership-only node, if there is one.
     light_bytes_per_s: Option<f64>,
-    /// Share of the idle time in which a full node reports its keys as settled.
+    /// Fraction of the idle time in which a full node reports its keys as converged.
     settled: f64,
 }
 
@@ -75,7 +75,7 @@ impl Protocols {
         let key_s = cluster.worst(Cluster::write)?;
         let message_s = cluster.worst(Cluster::publish)?;
         let query_s = cluster.worst(Cluster::query)?;
-        // Members repeat the names of messages for as long as they keep them.
+        // Members announce messages for as long as they retain them.
         cluster.sim.run_for(2 * self.conditions.config().broadcast.window);
         let (bytes, settled) = cluster.idle();
         Ok(Figures {
@@ -117,7 +117,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Returns the most seconds that a step takes, which gets a full node and the number of the round.
+    /// Runs a step in each round, with a full node and the round's number. Returns its longest time in seconds.
     fn worst(
         &mut self,
         step: fn(&mut Self, usize, usize) -> Result<f64, Error>,
@@ -161,7 +161,7 @@ impl Cluster {
         seconds_or_timeout(took, "the query ends")
     }
 
-    /// Returns the bytes per second of each node, and the share of the time in which keys are settled.
+    /// Returns each node's bytes per second, and the fraction of the time in which keys are converged.
     fn idle(&mut self) -> (Vec<f64>, f64) {
         let sent = |sim: &Sim, node| sim.traffic(node).bytes() as f64;
         let before: Vec<f64> = (0..self.sim.len()).map(|node| sent(&self.sim, node)).collect();

@@ -24,7 +24,7 @@ pub struct Query {
     pub conditions: Conditions,
 }
 
-/// The stream of randomness that chooses the asker and the dead.
+/// The random stream that chooses the querying node and the victims.
 const STREAM: u64 = u64::MAX;
 
 /// The longest time for a query.
@@ -34,18 +34,17 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 struct Figures {
     nodes: usize,
     dead: usize,
-    /// Seconds until the last answer.
+    /// Seconds until the last response.
     all_answers_s: f64,
-    /// Seconds until the query ended.
+    /// Seconds until the query completed.
     ended_s: f64,
     answered: usize,
     declined: usize,
-    /// Nodes that the end names as silent.
+    /// Nodes that the result lists as silent.
     silent: usize,
 }
 
-/// The end of a query: when it came, and the numbers of members that answered, declined and did
-/// neither.
+/// The result of a query: when it completed, and how many members responded, declined or did neither.
 #[derive(Clone, Copy)]
 struct End {
     at: Instant,
@@ -56,26 +55,26 @@ struct End {
 
 /// A node that responds to every query and records the responses to its own.
 #[derive(Default)]
-struct Answerer {
-    last_answer: Option<Instant>,
+struct Responder {
+    last_response: Option<Instant>,
     end: Option<End>,
 }
 
-impl Answerer {
+impl Responder {
     fn new(cx: &mut Cx<'_>) -> Self {
         cx.accept_queries(listener::topic());
         Self::default()
     }
 }
 
-impl App for Answerer {
+impl App for Responder {
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>) {
         match event {
             Event::Query(QueryEvent::Asked { question, .. }) => {
                 // A completed query needs no response.
                 let _ = cx.answer(*question, &[0; 32]);
             }
-            Event::Query(QueryEvent::Answered { .. }) => self.last_answer = Some(cx.now()),
+            Event::Query(QueryEvent::Answered { .. }) => self.last_response = Some(cx.now()),
             Event::Query(QueryEvent::Finished { answered, declined, silent, .. }) => {
                 let answered = *answered;
                 let declined = *declined;
@@ -94,7 +93,7 @@ impl Query {
             return Err(format!("{dead} of {nodes} nodes cannot be dead"));
         }
         let config = conditions.config();
-        let mut sim = conditions.settled_apps(seed, nodes, &config, Answerer::new)?;
+        let mut sim = conditions.settled_apps(seed, nodes, &config, Responder::new)?;
         let mut random = Random::new(seed, STREAM);
         let asker = listener::draw(&sim, &mut random);
         for _ in 0..dead {
@@ -102,18 +101,19 @@ impl Query {
             sim.crash(victim);
         }
         let begin = sim.now();
-        let ask = |cx: &mut Cx<'_>| cx.query(listener::topic(), b"?", &Targets::All, TIMEOUT);
-        let asked = sim.call(asker, |_: &mut Answerer, cx| ask(cx));
+        let asked = sim.call(asker, |_: &mut Responder, cx| {
+            cx.query(listener::topic(), b"?", &Targets::All, TIMEOUT)
+        });
         asked.map_err(|error| error.to_string())?;
-        let ended = |sim: &Sim| sim.app::<Answerer>(asker).is_some_and(|app| app.end.is_some());
+        let ended = |sim: &Sim| sim.app::<Responder>(asker).is_some_and(|app| app.end.is_some());
         sim.run_until(TIMEOUT + Duration::from_secs(1), ended);
-        let app = sim.app::<Answerer>(asker).ok_or("the querying node is gone")?;
+        let app = sim.app::<Responder>(asker).ok_or("the querying node is gone")?;
         let end = app.end.ok_or("the query did not complete")?;
         let since = |at: Instant| at.saturating_duration_since(begin).as_secs_f64();
         let figures = Figures {
             nodes,
             dead,
-            all_answers_s: app.last_answer.map_or(0.0, since),
+            all_answers_s: app.last_response.map_or(0.0, since),
             ended_s: since(end.at),
             answered: end.answered,
             declined: end.declined,

@@ -26,22 +26,22 @@ pub struct Reconcile {
     pub loss: f64,
 }
 
-/// One-way latency. Differences that end within a round trip end by one exchange.
+/// The one-way latency, by which the elapsed time is converted to round trips.
 const LATENCY: Duration = Duration::from_millis(1);
 
-/// Figures from the first datagram with roots to the last one before both are equal: whole
-/// datagrams of both, probes included, without the records.
+/// The figures. Traffic counts from the first datagram with roots until the lists are equal. It covers whole datagrams
+/// of both nodes, including probes but excluding the records.
 #[derive(Serialize)]
 struct Figures {
     records: u32,
     different: u32,
     bytes: u64,
     datagrams: u64,
-    /// Time from the beginning of the descent until both are equal.
+    /// Round trips from the start of the sync until the lists are equal.
     round_trips: f64,
     /// Bytes of the records themselves.
     record_bytes: u64,
-    /// Seconds from the first difference until both are equal.
+    /// Seconds from the first difference until the lists are equal.
     equal_s: f64,
 }
 
@@ -51,23 +51,23 @@ struct WireStats {
     bytes: u64,
     datagrams: u64,
     record_bytes: u64,
-    /// Datagrams of both by time.
+    /// The bytes of both nodes so far, over time.
     curve: Vec<(Instant, u64)>,
 }
 
 impl WireStats {
-    fn datagram(&mut self, passing: PacketTap<'_>) {
-        if passing.place != Place::Departure {
+    fn datagram(&mut self, packet: PacketTap<'_>) {
+        if packet.place != Place::Departure {
             return;
         }
-        self.noticed |= wire::messages(passing.bytes).any(|message| message.kind == kind::ROOTS);
+        self.noticed |= wire::messages(packet.bytes).any(|message| message.kind == kind::ROOTS);
         if self.noticed {
-            let records = wire::messages(passing.bytes).filter(|m| m.kind == kind::RECORD);
+            let records = wire::messages(packet.bytes).filter(|m| m.kind == kind::RECORD);
             let records: u64 = records.map(|message| message.bytes as u64).sum();
             self.datagrams += 1;
             self.record_bytes += records;
-            self.bytes += passing.bytes.len() as u64 - records;
-            self.curve.push((passing.at, self.bytes));
+            self.bytes += packet.bytes.len() as u64 - records;
+            self.curve.push((packet.at, self.bytes));
         }
     }
 }
@@ -79,43 +79,47 @@ impl Reconcile {
             return Err(format!("{different} of {records} records cannot differ"));
         }
         let network = Network { latency: Latency::Constant(LATENCY), ..Network::lan() };
-        let set_up = SimConfig { checks: false, ..SimConfig::new(seed).network(network) };
+        let sim_config = SimConfig { checks: false, ..SimConfig::new(seed).network(network) };
         let config = Config::lan().with(|config| config.requests.enabled = false);
-        let mut sim = Sim::cluster(2, set_up, &config);
+        let mut sim = Sim::cluster(2, sim_config, &config);
         let wire_stats = Arc::new(Mutex::new(WireStats::default()));
         let tap = Arc::clone(&wire_stats);
-        sim.tap(move |passing| {
-            tap.lock().unwrap_or_else(PoisonError::into_inner).datagram(passing);
+        sim.tap(move |packet| {
+            tap.lock().unwrap_or_else(PoisonError::into_inner).datagram(packet);
         });
         sim.join(1, [0]);
         sim.run_for(Duration::from_secs(5));
 
-        // Members that have left are records like all others, but no node probes them.
+        // Records of members that have left sync like all others, but no node probes them.
         let forge = Forge::new("");
         let sender = forge.short(sim.id(1));
-        let teach = |sim: &mut Sim, to: usize, changes: u32, which: &dyn Fn(u32) -> bool| {
+        let inject = |sim: &mut Sim, to: usize, changes: u32, which: &dyn Fn(u32) -> bool| {
             let which: Vec<u32> = (0..records).filter(|number| which(*number)).collect();
-            for some in which.chunks(1_000) {
+            for batch in which.chunks(1_000) {
                 let mut messages = Vec::new();
-                for &number in some {
+                for &number in batch {
                     departed(seed, number, changes).put(&mut messages);
                 }
                 sim.inject(u32::MAX, to, &forge.datagram(sender, &messages));
             }
         };
-        (0..2).for_each(|node| teach(&mut sim, node, 0, &|_| true));
+        for node in 0..2 {
+            inject(&mut sim, node, 0, &|_| true);
+        }
         let equal = |sim: &Sim| sim.node(0).fingerprint() == sim.node(1).fingerprint();
         let known = sim.node(0).members().count();
         if known != records as usize + 2 || !equal(&sim) {
             return Err(format!("{known} records are known instead of {}", records + 2));
         }
-        // Some time later, so that the next comparison sees the new tables.
+        // Wait, so that the next comparison sees the new member lists.
         sim.run_for(Duration::from_secs(3) + Duration::from_millis(seed % 1_000));
         *wire_stats.lock().unwrap_or_else(PoisonError::into_inner) = WireStats::default();
         let stride = records / different.max(1);
         let newer = |number: u32| number.is_multiple_of(stride) && number / stride < different;
         for node in 0..2 {
-            teach(&mut sim, node, 1, &|number| newer(number) && number / stride % 2 == node as u32);
+            inject(&mut sim, node, 1, &|number| {
+                newer(number) && number / stride % 2 == node as u32
+            });
         }
         sim.set_network(network.loss(loss));
         let begin = sim.now();
@@ -145,7 +149,7 @@ impl Reconcile {
     }
 }
 
-/// Returns the record of a member that has just left, after this many changes, not as a rumour.
+/// Returns the record of a member that has just left, after this many changes. It is not spread as a rumour.
 fn departed(seed: u64, number: u32, changes: u32) -> Record {
     let id = (u128::from(seed) + 1) << 64 | u128::from(number);
     let mut record = Record::new(NodeId::from_u128(id), number + 2);

@@ -22,9 +22,8 @@ pub struct Scale {
 /// Approximate number of packets to measure.
 const PACKETS: u64 = 4_000_000;
 
-/// The figures. Memory is the growth of the process in RAM until after the measurement: the nodes
-/// and the simulation around them. It comes from the resident pages of `/proc/self/statm` on Linux.
-/// Time is wall time.
+/// The figures. Memory is the growth of the process's resident set until the measurement ends, so it includes the
+/// simulator. It comes from `/proc/self/statm` on Linux. Times are wall-clock times.
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
@@ -34,7 +33,7 @@ struct Figures {
     bytes_per_known_member: Option<f64>,
     /// Virtual seconds per second of wall time.
     realtime_factor: f64,
-    /// Datagrams, and bytes of their payload, that an idle node sends per second.
+    /// Datagrams, and their payload bytes, that an idle node sends per second.
     idle_datagrams: f64,
     idle_bytes: f64,
 }
@@ -43,8 +42,8 @@ impl Scale {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
         let Self { nodes, conditions } = *self;
         let memory = resident();
-        let set_up = SimConfig { checks: false, ..conditions.sim(seed, nodes) };
-        let mut sim = Sim::cluster(nodes, set_up, &conditions.config());
+        let sim_config = SimConfig { checks: false, ..conditions.sim(seed, nodes) };
+        let mut sim = Sim::cluster(nodes, sim_config, &conditions.config());
         sim.join_all(Duration::from_secs(1));
         sim.run_until(Duration::from_secs(300), Sim::all_know_all)
             .ok_or("all know all: timed out")?;
@@ -60,24 +59,24 @@ impl Scale {
         let took = begin.elapsed().as_secs_f64();
         let sent = sim.total_traffic() - sent;
         let packets = (sim.delivered() - delivered) as f64;
-        let taken =
+        let growth =
             resident().zip(memory).map(|(after, before)| after.saturating_sub(before) as f64);
-        let share = nodes as f64 * span.as_secs_f64();
+        let node_seconds = nodes as f64 * span.as_secs_f64();
         let figures = Figures {
             nodes,
             packets_per_second: packets / took,
             ns_per_packet: took * 1e9 / packets,
-            bytes_per_node: taken.map(|bytes| bytes / nodes as f64),
-            bytes_per_known_member: taken.map(|bytes| bytes / (nodes * (nodes - 1)) as f64),
+            bytes_per_node: growth.map(|bytes| bytes / nodes as f64),
+            bytes_per_known_member: growth.map(|bytes| bytes / (nodes * (nodes - 1)) as f64),
             realtime_factor: span.as_secs_f64() / took,
-            idle_datagrams: sent.datagrams as f64 / share,
-            idle_bytes: sent.bytes() as f64 / share,
+            idle_datagrams: sent.datagrams as f64 / node_seconds,
+            idle_bytes: sent.bytes() as f64 / node_seconds,
         };
         Outcome::new(figures, traffic_curve(&sim, first, nodes))
     }
 }
 
-/// Returns the bytes of this process in RAM; `None` on systems without `/proc/self/statm`.
+/// Returns this process's resident memory in bytes, or `None` on systems without `/proc/self/statm`.
 pub(super) fn resident() -> Option<u64> {
     /// Size of the pages that statm counts, on common systems.
     const PAGE: u64 = 4_096;

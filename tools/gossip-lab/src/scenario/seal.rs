@@ -18,7 +18,7 @@ pub struct Seal {
     pub bytes: u16,
 }
 
-/// Number of datagrams in a batch, and of batches in turns. The fastest batch of a kind counts.
+/// Datagrams per batch, and the number of batches. The measurements take turns, and the fastest batch of each counts.
 const BATCH: u32 = 2_000;
 const BATCHES: u32 = 25;
 
@@ -31,32 +31,36 @@ struct Figures {
     /// Nanoseconds that XChaCha20-Poly1305 and AES-256-GCM-SIV add.
     suite1_ns: f64,
     suite2_ns: f64,
-    /// Nanoseconds to refuse a changed datagram, with XChaCha20-Poly1305.
+    /// Nanoseconds to reject a tampered datagram, with XChaCha20-Poly1305.
     refuse_ns: f64,
-    /// Nanoseconds to refuse a datagram of another cluster.
+    /// Nanoseconds to reject a datagram from another cluster.
     foreign_ns: f64,
 }
 
 impl Seal {
     pub(super) fn run(&self, seed: u64) -> Result<Outcome, Error> {
         let key = |suite| KeyRing::from(SealKey::new(suite, [7; 32]));
-        let rings = [KeyRing::default(), key(Suite::XChaCha20Poly1305), key(Suite::Aes256GcmSiv)];
+        let keyrings =
+            [KeyRing::default(), key(Suite::XChaCha20Poly1305), key(Suite::Aes256GcmSiv)];
         let mut pairs = Vec::new();
-        for ring in rings {
-            pairs.push(Pair::new(seed, ring, self.bytes.into())?);
+        for keyring in keyrings {
+            pairs.push(Pair::new(seed, keyring, self.bytes.into())?);
         }
-        let mut best = [f64::MAX; 5];
+        let mut send_ns = [f64::MAX; 3];
+        let mut refuse_ns = f64::MAX;
+        let mut foreign_ns = f64::MAX;
         for _ in 0..BATCHES {
-            for (best, pair) in best.iter_mut().zip(&mut pairs) {
+            for (best, pair) in send_ns.iter_mut().zip(&mut pairs) {
                 *best = best.min(time_batch(|| pair.send()));
             }
-            let sealed = &mut pairs[1];
-            let forged = sealed.corrupted(-1);
-            let foreign = sealed.corrupted(1);
-            best[3] = best[3].min(time_batch(|| sealed.refuse(&forged)));
-            best[4] = best[4].min(time_batch(|| sealed.refuse(&foreign)));
+            let encrypted = &mut pairs[1];
+            // The last byte belongs to the authentication tag, and byte 1 to the cluster tag.
+            let forged = encrypted.corrupted(-1);
+            let foreign = encrypted.corrupted(1);
+            refuse_ns = refuse_ns.min(time_batch(|| encrypted.reject(&forged)));
+            foreign_ns = foreign_ns.min(time_batch(|| encrypted.reject(&foreign)));
         }
-        let [plain_ns, suite1, suite2, refuse_ns, foreign_ns] = best;
+        let [plain_ns, suite1, suite2] = send_ns;
         let figures = Figures {
             bytes: pairs[0].len,
             plain_ns,
@@ -72,7 +76,9 @@ impl Seal {
 /// Returns the mean time of a call in a batch, in nanoseconds.
 fn time_batch(mut call: impl FnMut()) -> f64 {
     let begin = Clock::now();
-    (0..BATCH).for_each(|_| call());
+    for _ in 0..BATCH {
+        call();
+    }
     begin.elapsed().as_secs_f64() * 1e9 / f64::from(BATCH)
 }
 
@@ -87,10 +93,10 @@ struct Pair {
 }
 
 impl Pair {
-    fn new(seed: u64, ring: KeyRing, payload: usize) -> Result<Self, Error> {
+    fn new(seed: u64, keyring: KeyRing, payload: usize) -> Result<Self, Error> {
         let mut sim = Sim::new(SimConfig::new(seed));
         for index in 0..2 {
-            sim.add(local(index).key_ring(ring.clone()), Config::lan());
+            sim.add(local(index).key_ring(keyring.clone()), Config::lan());
         }
         sim.join(1, [0]);
         let limit = std::time::Duration::from_secs(10);
@@ -123,10 +129,10 @@ impl Pair {
         bytes
     }
 
-    fn refuse(&mut self, datagram: &[u8]) {
+    fn reject(&mut self, datagram: &[u8]) {
         self.buf[..datagram.len()].copy_from_slice(datagram);
-        let refused =
+        let result =
             self.receiver.handle_datagram(self.sim.now(), &0, &mut self.buf[..datagram.len()]);
-        assert!(black_box(refused).is_err());
+        assert!(black_box(result).is_err());
     }
 }

@@ -11,7 +11,7 @@ use gossip_sim::{
     random_partitions, swarm,
 };
 
-/// One seed in this many runs its churn and its deliveries with members that sign, which takes longer.
+/// One seed in this many runs its churn, partitions and deliveries in signed mode, which takes longer.
 const SIGNED: u64 = 8;
 
 /// Runs many seeds of random faults ([`random_faults`], [`random_partitions`]), churn ([`random_churn`]), load
@@ -28,7 +28,7 @@ pub struct Soak {
 struct Figures {
     seeds: u64,
     failures: usize,
-    /// Number of messages to all members that had to reach one, added up over members.
+    /// Number of broadcast deliveries that were checked.
     deliveries: usize,
     /// Number of deleted keys that reappeared because no remaining node knew of the deletion.
     forgotten_removals: usize,

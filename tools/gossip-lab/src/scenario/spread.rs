@@ -25,24 +25,24 @@ pub struct Spread {
 /// The metadata by which the change is recognised on the wire.
 const META: &[u8] = b"spread me";
 
-/// Probe intervals after the change until anti-entropy has reached all nodes: the rumour is over after
-/// two or three, and every node compares its table about twice in each.
-const REPAIR_INTERVALS: u32 = 8;
+/// Probe intervals after the change until anti-entropy has reached all nodes: the rumour ends after two or three, and
+/// every node compares its member list about twice per interval.
+const ANTI_ENTROPY_INTERVALS: u32 = 8;
 
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
     /// Seconds until the last node learnt it.
     all_know_s: f64,
-    /// The age of the rumour in rounds when the last node learnt it. Each hop of a push is a round,
-    /// and each turn of advertising is one. Nodes that learnt it by anti-entropy do not count.
+    /// The rumour's age in rounds when the last node learnt it. Each hop of a push is a round, and so is each turn of
+    /// adverts. Nodes that learnt it by anti-entropy do not count.
     rounds: u8,
-    /// Mean number of records of the change that a node read, and of its names.
+    /// Mean number of copies of the changed record, and of adverts for it, that a node received.
     copies_per_node: f64,
     ids_per_node: f64,
-    /// Datagrams with either, or with a request for the record, that a node sent, without probes.
+    /// Datagrams per node with a copy, an advert or a request for the record, excluding probes.
     datagrams_per_node: f64,
-    /// Their bytes.
+    /// The bytes of those datagrams.
     bytes_per_node: f64,
     /// Nodes that did not learn it from the rumour, but by anti-entropy or not at all.
     missed: usize,
@@ -56,7 +56,7 @@ struct WireStats {
     origin: usize,
     /// The short id of the changed node, once it has sent a datagram.
     name: [u8; 4],
-    /// Age and time at which the change came, by node.
+    /// The rumour's age and the time at which the change arrived, by node.
     arrivals: Vec<Option<(u8, f64)>>,
     copies: u64,
     ids: u64,
@@ -64,7 +64,7 @@ struct WireStats {
     bytes: u64,
 }
 
-/// Returns whether a record is that of the change.
+/// Returns whether a record carries the change.
 fn is_the_change(record: &[u8]) -> bool {
     record.windows(META.len()).any(|part| part == META)
 }
@@ -75,16 +75,16 @@ impl WireStats {
         wire::names(adverts).filter(|name| *name == self.name).count() as u64
     }
 
-    fn datagram(&mut self, passing: PacketTap<'_>) {
-        if passing.place != Place::Departure {
-            self.arrival(passing);
+    fn datagram(&mut self, packet: PacketTap<'_>) {
+        if packet.place != Place::Departure {
+            self.arrival(packet);
             return;
         }
-        if passing.node == self.origin {
-            self.name.copy_from_slice(wire::sender(passing.bytes));
+        if packet.node == self.origin {
+            self.name.copy_from_slice(wire::sender(packet.bytes));
         }
         let mut spreads = false;
-        for message in wire::messages(passing.bytes) {
+        for message in wire::messages(packet.bytes) {
             match message.kind {
                 // A ping that follows a push only verifies the receiver.
                 kind::PING if spreads => break,
@@ -97,17 +97,19 @@ impl WireStats {
                 _ => {}
             }
         }
-        self.datagrams += u64::from(spreads);
-        self.bytes += if spreads { passing.bytes.len() as u64 } else { 0 };
+        if spreads {
+            self.datagrams += 1;
+            self.bytes += packet.bytes.len() as u64;
+        }
     }
 
-    fn arrival(&mut self, passing: PacketTap<'_>) {
-        for message in wire::messages(passing.bytes) {
+    fn arrival(&mut self, packet: PacketTap<'_>) {
+        for message in wire::messages(packet.bytes) {
             match message.kind {
                 kind::RECORD if is_the_change(message.body) => {
                     self.copies += 1;
-                    let at = passing.at.as_micros() as f64 / 1e6;
-                    self.arrivals[passing.node].get_or_insert((message.body[0], at));
+                    let at = packet.at.as_micros() as f64 / 1e6;
+                    self.arrivals[packet.node].get_or_insert((message.body[0], at));
                 }
                 kind::ADVERTS => self.ids += self.mentions(message.body),
                 _ => {}
@@ -125,21 +127,21 @@ impl Spread {
         let wire_stats = WireStats { origin, arrivals: vec![None; nodes], ..WireStats::default() };
         let wire_stats = Arc::new(Mutex::new(wire_stats));
         let tap = Arc::clone(&wire_stats);
-        sim.tap(move |passing| {
-            tap.lock().unwrap_or_else(PoisonError::into_inner).datagram(passing);
+        sim.tap(move |packet| {
+            tap.lock().unwrap_or_else(PoisonError::into_inner).datagram(packet);
         });
         let begin = super::seconds(&sim);
         let changed = sim.command(origin, |node, now| node.set_meta(now, META));
         changed.map_err(|error| error.to_string())?;
         let (known, residue) =
-            watch(&mut sim, origin, config.detector.probe_interval * REPAIR_INTERVALS)?;
+            watch(&mut sim, origin, config.detector.probe_interval * ANTI_ENTROPY_INTERVALS)?;
         sim.untap();
 
         let wire_stats = wire_stats.lock().unwrap_or_else(PoisonError::into_inner);
-        let rumoured =
+        let by_rumor =
             |index: &usize| wire_stats.arrivals[*index].filter(|(age, _)| *age != NOT_A_RUMOR);
-        let everywhere = (0..nodes).filter(|&index| index != origin);
-        let mut times: Vec<f64> = everywhere
+        let others = (0..nodes).filter(|&index| index != origin);
+        let mut times: Vec<f64> = others
             .clone()
             .map(|index| wire_stats.arrivals[index].map_or(known[index], |(_, at)| at) - begin)
             .collect();
@@ -147,9 +149,9 @@ impl Spread {
         let figures = Figures {
             nodes,
             all_know_s: times.last().copied().unwrap_or_default(),
-            rounds: everywhere
+            rounds: others
                 .clone()
-                .filter_map(|i| rumoured(&i))
+                .filter_map(|i| by_rumor(&i))
                 .map(|(age, _)| age + 1)
                 .max()
                 .unwrap_or(0),
@@ -157,17 +159,19 @@ impl Spread {
             ids_per_node: wire_stats.ids as f64 / nodes as f64,
             datagrams_per_node: wire_stats.datagrams as f64 / nodes as f64,
             bytes_per_node: wire_stats.bytes as f64 / nodes as f64,
-            missed: everywhere.filter(|index| rumoured(index).is_none()).count(),
+            missed: others.filter(|index| by_rumor(index).is_none()).count(),
             residue,
         };
-        let share = |(place, at): (usize, &f64)| (*at, 100.0 * (place + 2) as f64 / nodes as f64);
+        // The origin knows first, so the first arrival makes two nodes.
+        let share = |(rank, at): (usize, &f64)| (*at, 100.0 * (rank + 2) as f64 / nodes as f64);
         let points = times.iter().enumerate().map(share).collect();
         Outcome::new(figures, Curve { label: "nodes that know, %", points })
     }
 }
 
-/// Runs for some time and until all nodes know. Returns the approximate time of each, and the
-/// number that did not know when the time was over. A request brings the change unseen on the wire.
+/// Runs for at least `time`, and until all nodes have the change. Returns the approximate time at which each had it,
+/// and the number that lacked it after `time`. This polls the nodes, because the tap misses changes that arrive by
+/// stream.
 fn watch(sim: &mut Sim, origin: usize, time: Duration) -> Result<(Vec<f64>, usize), Error> {
     const STEP: Duration = Duration::from_millis(20);
     const LIMIT: Duration = Duration::from_secs(60);

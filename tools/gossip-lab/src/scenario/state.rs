@@ -29,13 +29,13 @@ pub struct State {
     pub conditions: Conditions,
 }
 
-/// Duration of either measurement.
+/// Duration of each of the two measurements.
 const SPAN: Duration = Duration::from_secs(60);
 
 /// Bytes of a value.
 const VALUE: usize = 64;
 
-/// Number of pairs of a node and a key up to which the invariants are checked.
+/// The largest product of nodes and keys for which the invariants are checked.
 const MAX_CHECKED_PAIRS: usize = 4_000_000;
 
 #[derive(Serialize)]
@@ -86,12 +86,12 @@ impl State {
         let Self { nodes, keys, conditions, .. } = *self;
         let lossless = Conditions { loss: 0.0, ..conditions };
         let config = conditions.config();
-        let owned = self.owned();
-        let mut set_up = lossless.sim(seed, nodes);
-        set_up.checks &= nodes * owned <= MAX_CHECKED_PAIRS;
-        let reader = move |_: &mut Cx<'_>| Reader { owned, read: Vec::new() };
-        let made = Sim::with_apps(nodes, set_up, &config, reader);
-        let mut sim = lossless.settle(made)?;
+        let total_keys = self.total_keys();
+        let mut sim_config = lossless.sim(seed, nodes);
+        sim_config.checks &= nodes * total_keys <= MAX_CHECKED_PAIRS;
+        let reader = move |_: &mut Cx<'_>| Reader { total_keys, read: Vec::new() };
+        let unjoined = Sim::with_apps(nodes, sim_config, &config, reader);
+        let mut sim = lossless.settle(unjoined)?;
         let pause = Duration::from_secs(1) / (nodes as u32 * keys);
         for number in 0..nodes * keys as usize {
             set(&mut sim, number % nodes, number / nodes, INITIAL_NUMBER)?;
@@ -102,17 +102,17 @@ impl State {
     }
 
     /// Returns the number of keys in the cluster.
-    fn owned(&self) -> usize {
+    fn total_keys(&self) -> usize {
         self.nodes * self.keys as usize
     }
 
-    /// Changes one key after the other. Notes the time of each change in `written`.
+    /// Changes one key after another, and records the time of each change in `written`.
     fn change(&self, sim: &mut Sim, written: &mut Vec<Instant>) -> Result<(), Error> {
         let begin = sim.now();
         let count = self.updates * SPAN.as_secs() as u32;
         for number in 0..count {
             sim.run_to(begin + SPAN * number / count);
-            let key = number as usize % self.owned();
+            let key = number as usize % self.total_keys();
             written.push(sim.now());
             set(sim, key % self.nodes, key / self.nodes, number)?;
         }
@@ -120,7 +120,7 @@ impl State {
         Ok(())
     }
 
-    /// Returns the bytes that a node sends per second while the cluster acts for [`SPAN`].
+    /// Returns the bytes per node and second that are sent during `act`, which must take [`SPAN`].
     fn traffic(
         &self,
         sim: &mut Sim,
@@ -158,11 +158,11 @@ fn wait_until_equal(sim: &mut Sim) -> Result<(), Error> {
     Err(format!("{LIMIT} s after the last change some nodes still have other keys"))
 }
 
-/// Returns the seconds from each change until each other node read it, or a later one of its key.
+/// Returns the seconds from each change until each other node read it, or a later change of its key.
 fn staleness(sim: &Sim, written: &[Instant]) -> Result<Vec<f64>, Error> {
     let mut staleness = Vec::with_capacity(written.len() * sim.len());
     for (node, reader) in sim.apps::<Reader>() {
-        let own = |number: usize| number % reader.owned % sim.len() == node;
+        let own = |number: usize| number % reader.total_keys % sim.len() == node;
         for (number, &at) in written.iter().enumerate().filter(|(number, _)| !own(*number)) {
             let read = reader.read.get(number).copied().flatten();
             let read = read.ok_or_else(|| format!("node {node} never read change {number}"))?;
@@ -174,9 +174,9 @@ fn staleness(sim: &Sim, written: &[Instant]) -> Result<Vec<f64>, Error> {
 
 /// A node that reads each key as soon as it changes.
 struct Reader {
-    /// Number of keys in the cluster. Changes whose numbers differ by it are of one key.
-    owned: usize,
-    /// When the node first read a change or a later one of its key, by the number of the change.
+    /// Number of keys in the cluster. Changes whose numbers differ by a multiple of it affect the same key.
+    total_keys: usize,
+    /// For each change, when the node first read it or a later change of its key.
     read: Vec<Option<Instant>>,
 }
 
@@ -193,7 +193,7 @@ impl App for Reader {
         if self.read.len() <= number {
             self.read.resize(number + 1, None);
         }
-        for earlier in (0..=number).rev().step_by(self.owned) {
+        for earlier in (0..=number).rev().step_by(self.total_keys) {
             if self.read[earlier].is_some() {
                 break;
             }

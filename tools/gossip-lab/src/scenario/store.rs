@@ -30,7 +30,7 @@ const WRITE_INTERVAL: Duration = Duration::from_micros(3);
 /// Number of final writes that are timed for `one_more_us`.
 const TIMED_KEYS: usize = 1_000;
 
-/// The figures. The times of calls are wall time, and the joiner's is virtual.
+/// The figures. `joined_s` is virtual time, and the other times are wall-clock times.
 #[derive(Serialize)]
 struct Figures {
     keys: u32,
@@ -38,14 +38,13 @@ struct Figures {
     fill_s: f64,
     /// Median microseconds of a call that sets one more key.
     one_more_us: f64,
-    /// Milliseconds of the longest call that sets a key, or that handles one input during the join, its
-    /// outputs included.
+    /// Milliseconds of the longest call that sets a key, or that handles one input and its outputs during the join.
     longest_pause_ms: f64,
     /// Seconds until the joiner has all keys.
     joined_s: f64,
     /// Bytes that both nodes sent until then, per key.
     bytes_per_key: f64,
-    /// Deaths that either node declared, and probes without an answer.
+    /// Deaths that either node declared, and probes without an ack.
     deaths: u64,
     missed_probes: u64,
 }
@@ -57,8 +56,8 @@ impl Store {
             config.keys.max_per_member = MAX_KEYS as u32;
             config.keys.max_bytes_per_member = config.keys.max_bytes;
         });
-        let set_up = SimConfig { checks: false, ..self.conditions.sim(seed, 2) };
-        let mut sim = Sim::new(set_up);
+        let sim_config = SimConfig { checks: false, ..self.conditions.sim(seed, 2) };
+        let mut sim = Sim::new(sim_config);
         sim.add(local(0), config.clone());
         let begin = Clock::now();
         let calls = self.fill(&mut sim)?;
@@ -100,8 +99,8 @@ impl Store {
     }
 }
 
-/// Lets another node join. Returns the seconds until it has all keys, those of the longest input, and the
-/// curve of its keys.
+/// Joins another node. Returns the seconds until it has all keys, the seconds that the slowest input took, and the
+/// curve of its key count.
 fn join(sim: &mut Sim, config: Config) -> Result<(f64, f64, Curve), Error> {
     let joiner = sim.add(local(1), config);
     sim.join(joiner, [0]);

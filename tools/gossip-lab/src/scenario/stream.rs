@@ -40,10 +40,10 @@ pub struct Stream {
     pub conditions: Conditions,
 }
 
-/// The stream of randomness that chooses senders and victims.
+/// The random stream that chooses publishers and victims.
 const STREAM: u64 = u64::MAX;
 
-/// Time for the last messages.
+/// Time for the last messages to arrive.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
 
 #[derive(Serialize)]
@@ -55,37 +55,37 @@ struct Figures {
     delay_s_median: f64,
     delay_s_p99: f64,
     delay_s_max: f64,
-    /// The longest time for which a node reports nothing, after the crash if there is one: median over
-    /// nodes, and the worst.
+    /// The longest time for which a node reports nothing, after the crash if there is one: the median over nodes, and
+    /// the maximum.
     pause_s_median: f64,
     pause_s_max: f64,
-    /// Pairs of a node and a message that it did not report, although another one has it. All these
-    /// counts are of nodes that live through the whole stream.
+    /// Messages that a node did not report although another node did. These four counts cover only the nodes that run
+    /// for the whole stream.
     missed: usize,
     duplicates: usize,
     out_of_order: usize,
     gaps: usize,
-    /// Copies that a node sends for a message.
+    /// Copies sent per message and node.
     copies: f64,
-    /// Datagrams that a node sends for a message, besides those of probes.
+    /// Datagrams sent per message and node, excluding probes.
     datagrams: f64,
-    /// Their bytes, with the headers of IPv4 and UDP.
+    /// The bytes of those datagrams, including IPv4 and UDP headers.
     bytes: f64,
-    /// Bytes that the summary of newest messages adds to the pings and acks of a node per second.
+    /// Bytes per node and second that message summaries add to pings and acks.
     summary_bytes_per_s: f64,
 }
 
-/// A stream that runs.
+/// The state of a run.
 struct Running<'a> {
     options: &'a Stream,
     sim: Sim,
     random: Random,
-    /// The only sender, which is spared. With random senders it is spared, too.
+    /// The single publisher. This node never crashes, even with random publishers.
     sender: usize,
-    /// The nodes that have lived since the first message.
+    /// The nodes that have run since the first message.
     survivors: Vec<usize>,
     sent: Vec<Published>,
-    /// The number of present nodes, added up over all messages.
+    /// The number of running nodes, summed over all messages.
     receivers: usize,
 }
 
@@ -96,9 +96,8 @@ impl Stream {
         let mut random = Random::new(seed, STREAM);
         let sender = listener::draw(&sim, &mut random);
         let survivors = (0..nodes).collect();
-        let sent = Vec::new();
-        let receivers = 0;
-        Running { options: self, sim, random, sender, survivors, sent, receivers }.run()
+        Running { options: self, sim, random, sender, survivors, sent: Vec::new(), receivers: 0 }
+            .run()
     }
 
     fn span(&self) -> Duration {
@@ -114,8 +113,8 @@ impl Running<'_> {
         let end = self.sim.now();
         self.sim.run_for(DRAIN_TIME);
         let cost = meter.read(&mut self.sim);
-        let lived = |node: &usize| self.sim.app::<Listener>(*node).is_some();
-        self.survivors.retain(lived);
+        let has_survived = |node: &usize| self.sim.app::<Listener>(*node).is_some();
+        self.survivors.retain(has_survived);
         let span = Span { begin: crash, end };
         let mut tally = Tally::new(&self.sim, &self.survivors, &self.sent, span)?;
         let figures = self.figures(&tally, cost);
@@ -140,9 +139,11 @@ impl Running<'_> {
                 self.replace()?;
                 replaced += 1;
             }
-            let random = self.options.random_senders;
-            let sender =
-                if random { listener::draw(&self.sim, &mut self.random) } else { self.sender };
+            let sender = if self.options.random_senders {
+                listener::draw(&self.sim, &mut self.random)
+            } else {
+                self.sender
+            };
             self.sent.push(listener::publish(&mut self.sim, sender, number)?);
             self.receivers += self.sim.present().count();
         }

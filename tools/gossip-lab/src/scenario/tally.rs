@@ -16,20 +16,19 @@ pub(super) struct Tally {
     pub(super) delays: Vec<f64>,
     /// The longest time of each node without a report, in seconds.
     pub(super) pauses: Vec<f64>,
-    /// Pairs of a node and a message that it did not report, although another node has it.
+    /// Messages that a node did not report although another node did.
     pub(super) missed: usize,
-    /// Reports of a message that the node had reported.
+    /// Repeated reports of a message by the same node.
     pub(super) duplicates: usize,
     /// Messages and gaps reported after a later message, or a later gap, of their publisher.
     pub(super) out_of_order: usize,
     pub(super) gaps: usize,
-    /// Messages that a node missed without a gap, although it reported earlier and later ones of their
-    /// publisher.
+    /// Messages that a node missed without a gap, although it reported earlier and later ones from their publisher.
     pub(super) unreported: u64,
     pub(super) last_hop: u8,
 }
 
-/// The observation: the period in which nodes should receive messages.
+/// The period in which nodes should receive messages.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Span {
     pub(super) begin: Instant,
@@ -37,8 +36,8 @@ pub(super) struct Span {
 }
 
 impl Tally {
-    /// Counts the reports of some nodes, which must have lived since the first message. The pauses are
-    /// those within the span.
+    /// Counts the reports of some nodes, which must have run since the first message. Pauses count only within the
+    /// span.
     pub(super) fn new(
         sim: &Sim,
         survivors: &[usize],
@@ -52,8 +51,8 @@ impl Tally {
             tally.add(sim, node, listener, sent, &mut holders);
             tally.pauses.push(longest_pause(&listener.received, span));
         }
-        let of_some = holders.iter().filter(|&&holders| holders > 0);
-        tally.missed = of_some.map(|holders| survivors.len() - holders).sum();
+        let received_somewhere = holders.iter().filter(|&&holders| holders > 0);
+        tally.missed = received_somewhere.map(|holders| survivors.len() - holders).sum();
         Ok(tally)
     }
 
@@ -65,18 +64,19 @@ impl Tally {
         sent: &[Published],
         holders: &mut [usize],
     ) {
-        let mut has = vec![false; sent.len()];
+        let mut is_reported = vec![false; sent.len()];
         let mut last_reported = HashMap::new();
         let mut gaps = listener.gaps.iter().peekable();
-        for (place, received) in listener.received.iter().enumerate() {
-            while let Some(gap) = gaps.next_if(|gap| gap.after <= place) {
+        for (index, received) in listener.received.iter().enumerate() {
+            while let Some(gap) = gaps.next_if(|gap| gap.after <= index) {
                 self.add_gap(gap, &mut last_reported);
             }
             let Published { sender, sequence, at } = sent[received.number as usize];
-            if std::mem::replace(&mut has[received.number as usize], true) {
+            if is_reported[received.number as usize] {
                 self.duplicates += 1;
                 continue;
             }
+            is_reported[received.number as usize] = true;
             holders[received.number as usize] += 1;
             if sender != node {
                 self.delays.push(received.at.saturating_duration_since(at).as_secs_f64());
@@ -84,7 +84,9 @@ impl Tally {
             self.last_hop = self.last_hop.max(received.hops);
             self.advance(sim.id(sender), sequence, sequence, &mut last_reported);
         }
-        gaps.for_each(|gap| self.add_gap(gap, &mut last_reported));
+        for gap in gaps {
+            self.add_gap(gap, &mut last_reported);
+        }
     }
 
     fn add_gap(&mut self, gap: &Gap, last_reported: &mut HashMap<NodeId, u64>) {
@@ -92,7 +94,7 @@ impl Tally {
         self.advance(gap.origin, gap.first, gap.last, last_reported);
     }
 
-    /// Counts the report of some numbers. The last number reported for each publisher is in `last_reported`.
+    /// Counts the report of a range of sequence numbers. `last_reported` has the last one for each publisher.
     fn advance(
         &mut self,
         origin: NodeId,
@@ -154,7 +156,7 @@ mod tests {
         Received { number, hops: 1, at }
     }
 
-    /// Returns the count for a node that reports these messages of node 0, of which there are eight.
+    /// Returns the tally of a node that reports these of node 0's eight messages.
     fn tally(numbers: &[u32], gaps: &[(u64, u64, usize)]) -> Tally {
         let sim = listener::cluster(Conditions::lan(0.0), 1, 2, &Config::lan()).unwrap();
         let at = Instant::ORIGIN;
@@ -175,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_of_reports_are_counted() {
+    fn counts_duplicates_reordering_and_silent_loss() {
         assert_eq!(faults(&tally(&[0, 1, 2], &[])), (0, 0, 0));
         assert_eq!(faults(&tally(&[0, 1, 1, 2], &[])), (1, 0, 0));
         assert_eq!(faults(&tally(&[0, 2, 1, 3], &[])), (0, 1, 1));
@@ -186,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn pauses_end_with_the_span() {
+    fn pauses_are_limited_to_the_span() {
         let at = |seconds| Instant::ORIGIN + Duration::from_secs(seconds);
         let all = [0, 1, 4, 6].map(received);
         let pause = |begin, end| longest_pause(&all, Span { begin: at(begin), end: at(end) });

@@ -33,8 +33,8 @@ impl Trace {
             reorder: 0.01,
             ..Network::lan().loss(0.1)
         };
-        let set_up = SimConfig::new(seed).network(network);
-        let mut sim = Sim::cluster(self.nodes, set_up, &gossip_core::Config::lan());
+        let sim_config = SimConfig::new(seed).network(network);
+        let mut sim = Sim::cluster(self.nodes, sim_config, &gossip_core::Config::lan());
         sim.join_all(Duration::from_secs(1));
         sim.run_for(Duration::from_secs(10));
         sim.crash(1);

@@ -45,15 +45,15 @@ const OWNER: usize = 2;
 struct Figures {
     replicas: usize,
     replaced: usize,
-    /// Seconds from the removal until no node shows the key.
+    /// Seconds from the removal until no node has the key.
     gone_s_after_delete: f64,
-    /// Number of times that a node showed the key anew after its removal.
+    /// Number of times that the key reappeared on a node after its removal.
     returns: usize,
-    /// The least share of the owner's keys that the nodes showed together before they forgot it.
+    /// The lowest percentage of the owner's keys that the nodes had, on average, while they remembered the owner.
     owner_keys_kept_percent: f64,
-    /// Number of the owner's keys that nodes showed one linger after they had forgotten it.
+    /// Number of the owner's keys that nodes still had one linger period after they had forgotten it.
     owner_keys_left_after_forget: usize,
-    /// Number of records of keys, tombstones included, that nodes held at the end.
+    /// Number of key records, including tombstones, that nodes held at the end.
     records_left: usize,
 }
 
@@ -65,14 +65,14 @@ impl Zombie {
             run.step();
         }
         let Run { sim, zombie_time, kept, left, .. } = &mut run;
-        let shown_anew =
+        let has_reappeared =
             |event: &Event<u32>| matches!(event, Event::Key(KeyEvent::Changed { owner: None, .. }));
         let log = sim.take_log();
         let figures = Figures {
             replicas: self.replicas,
             replaced: sim.len() - self.replicas,
             gone_s_after_delete: zombie_time.as_secs_f64(),
-            returns: log.iter().filter(|logged| shown_anew(&logged.event)).count(),
+            returns: log.iter().filter(|logged| has_reappeared(&logged.event)).count(),
             owner_keys_kept_percent: *kept,
             owner_keys_left_after_forget: left.ok_or("a node never forgot the owner")?,
             records_left: sim.present().map(|node| sim.node(node).keys().records()).sum(),
@@ -92,7 +92,7 @@ struct Run {
     /// The replicas that will be replaced, and the time at which each joined.
     replicas: VecDeque<(usize, Instant)>,
     next_replacement: Instant,
-    /// Time from the removal until the last node that showed the key.
+    /// Time from the removal until a node last had the key.
     zombie_time: Duration,
     kept: f64,
     /// When all nodes had forgotten the owner.
@@ -125,7 +125,7 @@ impl Run {
         })
     }
 
-    /// Sets all keys. Then cuts the two replicas off, crashes the owner, and removes the shared key.
+    /// Sets all keys. Then isolates the two replicas, crashes the owner, and removes the shared key.
     fn begin(&mut self) -> Result<(), Error> {
         let writer = self.replicas[0].0;
         let sim = &mut self.sim;
@@ -140,7 +140,7 @@ impl Run {
             .map_err(refused)?;
         }
         sim.run_for(Duration::from_secs(10));
-        cut_off(sim, vec![EARLY, LATE]);
+        isolate(sim, vec![EARLY, LATE]);
         sim.crash(OWNER);
         sim.record(|logged| matches!(logged.event, Event::Key(_)));
         sim.command(writer, |node, now| node.remove_key(now, Scope::Shared, KEY))
@@ -154,12 +154,12 @@ impl Run {
         self.sim.now().saturating_duration_since(self.begin)
     }
 
-    /// Returns the time for which nodes refuse the record of a departed member after its end.
+    /// Returns the time for which nodes reject a departed member's record after it has expired.
     fn linger(&self) -> Duration {
         (self.grace / 4).min(Duration::from_secs(60))
     }
 
-    /// Runs for a tenth of a second, and looks at all nodes.
+    /// Runs for a tenth of a second, and samples all nodes.
     fn step(&mut self) {
         const STEP: Duration = Duration::from_millis(100);
         let second = Duration::from_secs(1);
@@ -167,7 +167,7 @@ impl Run {
             [(EARLY, self.grace - second, vec![LATE]), (LATE, self.grace + second, vec![])]
         {
             if (returns..returns + STEP).contains(&self.elapsed()) {
-                cut_off(&mut self.sim, others);
+                isolate(&mut self.sim, others);
                 self.join(node);
             }
         }
@@ -198,7 +198,7 @@ impl Run {
         self.sim.join(node, newest);
     }
 
-    /// Notes how many nodes show the removed key, and the keys of the crashed owner.
+    /// Records whether any node has the removed key, and how many of the crashed owner's keys the nodes have.
     fn observe_keys(&mut self) {
         let sim = &self.sim;
         let now = self.sim.now();
@@ -227,12 +227,12 @@ impl Run {
     }
 }
 
-/// Cuts these nodes off from all others, and no others.
-fn cut_off(sim: &mut Sim, nodes: Vec<usize>) {
+/// Isolates these nodes, and reconnects all others.
+fn isolate(sim: &mut Sim, nodes: Vec<usize>) {
     sim.cut(move |from, to| nodes.contains(&from) || nodes.contains(&to));
 }
 
-/// Parses a number of replicas: two that are cut off, the owner, and some others.
+/// Parses a number of replicas: two that are isolated, the owner, and some others.
 fn replicas(text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(replicas @ 6..=1_000) => Ok(replicas),

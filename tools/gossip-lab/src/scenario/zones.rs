@@ -40,7 +40,7 @@ pub struct Zones {
     pub conditions: Conditions,
 }
 
-/// The stream of randomness that chooses senders and pairs.
+/// The random stream that chooses publishers and pairs.
 const STREAM: u64 = u64::MAX;
 
 /// Number of member pairs whose RTT a third member estimates.
@@ -57,7 +57,7 @@ struct Figures {
     /// Seconds until the last node has the slowest message.
     all_s: f64,
     plain_all_s: f64,
-    /// Pairs of a node and a message that it does not have five seconds after the last one.
+    /// Deliveries that are still missing five seconds after the last message.
     missed: usize,
     /// Relative error of `rtt` against the network's mean RTT: the median and the 90th percentile.
     rtt_error: f64,
@@ -95,31 +95,38 @@ impl Zones {
         (zone % usize::from(self.regions()), zone)
     }
 
-    /// Returns the time from one node to another, besides the latency. Regions have no geometry, as with detours.
+    /// Returns the extra one-way delay between two nodes. The delays between regions follow no geometry, as with
+    /// detours.
     fn distance(&self, from: usize, to: usize) -> Duration {
         let [(one, here), (other, there)] = [from, to].map(|node| self.place(node));
         let far = 20 + (one.min(other) * 37 + one.max(other) * 23) % 61;
-        Duration::from_millis(if one == other { u64::from(here != there) } else { far as u64 })
+        match (one == other, here == there) {
+            (true, true) => Duration::ZERO,
+            (true, false) => Duration::from_millis(1),
+            (false, _) => Duration::from_millis(far as u64),
+        }
     }
 
     fn cluster(&self, seed: u64, is_tagged: bool) -> Result<Sim, Error> {
         let this = *self;
         let conditions = self.conditions;
-        let set_up = Conditions { loss: 0.0, ..conditions }.sim(seed, self.nodes);
-        let mut sim = Sim::with_apps(self.nodes, set_up, &conditions.config(), Listener::new);
+        let sim_config = Conditions { loss: 0.0, ..conditions }.sim(seed, self.nodes);
+        let mut sim = Sim::with_apps(self.nodes, sim_config, &conditions.config(), Listener::new);
         sim.set_distances(move |from, to| this.distance(from, to));
-        for index in (0..self.nodes).filter(|_| is_tagged) {
-            let (region, zone) = self.place(index);
-            let path = format!("region-{region}/{zone}");
-            let tagged = sim.command(index, |node, now| node.set_tag(now, "zone", &path));
-            tagged.map_err(|error| error.to_string())?;
+        if is_tagged {
+            for index in 0..self.nodes {
+                let (region, zone) = self.place(index);
+                let path = format!("region-{region}/{zone}");
+                let tagged = sim.command(index, |node, now| node.set_tag(now, "zone", &path));
+                tagged.map_err(|error| error.to_string())?;
+            }
         }
         let mut sim = conditions.settle(sim)?;
         sim.run_for(conditions.config().detector.probe_interval * 20);
         Ok(sim)
     }
 
-    /// Returns the copies that cross for each message, and what arrived.
+    /// Returns the cross-zone copies per message, and the deliveries.
     fn publish(&self, sim: &mut Sim, seed: u64) -> Result<(f64, Tally), Error> {
         let this = *self;
         let crossing = Arc::new(AtomicU64::new(0));
@@ -157,11 +164,12 @@ impl Zones {
         };
         let mut random = Random::new(seed, STREAM);
         let error = |_| {
-            let [asked, one] = [(); 2].map(|()| listener::draw(sim, &mut random));
+            let observer = listener::draw(sim, &mut random);
+            let one = listener::draw(sim, &mut random);
             let other = listener::draw_other(sim, one, &mut random);
-            let right = 2.0 * (latency + self.distance(one, other)).as_secs_f64().max(1e-6);
-            let told = sim.node(asked).rtt(&sim.id(one), &sim.id(other));
-            told.map_or(1.0, |told| (told.as_secs_f64() - right).abs() / right)
+            let actual = 2.0 * (latency + self.distance(one, other)).as_secs_f64().max(1e-6);
+            let estimate = sim.node(observer).rtt(&sim.id(one), &sim.id(other));
+            estimate.map_or(1.0, |estimate| (estimate.as_secs_f64() - actual).abs() / actual)
         };
         (0..PAIRS).map(error).collect()
     }

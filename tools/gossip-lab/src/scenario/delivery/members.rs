@@ -12,7 +12,7 @@ use crate::scenario::{Conditions, Error, seconds_or_timeout};
 
 const TOPIC: &str = "news";
 
-/// What a member reports of some messages of a publisher: that they have arrived, or a gap.
+/// A member's report that some of a publisher's messages have arrived, or are in a gap.
 pub(super) struct Report {
     pub(super) member: usize,
     pub(super) origin: NodeId,
@@ -29,7 +29,9 @@ impl Members {
     /// Returns a cluster that has formed without loss.
     pub(super) fn cluster(conditions: Conditions, seed: u64, nodes: usize) -> Result<Self, Error> {
         let mut sim = conditions.settled_cluster(seed, nodes, &conditions.config())?;
-        (0..nodes).for_each(|node| sim.command(node, |node, _| node.subscribe(Topic::new(TOPIC))));
+        for node in 0..nodes {
+            sim.command(node, |node, _| node.subscribe(Topic::new(TOPIC)));
+        }
         sim.record(|logged| matches!(logged.event, Event::Topic(_)));
         Ok(Self::Cluster(Box::new(sim)))
     }
@@ -59,7 +61,7 @@ impl Members {
         Ok(Self::Swarm(Box::new(sim), reports))
     }
 
-    /// Publishes in order. Returns the id of the member and the sequence number, unless it refuses.
+    /// Publishes an ordered message. Returns the member's id and the sequence number, or `None` if it is rejected.
     pub(super) fn publish(&mut self, member: usize, payload: &[u8]) -> Option<(NodeId, u64)> {
         match self {
             Self::Cluster(sim) => sim.command(member, |node, now| {
@@ -98,7 +100,7 @@ impl Members {
         }
     }
 
-    /// Cuts some members off from the others, besides earlier cuts.
+    /// Partitions some members from the others, in addition to earlier partitions.
     pub(super) fn cut(&mut self, side: Range<usize>) {
         match self {
             Self::Cluster(sim) => sim.apply(&Fault::Partition(side.collect())),
@@ -113,7 +115,7 @@ impl Members {
         }
     }
 
-    /// Returns whether one of the first `side` members counts one of the others as a live peer.
+    /// Returns whether one of the first `side` members has a live peer among the rest.
     pub(super) fn are_sides_connected(&self, side: usize) -> bool {
         match self {
             Self::Cluster(sim) => {
@@ -130,10 +132,15 @@ impl Members {
     pub(super) fn sent(&self) -> [u64; 2] {
         match self {
             Self::Cluster(sim) => [sim.total_traffic().datagrams, sim.total_traffic().bytes()],
-            Self::Swarm(sim, _) => sim.members().fold([0, 0], |[datagrams, bytes], (_, swarm)| {
-                let stats = &swarm.stats().datagrams;
-                [datagrams + stats.sent, bytes + stats.bytes_sent]
-            }),
+            Self::Swarm(sim, _) => {
+                let mut datagrams = 0;
+                let mut bytes = 0;
+                for (_, swarm) in sim.members() {
+                    datagrams += swarm.stats().datagrams.sent;
+                    bytes += swarm.stats().datagrams.bytes_sent;
+                }
+                [datagrams, bytes]
+            }
         }
     }
 }

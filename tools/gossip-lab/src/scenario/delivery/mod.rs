@@ -36,7 +36,7 @@ pub struct Delivery {
     /// Payload size in bytes.
     #[arg(long, default_value_t = 50, value_parser = value_parser!(u32).range(..=1 << 20))]
     pub bytes: u32,
-    /// The network once the members have met.
+    /// The network after the members have converged.
     #[command(flatten)]
     pub conditions: Conditions,
 }
@@ -59,12 +59,12 @@ pub enum Case {
     Outage,
 }
 
-/// The stream of randomness that chooses publishers.
+/// The random stream that chooses publishers.
 const STREAM: u64 = u64::MAX;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The time for which members keep a message, and may send something for it.
+/// The time for which members retain a message, and may send traffic for it.
 const WINDOW: Duration = Duration::from_secs(30);
 
 /// The time after which members have nothing more to report.
@@ -93,7 +93,7 @@ impl Delivery {
         Outcome::new(all, Curve::default())
     }
 
-    /// Lets random ones of some members publish at the rate.
+    /// Publishes at the configured rate, each message from a random member in `publishers`.
     fn stream(&self, run: &mut Run, random: &mut Random, publishers: Range<usize>, messages: u32) {
         let begin = run.now;
         for number in 1..=messages {
@@ -104,19 +104,20 @@ impl Delivery {
 
     fn cost(&self, run: &mut Run, random: &mut Random) -> Value {
         let idle = |run: &mut Run| run.traffic(|run| run.run_for(60 * SECOND));
-        let before = idle(run);
+        let [idle_datagrams, idle_bytes] = idle(run);
         let begin = run.now;
-        let busy = run.traffic(|run| {
+        let [datagrams, bytes] = run.traffic(|run| {
             self.stream(run, random, 0..self.nodes, self.messages);
             run.run_for(WINDOW);
         });
         let period = (run.now - begin).as_secs_f64() / run.outcomes.messages as f64;
         run.run_for(QUIET_PERIOD - WINDOW);
+        let [_, idle_bytes_after] = idle(run);
         json!({
-            "datagrams": (busy[0] - before[0]) * period,
-            "bytes": (busy[1] - before[1]) * period,
-            "idle_bytes_before": before[1],
-            "idle_bytes_after": idle(run)[1],
+            "datagrams": (datagrams - idle_datagrams) * period,
+            "bytes": (bytes - idle_bytes) * period,
+            "idle_bytes_before": idle_bytes,
+            "idle_bytes_after": idle_bytes_after,
             "delay_s_p99": quantile(&run.delays, 0.99),
             "delay_s_max": quantile(&run.delays, 1.0),
         })
@@ -126,8 +127,8 @@ impl Delivery {
         let half = self.nodes / 2;
         let end = run.now + SPLIT;
         run.members.cut(0..half);
-        let most = self.rate.saturating_mul(SPLIT.as_secs() as u32 / 2);
-        self.stream(run, random, 0..self.nodes, self.messages.min(most));
+        let max_messages = self.rate.saturating_mul(SPLIT.as_secs() as u32 / 2);
+        self.stream(run, random, 0..self.nodes, self.messages.min(max_messages));
         run.run_for(end - run.now);
         run.members.heal();
         let met = run.run_until(600 * SECOND, |run| run.members.are_sides_connected(half));
@@ -138,7 +139,7 @@ impl Delivery {
 
     fn fetch(&self, run: &mut Run, random: &mut Random) -> Value {
         run.members.cut(0..1);
-        // The publisher would be busy while it waits for the acks of that member.
+        // Let the publisher give up on that member, or it would be busy waiting for its acks.
         run.run_for(15 * SECOND);
         self.stream(run, random, 1..2, self.messages);
         run.members.heal();
@@ -158,7 +159,9 @@ impl Delivery {
         all_publish(run, 10 * SECOND);
         run.run_for(30 * SECOND);
         let away = (0..self.nodes).step_by(20);
-        away.clone().for_each(|member| run.members.cut(member..member + 1));
+        for member in away.clone() {
+            run.members.cut(member..member + 1);
+        }
         all_publish(run, SECOND);
         run.members.heal();
         let recovered = run.run_until(QUIET_PERIOD, |run| run.outcomes.silent == 0);

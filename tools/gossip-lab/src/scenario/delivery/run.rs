@@ -1,4 +1,4 @@
-//! Members, their messages, and what became of each at each member.
+//! Tracks the outcome of each message at each member.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use super::members::{Members, Report};
 /// The resolution of all times.
 const STEP: Duration = Duration::from_millis(1);
 
-/// What became of the messages, added up over all members but their publishers.
+/// The outcomes of all messages, summed over all members except their publishers.
 #[derive(Clone, Copy, Default, Serialize)]
 pub(super) struct Outcomes {
     pub(super) messages: usize,
     pub(super) delivered: usize,
     pub(super) in_gaps: usize,
-    /// Neither reported nor in a gap.
+    /// Neither delivered nor reported as a gap.
     pub(super) silent: usize,
 }
 
@@ -26,12 +26,12 @@ pub(super) struct Run {
     nodes: usize,
     payload: Vec<u8>,
     pub(super) now: Duration,
-    /// The time of each message, and by member whether that has yet to report it.
+    /// When each message was published, and which members have yet to report it.
     messages: BTreeMap<(NodeId, u64), (Duration, Vec<bool>)>,
     pub(super) outcomes: Outcomes,
     /// The seconds that each delivery took.
     pub(super) delays: Vec<f64>,
-    /// When member 0 first reported a message of another member, and when last.
+    /// When member 0 received its first and its last message from another member.
     pub(super) arrivals: Option<(Duration, Duration)>,
 }
 
@@ -49,10 +49,10 @@ impl Run {
         }
     }
 
-    /// Lets a member publish. A message that it refuses does not count.
+    /// Publishes from a member. A rejected message does not count.
     pub(super) fn publish(&mut self, member: usize) {
-        let Some(name) = self.members.publish(member, &self.payload) else { return };
-        self.messages.insert(name, (self.now, (0..self.nodes).map(|it| it != member).collect()));
+        let Some(id) = self.members.publish(member, &self.payload) else { return };
+        self.messages.insert(id, (self.now, (0..self.nodes).map(|it| it != member).collect()));
         self.outcomes.messages += 1;
         self.outcomes.silent += self.nodes - 1;
     }
@@ -73,17 +73,20 @@ impl Run {
                 return None;
             }
             self.now += STEP;
-            self.members.run_for(STEP).into_iter().for_each(|report| self.record_report(report));
+            for report in self.members.run_for(STEP) {
+                self.record_report(report);
+            }
         }
         Some(self.now - begin)
     }
 
     fn record_report(&mut self, Report { member, origin, numbers, is_gap }: Report) {
-        let names = (origin, *numbers.start())..=(origin, *numbers.end());
-        for (_, (at, owed)) in self.messages.range_mut(names) {
-            if !std::mem::take(&mut owed[member]) {
+        let ids = (origin, *numbers.start())..=(origin, *numbers.end());
+        for (_, (at, is_pending)) in self.messages.range_mut(ids) {
+            if !is_pending[member] {
                 continue;
             }
+            is_pending[member] = false;
             self.outcomes.silent -= 1;
             if is_gap {
                 self.outcomes.in_gaps += 1;
@@ -92,12 +95,13 @@ impl Run {
             self.outcomes.delivered += 1;
             self.delays.push((self.now - *at).as_secs_f64());
             if member == 0 {
-                self.arrivals.get_or_insert((self.now, self.now)).1 = self.now;
+                let first = self.arrivals.map_or(self.now, |(first, _)| first);
+                self.arrivals = Some((first, self.now));
             }
         }
     }
 
-    /// Does something that takes time. Returns the datagrams and the bytes that a member sent per second meanwhile.
+    /// Runs `action`. Returns the datagrams and the bytes per member and second that were sent meanwhile.
     pub(super) fn traffic(&mut self, action: impl FnOnce(&mut Self)) -> [f64; 2] {
         let begin = self.now;
         let before = self.members.sent();

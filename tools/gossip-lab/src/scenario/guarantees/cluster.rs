@@ -17,7 +17,7 @@ use super::app::{App, PROCESS_TAG, World};
 use super::history::History;
 use super::plan::{FaultKind, Plan, Rate, Restart, Stop, Transport};
 
-/// The member whose address is the seed that is gone.
+/// The member number whose address serves as the unreachable seed.
 const GONE: usize = 99;
 
 /// Runs a plan to its end.
@@ -91,7 +91,9 @@ impl Cluster {
                     FaultKind::ForgetConnections => network.forget_connections(),
                     FaultKind::Stop { members, how, restart } => {
                         let restart = restart.map(|restart| (restart, fault.span.end - now));
-                        members.iter().for_each(|&member| self.stop(member, *how, restart));
+                        for &member in members {
+                            self.stop(member, *how, restart);
+                        }
                     }
                     _ => {}
                 }
@@ -165,7 +167,9 @@ impl Cluster {
             let files = ["snapshot", "keys"]
                 .map(|name| self.folder.path().join(format!("{name}-{member}")));
             if matches!(restart, Some(Restart::SameId | Restart::NewId)) {
-                files.iter().for_each(|file| fs::remove_file(file).expect("each start writes it"));
+                for file in &files {
+                    fs::remove_file(file).expect("each start writes it");
+                }
             }
             let [snapshot, keys] = files;
             builder = builder.snapshot(snapshot).keys_file(keys);

@@ -61,7 +61,7 @@ impl Subject {
     }
 }
 
-/// The verdict of each check on one run, or the message of a panic.
+/// The result of each check on one run, or the message of a panic.
 type Verdicts = Result<Vec<Verdict>, Error>;
 
 impl Guarantees {

@@ -1,4 +1,4 @@
-//! Notices panics in the tasks of a run, which tokio would only store in their join handles.
+//! Detects panics in the tasks of a run, which tokio would only store in their join handles.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
@@ -15,7 +15,9 @@ pub(super) fn catch<T>(run: impl FnOnce() -> T) -> Result<T, String> {
         let earlier = take_hook();
         set_hook(Box::new(move |panic| {
             FIRST_PANIC.with_borrow_mut(|first| {
-                _ = first.get_or_insert_with(|| panic.to_string().replace('\n', " "));
+                if first.is_none() {
+                    *first = Some(panic.to_string().replace('\n', " "));
+                }
             });
             earlier(panic);
         }));

@@ -9,7 +9,7 @@ use super::{Check, Subject, Verdicts, evaluate};
 use crate::scenario::soak::Failure;
 use crate::scenario::{Curve, Error, Outcome};
 
-/// The verdicts of all runs.
+/// The results of all runs.
 pub struct Report {
     pub(super) subject: Subject,
     pub(super) checks: Vec<&'static Check>,
@@ -91,7 +91,9 @@ impl Report {
                 cases.to_string(),
             ]);
         }
-        table.column_iter_mut().skip(1).for_each(|it| it.set_cell_alignment(CellAlignment::Right));
+        for column in table.column_iter_mut().skip(1) {
+            column.set_cell_alignment(CellAlignment::Right);
+        }
         table.to_string()
     }
 
@@ -135,10 +137,8 @@ impl Report {
                 Value::Object(Map::from_iter(self.coverage().map(entry))),
             );
         }
-        Ok((
-            outcome,
-            self.findings().into_iter().next().map(|it| Failure { seed: it.seed, what: it.line() }),
-        ))
+        let first = self.findings().into_iter().next();
+        Ok((outcome, first.map(|it| Failure { seed: it.seed, what: it.line() })))
     }
 }
 

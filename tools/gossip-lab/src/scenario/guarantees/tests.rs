@@ -71,7 +71,7 @@ fn plan_shrinks_to_what_its_failure_needs() {
 }
 
 #[test]
-fn failure_is_explained_by_its_sentence_and_its_steps() {
+fn failure_report_quotes_the_broken_sentence_and_lists_the_steps() {
     static PLANTED: Check = Check {
         name: "members/planted",
         sentence: Sentence::Goal("Nothing happens."),

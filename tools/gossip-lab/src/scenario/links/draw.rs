@@ -13,7 +13,7 @@ const LARGE_PAYLOAD: u64 = 128 << 10;
 /// Seconds that the links should need for the payloads: enough that slow start matters little.
 const SECONDS: f64 = 20.0;
 
-/// The RTT in milliseconds above which nodes use the preset for wide-area networks.
+/// The RTT in milliseconds above which nodes use the `wan` preset.
 const WAN_RTT: f64 = 100.0;
 
 /// Returns the arguments of the run with this seed.

@@ -49,10 +49,10 @@ struct Measured {
 #[derive(Serialize)]
 struct Figures {
     runs: usize,
-    /// Number of runs that ended with an error. The other figures leave them out.
+    /// Number of runs that ended with an error. The other figures exclude them.
     errors: usize,
     owed: u64,
-    /// Deliveries that were owed and not made, and the number of runs with any.
+    /// Expected deliveries that were not made, and the number of runs with any.
     lost: u64,
     runs_with_lost: usize,
     goodput_share_median: f64,

@@ -127,7 +127,11 @@ impl Display for Run {
         if let Ok(Measured { false_deaths, full_seconds, .. }) = &self.result {
             write!(f, ", {false_deaths} false deaths, link full for {full_seconds}s")?;
         }
-        let mut details = self.result.iter().flat_map(|measured| &measured.details);
-        details.try_for_each(|line| write!(f, "\n    {line}"))
+        if let Ok(measured) = &self.result {
+            for line in &measured.details {
+                write!(f, "\n    {line}")?;
+            }
+        }
+        Ok(())
     }
 }

@@ -118,7 +118,9 @@ impl<'a> Run<'a> {
         sim.run_until_all_know_all(DEADLINE);
         sim.run_for(WINDOW);
         let links = plan.links();
-        links.iter().for_each(|ends| sim.set_shared_link(&ends.place(), None));
+        for ends in &links {
+            sim.set_shared_link(&ends.place(), None);
+        }
         let before = sim.total_traffic();
         sim.run_for(WINDOW);
         let steady_bytes = (sim.total_traffic() - before).bytes();
@@ -146,7 +148,9 @@ impl<'a> Run<'a> {
             return;
         }
         let unlimited = self.measure_window();
-        self.links.iter_mut().for_each(|link| link.steady = link.load);
+        for link in &mut self.links {
+            link.steady = link.load;
+        }
         self.limit_links(None);
         let limited_at = self.elapsed;
         // A short queue drops part of every burst, incident or not. `Bottleneck::check` bounds that cost.
@@ -191,15 +195,21 @@ impl<'a> Run<'a> {
                 self.write_batch();
             }
             Incident::MassRestart { members, downtime } => {
-                members.iter().for_each(|&member| self.sim.exit(member));
+                for &member in members {
+                    self.sim.exit(member);
+                }
                 self.forget_lost();
                 self.run_for(*downtime);
-                members.iter().for_each(|&member| self.sim.restart(member));
+                for &member in members {
+                    self.sim.restart(member);
+                }
                 self.write_batch();
             }
             Incident::MassCrash { members, loses_power } => {
                 let fault = if *loses_power { Fault::Crash } else { Fault::Exit };
-                members.iter().for_each(|&member| self.sim.apply(&fault(member)));
+                for &member in members {
+                    self.sim.apply(&fault(member));
+                }
                 self.forget_lost();
                 self.write_batch();
             }
@@ -239,16 +249,22 @@ impl<'a> Run<'a> {
     }
 
     fn write_batch(&mut self) {
-        self.monitors.iter_mut().for_each(|it| it.generator.write_batch(&mut self.sim));
+        for monitor in &mut self.monitors {
+            monitor.generator.write_batch(&mut self.sim);
+        }
     }
 
     fn forget_lost(&mut self) {
-        self.monitors.iter_mut().for_each(|it| it.generator.forget_lost(&self.sim));
+        for monitor in &mut self.monitors {
+            monitor.generator.forget_lost(&self.sim);
+        }
     }
 
     /// Notes the backlog of each link. Returns the time that the cluster has to recover.
     fn begin_recovery(&mut self) -> Duration {
-        self.monitors.iter_mut().for_each(|it| it.generator.begin_recovery(self.sim.now()));
+        for monitor in &mut self.monitors {
+            monitor.generator.begin_recovery(self.sim.now());
+        }
         for link in &mut self.links {
             let copies = self.plan.copies(&link.ends);
             let backlog = |site| -> usize {
@@ -311,7 +327,9 @@ impl<'a> Run<'a> {
             if !self.sim.all_know_all() {
                 self.lists_right_since = self.elapsed + INTERVAL;
             }
-            self.monitors.iter_mut().for_each(|it| it.sample(&self.sim, self.elapsed + INTERVAL));
+            for monitor in &mut self.monitors {
+                monitor.sample(&self.sim, self.elapsed + INTERVAL);
+            }
             let busy = self.busy_seconds().into_iter().zip(before).map(|(now, then)| now - then);
             self.loads.push(100.0 * busy.fold(0.0, f64::max) / INTERVAL.as_secs_f64());
         }
@@ -320,7 +338,9 @@ impl<'a> Run<'a> {
     fn run_interval(&mut self) {
         let end = self.elapsed + INTERVAL;
         while self.elapsed < end {
-            self.monitors.iter_mut().for_each(|it| it.generator.tick(&mut self.sim, self.elapsed));
+            for monitor in &mut self.monitors {
+                monitor.generator.tick(&mut self.sim, self.elapsed);
+            }
             self.sim.run_for(TICK);
             self.elapsed += TICK;
         }

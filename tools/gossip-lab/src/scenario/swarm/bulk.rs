@@ -11,7 +11,9 @@ use crate::scenario::transfer::{Arrivals, Figures, Plan, STEP, Transfer};
 /// Limits the links, and publishes until all members have all messages, or the transfer stalls.
 /// Returns the number of accepted messages, and the figures.
 pub(super) fn run(sim: &mut SwarmSim, plan: Plan) -> Result<(u64, Figures), Error> {
-    plan.accesses().for_each(|(member, access)| sim.set_access(member, access));
+    for (member, access) in plan.accesses() {
+        sim.set_access(member, access);
+    }
     if let Some(member) = plan.crashed() {
         sim.crash(member);
     }
@@ -26,14 +28,14 @@ pub(super) fn run(sim: &mut SwarmSim, plan: Plan) -> Result<(u64, Figures), Erro
 
     let mut transfer = Transfer::new(plan, sim.now());
     let mut arrivals = vec![Arrivals::default(); sim.members().count()];
-    let mut heard = 0;
-    let owed = plan.messages_each() * plan.publishers as u64 * plan.receivers();
-    while heard < owed && !transfer.has_stalled(sim.now(), heard)? {
+    let mut delivered = 0;
+    let expected = plan.messages_each() * plan.publishers as u64 * plan.receivers();
+    while delivered < expected && !transfer.has_stalled(sim.now(), delivered)? {
         transfer.publish(sim.now(), |member, payload| publish(sim, member, payload))?;
         sim.run_for(STEP);
         for (member, stamp) in deliveries.try_iter() {
             arrivals[member].add(sim.now(), stamp.as_ref().map_or(&[], |stamp| stamp));
-            heard += 1;
+            delivered += 1;
         }
     }
     Ok((transfer.accepted(), transfer.figures(arrivals.iter(), |member| sim.access_stats(member))))

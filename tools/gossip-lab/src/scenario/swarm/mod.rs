@@ -75,12 +75,18 @@ pub struct Swarm {
     pub limits: Limits,
 }
 
-/// Messages per second of random publishers, unless an option says otherwise.
+/// The default number of messages per second from random publishers.
 const RATE: f64 = 10.0;
+
+/// The random stream that chooses machines, victims and publishers.
+const STREAM: u64 = 9;
+
+/// The response delay of a slow member.
+const SLOW_LAG: Duration = Duration::from_millis(300);
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The figures. A time is absent if the thing did not happen, or not within two minutes.
+/// The figures. A time is absent if its event did not happen within two minutes.
 #[derive(Serialize)]
 struct Figures {
     nodes: usize,
@@ -88,28 +94,28 @@ struct Figures {
     formed_s: Option<f64>,
     #[serde(flatten)]
     idle: Idle,
-    /// The same from the end of the split, or from the crash.
+    /// The same from the end of the partition, or from the crash.
     healed_s: Option<f64>,
     #[serde(flatten)]
     cost: Cost,
     last_hop: u8,
-    /// Time of 99 % of the deliveries to members that are not slow themselves.
+    /// The p99 latency of the deliveries to members that are not slow.
     p99_s: Option<f64>,
-    /// Time of all deliveries.
+    /// The maximum latency, if all deliveries were made.
     all_s: Option<f64>,
-    /// Of the deliveries owed to all live, honest members: the share made, and the numbers of the others with and
-    /// without a gap.
+    /// Of the expected deliveries to all live, honest members: the fraction made, and the number of failed ones with
+    /// and without a gap.
     reached: f64,
     gaps: usize,
     missing: usize,
-    /// The number of all those deliveries, and of the ones made.
+    /// The number of expected and of completed deliveries.
     owed: usize,
     heard: usize,
     #[serde(flatten)]
     transfer: Option<transfer::Figures>,
 }
 
-/// Figures of a member at rest. Traffic is per second, and the heap includes the member itself, with addresses of four bytes.
+/// Figures of an idle member. Traffic is per second. The heap includes the member itself, with four-byte addresses.
 #[derive(Serialize)]
 struct Idle {
     contacts: f64,
@@ -121,14 +127,14 @@ struct Idle {
     heap_per_member: f64,
 }
 
-/// What the messages took, per message and receiver.
+/// The cost of the messages, per message and receiver.
 #[derive(Serialize)]
 struct Cost {
     /// Copies received. Each fragment is one. In a bulk transfer they are per fragment.
     copies: f64,
     /// Datagrams sent beyond those of an idle member.
     datagrams: f64,
-    /// From a crash until the swarm is whole.
+    /// Seconds from a crash until every member has a peer in each subtree again.
     #[serde(skip)]
     repaired_s: Option<f64>,
 }
@@ -140,10 +146,15 @@ impl Totals {
     fn of(sim: &SwarmSim) -> Self {
         let mut totals = Vec::new();
         for (member, stats) in sim.members().map(|(member, swarm)| (member, swarm.stats())) {
-            let parts = stats.broadcast.learned;
-            let copies = parts + stats.broadcast.repeated;
+            let fragments = stats.broadcast.learned;
+            let copies = fragments + stats.broadcast.repeated;
             totals.resize(member, None);
-            totals.push(Some([stats.datagrams.sent, stats.datagrams.bytes_sent, copies, parts]));
+            totals.push(Some([
+                stats.datagrams.sent,
+                stats.datagrams.bytes_sent,
+                copies,
+                fragments,
+            ]));
         }
         Self(totals)
     }
@@ -163,7 +174,7 @@ struct Run {
     options: Swarm,
     sim: SwarmSim,
     random: Random,
-    /// The live members but the seeds, which are healthy and stay.
+    /// The live members except the seeds, which never fail.
     crashable: Vec<(usize, Machine)>,
     /// The members that churn has yet to replace.
     due: f64,
@@ -178,7 +189,7 @@ impl Swarm {
         let mut run = Run {
             options: *self,
             sim,
-            random: Random::new(seed, 9),
+            random: Random::new(seed, STREAM),
             crashable: Vec::new(),
             due: 0.0,
         };
@@ -189,7 +200,9 @@ impl Swarm {
         if self.churn > 0.0 {
             run.run_for(60 * SECOND);
         }
-        (0..(self.crash * run.crashable.len() as f64) as usize).for_each(|_| run.crash());
+        for _ in 0..(self.crash * run.crashable.len() as f64) as usize {
+            run.crash();
+        }
 
         let (cost, transfer) = match plan {
             Some(plan) => run.transfer(plan, &idle).map(|(cost, figures)| (cost, Some(figures)))?,
@@ -197,10 +210,12 @@ impl Swarm {
         };
         let all = run.sim.reach();
         let timed = run.sim.reach_among(|machine| machine.lag.is_zero());
-        let owed = timed.delays.len() + timed.gaps + timed.missing;
+        let expected = timed.delays.len() + timed.gaps + timed.missing;
         let time = |percent: usize| {
-            Some(timed.delays.get((owed * percent).div_ceil(100).checked_sub(1)?)?.as_secs_f64())
+            let index = (expected * percent).div_ceil(100).checked_sub(1)?;
+            timed.delays.get(index).map(Duration::as_secs_f64)
         };
+        let owed = all.delays.len() + all.gaps + all.missing;
         let figures = Figures {
             nodes: self.nodes,
             formed_s,
@@ -209,15 +224,15 @@ impl Swarm {
             cost,
             last_hop: all.last_hop,
             p99_s: time(99),
-            all_s: all
-                .delays
-                .last()
-                .filter(|_| all.gaps + all.missing == 0)
-                .map(Duration::as_secs_f64),
-            reached: all.delays.len() as f64 / (all.delays.len() + all.gaps + all.missing) as f64,
+            all_s: if all.gaps + all.missing == 0 {
+                all.delays.last().map(Duration::as_secs_f64)
+            } else {
+                None
+            },
+            reached: all.delays.len() as f64 / owed as f64,
             gaps: all.gaps,
             missing: all.missing,
-            owed: all.delays.len() + all.gaps + all.missing,
+            owed,
             heard: all.delays.len(),
             transfer,
         };
@@ -265,24 +280,26 @@ impl Run {
 
     fn join(&mut self) {
         let Swarm { nat, symmetric_nat, hostile, slow, .. } = self.options;
-        let [is_behind_nat, is_hostile, is_slow] =
-            [nat, hostile, slow].map(|share| self.random.happens(Chance::new(share)));
-        let machine =
-            Machine { is_behind_nat, is_hostile, lag: Duration::from_millis(300) * is_slow.into() };
-        let member = match self.random.happens(Chance::new(symmetric_nat)) {
-            true => self.sim.start_behind(Nat::SYMMETRIC, machine),
-            false => self.sim.start(machine),
+        let is_behind_nat = self.random.happens(Chance::new(nat));
+        let is_hostile = self.random.happens(Chance::new(hostile));
+        let is_slow = self.random.happens(Chance::new(slow));
+        let lag = if is_slow { SLOW_LAG } else { Duration::ZERO };
+        let machine = Machine { is_behind_nat, is_hostile, lag };
+        let member = if self.random.happens(Chance::new(symmetric_nat)) {
+            self.sim.start_behind(Nat::SYMMETRIC, machine)
+        } else {
+            self.sim.start(machine)
         };
         self.crashable.push((member, machine));
     }
 
     fn crash(&mut self) {
-        let place = self.random.below(self.crashable.len() as u64);
-        self.sim.crash(self.crashable.swap_remove(place as usize).0);
+        let index = self.random.below(self.crashable.len() as u64);
+        self.sim.crash(self.crashable.swap_remove(index as usize).0);
     }
 
     fn measure_idle(&mut self) -> Idle {
-        // Several keep-alives.
+        // Long enough for several keep-alives.
         const SPAN: u32 = 60;
         self.sim.run_for(self.options.idle.saturating_sub(SPAN) * SECOND);
         let totals = Totals::of(&self.sim);
@@ -290,7 +307,7 @@ impl Run {
         let [datagrams_idle, bytes_idle, ..] =
             totals.since(&self.sim).map(|total| total / f64::from(SPAN));
         let contacts: usize = self.sim.members().map(|(_, swarm)| swarm.contacts().len()).sum();
-        // What a member frees when it is dropped. A clone goes on in its place.
+        // A member's heap is what it frees when it is dropped. A clone takes its place.
         let heap = |swarm: &mut gossip_core::Swarm<u32>, _| {
             let original = Box::new(std::mem::replace(swarm, swarm.clone()));
             let region = Region::new(&INSTRUMENTED_SYSTEM);
@@ -323,10 +340,13 @@ impl Run {
         let elapsed = |sim: &SwarmSim| sim.now().saturating_duration_since(begin).as_secs_f64();
         let mut repaired_s = None;
         let mut is_repaired = |sim: &SwarmSim| {
-            crash == 0.0 || {
-                repaired_s = repaired_s.or_else(|| (sim.blind_spots() == 0).then(|| elapsed(sim)));
-                repaired_s.is_some()
+            if crash == 0.0 {
+                return true;
             }
+            if repaired_s.is_none() && sim.blind_spots() == 0 {
+                repaired_s = Some(elapsed(sim));
+            }
+            repaired_s.is_some()
         };
         for _ in 0..messages {
             self.publish()?;
@@ -347,10 +367,10 @@ impl Run {
         let begin = self.sim.now();
         let (messages, figures) = bulk::run(&mut self.sim, plan)?;
         let elapsed = self.sim.now().saturating_duration_since(begin).as_secs_f64();
-        let [datagrams, _, copies, parts] = totals.since(&self.sim);
+        let [datagrams, _, copies, fragments] = totals.since(&self.sim);
         let received = (messages * plan.receivers()) as f64 / self.sim.members().count() as f64;
         let datagrams = (datagrams - idle.datagrams_idle * elapsed) / received;
-        Ok((Cost { copies: copies / parts, datagrams, repaired_s: None }, figures))
+        Ok((Cost { copies: copies / fragments, datagrams, repaired_s: None }, figures))
     }
 
     /// Lets time pass, with churn.
@@ -369,19 +389,20 @@ impl Run {
         }
     }
 
-    /// Lets a random member publish that is honest and not slow, and has a peer.
+    /// Publishes from a random member that is honest, is not slow and has a peer. The first seed is the fallback.
     fn publish(&mut self) -> Result<(), Error> {
         let payload = vec![7; self.options.bytes as usize];
         let (before, behind) =
             self.crashable.split_at(self.random.below(self.crashable.len() as u64) as usize);
-        let fit = behind
+        let eligible = behind
             .iter()
             .chain(before)
             .filter(|(_, machine)| !machine.is_hostile && machine.lag.is_zero());
-        let mut members = fit.map(|(member, _)| *member).chain([0]);
-        let has_published = members.any(|member| self.sim.publish(member, &payload).is_ok());
-        has_published
-            .then_some(())
-            .ok_or_else(|| "no member can publish: lower --rate or --bytes".into())
+        for member in eligible.map(|(member, _)| *member).chain([0]) {
+            if self.sim.publish(member, &payload).is_ok() {
+                return Ok(());
+            }
+        }
+        Err("no member can publish: lower --rate or --bytes".into())
     }
 }

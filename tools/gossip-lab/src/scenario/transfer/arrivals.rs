@@ -17,13 +17,13 @@ pub(crate) fn age_ms(payload: &[u8], now: Instant) -> Option<f64> {
     Some(now.saturating_duration_since(published).as_secs_f64() * 1e3)
 }
 
-/// The payloads of others that one member has received.
+/// The payloads that one member has received from others.
 #[derive(Clone, Default)]
 pub(crate) struct Arrivals {
     pub(crate) count: u64,
     /// The time of the last one.
     pub(crate) last: Instant,
-    /// Their number by delay in tenths of a millisecond. A run can have too many to keep each delay.
+    /// A histogram of their delays in tenths of a millisecond. A run can have too many to keep each delay.
     histogram: BTreeMap<u64, u64>,
 }
 
@@ -43,11 +43,13 @@ pub(super) fn percentile(members: &[&Arrivals], percent: u64) -> Option<f64> {
     buckets.sort_unstable();
     let total: u64 = buckets.iter().map(|(_, count)| *count).sum();
     let mut arrived = 0;
-    let (delay, _) = buckets.into_iter().find(|(_, count)| {
-        arrived += *count;
-        arrived * 100 >= total * percent
-    })?;
-    Some(*delay as f64 / 1e4)
+    for (delay, count) in buckets {
+        arrived += count;
+        if arrived * 100 >= total * percent {
+            return Some(*delay as f64 / 1e4);
+        }
+    }
+    None
 }
 
 #[cfg(test)]

@@ -53,9 +53,14 @@ impl Limits {
             let link = Link::mbit(rate).queue(Duration::from_millis(self.queue.into()));
             if self.tcp { link.tcp_flow(rtt) } else { link }
         };
-        let access = Access::default();
-        let access = self.uplink.map_or(access, |rate| access.uplink(link(rate)));
-        self.downlink.map_or(access, |rate| access.downlink(link(rate)))
+        let mut access = Access::default();
+        if let Some(rate) = self.uplink {
+            access = access.uplink(link(rate));
+        }
+        if let Some(rate) = self.downlink {
+            access = access.downlink(link(rate));
+        }
+        access
     }
 }
 

@@ -1,4 +1,4 @@
-//! A bulk transfer from fixed publishers over limited links, as `flow` and `swarm` share it.
+//! A bulk transfer from fixed publishers over limited links, which `flow` and `swarm` share.
 
 mod arrivals;
 mod limits;
@@ -54,7 +54,7 @@ pub(super) struct Figures {
     bytes_to_crashed: Option<u64>,
 }
 
-/// A transfer that runs.
+/// The state of a running transfer.
 pub(super) struct Transfer {
     pub(super) plan: Plan,
     pub(super) begin: Instant,
@@ -111,12 +111,14 @@ impl Transfer {
         self.accepted.iter().all(|&accepted| accepted == self.plan.messages_each())
     }
 
-    /// Notes the number of deliveries so far. Returns whether nothing has moved for a minute, which is an error if a
-    /// publisher is still busy: no figure would show that.
+    /// Records the number of deliveries so far. Returns whether there has been no progress for a minute. That is an
+    /// error if a publisher is still busy, because no figure would show it.
     pub(super) fn has_stalled(&mut self, now: Instant, delivered: u64) -> Result<bool, Error> {
         let state = self.accepted() + delivered;
         let is_due = (0..self.plan.publishers).any(|member| self.is_due(member, now));
-        if state > self.progress.0 || !is_due && !self.is_published() {
+        // Waiting for the next message at a fixed rate is not a stall.
+        let is_waiting = !is_due && !self.is_published();
+        if state > self.progress.0 || is_waiting {
             self.progress = (state, now);
         }
         let has_stalled = now >= self.progress.1 + TIMEOUT;

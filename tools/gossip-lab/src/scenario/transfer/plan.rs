@@ -1,4 +1,4 @@
-//! Who publishes what over which links, and how long that takes at least.
+//! Who publishes what over which links, and the minimum time that this takes.
 
 use std::time::Duration;
 
@@ -37,8 +37,7 @@ impl Plan {
         }
     }
 
-    /// Iterates over the members that need an access: the limited ones, and the crashed one for its
-    /// counters.
+    /// Iterates over the members that need an access link: the limited ones, and the crashed one for its counters.
     pub(crate) fn accesses(&self) -> impl Iterator<Item = (usize, Access)> {
         let access = self.limits.access(self.rtt());
         let limited = (0..self.live()).filter(|&member| self.is_limited(member));
@@ -79,7 +78,7 @@ impl Plan {
     /// - All uplinks together send one copy for each delivery.
     /// - A downlink receives the payloads of its member.
     ///
-    /// Random loss strikes between the links, so it lowers the useful rate of uplinks only.
+    /// Random loss occurs between the links, so it lowers only the effective rate of uplinks.
     pub(super) fn least_seconds(&self, received: &[u64]) -> Option<f64> {
         let seconds = |payloads: f64, mbit: f64| payloads * self.bytes as f64 * 8.0 / (mbit * 1e6);
         let deliveries = received.iter().sum::<u64>() as f64;
@@ -112,8 +111,8 @@ impl Plan {
 mod tests {
     use super::*;
 
-    /// Returns the least time for five members, with payloads of 1 Mbit and 50 % loss.
-    fn least(publishers: usize, limit: Limited, rates: [Option<f64>; 2]) -> Option<f64> {
+    /// Returns the minimum time for five members, with payloads of 1 Mbit and 50% loss.
+    fn min_seconds(publishers: usize, limit: Limited, rates: [Option<f64>; 2]) -> Option<f64> {
         let [uplink, downlink] = rates;
         let limits = Limits { uplink, downlink, queue: 0, limit, tcp: false, crash_last: false };
         let messages = publishers as u64;
@@ -124,20 +123,20 @@ mod tests {
     }
 
     #[test]
-    fn the_tightest_bottleneck_sets_the_least_time() {
+    fn tightest_bottleneck_sets_the_minimum_time() {
         let up = [Some(1.0), None];
         let down = [None, Some(1.0)];
-        assert_eq!(least(1, Limited::Publishers, up), Some(2.0));
-        assert_eq!(least(1, Limited::All, up), Some(2.0));
-        assert_eq!(least(5, Limited::All, up), Some(8.0));
-        assert_eq!(least(5, Limited::All, down), Some(4.0));
-        assert_eq!(least(2, Limited::Last, down), Some(2.0));
-        assert_eq!(least(5, Limited::All, [Some(1.0), Some(0.25)]), Some(16.0));
+        assert_eq!(min_seconds(1, Limited::Publishers, up), Some(2.0));
+        assert_eq!(min_seconds(1, Limited::All, up), Some(2.0));
+        assert_eq!(min_seconds(5, Limited::All, up), Some(8.0));
+        assert_eq!(min_seconds(5, Limited::All, down), Some(4.0));
+        assert_eq!(min_seconds(2, Limited::Last, down), Some(2.0));
+        assert_eq!(min_seconds(5, Limited::All, [Some(1.0), Some(0.25)]), Some(16.0));
     }
 
     #[test]
-    fn links_that_can_be_avoided_set_none() {
-        assert_eq!(least(1, Limited::Relays, [Some(1.0), None]), None);
-        assert_eq!(least(1, Limited::All, [None, None]), None);
+    fn avoidable_links_set_no_minimum_time() {
+        assert_eq!(min_seconds(1, Limited::Relays, [Some(1.0), None]), None);
+        assert_eq!(min_seconds(1, Limited::All, [None, None]), None);
     }
 }

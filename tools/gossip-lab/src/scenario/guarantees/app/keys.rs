@@ -45,14 +45,16 @@ impl Job {
         let mut barrier = None;
         while self.is_due().await {
             let choice = self.random.below(10);
-            let place = (choice < 3 && !latest.is_empty())
-                .then(|| self.random.below(latest.len() as u64) as usize);
-            let is_removal = place.is_some() && choice == 0;
-            let Some(write) = self.write_once(place.map(|it| latest[it]), is_removal) else {
+            let mut index = None;
+            if choice < 3 && !latest.is_empty() {
+                index = Some(self.random.below(latest.len() as u64) as usize);
+            }
+            let is_removal = index.is_some() && choice == 0;
+            let Some(write) = self.write_once(index.map(|it| latest[it]), is_removal) else {
                 continue;
             };
-            if let Some(place) = place {
-                latest.swap_remove(place);
+            if let Some(index) = index {
+                latest.swap_remove(index);
             }
             if !is_removal {
                 latest.push(write);
@@ -79,10 +81,8 @@ impl Job {
             return None;
         }
         result.expect("the write is valid");
-        Some(push(
-            writes,
-            Write { process: *process, at: self.app.now(), key, previous, is_removal },
-        ))
+        let write = Write { process: *process, at: self.app.now(), key, previous, is_removal };
+        Some(push(writes, write))
     }
 
     fn begin_barrier(&self, write: usize) -> usize {

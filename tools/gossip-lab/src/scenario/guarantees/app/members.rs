@@ -17,9 +17,15 @@ impl App {
         self.spawn(|app| async move {
             while let Some(update) = events.next().await {
                 match update {
-                    Update::Snapshot(members) => members.iter().for_each(|it| app.note_member(it)),
+                    Update::Snapshot(members) => {
+                        for member in members.iter() {
+                            app.note_member(member);
+                        }
+                    }
                     Update::Event(Event::Member(event)) => {
-                        event.member().into_iter().for_each(|it| app.note_member(it));
+                        if let Some(member) = event.member() {
+                            app.note_member(member);
+                        }
                     }
                     Update::Event(Event::Message(MessageEvent::Received { payload, .. })) => {
                         app.note_arrival(&payload);
@@ -39,7 +45,9 @@ impl App {
         let change = member.tag(CHANGE_TAG).map(|tag| tag.parse().expect("it is a number"));
         self.record(|seen, at| {
             seen.members.push(MemberChange { at, process: process_of(member), listed });
-            seen.tag_changes.extend(change.map(|operation| Arrival { at, operation }));
+            if let Some(operation) = change {
+                seen.tag_changes.push(Arrival { at, operation });
+            }
         });
     }
 

@@ -154,9 +154,10 @@ struct Job {
 
 impl Job {
     fn new(app: App, number: usize, load: Load) -> Self {
+        // Each process and load has its own random stream.
         let mut random = Random::new(app.world.plan.seed, ((1 + app.process) << 8 | number) as u64);
         let mut count = random.below(1_000) as f64 / 1_000.0;
-        // A process that starts late does not make up for it.
+        // A process that starts late skips the operations that it has missed.
         while load.due(count) < app.now().min(load.span.end) {
             count += 1.0;
         }

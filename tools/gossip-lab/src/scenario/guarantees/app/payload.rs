@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "damaged")]
-    fn swapped_fragments_are_noticed() {
+    fn swapped_fragments_are_detected() {
         let mut payload = encode(300, 3_004);
         assert_eq!(decode(&payload, |_| 3_004), 300);
         payload[HEADER..].rotate_left(1_000);

@@ -19,7 +19,7 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "calls/outcome",
         sentence: Guarantee("Success means that the payload is in the receiver's events queue."),
-        evaluate: outcomes_are_true,
+        evaluate: outcomes_match_arrivals,
     },
     Check {
         name: "calls/timeout",
@@ -141,20 +141,25 @@ fn requests_arrive_at_most_once(run: &Run<'_>) -> Verdict {
     })
 }
 
+/// The number of calls that a callee deduplicates, and for how long.
+const DEDUPLICATED_CALLS: usize = 12_288;
+const DEDUPLICATION_TIME: Duration = Duration::from_secs(60);
+
 /// A callee "deduplicates its last 12,288 calls for a minute".
 fn is_forgotten(run: &Run<'_>, callee: usize, first: Duration, second: Duration) -> bool {
-    // A call that its caller cancels takes a place there too, although the application never sees it.
+    // A call that its caller cancels takes a slot too, although the application never sees it.
     let cancellations = first.saturating_sub(run.plan.loaded_rtt())..=second;
     let is_between = |call: &Request| {
         call.arrivals.iter().any(|at| (first..=second).contains(at))
             || call.ended.is_some_and(|(at, result)| result.is_err() && cancellations.contains(&at))
     };
     let calls = run.history.requests.iter().filter(|it| it.to == callee && it.is_call(run));
-    second - first > Duration::from_secs(60) || calls.filter(|it| is_between(it)).count() > 12_288
+    second - first > DEDUPLICATION_TIME
+        || calls.filter(|it| is_between(it)).count() > DEDUPLICATED_CALLS
 }
 
 /// A success must have arrived, and an error that promises a safe retry must not.
-fn outcomes_are_true(run: &Run<'_>) -> Verdict {
+fn outcomes_match_arrivals(run: &Run<'_>) -> Verdict {
     let ended = run.history.requests.iter().filter_map(|it| Some((it, it.ended?)));
     each(ended, |(request, (at, result))| {
         let has_arrived = !request.arrivals.is_empty();
@@ -166,13 +171,11 @@ fn outcomes_are_true(run: &Run<'_>) -> Verdict {
             }
             Err(RequestError::Send(error)) => has_arrived && error != SendError::Unconfirmed,
         };
-        is_wrong.then(|| {
-            format!(
-                "{}, but {}",
-                request.describe(run),
-                if has_arrived { "arrived" } else { "did not arrive" }
-            )
-        })
+        if !is_wrong {
+            return None;
+        }
+        let arrival = if has_arrived { "arrived" } else { "did not arrive" };
+        Some(format!("{}, but {arrival}", request.describe(run)))
     })
 }
 
@@ -190,7 +193,10 @@ fn requests_end_in_time(run: &Run<'_>) -> Verdict {
 }
 
 fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
-    each(run.history.requests.iter().filter(|_| !run.has_faults()), |request| {
+    if run.has_faults() {
+        return Ok(0);
+    }
+    each(&run.history.requests, |request| {
         let (at, result) = request.ended?;
         // A false death is a failure of membership.
         let mut deaths = run.deaths(request.process, request.to);

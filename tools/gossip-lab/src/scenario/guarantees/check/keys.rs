@@ -165,7 +165,10 @@ fn has_met_cluster(run: &Run<'_>, process: usize, ready: Duration, established: 
 fn has_saved_peers(run: &Run<'_>, process: usize) -> bool {
     let Process { member, is_restored, .. } = *run.process(process);
     let previous = (0..process).rfind(|&it| run.process(it).member == member);
-    let Some(previous) = previous.filter(|_| is_restored) else { return false };
+    let Some(previous) = previous else { return false };
+    if !is_restored {
+        return false;
+    }
     let saved = match run.process(previous).stopped.expect("it has restarted") {
         (at, Stop::PowerOff) => at - Snapshot::PERIOD,
         (at, _) => at,

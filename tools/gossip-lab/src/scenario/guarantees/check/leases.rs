@@ -124,9 +124,9 @@ fn waiters_take_turns(run: &Run<'_>) -> Verdict {
         let acquired = waiter.tenure.map_or(Duration::MAX, |tenure| tenure.acquired);
         let meanwhile = tenures.iter().take_while(|(_, tenure, _)| tenure.acquired < acquired);
         let mut overtakings = vec![0; run.history.processes.len()];
-        meanwhile
-            .filter(|(turn, ..)| turn.begun > enqueued)
-            .for_each(|(turn, ..)| overtakings[turn.process] += 1);
+        for (turn, ..) in meanwhile.filter(|(turn, ..)| turn.begun > enqueued) {
+            overtakings[turn.process] += 1;
+        }
         let rival = overtakings.iter().position(|&count| count > 2)?;
         let names = [rival, waiter.process].map(|it| run.name(it));
         let count = overtakings[rival];

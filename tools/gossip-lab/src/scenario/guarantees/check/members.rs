@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
 use super::{Cases, Check, Run, Verdict, each};
+use crate::scenario::guarantees::history::Turn;
 use crate::scenario::guarantees::plan::{FORMED, Fault, FaultKind, Stop, Transport};
 
 pub(super) const CHECKS: &[Check] = &[
@@ -103,7 +104,10 @@ fn no_death_without_a_fault(run: &Run<'_>) -> Verdict {
 
 /// Covers the time until the faults add up to more than the detector tolerates.
 fn no_death_by_a_tolerated_fault(run: &Run<'_>) -> Verdict {
-    let Some(first) = run.first_fault().filter(|_| run.plan.is_light()) else { return Ok(0) };
+    let Some(first) = run.first_fault() else { return Ok(0) };
+    if !run.plan.is_light() {
+        return Ok(0);
+    }
     let transport = run.plan.transport;
     let longest_pause = Duration::from_secs(if transport == Transport::UdpAlone { 2 } else { 5 });
     no_false_death(run, first, |_, _, at| {
@@ -118,8 +122,11 @@ fn no_death_by_a_tolerated_fault(run: &Run<'_>) -> Verdict {
 }
 
 fn no_death_of_a_bystander(run: &Run<'_>) -> Verdict {
+    let Some(first) = run.first_fault() else { return Ok(0) };
     // A path on which a heavy load fills a queue is not clear.
-    let Some(first) = run.first_fault().filter(|_| run.plan.is_light()) else { return Ok(0) };
+    if !run.plan.is_light() {
+        return Ok(0);
+    }
     no_false_death(run, first, |one, other, at| {
         let has_paused = |it: usize| run.is_paused_during(it, run.process(it).started, at);
         let is_clear = run.is_clear(one, other, run.both_started(one, other), at);
@@ -203,12 +210,8 @@ fn tags_spread_again(run: &Run<'_>) -> Verdict {
 /// Compares the first half minute at rest with the ten seconds before the first step.
 fn traffic_recovers(run: &Run<'_>) -> Verdict {
     // A waiter for a lease without a quorum is still load.
-    if run
-        .history
-        .turns
-        .iter()
-        .any(|turn| turn.tenure.is_none() && run.process(turn.process).survives())
-    {
+    let is_waiting = |turn: &Turn| turn.tenure.is_none() && run.process(turn.process).survives();
+    if run.history.turns.iter().any(is_waiting) {
         return Ok(0);
     }
     let rest = run.plan.rest();

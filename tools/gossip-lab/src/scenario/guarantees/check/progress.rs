@@ -59,7 +59,7 @@ impl<'r> Undisturbed<'r> {
     /// Returns one of the loads, which share their span, if they exceed the capacity of a cluster that does not change.
     fn overload(&self) -> Option<&'r Load> {
         let is_overloaded = self.utilization() > 1.0 && self.run.plan.newcomers.is_none();
-        self.loads.values().copied().next().filter(|_| is_overloaded)
+        if is_overloaded { self.loads.values().copied().next() } else { None }
     }
 
     /// Compares the second half of an overload with its peak.
@@ -154,9 +154,10 @@ pub(super) struct Sample {
 /// Compares the median latency soon after the last fault with the highest before the first.
 pub(super) fn latency_recovers(run: &Run<'_>, samples: impl Iterator<Item = Sample>) -> Verdict {
     let soon = run.plan.last_change() + SOON;
-    let Some(first_fault) = run.first_fault().filter(|_| !run.may_back_off(soon)) else {
+    let Some(first_fault) = run.first_fault() else { return Ok(0) };
+    if run.may_back_off(soon) {
         return Ok(0);
-    };
+    }
     let mut normal = None;
     let mut after = Vec::new();
     for Sample { from, to, begun, ended } in samples {
@@ -169,7 +170,10 @@ pub(super) fn latency_recovers(run: &Run<'_>, samples: impl Iterator<Item = Samp
         }
     }
     after.sort_unstable();
-    let Some(normal) = normal.filter(|_| after.len() >= MIN_SAMPLES) else { return Ok(0) };
+    let Some(normal) = normal else { return Ok(0) };
+    if after.len() < MIN_SAMPLES {
+        return Ok(0);
+    }
     // The few samples before the fault may all have been spared a gossip round, or the way to a new site.
     let limit = 2 * normal + Duration::from_millis(250) + 2 * run.plan.rtt();
     match after[after.len() / 2] {

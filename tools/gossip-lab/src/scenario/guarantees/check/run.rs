@@ -1,4 +1,4 @@
-//! The questions about a finished run that several checks ask.
+//! The facts about a finished run that several checks need.
 
 use std::time::Duration;
 

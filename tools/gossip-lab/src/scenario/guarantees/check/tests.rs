@@ -114,8 +114,8 @@ const HALF_TIME: Duration = seconds(37);
 
 fn mark_as_dead(history: &mut History, at: Duration) {
     let changes = &mut history.processes[0].seen.members;
-    let place = changes.partition_point(|it| it.at <= at);
-    changes.insert(place, MemberChange { at, process: 1, listed: Listed::Dead });
+    let index = changes.partition_point(|it| it.at <= at);
+    changes.insert(index, MemberChange { at, process: 1, listed: Listed::Dead });
 }
 
 fn delay_detection(history: &mut History) {
@@ -126,7 +126,9 @@ fn delay_detection(history: &mut History) {
 fn delay_after_recovery(history: &mut History, seen: fn(&mut History, usize) -> &mut Vec<Arrival>) {
     for process in 0..history.processes.len() {
         let late = seen(history, process).iter_mut().filter(|it| it.at >= RECOVERED);
-        late.for_each(|it| it.at += seconds(1));
+        for arrival in late {
+            arrival.at += seconds(1);
+        }
     }
 }
 
@@ -156,7 +158,9 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         }),
         "members/traffic-recovers" => (&CALM, |it| {
             let samples = it.processes[0].seen.traffic.iter_mut();
-            samples.for_each(|(at, bytes)| *bytes += 1_000 * at.as_secs().saturating_sub(50));
+            for (at, bytes) in samples {
+                *bytes += 1_000 * at.as_secs().saturating_sub(50);
+            }
         }),
         "members/convergence" => {
             (&CRASH, |it| it.processes[0].seen.members.retain(|it| it.listed == Listed::Live))
@@ -181,7 +185,9 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
             it.processes[3].seen.gaps.push(Gap { load: 2, range: None });
         }),
         "topics/goodput" => (&BUSY_TOPIC, |it| {
-            it.processes.iter_mut().for_each(|it| it.seen.messages.retain(|it| it.at < HALF_TIME));
+            for process in &mut it.processes {
+                process.seen.messages.retain(|it| it.at < HALF_TIME);
+            }
         }),
         "topics/starvation" => (&BUSY_TOPIC, |History { processes, messages, .. }| {
             for process in processes {
@@ -225,7 +231,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
 }
 
 #[test]
-fn each_check_notices_a_planted_fault() {
+fn each_check_detects_a_planted_fault() {
     for check in Check::of(Subject::All) {
         let (sample, plant) = planted(check.name);
         let before = verdict(check.name, sample, |_| ());
@@ -235,7 +241,7 @@ fn each_check_notices_a_planted_fault() {
     }
 }
 
-/// Returns the verdict of a check on a changed sample.
+/// Returns the result of a check on a modified sample.
 fn verdict(name: &str, sample: &Sample, change: impl FnOnce(&mut History)) -> Verdict {
     let (plan, history) = &**sample;
     let mut history = history.clone();
@@ -245,7 +251,7 @@ fn verdict(name: &str, sample: &Sample, change: impl FnOnce(&mut History)) -> Ve
 }
 
 #[test]
-fn death_before_the_first_fault_is_false() {
+fn death_before_the_first_fault_is_a_false_positive() {
     let death_at = |at| verdict("members/false-death", &FAULTY, |it| mark_as_dead(it, seconds(at)));
     assert!(death_at(40).is_err());
     assert_eq!(death_at(42), Ok(0));
@@ -284,7 +290,9 @@ fn restarted_node_without_seeds_may_be_ready_at_once_only_if_it_saved_no_peer() 
             let stopped = seconds(50);
             let first = &mut history.processes[0];
             first.stopped = Some((stopped, Stop::PowerOff));
-            first.seen.members.iter_mut().for_each(|it| it.at = stopped - time_with_peers);
+            for change in &mut first.seen.members {
+                change.at = stopped - time_with_peers;
+            }
             let started = seconds(51);
             let second = Process {
                 started,

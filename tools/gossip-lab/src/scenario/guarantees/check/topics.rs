@@ -43,7 +43,7 @@ pub(super) const CHECKS: &[Check] = &[
         sentence: Goal(
             "Soon after a fault that filled no link, messages arrive as fast as before.",
         ),
-        evaluate: |run| latency_recovers(run, owed(run).into_iter().map(|it| it.sample())),
+        evaluate: |run| latency_recovers(run, expected(run).into_iter().map(|it| it.sample())),
     },
 ];
 
@@ -57,8 +57,8 @@ fn undisturbed<'r>(run: &'r Run<'r>) -> Option<Undisturbed<'r>> {
     Undisturbed::new(run, |kind| kind == LoadKind::Publish)
 }
 
-/// An accepted message, and another process that had subscribed to it.
-struct Owed {
+/// An expected delivery: an accepted message, and another process that had subscribed to it.
+struct Expected {
     message: Message,
     sequence: u64,
     subscriber: usize,
@@ -67,7 +67,7 @@ struct Owed {
     is_remembered: bool,
 }
 
-impl Owed {
+impl Expected {
     fn sample(&self) -> Sample {
         Sample {
             from: self.message.process,
@@ -87,14 +87,14 @@ impl Owed {
     }
 }
 
-fn owed(run: &Run<'_>) -> Vec<Owed> {
+fn expected(run: &Run<'_>) -> Vec<Expected> {
     let mut arrivals = vec![BTreeMap::new(); run.history.messages.len()];
     for process in run.processes() {
         for arrival in &run.process(process).seen.messages {
             arrivals[arrival.operation].insert(process, arrival.at);
         }
     }
-    let mut owed = Vec::new();
+    let mut expected = Vec::new();
     for (&message, arrivals) in run.history.messages.iter().zip(arrivals) {
         let Some(sequence) = message.sequence else { continue };
         for subscriber in run.processes().filter(|&it| it != message.process) {
@@ -104,15 +104,15 @@ fn owed(run: &Run<'_>) -> Vec<Owed> {
             let mut knowing = arrivals.keys().copied().chain([message.process]);
             let is_remembered = knowing.any(|it| run.are_together(it, subscriber));
             let arrived = arrivals.get(&subscriber).copied();
-            owed.push(Owed { message, sequence, subscriber, arrived, is_remembered });
+            expected.push(Expected { message, sequence, subscriber, arrived, is_remembered });
         }
     }
-    owed
+    expected
 }
 
 fn deliveries<'r>(run: &'r Run<'r>) -> impl Iterator<Item = Success> {
     let part = 1.0 / (run.plan.members() - 1) as f64;
-    owed(run).into_iter().filter_map(move |Owed { message, arrived, .. }| {
+    expected(run).into_iter().filter_map(move |Expected { message, arrived, .. }| {
         Some(Success { load: message.load, process: message.process, at: arrived?, part })
     })
 }
@@ -137,18 +137,19 @@ fn messages_are_in_order(run: &Run<'_>) -> Verdict {
 }
 
 fn losses_are_gaps(run: &Run<'_>) -> Verdict {
-    each(owed(run).into_iter().filter(|it| it.is_remembered), |owed| {
-        let publisher = run.process(owed.message.process).id;
+    each(expected(run).into_iter().filter(|it| it.is_remembered), |expected| {
+        let publisher = run.process(expected.message.process).id;
         let mut gaps = run
-            .process(owed.subscriber)
+            .process(expected.subscriber)
             .seen
             .gaps
             .iter()
-            .filter(|gap| gap.load == owed.message.load);
-        let covers =
-            |(origin, first, last)| origin == publisher && (first..=last).contains(&owed.sequence);
-        let is_silent = owed.arrived.is_none() && !gaps.any(|gap| gap.range.is_none_or(covers));
-        is_silent.then(|| format!("{}, nor a gap", owed.describe(run)))
+            .filter(|gap| gap.load == expected.message.load);
+        let covers = |(origin, first, last)| {
+            origin == publisher && (first..=last).contains(&expected.sequence)
+        };
+        let is_silent = expected.arrived.is_none() && !gaps.any(|gap| gap.range.is_none_or(covers));
+        is_silent.then(|| format!("{}, nor a gap", expected.describe(run)))
     })
 }
 
@@ -161,19 +162,23 @@ fn nothing_is_lost_without_a_fault(run: &Run<'_>) -> Verdict {
     let outruns_other_sites = run.plan.has_slow_members() && undisturbed.utilization() > 1.0;
     let site = |process: usize| run.plan.site_of(run.process(process).member);
     let is_excused =
-        |it: &Owed| outruns_other_sites && site(it.subscriber) != site(it.message.process);
-    let owed = owed(run).into_iter().filter(|it| !is_excused(it));
-    each(owed, |owed| owed.arrived.is_none().then(|| owed.describe(run)))
+        |it: &Expected| outruns_other_sites && site(it.subscriber) != site(it.message.process);
+    let expected = expected(run).into_iter().filter(|it| !is_excused(it));
+    each(expected, |expected| expected.arrived.is_none().then(|| expected.describe(run)))
 }
 
 fn goodput_holds(run: &Run<'_>) -> Verdict {
-    let undisturbed = undisturbed(run).filter(|_| run.plan.carries_initial_bursts());
-    undisturbed.map_or(Ok(0), |it| it.goodput(deliveries(run)))
+    match undisturbed(run) {
+        Some(loads) if run.plan.carries_initial_bursts() => loads.goodput(deliveries(run)),
+        _ => Ok(0),
+    }
 }
 
 fn no_topic_starves(run: &Run<'_>) -> Verdict {
-    let has_short_bursts = run.plan.initial_burst_seconds() <= LONGEST_FAIR_BURST_SECONDS;
-    let Some(undisturbed) = undisturbed(run).filter(|_| has_short_bursts) else { return Ok(0) };
+    if run.plan.initial_burst_seconds() > LONGEST_FAIR_BURST_SECONDS {
+        return Ok(0);
+    }
+    let Some(undisturbed) = undisturbed(run) else { return Ok(0) };
     let flows = run.history.messages.iter().map(|it| (it.load, it.process));
     undisturbed.starvation(flows, deliveries(run))
 }

@@ -10,6 +10,7 @@ pub(super) const DATAGRAM_OVERHEAD: usize = 150;
 /// The bytes that a packet typically adds to its payload on the wire.
 const WIRE_OVERHEAD: usize = 100;
 
+/// The payload of a TCP segment.
 const SEGMENT: usize = 1_460;
 
 /// The limits in `docs/guarantees.md`.

@@ -13,14 +13,16 @@ impl Display for Plan {
         writeln!(f, "    network: {}", self.network())?;
         write!(f, "    nodes: {}", self.nodes())?;
         let mut steps = vec![(Duration::ZERO, self.start(self.founders, 0))];
-        steps
-            .extend(self.newcomers.map(|group| (group.at, self.start(group, self.founders.count))));
+        if let Some(group) = self.newcomers {
+            steps.push((group.at, self.start(group, self.founders.count)));
+        }
         steps.extend(self.loads.iter().map(|load| (load.span.start, self.load(load))));
         steps.extend(self.faults.iter().map(|fault| (fault.span.start, fault.to_string())));
         steps.sort_by_key(|(at, _)| *at);
-        steps.iter().try_for_each(|(at, step)| {
-            write!(f, "\n    at {}s: {step}", at.as_millis() as f64 / 1e3)
-        })
+        for (at, step) in steps {
+            write!(f, "\n    at {}s: {step}", at.as_millis() as f64 / 1e3)?;
+        }
+        Ok(())
     }
 }
 
@@ -35,7 +37,9 @@ impl Plan {
             let site_of = Vec::from_iter((0..self.members()).map(|member| self.site_of(member)));
             parts
                 .push(format!("members at sites {site_of:?}, which are {:?} apart", sites.latency));
-            parts.extend(sites.link.map(|link| format!("{link} per site")));
+            if let Some(link) = sites.link {
+                parts.push(format!("{link} per site"));
+            }
         }
         parts.join(", ")
     }

@@ -158,13 +158,16 @@ impl Dice {
         };
         let latency = if self.chance(0.6) { Duration::from_millis(1) } else { self.millis(2, 40) };
         let host_link = self.rate(100.0);
-        let sites = self.chance(if has_newcomers { 0.6 } else { 0.3 }).then(|| Sites {
-            count: 2 + self.below(2),
-            is_last_new: has_newcomers && self.chance(0.7),
-            latency: latency + self.millis(10, 80),
-            link: self.chance(0.6).then(|| self.rate(host_link.mbit)),
-            has_zone_tags: self.chance(0.6),
-        });
+        let mut sites = None;
+        if self.chance(if has_newcomers { 0.6 } else { 0.3 }) {
+            sites = Some(Sites {
+                count: 2 + self.below(2),
+                is_last_new: has_newcomers && self.chance(0.7),
+                latency: latency + self.millis(10, 80),
+                link: if self.chance(0.6) { Some(self.rate(host_link.mbit)) } else { None },
+                has_zone_tags: self.chance(0.6),
+            });
+        }
         Plan {
             seed,
             transport,
@@ -180,7 +183,11 @@ impl Dice {
             sites,
             voters: 0,
             founders: self.group(Duration::ZERO, founders),
-            newcomers: has_newcomers.then(|| self.group(FORMED, members - founders)),
+            newcomers: if has_newcomers {
+                Some(self.group(FORMED, members - founders))
+            } else {
+                None
+            },
             loads: Vec::new(),
             faults: Vec::new(),
         }
@@ -207,7 +214,9 @@ impl Dice {
         let newcomers_turn = self.below(count + 1);
         let mut previous = FORMED + Duration::from_secs(5)..FORMED + Duration::from_secs(10);
         for turn in 0..=count {
-            if let Some(newcomers) = plan.newcomers.as_mut().filter(|_| turn == newcomers_turn) {
+            if turn == newcomers_turn
+                && let Some(newcomers) = &mut plan.newcomers
+            {
                 newcomers.at = self.after(&previous);
                 previous = newcomers.at..newcomers.at;
             }
@@ -275,7 +284,7 @@ impl Dice {
         for subject in Subject::EACH {
             let can_fill_links = !matches!(subject, Subject::Members | Subject::Leases);
             let is_heavy = subject == main || (can_fill_links && self.chance(0.05));
-            let mut utilization = outline.utilization.filter(|_| is_heavy);
+            let mut utilization = if is_heavy { outline.utilization } else { None };
             let count = match subject {
                 Subject::Topics | Subject::Calls if subject == focus => 1 + self.below(2),
                 _ => usize::from(subject == focus || utilization.is_some() || self.chance(0.2)),
@@ -286,12 +295,15 @@ impl Dice {
                     None => self.light_load(plan, subject),
                 };
                 plan.loads.push(load);
-                utilization = utilization.map(|_| self.scale(0.1, 4.0));
+                if utilization.is_some() {
+                    utilization = Some(self.scale(0.1, 4.0));
+                }
             }
         }
         if plan.loads.iter().any(|load| matches!(load.kind, LoadKind::Lease { .. })) {
-            let most = plan.founders.count - (plan.founders.count + 1) % 2;
-            plan.voters = self.pick(&[1, 3, 3, 5]).min(most);
+            // The largest odd number of founders.
+            let max_voters = plan.founders.count - (plan.founders.count + 1) % 2;
+            plan.voters = self.pick(&[1, 3, 3, 5]).min(max_voters);
         }
     }
 

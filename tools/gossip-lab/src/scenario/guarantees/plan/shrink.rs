@@ -53,7 +53,11 @@ impl Candidates<'_> {
     /// Adds the same change for each of the two groups.
     fn add_for_groups(&mut self, change: fn(&mut Group)) {
         self.add(|plan| change(&mut plan.founders));
-        self.add(|plan| plan.newcomers.iter_mut().for_each(change));
+        self.add(|plan| {
+            if let Some(newcomers) = &mut plan.newcomers {
+                change(newcomers);
+            }
+        });
     }
 }
 
@@ -74,7 +78,11 @@ impl Plan {
         candidates.add(|plan| plan.is_encrypted = false);
         candidates.add(|plan| plan.mtu = DEFAULT_MTU);
         candidates.add(|plan| plan.sites = None);
-        candidates.add(|plan| plan.sites.iter_mut().for_each(|sites| sites.link = None));
+        candidates.add(|plan| {
+            if let Some(sites) = &mut plan.sites {
+                sites.link = None;
+            }
+        });
         candidates.add(|plan| plan.jitter = Duration::ZERO);
         candidates.add(|plan| plan.latency = Duration::from_millis(1));
         candidates.add_for_groups(|group| group.has_gone_seed = false);
@@ -112,7 +120,9 @@ impl Plan {
         for fault in &mut self.faults {
             match &mut fault.kind {
                 FaultKind::Partition(members) | FaultKind::Stop { members, .. } => {
-                    members.iter_mut().for_each(|member| *member = last.min(*member));
+                    for member in members.iter_mut() {
+                        *member = last.min(*member);
+                    }
                     members.dedup();
                 }
                 FaultKind::Cut(one, other) => {

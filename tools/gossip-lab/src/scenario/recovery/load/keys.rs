@@ -1,4 +1,4 @@
-//! The load of keys: steady writes, a batch with large values, and the check that every member has them.
+//! The keys workload: steady writes, a batch with large values, and the check that every member has them.
 
 use std::fmt::{self, Display, Formatter};
 use std::ops::Range;
@@ -151,8 +151,11 @@ impl Writer {
         let scope = if self.random.below(2) == 0 { Scope::Own } else { Scope::Shared };
         let key = format!("load/{}", self.next_key);
         self.next_key += 1;
-        let blocks = std::iter::repeat_with(|| -> [u8; 32] { self.random.bytes() });
-        let mut value = blocks.take(len.div_ceil(32)).collect::<Vec<_>>().into_flattened();
+        let mut value = Vec::new();
+        while value.len() < len {
+            let block: [u8; 32] = self.random.bytes();
+            value.extend(block);
+        }
         value.truncate(len);
         sim.command(writer, |node, now| node.set_key(now, scope, key.as_bytes(), &value, None))
             .unwrap_or_else(|error| panic!("member {writer} failed to write {key}: {error}"));
@@ -185,11 +188,17 @@ impl Generator for Writer {
     }
 
     fn sample(&mut self, sim: &Sim) -> Option<Symptom> {
-        (!self.is_replicated(sim)).then(|| Symptom::current("a steady write is late"))
+        if self.is_replicated(sim) {
+            None
+        } else {
+            Some(Symptom::current("a steady write is late"))
+        }
     }
 
     fn write_batch(&mut self, sim: &mut Sim) {
-        self.workload.batch().for_each(|len| self.write(sim, len));
+        for len in self.workload.batch() {
+            self.write(sim, len);
+        }
     }
 
     /// Forgets the keys whose owner or last replica has just stopped.
@@ -204,7 +213,9 @@ impl Generator for Writer {
     /// Makes all writes so far due, also on members that have just started.
     fn begin_recovery(&mut self, now: Instant) {
         self.replicated = 0;
-        self.writes.iter_mut().for_each(|write| write.due = now);
+        for write in &mut self.writes {
+            write.due = now;
+        }
     }
 
     fn backlog(&self, sim: &Sim, site: &Range<usize>, copies: usize) -> usize {
