@@ -29,7 +29,7 @@ fn snapshot_of_version_2_marks_the_last_member() {
 }
 
 #[test]
-fn keys_file_brings_all_keys_back_and_none_that_was_removed() {
+fn keys_file_restores_all_keys_except_removed_ones() {
     let config = Config::lan();
     let saved = KeysFile::new(stored("keys"), "shop", &config).load().unwrap().unwrap();
     let local = Local::new(
@@ -48,7 +48,7 @@ fn keys_file_brings_all_keys_back_and_none_that_was_removed() {
 }
 
 #[test]
-fn key_ring_has_both_keys() {
+fn keyring_has_both_keys() {
     let text = std::fs::read_to_string(stored("ring")).unwrap();
     let ring: KeyRing = text.parse().unwrap();
     assert_eq!(ring.keys().len(), 2);

@@ -51,7 +51,7 @@ fn on_own_thread(options: Options) -> Result<Gossip, Error> {
             }
         });
     });
-    starting.recv().expect("it is told")
+    starting.recv().expect("the thread sends the result of the start")
 }
 
 fn main() -> ExitCode {

@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn readers_share_a_long_text() {
+    fn readers_share_the_buffer_of_a_large_frame() {
         let place = |text: &Bytes| text.as_ptr();
         let [first, second] = [0; 2].map(|byte| shared(vec![byte; MIN_SHARED_LEN]));
         assert_eq!(place(&first), place(&second));

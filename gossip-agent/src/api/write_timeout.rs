@@ -88,7 +88,7 @@ mod tests {
     use crate::api_types::WRITE_TIMEOUT;
 
     #[tokio::test(start_paused = true)]
-    async fn connection_breaks_if_client_stops_reading() {
+    async fn connection_fails_if_client_stops_reading() {
         let (server, mut client) = duplex(4);
         let mut server = WriteTimeout::new(server, WRITE_TIMEOUT);
         let write = tokio::spawn(async move { server.write_all(&[0; 12]).await });

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_of_serf_and_consul_get_a_tip() {
+    fn serf_and_consul_commands_get_a_tip() {
         for (word, tip) in RENAMED {
             for line in [&["gossip", word][..], &["gossip", "kv", word]] {
                 let error = Cli::command().try_get_matches_from(line).unwrap_err();

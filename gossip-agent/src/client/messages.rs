@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_found_in_lines() {
+    fn messages_are_parsed_from_data_lines() {
         assert_eq!(message(b"data: {}\r"), Some(&b"{}"[..]));
         for line in [&b""[..], b": ping", b"event: member-up", b"id: 7"] {
             assert_eq!(message(line), None);

@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_of_paths_are_encoded() {
+    fn path_segments_are_url_encoded() {
         assert_eq!(url_encode("service/web ü").to_string(), "service%2Fweb%20%C3%BC");
     }
 }

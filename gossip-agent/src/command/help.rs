@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn page_has_all_commands_and_options() {
+    fn man_page_has_all_commands_and_options() {
         let page = String::from_utf8(page().unwrap()).unwrap();
         for text in
             ["gossip members", "gossip kv set", "gossip seal promote", "\\-\\-ttl", "EXIT STATUS"]
@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn page_has_examples_and_command_groups() {
+    fn man_page_has_examples_and_command_groups() {
         let page = String::from_utf8(page().unwrap()).unwrap();
         for text in ["gossip lease backup \\-\\- ./backup.sh", "the last write wins"] {
             assert!(page.contains(text), "{text}");

@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn wide_table_is_complete() {
+    fn table_that_fits_is_not_truncated() {
         let lines = [
             "NAME   STATUS   TAGS",
             "alice  up       zone=a role=database rack=17",
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn narrow_table_cuts_its_widest_column() {
+    fn narrow_table_truncates_its_widest_column() {
         let lines = ["NAME   STATUS   TAGS", "alice  up       zone=a ro…", "bob    suspect"];
         assert_eq!(table().lines(26), lines);
     }

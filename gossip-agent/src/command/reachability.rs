@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn answer_of_a_released_agent_proves_no_link() {
+    fn report_of_an_older_agent_proves_no_link() {
         let totals = |answered, unreachable: &[&str]| {
             let reach = json!({"member": "", "name": "a", "answered": answered, "unreachable": unreachable});
             Totals::new(&vec![serde_json::from_value(reach).unwrap(); 2])

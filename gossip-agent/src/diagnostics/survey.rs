@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn few_members_account_for_all_faults() {
+    fn faults_are_attributed_to_few_members() {
         assert_eq!(missing(&survey(100, |_, to| missing_if(to == 42))), [(42, 99)]);
         let partition = survey(6, |from, to| missing_if(from % 2 != to % 2));
         assert_eq!(missing(&partition), [(0, 3), (2, 3), (4, 3)]);

@@ -111,7 +111,7 @@ fn members_are_found_by_name() {
 }
 
 #[test]
-fn tags_lead_to_services() {
+fn tags_resolve_to_services() {
     let zone = orders();
     let api = "api.tag.orders.gossip";
     let mut addresses = ask(&zone, api, Rtype::A).1;
@@ -132,7 +132,7 @@ fn tags_lead_to_services() {
 }
 
 #[test]
-fn port_of_a_member_may_be_a_tag() {
+fn port_tag_sets_the_port_of_a_member() {
     let mut zone = joined("");
     add(&mut zone, 1, "ben", "10.0.0.1:7946", &[("port", "80"), ("role", "api")]);
     let found = ask(&zone, "api.role.tag.gossip", Rtype::SRV).1;
@@ -140,7 +140,7 @@ fn port_of_a_member_may_be_a_tag() {
 }
 
 #[test]
-fn services_have_the_names_of_rfc_2782() {
+fn services_have_rfc_2782_names() {
     let mut zone = orders();
     add(&mut zone, 3, "eve", "10.0.0.1:7947", &[("API", "8081"), ("port", "80"), ("gossip", "1")]);
     for protocol in ["_tcp", "_udp"] {
@@ -156,7 +156,7 @@ fn services_have_the_names_of_rfc_2782() {
 }
 
 #[test]
-fn target_is_a_valid_host_name() {
+fn srv_target_is_a_valid_host_name() {
     let long = "x".repeat(64);
     for name in ["Émile", "東京", "web1.example.org.", "a.-b", "web_1", "", &long] {
         let mut zone = joined("orders");
@@ -167,7 +167,7 @@ fn target_is_a_valid_host_name() {
 }
 
 #[test]
-fn target_leads_only_to_its_service() {
+fn srv_target_resolves_only_to_its_service() {
     let mut zone = joined("orders");
     let api = |zone: &Zone| targets(zone, "api.tag.orders.gossip");
     add(&mut zone, 1, "app 1", "10.0.0.1:7946", &[("api", "80")]);
@@ -185,7 +185,7 @@ fn target_leads_only_to_its_service() {
 }
 
 #[test]
-fn equal_records_count_once_and_last_until_their_last_member() {
+fn shared_records_appear_once_until_their_last_member_is_removed() {
     let mut zone = joined("orders");
     for number in 0..40 {
         add(&mut zone, number, "web", &format!("10.0.0.1:{}", 7_000 + number), &[("api", "80")]);
@@ -206,7 +206,7 @@ fn equal_records_count_once_and_last_until_their_last_member() {
 }
 
 #[test]
-fn incomplete_zone_fails_instead_of_denying() {
+fn incomplete_zone_returns_servfail_instead_of_nxdomain() {
     let mut zone = orders();
     let names = ["api.tag.orders.gossip", "db.tag.orders.gossip", "example.org"];
     for (stage, codes) in [
@@ -285,7 +285,7 @@ fn only_clients_on_this_machine_are_local() {
 }
 
 #[test]
-fn wrong_messages_are_refused() {
+fn invalid_messages_are_refused() {
     let zone = orders();
     let name = "ben.member.orders.gossip";
     let code = |question| send(&zone, question, Transport::Udp).opt_rcode();

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn only_settings_are_entries() {
+    fn options_that_are_not_settings_are_unknown_fields() {
         for name in ["config", "check", "file-tags", "file-health"] {
             assert!(fault(&format!("{name} = true")).contains("unknown field"), "{name}");
         }
@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn other_formats_are_named() {
+    fn json_and_utf16_files_are_explained() {
         let json = fault("{\n  \"node_name\": \"a\"\n}");
         assert_eq!(
             json,

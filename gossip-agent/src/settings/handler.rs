@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn handler_is_read_from_text() {
+    fn handler_is_parsed() {
         for text in [
             "member-failed=./page.sh a=b",
             "*=cat",
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_handlers_get_advice() {
+    fn invalid_handlers_get_advice() {
         for (text, advice) in [
             ("uptime", "WHEN=COMMAND"),
             ("boom=cat", "expected one of *, topic:NAME"),

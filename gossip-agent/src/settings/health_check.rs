@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn checks_are_read_as_people_type_them() {
+    fn checks_are_parsed_as_people_type_them() {
         for text in ["api=tcp:db:5432", " api = TCP: db:5432\r", "api=tcp://db:5432"] {
             assert_eq!(text.parse::<Check>().unwrap(), Check::new("api", "tcp:db:5432").unwrap());
         }

@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn piece_without_a_key_continues_its_tag() {
+    fn comma_in_a_tag_value_is_kept() {
         let tags = read(&["--tag", ",roles=web,,db, ,zone=a"], "").unwrap().tags;
         assert_eq!((&*tags["roles"], &*tags["zone"]), ("web,,db", "a"));
         for arguments in [&["--tag", "db,zone=a"][..], &["--tag", "zone=a", "--tag", "db"]] {
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn spaces_and_empty_texts_do_not_count() {
+    fn whitespace_is_trimmed_and_empty_values_are_unset() {
         let file = "bind = \" \"\njoin = [\"a, \", \"\"]\nhttp = \"\"\ntoken = \"secret\\n\"\n";
         let settings = read(&["--join", " ,", "--token", ""], file).unwrap();
         assert_eq!((&*settings.bind, &*settings.join), ("0.0.0.0:7946", &["a".to_owned()][..]));

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn second_live_member_of_a_name_is_noticed_once() {
+    fn duplicate_live_name_is_reported_once() {
         let mut cache = MemberCache::default();
         let [first, second] = [1, 2].map(|id| member(id, "web"));
         assert_eq!(cache.update(&first), None);

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn first_result_decides_and_then_two_in_a_row() {
+    fn status_changes_on_the_first_result_and_then_after_two_in_a_row() {
         assert_eq!(outcomes("+a+b+cde+f++g"), "++++++deeff++");
         assert_eq!(outcomes("a++"), "aa+");
     }

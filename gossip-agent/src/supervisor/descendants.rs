@@ -114,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reused_id_gets_no_signal() {
+    fn reused_pid_gets_no_signal() {
         let mut child = Command::new("sleep").arg("60").spawn().unwrap();
         let current =
             scan(getpid(), None).into_iter().find(|it| it.pid as u32 == child.id()).unwrap();

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moment_passes_by_either_clock() {
+    fn deadline_passes_by_either_clock() {
         let now = Moment::now();
         let later = now.after(Duration::from_secs(3_600));
         assert!(!later.has_passed());

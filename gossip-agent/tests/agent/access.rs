@@ -45,7 +45,7 @@ fn cross_origin_requests_are_rejected() {
 }
 
 #[test]
-fn open_address_needs_token() {
+fn non_loopback_address_needs_token() {
     let dir = tempfile::tempdir().unwrap();
     let socket = dir.path().join("socket");
     let arguments = ["agent", "--bind", "127.0.0.1:0", "--http", "0.0.0.0:0", "--socket"];

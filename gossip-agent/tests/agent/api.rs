@@ -48,7 +48,7 @@ fn agents_share_members_tags_and_keys() {
 }
 
 #[test]
-fn streams_bring_messages_keys_and_answers() {
+fn streams_deliver_messages_keys_and_responses() {
     let [first, second] = pair();
     let mut messages = second.follow("GET", "/v1/topics/deploy", "");
     assert_eq!(first.request("POST", "/v1/topics/deploy", "v2").status, 200);
@@ -98,7 +98,7 @@ fn large_messages_wait_for_a_reader() {
 }
 
 #[test]
-fn slow_reader_learns_that_it_lagged() {
+fn slow_reader_gets_a_lag_event() {
     let agent = Agent::start("first", &[]);
     let mut events = agent.follow("GET", "/v1/events", "");
     let key = format!("/v1/kv/{}", "a".repeat(250));
@@ -165,7 +165,7 @@ fn agent_leaves_on_request_and_on_signal() {
 }
 
 #[test]
-fn wrong_requests_get_advice() {
+fn invalid_requests_get_advice() {
     let agent = Agent::start("first", &[]);
     let long = "a".repeat(300);
     let large = "a".repeat((1 << 20) + 1);
@@ -294,7 +294,7 @@ fn members_are_filtered_by_several_statuses_and_by_tag_keys() {
 }
 
 #[test]
-fn wrong_seeds_get_advice() {
+fn invalid_seeds_get_advice() {
     let agent = Agent::start("first", &["--join", "[::1]:1"]);
     assert!(agent.until_logged("cannot resolve seed `[::1]:1`").contains("--bind '[::]'"));
     let outcomes =

@@ -177,7 +177,7 @@ fn message_is_empty_by_default() {
 }
 
 #[test]
-fn tags_change_and_are_refused() {
+fn tag_changes_are_applied_or_refused() {
     let alice = Agent::start("alice", &["--tag", "zone=a"]);
     alice.text(&["tags", "role=db", "--remove", "zone"]);
     let tags = alice.json(&["tags"]);
@@ -222,7 +222,7 @@ fn members_are_filtered_by_tag_key_and_by_being_live() {
 }
 
 #[test]
-fn members_of_one_name_are_told_apart_by_id() {
+fn members_with_the_same_name_are_distinguished_by_id() {
     let alice = Agent::start("twin", &[]);
     let other = Agent::start("twin", &["--join", &alice.address()]);
     alice.wait_for_members(2);
@@ -252,7 +252,7 @@ fn query_without_handlers_is_refused() {
 }
 
 #[test]
-fn variables_lead_to_an_agent() {
+fn env_vars_select_the_agent() {
     let alice = Agent::start("alice", &[]);
     let mut info = alice.command(&["info"]);
     let output = info.env("GOSSIP_AGENT", "").env("GOSSIP_SOCKET", alice.socket()).output();
@@ -260,7 +260,7 @@ fn variables_lead_to_an_agent() {
 }
 
 #[test]
-fn missing_agent_has_advice_and_its_own_code() {
+fn missing_agent_gets_advice_and_its_own_exit_code() {
     let directory = tempfile::tempdir().unwrap();
     let socket = directory.path().join("none.sock");
     let output = gossip(&["members", "--agent"]).arg(&socket).output().unwrap();
@@ -301,7 +301,7 @@ fn join_prints_progress_immediately() {
 }
 
 #[test]
-fn decode_explains_capture_and_counts_rest() {
+fn decode_explains_capture_and_counts_skipped_packets() {
     let mut capture = PcapWriter::new(Vec::new()).unwrap();
     let mut ping = vec![0x10, 1, 2, 3, 4, 5, 6, 7, 8];
     ping.extend([0; 4]); // no message follows the envelope, and the check is not verified

@@ -35,7 +35,7 @@ fn demo_prints_its_times() {
 }
 
 #[test]
-fn printed_variable_leads_commands_to_the_demo() {
+fn printed_env_var_points_commands_at_the_demo() {
     let _turn = take_turn();
     let (mut demo, output) = start();
     let mut lines = output.lines().map(Result::unwrap);

@@ -80,7 +80,7 @@ fn voter_that_discovers_its_cluster_is_ready_only_once_it_votes() {
 }
 
 #[test]
-fn agents_with_different_keys_stay_apart_and_one_without_warns() {
+fn agents_with_different_encryption_keys_stay_apart_and_one_without_warns() {
     let Some(lan) = Lan::new(0) else { return };
     let hosts = [lan.host(1), lan.host(2), lan.host(3)];
     let dir = tempfile::tempdir().unwrap();

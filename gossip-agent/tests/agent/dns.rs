@@ -56,7 +56,7 @@ fn dns_address(agent: &Agent) -> String {
 }
 
 #[test]
-fn names_and_targets_lead_to_live_members() {
+fn dns_names_and_scrape_targets_list_live_members() {
     let first = Agent::start("first", &["--dns", "127.0.0.1:0", "--tag", "metrics=9100,zone=a"]);
     let server = dns_address(&first);
     let arguments = ["--join", &first.address(), "--tag", "metrics=10.0.0.2:9100"];
@@ -95,7 +95,7 @@ fn names_and_targets_lead_to_live_members() {
 }
 
 #[test]
-fn agent_denies_no_name_until_it_has_joined() {
+fn agent_returns_no_nxdomain_until_it_has_joined() {
     let seed = Agent::start("seed", &[]);
     let address = seed.address();
     seed.signal(Signal::STOP);

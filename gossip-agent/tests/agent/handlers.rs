@@ -80,20 +80,21 @@ fn star_is_a_literal_name_with_warning() {
 }
 
 #[test]
-fn handler_of_serf_reads_what_serf_writes() {
-    let script = r#"echo $SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $SERF_TAG_ZONE >> told
-        while read line; do echo "$line" >> told; done"#;
+fn serf_handler_gets_serf_input() {
+    let script = r#"echo $SERF_EVENT $SERF_USER_EVENT $SERF_SELF_NAME $SERF_TAG_ZONE >> logged
+        while read line; do echo "$line" >> logged; done"#;
     let handler = format!("serf:member-join,member-update,user:deploy={script}");
     let first = Agent::start("first", &["--tag", "zone=a", "--handler", &handler]);
-    let told = |text: &str| wait_for(text, || first.file("told").ends_with(text).then_some(()));
-    told(&format!("member-join first a\nfirst\t{}\t\tzone=a\n", host()));
+    let wait_for_log =
+        |text: &str| wait_for(text, || first.file("logged").ends_with(text).then_some(()));
+    wait_for_log(&format!("member-join first a\nfirst\t{}\t\tzone=a\n", host()));
     let second = Agent::start("second", &["--tag", "role=db", "--join", &first.address()]);
-    told(&format!("member-join first a\nsecond\t{}\tdb\trole=db\n", host()));
+    wait_for_log(&format!("member-join first a\nsecond\t{}\tdb\trole=db\n", host()));
     second.until("up", 2);
     second.request("POST", "/v1/topics/deploy", "v2");
-    told("user deploy first a\nv2\n");
+    wait_for_log("user deploy first a\nv2\n");
     first.request("PATCH", "/v1/tags", r#"{"set":{"zone":"b"}}"#);
-    told(&format!("member-update first b\nfirst\t{}\t\tzone=b\n", host()));
+    wait_for_log(&format!("member-update first b\nfirst\t{}\t\tzone=b\n", host()));
 }
 
 /// Waits until the file `heard`, to which the agent's handlers append, ends with a text.
@@ -102,7 +103,7 @@ fn until_heard(agent: &Agent, text: &str) {
 }
 
 #[test]
-fn serf_handler_hears_one_member_of_a_name_at_a_time() {
+fn serf_handler_sees_one_member_per_name_at_a_time() {
     let handler = "serf:*=echo $SERF_EVENT $(cut -f1,3) >> heard";
     let first = Agent::start("first", &["--handler", handler]);
     let [crashed, leaving, last] = [2, 3, 4].map(|members| {
@@ -133,7 +134,7 @@ fn serf_handler_hears_one_member_of_a_name_at_a_time() {
 }
 
 #[test]
-fn serf_handler_hears_failure_between_joins_of_a_restarted_member() {
+fn serf_handler_sees_failure_between_joins_of_a_restarted_member() {
     let first = Agent::start("first", &["--handler", "serf:*=echo $SERF_EVENT >> heard"]);
     let crashed = Agent::start("web", &["--join", &first.address()]);
     let address = crashed.address();
@@ -253,7 +254,7 @@ fn reloaded_handler_keeps_its_queue_and_finishes_before_exit() {
 }
 
 #[test]
-fn late_reader_begins_with_last_events() {
+fn late_reader_gets_the_event_history() {
     let first = Agent::start("first", &[]);
     let second = Agent::start("second", &["--join", &first.address()]);
     first.until("up", 2);

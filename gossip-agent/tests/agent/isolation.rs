@@ -40,7 +40,7 @@ fn presumed_deaths_are_explained_and_undone() {
 }
 
 #[test]
-fn isolated_agent_says_so_and_forgets_a_live_peer() {
+fn isolated_agent_reports_isolation_and_forgets_a_live_peer() {
     let (survivor, peers) = isolated(&[]);
     let output = gossip(&["members", "--agent"]).arg(survivor.socket()).output().unwrap();
     assert_eq!(String::from_utf8_lossy(&output.stdout).lines().count(), 4);

@@ -160,7 +160,7 @@ fn lagging_subscriber_warns_and_counts() {
 }
 
 #[test]
-fn lagging_reader_of_events_warns_and_counts() {
+fn lagging_event_reader_warns_and_counts() {
     let agent = Agent::start("first", &[]);
     let mut events = agent.follow("GET", "/v1/events", "");
     // These exceed the reader's queue and its socket buffers together.
@@ -229,7 +229,7 @@ fn skewed_clock_is_a_problem_until_its_member_leaves() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn lack_of_files_is_a_problem_until_the_limit_is_raised() {
+fn too_many_open_files_is_a_problem_until_the_limit_is_raised() {
     use rustix::process::{Pid, Resource, Rlimit, getrlimit, prlimit};
 
     let agent = Agent::start("first", &[]);

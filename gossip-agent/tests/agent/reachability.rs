@@ -93,7 +93,7 @@ fn each_agent_is_probed_at_its_own_budget() {
 }
 
 #[test]
-fn lost_datagrams_are_no_missing_link() {
+fn packet_loss_is_not_a_missing_link() {
     let (network, [a, _b, _c]) = Network::start(["a", "b", "c"].map(|it| (it, &[][..])));
     let mut sent = std::collections::HashMap::new();
     network.drop_if(move |datagram| {
@@ -145,7 +145,7 @@ fn library_node_is_probed_and_does_not_probe() {
 }
 
 #[test]
-fn released_agent_gets_answers_and_does_not_probe() {
+fn older_agent_gets_responses_and_does_not_probe() {
     let (runtime, agent) = (Runtime::new().unwrap(), Agent::start("new", &[]));
     let old = library_node(&runtime, "old", &agent);
     agent.until("up", 2);

@@ -37,7 +37,7 @@ fn until_gone(id: Pid) {
 }
 
 #[test]
-fn command_gets_input_and_variables_except_notify_socket() {
+fn command_gets_input_and_env_vars_except_notify_socket() {
     let agent = with_handler("echo $GOSSIP_EVENT $NOTIFY_SOCKET; cat");
     assert_eq!(query(&agent)["payload"]["text"], "query:q\n{}");
 }
@@ -185,7 +185,7 @@ fn watchdog_relays_until_background_process_or_agent_exits() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
-fn finished_runs_watchdog_forwards_sigterm_and_can_be_killed_alone() {
+fn watchdog_of_a_finished_run_forwards_sigterm_and_can_be_killed_alone() {
     let mut agent =
         with_handler("echo $PPID > watchdog; setsid sleep 60 > /dev/null 2>&1 & echo $! > daemon");
     query(&agent);

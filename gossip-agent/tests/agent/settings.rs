@@ -1,4 +1,4 @@
-//! Settings from flags, variables and the file, and their reload.
+//! Settings from flags, environment variables and the file, and their reload.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -41,7 +41,7 @@ fn flags_override_env_vars_which_override_the_file() {
 }
 
 #[test]
-fn empty_variables_count_as_none() {
+fn empty_env_vars_count_as_unset() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "bind = \"file:\"\n");
     let help = String::from_utf8(gossip(&["agent", "--help"]).output().unwrap().stdout).unwrap();
@@ -57,7 +57,7 @@ fn empty_variables_count_as_none() {
 }
 
 #[test]
-fn variables_lose_surrounding_whitespace_and_flags_keep_it() {
+fn env_vars_are_trimmed_and_flags_are_not() {
     let dir = tempfile::tempdir().unwrap();
     let check = |arguments: &[&str]| {
         let mut command = gossip(&["agent", "--check", "--bind", "127.0.0.1:0"]);
@@ -82,7 +82,7 @@ fn variables_lose_surrounding_whitespace_and_flags_keep_it() {
 }
 
 #[test]
-fn cluster_variable_keeps_the_whitespace_that_its_keys_file_has() {
+fn cluster_env_var_keeps_the_whitespace_that_its_keys_file_has() {
     let dir = tempfile::tempdir().unwrap();
     let file = KeysFile::new(dir.path().join("keys"), "orders\r", &Config::lan());
     file.save(&SavedKeys::new(0, Vec::new())).unwrap();
@@ -93,7 +93,7 @@ fn cluster_variable_keeps_the_whitespace_that_its_keys_file_has() {
 }
 
 #[test]
-fn cluster_variable_keeps_the_whitespace_that_its_seeds_have() {
+fn cluster_env_var_keeps_the_whitespace_that_its_seeds_have() {
     let dir = tempfile::tempdir().unwrap();
     let [key, wrong_key] = [0, 1].map(|index| {
         let file = dir.path().join(index.to_string());
@@ -124,7 +124,7 @@ fn cluster_variable_keeps_the_whitespace_that_its_seeds_have() {
 }
 
 #[test]
-fn check_prints_settings_or_their_fault() {
+fn check_prints_settings_or_their_error() {
     let dir = tempfile::tempdir().unwrap();
     let keys = dir.path().join("keys");
     std::fs::write(&keys, format!("\u{feff}{}\n", KEYS[0])).unwrap();
@@ -187,7 +187,7 @@ fn new_datagram_budget_needs_a_restart() {
 }
 
 #[test]
-fn wrong_seat_or_lease_duration_is_refused() {
+fn invalid_seat_or_lease_duration_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     for (setting, variable, value, fault) in [
         ("seat", "GOSSIP_SEAT", "3/3", "such as 0/3"),
@@ -266,7 +266,7 @@ fn data_directory_keeps_id_for_one_agent() {
 }
 
 #[test]
-fn signal_reloads_settings() {
+fn sighup_reloads_settings() {
     let dir = tempfile::tempdir().unwrap();
     let keys = dir.path().join("keys");
     std::fs::write(&keys, KEYS[0]).unwrap();
@@ -301,7 +301,7 @@ fn signal_reloads_settings() {
 }
 
 #[test]
-fn reload_tries_again_what_was_refused() {
+fn reload_retries_refused_settings() {
     let dir = tempfile::tempdir().unwrap();
     let keys = dir.path().join("keys");
     std::fs::write(&keys, KEYS[0]).unwrap();

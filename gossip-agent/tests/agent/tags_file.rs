@@ -129,7 +129,7 @@ fn mount_point_is_written_in_place_for_tags_but_not_for_an_export() {
 }
 
 #[test]
-fn file_of_serf_is_read_however_it_was_saved() {
+fn serf_file_is_read_however_it_was_saved() {
     let serf = include_str!("../stored/tags-of-serf.json");
     let from_windows = format!("\u{feff}{}\r\n", serf.replace('\n', "\r\n"));
     let with_name = serf.replace('{', "{\"name\": \"other\",");

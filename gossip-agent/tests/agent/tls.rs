@@ -19,7 +19,7 @@ fn start_with(pki: &Pki, name: &str, files: [&str; 3], arguments: &[&str]) -> Ag
 }
 
 #[test]
-fn cluster_admits_members_and_refuses_strangers() {
+fn cluster_admits_members_and_refuses_untrusted_certificates() {
     let Some(pki) = Pki::new() else { return };
     pki.member("a", "ca");
     pki.member("b", "ca");
@@ -103,7 +103,7 @@ fn previous_files_stay_in_use_until_key_and_certificate_match() {
 }
 
 #[test]
-fn signal_follows_new_paths_but_not_a_new_name() {
+fn reload_applies_tls_paths_but_not_tls_name() {
     let Some(pki) = Pki::new() else { return };
     let write = |member: &str, name: &str| {
         let [ca, cert, key] = ["ca.pem", &format!("{member}.pem"), &format!("{member}.key")]

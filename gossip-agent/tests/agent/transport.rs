@@ -23,7 +23,7 @@ fn cluster_over_tcp_needs_no_udp() {
 }
 
 #[test]
-fn neighboring_migration_steps_form_a_cluster() {
+fn adjacent_migration_steps_form_a_cluster() {
     let steps: [&[&str]; 4] =
         [&[], &["--tcp", "--udp=send"], &["--tcp", "--udp=receive"], &["--tcp", "--udp=off"]];
     for pair in steps.windows(2) {
@@ -35,7 +35,7 @@ fn neighboring_migration_steps_form_a_cluster() {
 }
 
 #[test]
-fn settings_come_from_flags_variables_and_the_file() {
+fn settings_come_from_flags_env_vars_and_the_file() {
     let dir = tempfile::tempdir().unwrap();
     let file = write_settings(dir.path(), "tcp = true\nudp = \"send\"\nbehind-proxy = true\n");
     let (_, text) = check(&["--config", &file]);

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pauses_double_until_success() {
+    fn backoff_doubles_until_success() {
         let mut backoff = Backoff::new();
         let millis: Vec<_> = (0..9).map(|_| backoff.failed().as_millis()).collect();
         assert_eq!(millis, [1, 2, 4, 8, 16, 32, 64, 100, 100]);

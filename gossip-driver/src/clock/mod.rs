@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn epoch_exceeds_the_one_before() {
+    fn epoch_exceeds_the_previous_one() {
         let wall = epoch(1_000);
         assert_eq!(choose_epoch(wall, None, None), wall);
         assert_eq!(choose_epoch(wall, None, Some(epoch(10))), wall);

@@ -173,10 +173,10 @@ impl Admission {
         }
         let mut closed = Vec::new();
         while self.buffered() > self.budget {
-            // A member's one large frame can exceed what each of many strangers holds.
-            let of_strangers = |it: &Connection| if it.is_trusted { 0 } else { it.buffered };
-            let stranger = self.evict(of_strangers, Closed::OverBudget);
-            closed.extend(stranger.or_else(|| self.evict(|it| it.buffered, Closed::OverBudget)));
+            // A member's one large frame can exceed what each of many untrusted connections holds.
+            let untrusted_bytes = |it: &Connection| if it.is_trusted { 0 } else { it.buffered };
+            let untrusted = self.evict(untrusted_bytes, Closed::OverBudget);
+            closed.extend(untrusted.or_else(|| self.evict(|it| it.buffered, Closed::OverBudget)));
         }
         closed
     }

@@ -179,7 +179,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(32))]
 
         #[test]
-        fn frame_arrives_in_any_steps(
+        fn frame_is_reassembled_from_reads_of_any_size(
             frame in prop::collection::vec(any::<u8>(), 0..3 * STEP),
             written in 1..2 * STEP,
             read_step in 1..2 * STEP,
@@ -197,13 +197,13 @@ mod tests {
     }
 
     #[test]
-    fn frame_follows_its_length() {
+    fn frame_follows_its_length_prefix() {
         assert_eq!(Outgoing::new(b"frame".to_vec()).rest(), b"\0\0\0\x05frame");
         assert_eq!(Outgoing::new(Vec::new()).rest(), REFUSAL);
     }
 
     #[test]
-    fn bad_stream_is_an_error() {
+    fn oversized_or_truncated_frame_is_an_error() {
         let kind = |stream: &[u8]| read(stream, 5, STEP).unwrap_err().kind();
         assert_eq!(kind(b"\0\0\0\x06frames"), io::ErrorKind::InvalidData);
         assert_eq!(kind(&[0xff; 9]), io::ErrorKind::InvalidData);

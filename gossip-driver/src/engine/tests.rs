@@ -242,7 +242,7 @@ fn stamped(node: &Prepared, key: &str) -> u64 {
 }
 
 #[test]
-fn stamps_follow_a_wall_clock_that_was_set() {
+fn timestamps_follow_a_wall_clock_step() {
     let nodes = [start("127.0.0.2:7946", |builder| builder)];
     let node = &nodes[0].1;
     let clock = &node.guard.engine().link.clock;
@@ -292,7 +292,7 @@ fn running_node_writes_its_shared_keys() {
 const NAME: &str = "seed\0.invalid:1";
 
 #[test]
-fn node_settles_after_resolution_of_seeds() {
+fn node_converges_after_its_seeds_resolve() {
     let nodes = [start(SEED, |builder| builder), start("127.0.0.2:7946", |b| b.seeds([NAME]))];
     let (_, node) = &nodes[1];
     assert!(!node.handle.is_settled(), "the name is being resolved");
@@ -316,7 +316,7 @@ fn unresolved_name_counts_as_silent_seed() {
 }
 
 #[test]
-fn stopped_node_is_not_settled() {
+fn stopped_node_is_not_converged() {
     let (_, Prepared { handle, guard, .. }) = start("127.0.0.2:7946", |builder| builder);
     assert!(handle.is_settled(), "it is alone");
     drop(guard);
@@ -380,7 +380,7 @@ fn closure_may_read_any_node() {
 
 #[test]
 #[should_panic(expected = "must not modify its own node")]
-fn closure_that_commands_its_node_panics() {
+fn closure_that_modifies_its_node_panics() {
     let (_, Prepared { handle, .. }) = start("127.0.0.2:7946", |builder| builder);
     let inner = handle.clone();
     handle.until(move |_| inner.set_tag("zone", "a").is_ok()).wait();
@@ -405,7 +405,7 @@ fn closures_of_two_nodes_never_wait_for_each_other() {
 }
 
 #[test]
-fn log_may_command_the_node() {
+fn log_subscriber_may_modify_the_node() {
     let (_, Prepared { handle, guard: _guard, .. }) = start("127.0.0.2:7946", |builder| builder);
     let node = handle.clone();
     let log = Listener(tracing::Level::DEBUG, move |_: &tracing::Event<'_>| {

@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_forms_with_one_meaning_pass() {
+    fn names_and_unambiguous_numbers_pass() {
         let short = ["0", "0:7946", "0.0", "0.0.0", "127.1", "10.1:7946", "127.000.000.001"];
         let whole = ["10.0.0.1", "10.0.0.1:010", "2130706433", "0x7f000001", "0300.0250.0.1"];
         let names = ["web.1", "123456789012", "1.2.3.4.5", "2024.1", "10.0.0.010.example.org", ""];

@@ -17,7 +17,7 @@ fn fits(fence: &Fence<str>, ticket: Ticket) -> bool {
 }
 
 #[test]
-fn ticket_fits_until_its_key_is_invalidated() {
+fn ticket_is_valid_until_its_key_is_invalidated() {
     let fence = Fence::new();
     let (first, second) = (fence.begin("a"), fence.begin("a"));
     assert!(fits(&fence, first));
@@ -94,7 +94,7 @@ fn invalidation_waits_for_a_running_fill() {
 }
 
 #[test]
-fn ticket_fits_no_other_fence() {
+fn ticket_is_invalid_for_another_fence() {
     let (fence, other) = (Fence::<str>::new(), Fence::<str>::new());
     assert!(!fits(&fence, other.begin("a")));
 }
@@ -127,7 +127,7 @@ fn invalidation_within_a_fill_panics() {
 }
 
 #[test]
-fn threads_leave_nothing_old_in_the_cache() {
+fn concurrent_threads_leave_no_stale_entry() {
     const KEYS: usize = 3;
     const READERS: usize = 3;
     const WRITERS: usize = 2;

@@ -430,7 +430,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_cluster_name_costs_no_keys() {
+    fn wrong_cluster_name_loses_no_keys() {
         let folder = tempfile::tempdir().unwrap();
         let clock = paused::clock();
         write(folder.path(), &clock, 0);

@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn folder_without_sync_is_fine() {
+    fn directory_that_cannot_be_synced_is_accepted() {
         let refused = File::open("/proc").unwrap().sync_all().unwrap_err();
         assert_eq!(refused.kind(), io::ErrorKind::InvalidInput);
         sync_folder(Path::new("/proc/file")).unwrap();

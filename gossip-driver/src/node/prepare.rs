@@ -392,7 +392,7 @@ mod tests {
     }
 
     #[test]
-    fn advertised_address_is_of_the_family_of_the_socket() {
+    fn advertised_address_matches_the_socket_family() {
         let addresses = ["[::1]:1", "[fd00::1]:1", "127.0.1.1:1", "10.0.0.1:1"];
         let addresses = addresses.map(|text| text.parse().unwrap());
         for (bound, best) in [
@@ -409,7 +409,7 @@ mod tests {
     }
 
     #[test]
-    fn host_name_of_loopback_is_not_advertised() {
+    fn host_name_that_resolves_to_loopback_is_not_advertised() {
         let builder = Builder::new("0.0.0.0:0", |options| options).advertise("localhost");
         let prepared = builder.start().prepare().wait().unwrap();
         let default_route =

@@ -31,7 +31,7 @@ impl Gossip {
     /// wait for the members in its snapshot once an established member has admitted it.
     ///
     /// Only an established member, which has the cluster's keys, can confirm them. If the seed has not reached one yet,
-    /// the node waits for at most `JoinConfig::timeout`, because the seed's own seeds may be gone for good. Nodes that
+    /// the node waits for at most `JoinConfig::timeout`, because the seed's own seeds may never return. Nodes that
     /// list each other as seeds form a cluster without this delay. Once an established member is known, the node waits
     /// for its keys or those of another, even if it dies, until it is [forgotten](Self::forget).
     ///

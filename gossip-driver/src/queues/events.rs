@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn update_takes_one_line_per_item() {
+    fn update_is_displayed_with_one_line_per_item() {
         let id = NodeId::from_u128(7);
         let local = Local::new(id, Epoch::default(), "10.0.0.1:7946".parse().unwrap());
         let local = local.tags([("zone", "a\n")]);
@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn payload_needs_room_with_each_subscriber_that_reads() {
+    fn payload_needs_room_with_each_active_subscriber() {
         let at = Instant::from_micros;
         let mut subscribers = Subscribers::default();
         assert!(!subscribers.reserve(1, at(0)), "nobody has subscribed");

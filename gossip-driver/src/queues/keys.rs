@@ -357,7 +357,7 @@ mod tests {
     }
 
     #[test]
-    fn voided_owner_loses_each_key() {
+    fn voided_owner_removes_each_of_its_keys() {
         let mut watched = Watched::new(&["a/shared"]);
         watched.set(Scope::Own, "a/own", b"1");
         assert_eq!(watched.drain().len(), 3);
@@ -388,7 +388,7 @@ mod tests {
                     assert!(before.is_none_or(|before| before.0 <= version), "it went back");
                 }
                 KeyChange::Removed { key, .. } => {
-                    assert!(view.remove(&key).is_some(), "it was not told");
+                    assert!(view.remove(&key).is_some(), "the key was never reported as set");
                 }
                 KeyChange::Ready => {}
             };
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn change_takes_one_line() {
+    fn change_is_displayed_on_one_line() {
         let (owner, key) = (Some(NodeId::from_u128(7 << 96)), b"service/web".to_vec());
         let value = b"10.0.0.1:80".to_vec();
         let value = KeyValue { owner, key: key.clone(), value, version: 1, owner_status: None };
@@ -431,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn entry_is_debugged_as_byte_strings() {
+    fn debug_shows_byte_strings() {
         let (key, value) = (b"mode".to_vec(), b"on\xff".to_vec());
         let entry = KeyValue { owner: None, key, value, version: 1, owner_status: None };
         assert!(format!("{entry:?}").contains(r#"key: b"mode", value: b"on\xff","#));

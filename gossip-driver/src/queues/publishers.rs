@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn withdrawn_message_leaves_no_trace() {
+    fn cancelled_message_is_removed_completely() {
         let mut waiters = Waiters::default();
         let tickets =
             [waiters.enqueue("a", "a1"), waiters.enqueue("a", "a2"), waiters.enqueue("b", "b1")];

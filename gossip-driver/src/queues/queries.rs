@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn slow_reader_learns_missed_answers() {
+    fn slow_reader_learns_which_responses_it_missed() {
         let (query, _) = ids();
         let mut queues = QueryQueues::default();
         queues.open(query);

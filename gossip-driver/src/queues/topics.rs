@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn message_finds_room_in_empty_queue() {
+    fn empty_queue_accepts_a_message_of_any_size() {
         let mut subscribers = TopicSubscribers::default();
         let key = subscribers.add(DEPLOY, 0);
         for sequence in 1..=3 {
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn last_subscriber_of_a_topic_is_known() {
+    fn unsubscribe_reports_the_last_subscriber() {
         let mut subscribers = TopicSubscribers::default();
         let keys = [DEPLOY, DEPLOY, "cache"].map(|topic| subscribers.add(topic, 1));
         assert_eq!(keys.map(|key| subscribers.unsubscribe(key)), [false, true, true]);

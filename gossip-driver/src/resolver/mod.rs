@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn port_may_be_left_out() {
+    fn port_is_optional() {
         for (text, whole) in [
             ("10.0.0.1:1", "10.0.0.1:1"),
             ("10.0.0.1", "10.0.0.1:7946"),
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_port_is_refused() {
+    fn invalid_port_is_refused() {
         let wrong =
             ["", "no port", "fd00::1:7946", ":1", "a:", "a:http", "a:65536", "http://10.0.0.1:1"];
         let is_named = |result, text| matches!(result, Err(Error::NoPort { name }) if name == text);

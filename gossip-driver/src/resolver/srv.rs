@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn error_tells_whether_the_service_or_the_server_is_missing() {
+    fn error_distinguishes_a_missing_service_from_a_missing_server() {
         let missing = learned(vec![server(Rcode::NXDOMAIN, &[])]).unwrap_err();
         assert_eq!(missing.kind(), io::ErrorKind::NotFound);
     }

@@ -242,7 +242,7 @@ mod tests {
     }
 
     #[test]
-    fn outcomes_come_together_in_order() {
+    fn outcomes_are_returned_together_in_order() {
         let (mut joins, ticket) = joins(&["a:1", "b:1"]);
         joins.failed(SeedSlot { ticket, index: 1 }, unresolved("no such name"));
         assert!(joins.take(ticket).is_none(), "a is still missing");
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn answer_of_one_host_ends_the_wait_for_the_others() {
+    fn response_from_one_host_ends_the_wait_for_the_rest() {
         let (mut joins, slot) = service(&[Ok(1), Err(JoinError::NoAnswer), Ok(2)]);
         assert!(!joins.is_resolving());
         let outcomes = joins.take(slot.ticket).unwrap();

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn name_is_own_unless_it_lists_another_host() {
+    fn name_is_this_node_unless_it_lists_another_host() {
         let is_own = |seed: &[&str]| {
             let seed: Vec<_> = seed.iter().map(|text| text.parse().unwrap()).collect();
             OwnSeeds::new(NodeId::from_u128(1)).is_own(&seed, "127.0.0.1:1".parse().unwrap())

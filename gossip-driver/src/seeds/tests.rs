@@ -111,7 +111,7 @@ fn early_addresses_count_before_the_resolution_ends() {
 }
 
 #[test]
-fn replaced_seeds_keep_what_is_known() {
+fn replacing_seeds_keeps_resolved_addresses() {
     let (mut seeds, node) = (seeds(&["10.0.0.2:1", "a:1", "b:1"]), node());
     seeds.take_names(Instant::ORIGIN, &node);
     found(&mut seeds, &node, "a:1", &["10.0.0.3:1"]);
@@ -128,7 +128,7 @@ fn replaced_seeds_keep_what_is_known() {
 }
 
 #[test]
-fn replacement_delays_no_name() {
+fn replacing_seeds_delays_no_lookup() {
     let (mut seeds, node) = (seeds(&["10.0.0.2:1", "a:1"]), node());
     assert_eq!(seeds.take_names(Instant::ORIGIN, &node), ["a:1"]);
     assert_eq!(seeds.replace(Instant::ORIGIN, vec!["a:1".to_owned()]), []);
@@ -140,7 +140,7 @@ fn replacement_delays_no_name() {
 }
 
 #[test]
-fn own_address_is_no_sign_of_life() {
+fn own_address_does_not_count_as_a_live_member() {
     let (mut seeds, node) = (seeds(&["all:1"]), node());
     let times = intervals(&mut seeds, &node, 3, "all:1", &["10.0.0.1:1"]);
     assert_eq!(times, [0, 1, 2]);
@@ -149,7 +149,7 @@ fn own_address_is_no_sign_of_life() {
 }
 
 #[test]
-fn name_of_live_member_is_resolved_seldom() {
+fn name_of_live_member_is_rarely_resolved() {
     let (mut seeds, mut node) = (seeds(&["all:1"]), node());
     meet(&mut node, "10.0.0.2:2");
     let shown = ["10.0.0.1:1", "10.0.0.2:2"];

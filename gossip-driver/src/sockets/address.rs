@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn address_of_one_host_is_advertisable() {
+    fn unicast_address_is_advertisable() {
         for (text, canonical) in [
             ("10.0.0.1:1", "10.0.0.1:1"),
             ("127.0.0.1:65535", "127.0.0.1:65535"),
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn address_of_no_single_host_is_refused() {
+    fn address_that_names_no_single_host_is_refused() {
         let refused: [(&str, MakeError); 10] = [
             ("0.0.0.0:1", AddressError::Unspecified),
             ("[::]:1", AddressError::Unspecified),
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn address_that_reaches_most_others_is_chosen() {
+    fn address_that_reaches_most_peers_is_chosen() {
         let [docker, lan, wan] = ["172.17.0.1:1", "10.1.0.1:1", "10.2.0.1:1"].map(address);
         assert_eq!(most_common_source(docker, &[]), None);
         assert_eq!(most_common_source(docker, &[docker, lan]), None);
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn source_is_in_the_family_of_the_socket() {
+    fn source_matches_the_socket_family() {
         let [four, six] =
             ["0.0.0.0:7", "[::]:7"].map(|bound| LocalAddress::new(address(bound), false));
         assert_eq!(four.source(address("127.0.0.1:9")), Some(address("127.0.0.1:7")));
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn loopback_is_no_route_to_others() {
+    fn loopback_peers_do_not_change_the_advertised_address() {
         let own = LocalAddress::new(address("0.0.0.0:7"), false);
         let local = || [address("127.0.0.2:9")].into_iter();
         assert_eq!(own.better_address(address("10.0.0.1:7"), true, local()), None);

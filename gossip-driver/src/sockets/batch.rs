@@ -144,7 +144,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn segments_end_with_their_receiver_or_size() {
+    fn segments_split_when_receiver_or_size_changes() {
         let datagrams = [(1, 9), (1, 9), (1, 5), (1, 5), (1, 9), (2, 9), (2, 9)];
         let batch = batch(&datagrams.map(|(to, len)| (port(to), len)));
         assert_eq!(batch.segments(64).map(|group| group.count).collect::<Vec<_>>(), [3, 1, 1, 2]);

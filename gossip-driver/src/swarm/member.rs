@@ -134,7 +134,7 @@ mod tests {
     use crate::testing::paused;
 
     #[test]
-    fn log_keeps_its_order_when_it_commands_the_member() {
+    fn log_keeps_its_order_when_a_subscriber_modifies_the_member() {
         const SEEDS: [&str; 3] = ["first:1", "second:1", "third:1"];
         let clock = paused::clock();
         let link = Link::new(NodeId::from_u128(1), ([127, 0, 0, 1], 1).into(), clock);

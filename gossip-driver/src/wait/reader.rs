@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn streams_yield_questions_and_answers() {
+    fn streams_yield_queries_and_responses() {
         let prepared = prepare();
         let mut questions = prepared.handle.questions("disk?");
         assert!(next(&mut questions).is_pending());

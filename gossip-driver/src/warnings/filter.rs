@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn refused_connection_is_warned_of_once_and_scanners_hide_no_member() {
+    fn refused_connection_warns_once_and_scanners_hide_no_member() {
         let mut filter = WarningFilter::default();
         let mut warns = |side, host, port, reason: &str| {
             let peer = SocketAddr::from(([10, 0, 0, host], port));

@@ -111,7 +111,7 @@ pub enum Warning {
     /// The node has dropped application data, which it counts in its [metrics](crate::metrics).
     ///
     /// The warning is logged at most once per minute and reason. It is not sent to [`Events`](crate::Events), because
-    /// whoever misses the data is already told, by a gap, a lag or a failed query.
+    /// the reader that misses the data already sees a gap, a lag or a failed query.
     Dropped(DropReason),
 }
 

@@ -48,7 +48,7 @@ fn write_until_killed(path: &Path) {
 }
 
 #[test]
-fn killed_writer_leaves_whole_keys_file() {
+fn killed_writer_leaves_an_intact_keys_file() {
     if let Some(path) = env::var_os(FILE) {
         return write_until_killed(path.as_ref());
     }
@@ -57,7 +57,7 @@ fn killed_writer_leaves_whole_keys_file() {
     let home = start(1, &folder.path().join("home"));
     start(2, &path).shutdown().wait_timeout(TIMEOUT).unwrap();
     for kill in 0..KILLS {
-        let mut writer = start_writer("keys_file::killed_writer_leaves_whole_keys_file", &path);
+        let mut writer = start_writer("keys_file::killed_writer_leaves_an_intact_keys_file", &path);
         home.keys().set(Scope::Shared, MISSED, kill.to_le_bytes()).unwrap();
         // Each round kills the process at another moment of its writing.
         thread::sleep(Duration::from_micros(3_000 + kill * 97 % 5_000));

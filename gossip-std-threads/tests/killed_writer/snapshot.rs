@@ -24,7 +24,7 @@ fn write_until_killed(file: &Path) {
 }
 
 #[test]
-fn killed_writer_leaves_whole_snapshot() {
+fn killed_writer_leaves_an_intact_snapshot() {
     if let Some(file) = env::var_os(FILE) {
         return write_until_killed(file.as_ref());
     }
@@ -40,7 +40,7 @@ fn killed_writer_leaves_whole_snapshot() {
     Snapshot::new(id, epoch, vec![home.local_addr()]).save(&file).unwrap();
 
     for kill in 0..KILLS {
-        let mut writer = start_writer("snapshot::killed_writer_leaves_whole_snapshot", &file);
+        let mut writer = start_writer("snapshot::killed_writer_leaves_an_intact_snapshot", &file);
         // Each round kills the process at another moment of its writing.
         thread::sleep(Duration::from_micros(kill * 97 % 2_000));
         writer.kill().unwrap();

@@ -215,7 +215,7 @@ impl Network {
 
     /// Silently drops all further bytes of the open connections, as a NAT or firewall does that has lost its state.
     ///
-    /// Neither end is told. New connections and datagrams are unaffected.
+    /// Neither end is notified. New connections and datagrams are unaffected.
     pub fn forget_connections(&self) {
         self.switch.lock().times_forgotten += 1;
     }

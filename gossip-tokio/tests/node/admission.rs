@@ -18,7 +18,7 @@ const MEMBER_REQUEST_LIMIT: Duration = Duration::from_secs(2);
 const TIME_LIMIT: Duration = Duration::from_secs(60);
 
 #[tokio::test(start_paused = true)]
-async fn silent_connections_keep_no_member_out() {
+async fn silent_connections_do_not_block_members() {
     for (is_member, count) in [(false, 300), (false, 600), (true, 600)] {
         let net = Net::new();
         let nodes = net.cluster(2).await;

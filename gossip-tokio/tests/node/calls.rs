@@ -48,7 +48,7 @@ async fn concurrent_calls_all_complete_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_answers_wait_for_room() {
+async fn large_responses_wait_for_capacity() {
     let net = Net::new();
     let nodes = net.cluster_with(2, probeless_config()).await;
     let mut questions = nodes[1].questions("get");

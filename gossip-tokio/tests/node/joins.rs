@@ -102,7 +102,7 @@ async fn leaving_node_begins_no_join() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn other_cluster_is_told_apart() {
+async fn seed_of_another_cluster_is_reported() {
     let net = Net::new();
     let [log_here, log_there] = [own_id(), own_id()].map(|id| (id, Log::of(id)));
     let here = net.node(1).id(log_here.0).cluster("here").start().await.unwrap();
@@ -128,8 +128,8 @@ async fn other_cluster_is_told_apart() {
     assert_eq!(warning(&mut events_here).await, expected);
     log_here.1.has_once(Level::WARN, "it belongs to another cluster");
     let seeds = vec![(here.local_addr(), JoinError::OtherCluster)];
-    let told = [warning(&mut events_there).await, warning(&mut events_there).await];
-    assert!(told.contains(&Warning::NoSeed { seeds }), "{told:?}");
+    let warnings = [warning(&mut events_there).await, warning(&mut events_there).await];
+    assert!(warnings.contains(&Warning::NoSeed { seeds }), "{warnings:?}");
     log_there
         .1
         .has_once(Level::WARN, "cluster name, encryption key or protocol version does not match");

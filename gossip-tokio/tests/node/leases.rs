@@ -76,7 +76,7 @@ async fn leaving_node_waits_for_its_holder() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn seat_with_files_grants_its_own_node() {
+async fn single_voter_with_files_grants_its_own_lease() {
     let net = Net::new();
     let folder = tempfile::tempdir().unwrap();
     let node =
@@ -106,7 +106,7 @@ async fn minority_of_seats_holds_no_lease() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn wrong_seat_or_lease_name_is_refused() {
+async fn invalid_seat_or_lease_name_is_refused() {
     let net = Net::new();
     let started = net.node(1).seat(3, 3).start().await;
     assert!(matches!(started, Err(Error::Lease(LeaseError::Seat))));

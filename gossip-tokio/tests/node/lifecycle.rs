@@ -7,7 +7,7 @@ use crate::net::{Net, base_config, epoch, id};
 use crate::wait::{done, event, joins, sees, until};
 
 #[tokio::test(start_paused = true)]
-async fn crash_is_noticed() {
+async fn crash_is_detected() {
     let net = Net::new();
     let nodes = net.cluster_with(3, Config::local()).await;
     let mut events = nodes[0].events();
@@ -106,7 +106,7 @@ async fn stopped_node_owns_nothing() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn restart_begins_new_life() {
+async fn restart_begins_new_generation() {
     let net = Net::new();
     let nodes = net.cluster(3).await;
     done(nodes[1].shutdown()).await;
@@ -127,7 +127,7 @@ async fn restart_begins_new_life() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn name_is_a_tag_beside_the_others() {
+async fn name_is_stored_with_the_other_tags() {
     let net = Net::new();
     let node = net.node(1).name("web-1").tags([("zone", "a")]).start().await.unwrap().local();
     assert_eq!((node.name(), node.tag("zone")), (Some("web-1"), Some("a")));

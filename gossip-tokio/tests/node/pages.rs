@@ -46,7 +46,7 @@ async fn join_forged_members(node: &Gossip, count: u32, net: &Net, config: &Conf
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_state_comes_in_pages() {
+async fn large_member_list_is_transferred_in_pages() {
     let net = Net::new();
     let mut config = probeless_config();
     config.requests.timeout = TIMEOUT;

@@ -11,7 +11,7 @@ use crate::net::Net;
 use crate::wait::{TIMEOUT, done, sees};
 
 #[tokio::test(start_paused = true)]
-async fn ready_has_all_keys_beside_busy_writers() {
+async fn ready_node_has_all_keys_despite_busy_writers() {
     let net = Net::new();
     let mut nodes = net.cluster(3).await;
     for number in 0..500 {

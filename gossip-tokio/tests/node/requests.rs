@@ -94,7 +94,7 @@ async fn reliable_send_waits_for_a_slow_reader() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn withdrawn_send_is_not_retried() {
+async fn cancelled_send_is_not_retried() {
     let net = Net::new();
     let nodes = net.cluster_with(2, probeless_config()).await;
     drop(nodes[0].send_reliable(id(2), "withdrawn", TIMEOUT));

@@ -74,7 +74,7 @@ async fn dead_members_meet_again_through_snapshot() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn loser_of_conflict_keeps_snapshot() {
+async fn loser_of_an_id_conflict_leaves_the_snapshot_unchanged() {
     let net = Net::new();
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("snapshot");

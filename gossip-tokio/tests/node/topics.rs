@@ -45,7 +45,7 @@ async fn busy_publisher_waits() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_subscriber_learns_its_lag() {
+async fn slow_subscriber_gets_a_lag_update() {
     let net = Net::new();
     let nodes = net.cluster_with(2, probeless_config()).await;
     let mut slow = nodes[0].events_with_capacity(3);
@@ -91,7 +91,7 @@ async fn skip(subscription: &mut Subscription, count: u64) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_topic_subscriber_learns_gaps() {
+async fn slow_topic_subscriber_gets_gaps() {
     let net = Net::new();
     let nodes = net.cluster(3).await;
     let topic = nodes[2].topic("deploy");

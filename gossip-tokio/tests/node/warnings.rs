@@ -12,7 +12,7 @@ use crate::net::{Net, base_config, own_id};
 use crate::wait::{done, joins, warning};
 
 #[tokio::test(start_paused = true)]
-async fn absent_seed_is_warned_of_once() {
+async fn absent_seed_warns_once() {
     let net = Net::new();
     let id = own_id();
     let log = Log::of(id);
@@ -39,7 +39,7 @@ async fn absent_seed_is_warned_of_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unwritable_keys_file_is_warned_of_once() {
+async fn unwritable_keys_file_warns_once() {
     let net = Net::new();
     let id = own_id();
     let log = Log::of(id);
@@ -49,8 +49,11 @@ async fn unwritable_keys_file_is_warned_of_once() {
     let mut events = node.events();
     folder.close().unwrap();
     node.keys().set(Scope::Shared, "limits/web", "100").unwrap();
-    let told = warning(&mut events).await;
-    assert!(matches!(&told, Warning::FileNotWritten { path, .. } if *path == file), "{told:?}");
+    let reported = warning(&mut events).await;
+    assert!(
+        matches!(&reported, Warning::FileNotWritten { path, .. } if *path == file),
+        "{reported:?}"
+    );
     assert!(node.keys().file_error().is_some());
     // The last write fails for the same reason.
     done(node.shutdown()).await;
@@ -59,7 +62,7 @@ async fn unwritable_keys_file_is_warned_of_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn damaged_file_is_warned_of_once() {
+async fn damaged_file_warns_once() {
     let net = Net::new();
     let id = own_id();
     let log = Log::of(id);

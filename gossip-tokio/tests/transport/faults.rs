@@ -110,7 +110,7 @@ async fn cluster_forms_although_a_dial_outlasts_the_queue() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_that_cannot_be_dialed_is_told_so() {
+async fn node_that_cannot_be_dialed_warns() {
     let network = Network::new(1);
     let _seed = Custom::proxied().node(&network, 1).start().await.unwrap();
     let node = Custom::proxied().node(&network, 2).advertise(address(9)).start().await.unwrap();

@@ -66,7 +66,7 @@ async fn loss_drops_its_share_of_datagrams() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn cut_drops_datagrams_for_good() {
+async fn cut_drops_datagrams_permanently() {
     let network = Network::new(1);
     let nodes = udp_cluster(&network, 2).await;
     network.cut(address(1), address(2));
@@ -124,7 +124,7 @@ async fn connections_share_the_link_of_a_site_and_only_when_they_cross_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn connection_repairs_loss_and_slows_down() {
+async fn connection_retransmits_lost_packets_and_slows_down() {
     let network = Network::new(1);
     network.set_latency(10 * MS);
     network.set_jitter(2 * MS);
@@ -135,7 +135,7 @@ async fn connection_repairs_loss_and_slows_down() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lost_handshake_is_repeated_after_a_second() {
+async fn lost_handshake_is_retransmitted_after_a_second() {
     let network = Network::new(1);
     network.set_loss(1.0);
     let begin = Instant::now();

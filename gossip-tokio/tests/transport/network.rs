@@ -36,7 +36,7 @@ async fn links(network: &Network) -> Vec<(u8, u8)> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn faults_add_up_and_the_latest_call_wins() {
+async fn faults_accumulate_and_the_latest_call_wins() {
     let network = Network::new(1);
     network.cut(address(2), address(1));
     assert_eq!(links(&network).await, [(1, 3), (2, 3)]);

@@ -14,7 +14,7 @@ pub(crate) async fn error(builder: Builder) -> TransportError {
 }
 
 #[tokio::test]
-async fn contradicting_options_are_refused() {
+async fn conflicting_options_are_refused() {
     let port = || Network::new(1).listen(address(1)).unwrap();
     let bound = || bind("127.0.0.1:0");
     let unbound = || unbound(address(1));

@@ -162,14 +162,14 @@ async fn slow_handler_with_spare_capacity_recovers_at_once_after_a_pause() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn sends_on_a_long_path_recover_soon_after_a_pause() {
+async fn sends_at_high_rtt_recover_soon_after_a_pause() {
     let load = Load { response: None, rtt: 350 * MS, pause: Some(2_300 * MS), ..CALLS };
     let time = load.recovery_time(26).await;
     assert!(time <= 2 * TIMEOUT, "{time:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn new_connections_on_a_long_path_are_no_overload() {
+async fn new_connections_at_high_rtt_do_not_count_as_overload() {
     // The window allows 45 per second, but the first round waits for handshakes.
     let outcomes = Load { response: None, rtt: 350 * MS, ..CALLS }.offer(35, 8).await;
     let last_failure = outcomes.iter().rposition(Option::is_none);
@@ -185,7 +185,7 @@ async fn responses_that_waited_for_a_dial_do_not_close_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn large_responses_on_a_long_path_recover_soon_after_a_pause() {
+async fn large_responses_at_high_rtt_recover_soon_after_a_pause() {
     for (rtt, work, rate) in [(200, 575, 30), (350, 290, 15)] {
         let far = Load { rtt: rtt * MS, work: work * MS, response: Some(2_000), ..CALLS };
         let time = Load { pause: Some(3_000 * MS), ..far }.recovery_time(rate).await;
@@ -219,7 +219,7 @@ async fn handlers_that_hang_do_not_make_waiting_calls_look_late() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn packet_loss_on_a_long_path_is_no_overload() {
+async fn packet_loss_at_high_rtt_does_not_count_as_overload() {
     let (_network, nodes) = Load { rtt: 250 * MS, neighbors: 30, ..CALLS }.start().await;
     assert_eq!(nodes[0].rtt(&nodes[0].id(), &nodes[1].id()), None, "the callee is not monitored");
     for (neighbors, loss, rate, least) in [(0, 0.1, 10, 75), (5, 0.05, 20, 85), (30, 0.05, 20, 85)]
@@ -233,7 +233,7 @@ async fn packet_loss_on_a_long_path_is_no_overload() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_slow_job_of_a_serial_handler_is_no_overload() {
+async fn one_slow_job_of_a_serial_handler_does_not_count_as_overload() {
     let load = Load { work: 20 * MS, outlier: Some((200, 600 * MS)), is_serial: true, ..CALLS };
     assert!(load.offer(40, 12).await.iter().all(Option::is_some));
 }
@@ -269,14 +269,14 @@ async fn callers_that_share_a_link_keep_its_goodput() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn limits_on_open_operations_cost_only_the_excess() {
+async fn limits_on_open_operations_shed_only_the_excess_load() {
     Load { work: 300 * MS, ..CALLS }.assert_keeps(315, 3).await;
     Load { len: 2_000, rtt: 80 * MS, ..CALLS }.assert_keeps(195, 2).await;
     Load { response: None, rtt: 80 * MS, ..CALLS }.assert_keeps(195, 2).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_that_need_most_of_their_timeout_cost_only_the_excess() {
+async fn calls_that_need_most_of_their_timeout_shed_only_the_excess_load() {
     let slow = Load { work: 700 * MS, ..CALLS };
     let cached = Load { outlier: Some((2, MS)), ..slow };
     let far = Load { rtt: 700 * MS, ..CALLS };
@@ -290,7 +290,7 @@ async fn calls_that_need_most_of_their_timeout_cost_only_the_excess() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn serial_handler_costs_only_the_excess() {
+async fn serial_handler_sheds_only_the_excess_load() {
     Load { work: 49 * MS, is_serial: true, ..CALLS }.assert_keeps(20, 5).await;
     let slight = Load { work: 100 * MS, rtt: 80 * MS, is_serial: true, ..CALLS };
     assert!(slight.goodput(11, 100).await >= 9);
@@ -300,7 +300,7 @@ async fn serial_handler_costs_only_the_excess() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn slow_link_costs_only_the_excess() {
+async fn slow_link_sheds_only_the_excess_load() {
     let slow = Load { mbit: Some(2.0), ..CALLS };
     Load { len: 23_000, ..slow }.assert_keeps(10, 20).await;
     Load { response: Some(23_000), ..slow }.assert_keeps(10, 20).await;
@@ -397,7 +397,7 @@ async fn calls_and_sends_share_the_requests_to_a_member() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_queue_without_excess_fails_nothing() {
+async fn long_queue_without_excess_load_fails_nothing() {
     let serial = Load { work: 49 * MS, is_serial: true, ..CALLS };
     let sends = Load { response: None, rtt: 50 * MS, ..CALLS };
     for (load, workers) in [(serial, 18), (Load { work: 49 * MS, ..CALLS }, 600), (sends, 200)] {

@@ -132,7 +132,7 @@ fn assert_same(seed: u64, one: &str, other: &str) {
 }
 
 #[test]
-fn equal_seeds_repeat_and_others_differ() {
+fn equal_rng_seeds_repeat_a_run_and_others_differ() {
     let mut timings = Vec::new();
     for seed in 0..2 {
         let trace = run(seed);

@@ -38,7 +38,7 @@ async fn third_party() -> Option<(TcpListener, SocketAddr)> {
 }
 
 #[tokio::test]
-async fn false_hello_is_refused_before_its_datagrams() {
+async fn spoofed_hello_is_refused_before_its_datagrams() {
     let Some((_listener, claimed)) = third_party().await else { return };
     let node = start(Tcp::new(), KeyRing::default()).await;
     let mut events = node.events();
@@ -51,7 +51,7 @@ async fn false_hello_is_refused_before_its_datagrams() {
 }
 
 #[tokio::test]
-async fn hello_is_believed_behind_a_proxy_or_with_encryption() {
+async fn hello_is_trusted_behind_a_proxy_or_with_encryption() {
     let encrypted = KeyRing::from(SealKey::new(Suite::default(), [7; 32]));
     for (tcp, keys) in [(Tcp::new().behind_proxy(), KeyRing::default()), (Tcp::new(), encrypted)] {
         let Some((listener, claimed)) = third_party().await else { return };
@@ -67,7 +67,7 @@ async fn hello_is_believed_behind_a_proxy_or_with_encryption() {
 }
 
 #[tokio::test]
-async fn stream_of_a_later_version_is_warned_of() {
+async fn stream_of_a_later_version_causes_a_warning() {
     let node = start(Tcp::new(), KeyRing::default()).await;
     let mut events = node.events();
     let mut stream = TcpStream::connect(node.local_addr()).await.unwrap();

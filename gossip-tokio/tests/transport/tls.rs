@@ -77,7 +77,7 @@ async fn server_that_asks_for_no_certificate_accepts_nobody() {
 }
 
 #[tokio::test]
-async fn peers_with_and_without_tls_are_told_apart() {
+async fn tls_mismatch_between_peers_is_reported() {
     let authority = Authority::new("orders");
     let tls = || bind().over(valid(&authority));
     let tcp = || bind().over(Tcp::new());
@@ -111,7 +111,7 @@ async fn reload_takes_effect_in_a_running_node() {
 }
 
 #[tokio::test]
-async fn silent_connections_keep_no_handshake_out() {
+async fn silent_connections_do_not_block_handshakes() {
     let authority = Authority::new("orders");
     let first = bind().over(valid(&authority)).start().await.unwrap();
     let _inbox = first.events();

@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn each_of_many_members_returns_after_its_own_departure() {
+    async fn each_rejoin_is_handled_after_its_own_departure() {
         let events = Events::new();
         let [mut up, mut left] = ["member-up", "member-left"].map(|kind| queue(&events, kind));
         let texts = |kind| Vec::from_iter((0..CAPACITY).map(|number| format!("{number} {kind}")));

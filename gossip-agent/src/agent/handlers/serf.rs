@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn line_has_fields_of_serf() {
+    fn member_line_has_the_serf_fields() {
         let tags = [("name", "a\tb"), ("role", "web"), ("zone", "x\ny")];
         let tags = tags.map(|(key, value)| (key.into(), value.into())).into();
         let member = api_types::Member {

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn digits_and_bytes_are_told_apart() {
+    fn hex_input_is_distinguished_from_binary() {
         let read = |file: &[u8]| bytes(file.to_vec()).map_err(|fault| fault.to_string());
         assert_eq!(read(b"\x10\x8b"), Ok(vec![0x10, 0x8b]));
         assert_eq!(read(b"# a ping\n10 8b # tag\n1B:8f\n"), Ok(vec![0x10, 0x8b, 0x1b, 0x8f]));
@@ -109,7 +109,7 @@ mod tests {
         }
     }
     #[test]
-    fn dumps_have_offsets_and_text() {
+    fn hex_dumps_with_offsets_and_text_are_parsed() {
         let expected: Vec<u8> = (0x10..0x22).collect();
         let xxd = "00000000: 1011 1213 1415 1617 1819 1a1b 1c1d 1e1f  abcdefabcdefabcd\n\
             00000010: 2021                                      ab\n";

@@ -57,7 +57,7 @@ fn every_vector_is_read_completely() {
 }
 
 #[test]
-fn record_has_its_values() {
+fn record_fields_are_decoded() {
     let explanation = explain_one("record_ipv6_with_everything.hex", &open(None));
     let record = &explanation.messages[0];
     assert_eq!((record.kind, &*record.name, record.length), (0x20, "record", 92));
@@ -69,7 +69,7 @@ fn record_has_its_values() {
 }
 
 #[test]
-fn wide_record_has_further_addresses() {
+fn wide_record_shows_its_additional_addresses() {
     let explanation = explain_one("wide_record.hex", &open(None));
     let record = &explanation.messages[0];
     assert_eq!(values(record, "address"), ["192.0.2.1:7946"]);
@@ -77,7 +77,7 @@ fn wide_record_has_further_addresses() {
 }
 
 #[test]
-fn signed_copy_of_swarm_has_its_values() {
+fn signed_swarm_message_is_decoded() {
     let explanation = explain_one("swarm_signed_copy.hex", &open(None));
     let copy = &explanation.messages[0];
     assert_eq!(copy.name, "swarm copy");
@@ -88,7 +88,7 @@ fn signed_copy_of_swarm_has_its_values() {
 }
 
 #[test]
-fn malformed_message_of_swarm_is_a_fault() {
+fn malformed_swarm_message_is_an_error() {
     let mut bytes = vector("swarm_help.hex");
     bytes[11] = 96;
     assert!(explain(&bytes, &open(None)).remove(0).fault.unwrap().contains("swarm help"));
@@ -117,7 +117,7 @@ fn tampered_ciphertext_is_rejected() {
 }
 
 #[test]
-fn cluster_verifies_tag_and_check() {
+fn cluster_name_verifies_tag_and_checksum() {
     let fault = |name, bytes: &[u8]| explain(bytes, &open(Some(name))).remove(0).fault;
     let mut ping = vector("ping.hex");
     assert_eq!(fault("vectors", &ping), None);
@@ -127,7 +127,7 @@ fn cluster_verifies_tag_and_check() {
 }
 
 #[test]
-fn frames_follow_each_other() {
+fn consecutive_frames_are_decoded() {
     let ping = vector("ping.hex");
     let mut bytes = (ping.len() as u32).to_be_bytes().to_vec();
     bytes.extend(&ping);

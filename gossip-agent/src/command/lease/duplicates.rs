@@ -36,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_other_recipients_copy_is_dropped() {
+    fn signal_sent_to_both_cli_and_watchdog_is_forwarded_once() {
         for (first, second) in [(Cli, Watchdog), (Watchdog, Cli)] {
             let now = Instant::now();
             let mut duplicates = Duplicates::default();

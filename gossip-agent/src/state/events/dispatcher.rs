@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn members_at_one_address_follow_each_other() {
+    async fn events_of_members_at_one_address_are_sequenced() {
         let crashes = ["up 1", "up 2", "up 3", "updated 3", "failed 2", "suspected 1", "failed 1"];
         let ordered = ["up 1", "suspected 1", "failed 1", "up 2", "failed 2", "up 3", "updated 3"];
         assert_eq!(dispatched(&crashes), ordered);

@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reader_gets_last_events_and_all_that_follow() {
+    fn reader_gets_history_and_later_events() {
         let events = Events::new();
         let texts = |events: Vec<Arc<Event>>| {
             events.iter().map(|event| event.text.clone()).collect::<Vec<_>>()
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn unwanted_events_displace_no_other() {
+    fn filtered_out_events_use_no_capacity() {
         let events = Events::new();
         let mut warnings = events.subscribe_filtered(2, |event| event.kind == "warning");
         events.publish(event("warning", "first".into()));

@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_holder_is_reported() {
+    fn only_the_first_member_with_a_name_is_reported() {
         check(&[
             ("up 1 web", "up 1 web"),
             ("up 2 web", ""),

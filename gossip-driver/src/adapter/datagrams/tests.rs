@@ -93,7 +93,7 @@ fn endless_sender_does_not_starve_the_driver() {
 }
 
 #[test]
-fn answers_do_not_wait_for_the_end_of_a_slow_flood() {
+fn replies_do_not_wait_for_the_end_of_a_slow_flood() {
     let (node, mut datagrams) = joining();
     let (read, sent_after) = (Cell::new(0), RefCell::new(Vec::new()));
     let slow = || {
@@ -150,7 +150,7 @@ fn ordinary_sockets_get_a_batch_as_single_datagrams() {
 }
 
 #[test]
-fn refused_datagram_takes_no_other_with_it() {
+fn refused_datagram_does_not_drop_the_rest_of_its_batch() {
     let ((sender, _), (receiver, address)) = (bind(), bind());
     // The socket has the other family.
     let refused = "[::1]:9".parse().unwrap();

@@ -33,7 +33,7 @@ impl Test {
 }
 
 #[test]
-fn flooding_source_displaces_only_its_own() {
+fn flooding_source_evicts_only_its_own_connections() {
     let mut test = Test::new();
     let delayed = test.admit_many(1, 100);
     let flood = test.admit_many(2, SLOTS - 100);
@@ -44,7 +44,7 @@ fn flooding_source_displaces_only_its_own() {
 }
 
 #[test]
-fn flood_from_many_sources_displaces_the_oldest_stranger() {
+fn flood_from_many_sources_evicts_the_oldest_untrusted_connection() {
     let mut test = Test::new();
     test.admit(MEMBER);
     let flood = Vec::from_iter((1..SLOTS).map(|source| test.admit(100 + source).0));
@@ -55,7 +55,7 @@ fn flood_from_many_sources_displaces_the_oldest_stranger() {
 }
 
 #[test]
-fn only_a_stranger_has_a_read_timeout() {
+fn only_untrusted_connections_have_a_read_timeout() {
     let mut test = Test::new();
     let ids = [MEMBER, 2, 3].map(|source| test.admit(source).0);
     test.admission.received(ids[2], 32 << 10);
@@ -84,7 +84,7 @@ fn members_in_one_ipv6_network_are_separate_sources() {
 }
 
 #[test]
-fn bytes_of_strangers_close_no_members_connection() {
+fn untrusted_bytes_do_not_close_a_member_connection() {
     let mut test = Test::new();
     let member = test.admit(MEMBER).0;
     test.admission.received(member, MAX_FRAME);

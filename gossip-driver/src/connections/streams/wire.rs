@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_are_those_of_the_protocol() {
+    fn encoding_matches_the_protocol() {
         let mut bytes = Vec::new();
         write_hello(&mut bytes, "10.0.0.7:7946".parse().unwrap());
         write_datagram(&mut bytes, b"abc");
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn wrong_hello_is_refused() {
+    fn invalid_hello_is_refused() {
         assert_eq!(decode(b"GET /", 1), Err(WireError::Malformed));
         assert_eq!(decode(b"\xff\x01\x07", 1), Err(WireError::Malformed));
         assert_eq!(decode(b"\xff\x02\x06", 1), Err(WireError::Version(2)));

@@ -11,7 +11,7 @@ fn cut_off(node: &(SocketAddr, Prepared)) {
 }
 
 #[test]
-fn snapshot_keeps_presumed_and_forgotten_peers() {
+fn snapshot_keeps_presumed_dead_and_forgotten_peers() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("snapshot");
     let mut nodes = cluster(2, &Config::lan());
@@ -28,7 +28,7 @@ fn snapshot_keeps_presumed_and_forgotten_peers() {
 }
 
 #[test]
-fn presumed_peer_is_admitted_as_a_member() {
+fn presumed_dead_peer_is_admitted_as_a_member() {
     let nodes = cluster(3, &with_isolation_timeout());
     cut_off(&nodes[0]);
     let engine = nodes[0].1.guard.engine();
@@ -37,7 +37,7 @@ fn presumed_peer_is_admitted_as_a_member() {
 }
 
 #[test]
-fn presumed_peer_blocks_a_key_rotation() {
+fn presumed_dead_peer_blocks_a_key_rotation() {
     let [old, new] = [(); 2].map(|()| generate_key(Suite::default()).unwrap());
     let nodes = [SEED, "127.0.0.2:7946", "127.0.0.3:7946"].map(|address| {
         let keys = KeyRing::from(old.clone());

@@ -66,7 +66,7 @@ fn members_answer_or_decline_a_query() {
 }
 
 #[test]
-fn query_asks_the_members_that_are_picked() {
+fn query_goes_to_the_selected_members() {
     let nodes = cluster(4, &Config::lan());
     for index in [0, 2] {
         gossip(&nodes, index).set_tag("zone", "a").unwrap();
@@ -139,7 +139,7 @@ fn query_ends_at_its_timeout() {
 }
 
 #[test]
-fn refused_answer_declines_the_question() {
+fn refused_response_declines_the_query() {
     let nodes = cluster(2, &Config::lan());
     let mut readers = readers(&nodes[1..]);
     let answers = query(&nodes).ask().unwrap();
@@ -152,7 +152,7 @@ fn refused_answer_declines_the_question() {
 }
 
 #[test]
-fn dropped_answers_make_room_for_queries() {
+fn dropping_a_query_frees_its_slot() {
     let nodes = cluster(2, &Config::lan());
     let _readers = readers(&nodes[1..]);
     let mut open: Vec<_> = (0..64).map(|_| query(&nodes).ask().unwrap()).collect();
@@ -164,7 +164,7 @@ fn dropped_answers_make_room_for_queries() {
 }
 
 #[test]
-fn last_reader_declines_the_rest() {
+fn dropping_the_last_reader_declines_queued_queries() {
     let nodes = cluster(2, &Config::lan());
     let [one, mut other] = [(), ()].map(|()| gossip(&nodes, 1).questions("disk?"));
     let ask = || {
@@ -187,7 +187,7 @@ fn last_reader_declines_the_rest() {
 }
 
 #[test]
-fn query_learns_that_node_lost_events() {
+fn query_ends_as_lagged_when_the_node_loses_events() {
     let nodes = cluster(1, &super::with_short_queue());
     let mut readers = readers(&nodes);
     let _messages = gossip(&nodes, 0).topic("deploy").subscribe();
@@ -211,7 +211,7 @@ fn query_learns_that_node_lost_events() {
 }
 
 #[test]
-fn stop_ends_queries_and_questions() {
+fn stop_ends_outgoing_and_incoming_queries() {
     let nodes = cluster(2, &Config::lan());
     let [asker, asked] = [0, 1].map(|index| gossip(&nodes, index).clone());
     let mut readers = readers(&nodes[1..]);

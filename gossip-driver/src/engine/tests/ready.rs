@@ -30,7 +30,7 @@ fn node_without_other_seeds_is_ready_at_once() {
 }
 
 #[test]
-fn join_that_timed_out_does_not_make_ready() {
+fn timed_out_join_does_not_make_the_node_ready() {
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("snapshot");
     let members = vec![SEED.parse().unwrap()];
@@ -74,7 +74,7 @@ fn node_is_ready_with_all_keys_while_all_nodes_write() {
 }
 
 #[test]
-fn late_seed_makes_ready_with_its_keys() {
+fn late_seed_makes_the_node_ready_with_its_keys() {
     let mut nodes = vec![joiner()];
     let mut wait = gossip(&nodes, 0).ready(Duration::MAX);
     run(&nodes, LONG);
@@ -111,7 +111,7 @@ fn error_names_what_is_missing() {
 }
 
 #[test]
-fn readiness_outlasts_changes_and_the_last_peer() {
+fn readiness_survives_changes_and_the_loss_of_the_last_peer() {
     let mut nodes = cluster(2, &Config::lan());
     run(&nodes, LONG);
     gossip(&nodes, 1).set_tag("a", "1").unwrap();

@@ -19,7 +19,7 @@ fn session(prepare: fn(&Gossip)) -> Vec<u8> {
 }
 
 #[test]
-fn equal_seeds_repeat_no_nonce() {
+fn equal_rng_seeds_repeat_no_nonce() {
     assert_ne!(session(|_| ()), session(|_| ()));
     assert_ne!(session(|node| node.seal().reseed()), session(|node| node.seal().reseed()));
 }

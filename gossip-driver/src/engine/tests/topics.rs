@@ -33,7 +33,7 @@ fn fill(topic: &TopicHandle) -> u64 {
 }
 
 #[test]
-fn messages_reach_all_in_order_of_publication() {
+fn messages_reach_all_subscribers_in_order() {
     let nodes = cluster(4, &Config::lan());
     let mut subscriptions: Vec<_> =
         nodes.iter().map(|(_, node)| node.handle.topic("deploy").subscribe()).collect();
@@ -124,7 +124,7 @@ fn large_payload_delays_no_other_topic() {
 }
 
 #[test]
-fn withdrawal_lets_the_next_message_out_at_once() {
+fn cancelled_publish_unblocks_the_next_message_at_once() {
     let nodes = cluster(2, &Config::lan());
     let deploy = gossip(&nodes, 0).topic("deploy");
     let large = vec![b'x'; 1 << 20];
@@ -136,7 +136,7 @@ fn withdrawal_lets_the_next_message_out_at_once() {
 }
 
 #[test]
-fn slow_subscriber_gets_gap_of_each_publisher() {
+fn slow_subscriber_gets_a_gap_per_publisher() {
     let nodes = cluster(3, &Config::lan());
     let mut slow = gossip(&nodes, 2).topic("deploy").subscribe_with_capacity(2 * (128 + 1));
     let mut quick = gossip(&nodes, 2).topic("deploy").subscribe();
@@ -157,7 +157,7 @@ fn slow_subscriber_gets_gap_of_each_publisher() {
 }
 
 #[test]
-fn subscriber_learns_that_node_lost_events() {
+fn subscriber_lags_when_the_node_loses_events() {
     let nodes = cluster(1, &super::with_short_queue());
     let [mut deploy, mut cache] =
         ["deploy", "cache"].map(|name| gossip(&nodes, 0).topic(name).subscribe());
@@ -217,7 +217,7 @@ fn message_wakes_the_subscribers_of_its_topic_and_the_end_wakes_all() {
 }
 
 #[test]
-fn last_subscription_ends_reports_of_node() {
+fn dropping_the_last_subscription_unsubscribes_the_node() {
     let nodes = cluster(1, &Config::lan());
     let engine = Arc::clone(nodes[0].1.guard.engine());
     let deploy = gossip(&nodes, 0).topic("deploy");
@@ -249,7 +249,7 @@ fn subscriber_lags_when_the_cluster_forgets_publishers() {
 
 #[cfg(feature = "typed")]
 #[test]
-fn typed_topic_carries_values_and_names_faults() {
+fn typed_topic_carries_values_and_reports_errors() {
     let nodes = cluster(2, &Config::lan());
     let deploy = |index| gossip(&nodes, index).topic("deploy");
     let mut values = deploy(1).typed::<(u32, String)>().subscribe();

@@ -170,7 +170,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(1_000))]
 
     #[test]
-    fn fence_admits_nothing_old(schedule in schedules()) {
+    fn fence_admits_no_stale_entry(schedule in schedules()) {
         crowd(Variant::Fence, &schedule)?;
     }
 }
@@ -188,7 +188,7 @@ fn fault(variant: Variant) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn model_finds_the_faults_without_a_fence() {
+fn model_finds_stale_entries_without_a_fence() {
     let faulty = [Variant::NoFence, Variant::InvalidationRemovesFirst, Variant::FlushOnlyClears];
     for variant in faulty {
         let schedule = fault(variant).unwrap_or_else(|| panic!("{variant:?} has no fault"));
@@ -228,7 +228,7 @@ fn each_order(steps: &mut [usize], order: &mut Vec<u8>, visit: &mut impl FnMut(&
 }
 
 #[test]
-fn fence_admits_nothing_old_in_every_order() {
+fn fence_admits_no_stale_entry_in_any_interleaving() {
     let invalidated = || vec![Reader, Reader, Writer, Receiver];
     let steps = [3, 3, 2, 2];
     let (orders, faults) = every_order(Variant::Fence, invalidated, &steps);

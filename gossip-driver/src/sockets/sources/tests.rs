@@ -48,7 +48,7 @@ fn source_is_the_address_that_the_peer_last_used() {
 }
 
 #[test]
-fn scope_is_no_part_of_a_remote_address() {
+fn scope_id_of_a_remote_address_is_ignored() {
     let mut sources = sources();
     sources.arrived("[fe80::1%3]:7946".parse().unwrap(), SECOND);
     assert_eq!(sources.choose("[fe80::1]:7946".parse().unwrap()), Some(SECOND));
@@ -133,7 +133,7 @@ fn answer_at_default(sources: &mut Sources, number: usize) {
 }
 
 #[test]
-fn guess_gives_way_if_only_the_default_source_is_answered() {
+fn guess_falls_back_if_only_the_default_source_is_answered() {
     let mut sources = guessing();
     assert_eq!(sources.choose(remote(1)), Some(GUESS));
     assert!(!sources.only_default_works());
@@ -148,7 +148,7 @@ fn guess_gives_way_if_only_the_default_source_is_answered() {
 }
 
 #[test]
-fn answer_at_the_advertised_address_confirms_the_guess_for_good() {
+fn reply_to_the_advertised_address_confirms_the_guess_permanently() {
     let mut sources = guessing();
     answer_at_default(&mut sources, 1);
     reply(&mut sources, 1, SECOND);
@@ -160,7 +160,7 @@ fn answer_at_the_advertised_address_confirms_the_guess_for_good() {
 }
 
 #[test]
-fn strangers_and_local_peers_say_nothing_about_the_guess() {
+fn unknown_senders_and_local_peers_do_not_affect_the_guess() {
     let mut sources = guessing();
     answer_at_default(&mut sources, 3);
     assert!(!sources.only_default_works());

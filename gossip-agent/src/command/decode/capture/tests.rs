@@ -41,7 +41,7 @@ fn links(ip: &[u8]) -> [(DataLink, Vec<u8>); 5] {
 }
 
 #[test]
-fn datagram_is_found_on_every_link() {
+fn datagram_is_found_on_every_link_type() {
     let ping = vector("ping.hex");
     for (link, bytes) in links(&packet(&ping, true)) {
         let whole = Packet { time: TIME, link, bytes: &bytes, length: bytes.len() as u32 };
@@ -101,7 +101,7 @@ fn times(capture: &[u8]) -> (Vec<Duration>, Option<String>) {
 }
 
 #[test]
-fn both_forms_are_read_to_damaged_end() {
+fn pcap_and_pcapng_are_read_up_to_a_damaged_end() {
     // The upper bits indicate that each frame ends with a checksum.
     let datalink = DataLink::Unknown(u32::from(DataLink::RAW) | 0x2400_0000);
     let header = PcapHeader { datalink, ..PcapHeader::default() };

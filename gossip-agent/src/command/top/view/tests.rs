@@ -172,7 +172,7 @@ fn everything_fits_at_both_sizes() {
 }
 
 #[test]
-fn long_names_are_cut_with_a_mark() {
+fn long_names_are_truncated_with_an_ellipsis() {
     let mut state = state(5);
     let members = &mut state.snapshot.as_mut().unwrap().members;
     members[1].name = "ip-10-0-12-34.eu-west-1.compute.internal".to_owned();
@@ -202,7 +202,7 @@ fn tiny_terminals_are_drawn() {
 }
 
 #[test]
-fn addresses_of_all_appear_on_wide_terminals() {
+fn wide_terminal_shows_all_addresses() {
     let has_address =
         |size| drawn(&state(5), size).iter().any(|line| line.contains("10.0.0.4:7946"));
     assert_eq!(SIZES.map(has_address), [false, true]);
@@ -243,7 +243,7 @@ fn keys_sort_and_filter() {
 }
 
 #[test]
-fn boxes_are_complete_at_both_sizes() {
+fn dialogs_are_complete_at_both_sizes() {
     let mut state = state(5);
     let text = "no answer to 4 pings and 12 indirect pings in 2.4 s, ".repeat(3) + "2.4 s; the end";
     let accusers = vec!["node-001".to_owned(), "node-002".to_owned()];
@@ -266,7 +266,7 @@ fn boxes_are_complete_at_both_sizes() {
 }
 
 #[test]
-fn lost_agent_is_named_in_the_last_line() {
+fn unreachable_agent_is_reported_in_the_footer() {
     let mut state = state(5);
     state.poll_error = Some("cannot connect to an agent at /run/gossip.sock".to_owned());
     let lines = drawn(&state, SIZES[0]);
@@ -275,7 +275,7 @@ fn lost_agent_is_named_in_the_last_line() {
 }
 
 #[test]
-fn times_are_those_of_the_terminal() {
+fn times_use_the_local_time_zone() {
     let zone = TimeZone::fixed(jiff::tz::offset(2));
     let now = date(2023, 11, 15).at(3, 0, 0, 0).to_zoned(zone).unwrap();
     assert!(is_today(FAILURE, &now) && !is_today(FAILURE - 3_600_000, &now));
@@ -284,7 +284,7 @@ fn times_are_those_of_the_terminal() {
 }
 
 #[test]
-fn repeated_events_appear_once_and_changes_of_keys_never() {
+fn repeated_events_appear_once_and_key_events_never() {
     let mut state = state(5);
     let event = state.events[0].clone();
     state.on_event(Event { kind: "key".to_owned(), ..event.clone() });

@@ -68,7 +68,7 @@ fn each_datagram_of_a_batch_has_its_source() {
 }
 
 #[test]
-fn source_holds_after_a_refused_batch() {
+fn source_address_is_kept_after_a_refused_batch() {
     for socket in wildcards() {
         let ((receiver, to), from) = (bind(), source([127, 0, 0, 2]));
         let to = reachable(&socket, to);
@@ -80,7 +80,7 @@ fn source_holds_after_a_refused_batch() {
 }
 
 #[test]
-fn ipv6_segments_leave_from_the_called_address() {
+fn ipv6_segments_leave_from_the_address_that_the_peer_used() {
     let Ok(caller) = UdpSocket::bind("[::1]:0") else { return };
     let socket = wildcards().last().unwrap();
     let from = called(&socket, &caller, Ipv6Addr::LOCALHOST);
@@ -94,7 +94,7 @@ fn ipv6_segments_leave_from_the_called_address() {
 }
 
 #[test]
-fn lost_source_is_forgotten_and_costs_no_datagram() {
+fn lost_source_address_is_forgotten_without_dropping_a_datagram() {
     let ((node, mut datagrams), (receiver, to)) = (joining(), bind());
     datagrams.send_by(|batch| Ok(Sent::Datagrams(batch.len())));
     datagrams.sources.arrived(to, GONE);
