@@ -50,9 +50,11 @@
 //!
 //! # Runtime
 //!
-//! The node is a task on the runtime that starts it, which needs I/O and time enabled. It spawns up to 64 tasks for
-//! outgoing TCP requests and 64 for incoming ones. No task blocks, because DNS lookups and file writes run on
-//! short-lived threads.
+//! The node is a task on the runtime that starts it, which needs I/O and time enabled. It spawns one task for each
+//! TCP connection. By default it has at most 256 requests in flight, which share pooled connections, and serves at most
+//! 576 incoming request connections. A node with a [transport](gossip_driver::Builder::over) also has a task for each
+//! datagram stream, of which it keeps up to 512 in each direction. No task blocks, because DNS lookups and file writes
+//! run on short-lived threads.
 //!
 //! The node uses tokio's clock, so `#[tokio::test(start_paused = true)]` works. While the clock is paused, lookups and
 //! file access block the runtime instead, so that they take no virtual time. Shutting down the runtime stops the node
