@@ -35,6 +35,7 @@ pub use gossip_core::{
 ///     nodes.iter().try_for_each(|node| node.seal().remove(old.id()))
 /// }
 /// ```
+#[doc(alias = "encryption")]
 #[derive(Clone, Copy, Debug)]
 pub struct Seal<'a>(&'a Arc<Engine>);
 

@@ -191,6 +191,7 @@ impl<'a> Keys<'a> {
     /// # Errors
     ///
     /// Returns the same errors as [`set`](Self::set).
+    #[doc(alias = "ttl")]
     pub fn set_for(
         self,
         scope: Scope,
@@ -267,7 +268,8 @@ impl<'a> Keys<'a> {
     /// Returns `true` if the store has converged: this node is [caught up](Self::is_caught_up), and a peer has its last
     /// write.
     ///
-    /// While other members write heavily, this can take up to 5 s after a write. See [`gossip_core::Keys::is_settled`].
+    /// While other members write heavily, this can take up to 5 s after a write. See [`gossip_core::Keys::is_settled`],
+    /// and the [comparison of the readiness methods](crate::Gossip#readiness-and-convergence).
     #[must_use]
     pub fn is_settled(self) -> bool {
         self.0.shared.view(State::keys_are_settled)
@@ -299,6 +301,7 @@ impl<'a> Keys<'a> {
     ///
     /// It waits for a join in progress, but a node without peers passes it trivially. An application that writes a key
     /// and exits should await [`Gossip::ready`](crate::Gossip::ready) before the write and this method after it.
+    #[doc(alias = "converged")]
     pub fn settled(self) -> Pending<bool> {
         let barrier = self.0.shared.command(|state, now| state.node.keys_barrier(now));
         self.0.shared.until(move |state| {

@@ -39,87 +39,89 @@ pub struct Builder<S> {
     start: Start<S>,
 }
 
+/// **Start**: the options that most nodes set, and starting the node.
 impl<S> Builder<S> {
-    /// Creates a builder for a node that binds to `address` and is started by `start`.
+    /// Sets the cluster name, which is empty by default.
     ///
-    /// This is for adapters. Applications call their adapter's `bind` function.
-    pub fn new(address: impl ToString, start: fn(Options) -> S) -> Self {
-        let options = Options {
-            bind: address.to_string(),
-            is_bound: true,
-            udp: None,
-            id: None,
-            epoch: None,
-            advertise: None,
-            cluster: String::new(),
-            name: None,
-            meta: Vec::new(),
-            key_ring: KeyRing::default(),
-            #[cfg(feature = "signed")]
-            identity: None,
-            config: Config::default(),
-            seeds: Vec::new(),
-            discovers: false,
-            snapshot: None,
-            keys_file: None,
-            seat: None,
-            lease_duration: Leases::DURATION,
-            time: Instant::now,
-            is_paused: || false,
-            rng_seed: None,
-            wall_clock: None,
-        };
-        Self { options, start: Start::Plain(start) }
-    }
-
-    /// Creates a builder for a node that opens no socket and is dialed at `address`.
-    ///
-    /// This is for adapters. Applications call `gossip_tokio::unbound`.
-    pub fn unbound(address: impl ToString, start: fn(Options) -> S) -> Self {
-        let mut builder = Self::new(address, start);
-        builder.options.is_bound = false;
-        builder
-    }
-
-    /// Sends all traffic over a stream transport instead of UDP.
-    ///
-    /// Only `gossip-tokio` supports this. It accepts `Tcp`, `Tls` or your own `Transport`. All members must use the
-    /// same transport. To migrate a running cluster, see [`udp`](Self::udp).
-    ///
-    /// The protocol gives the same guarantees as over UDP. A closed connection does not make a member suspect: the node
-    /// reconnects, and only failed probes count.
-    ///
-    /// # Limits
-    ///
-    /// - **The cluster should have at most about 500 members.** Adverts go to random members, so a busy node soon has a
-    ///   stream to and from each one. It keeps 512 streams in each direction, and beyond that it constantly evicts and
-    ///   redials. Raise the open file limit to 4,096.
-    /// - **Peers must be able to dial the advertised address.** A node replies on a stream that it dials itself, so a
-    ///   node with a wrong address cannot join. It reports [`Warning::NotDialed`](crate::Warning::NotDialed).
-    /// - **The RTT must be below one second**, because a dial including its handshake, and the ack of a keepalive, each
-    ///   time out after 3 s.
-    /// - **Datagrams can still be dropped.** Each stream queues up to 256 KiB for at most one second, so that a slow
-    ///   member does not delay the rest. The protocol retransmits as it does over UDP.
-    /// - **Packet loss adds latency**, because of TCP's head-of-line blocking. Below about 1 Mbit/s, streams use a link
-    ///   less efficiently than UDP, and large messages may become gaps.
-    pub fn over<Adapter, T: Send + Sync + 'static>(mut self, transport: T) -> Self
-    where
-        S: StartOver<Adapter, T>,
-    {
-        let start = move |options| S::start_over(options, transport);
-        self.start = Start::Over(AssertUnwindSafe(Box::new(start)));
+    /// Nodes with different cluster names ignore each other. Give every cluster a unique name: two clusters with the
+    /// same name merge as soon as a node in one contacts a member of the other, for example after an IP address is
+    /// reused. The node logs a warning if it has [`seeds`](Self::seeds) but no cluster name.
+    pub fn cluster(mut self, name: impl Into<String>) -> Self {
+        self.options.cluster = name.into();
         self
     }
 
-    /// Sets how a node with a [transport](Self::over) uses UDP during a migration.
+    /// Sets the seeds through which the node joins the cluster, each as `host:port`.
     ///
-    /// The default is [`UdpMode::Off`]. In any other mode the node accepts traffic that TLS does not protect. See
-    /// [`UdpMode`] for the migration steps.
-    pub fn udp(mut self, mode: UdpMode) -> Self {
-        self.options.udp = Some(mode);
+    /// The port defaults to 7946. A host name may resolve to one node, several nodes or the whole cluster, including
+    /// this node. With the `srv` feature, a service name such as `_gossip._udp.example.org` expands to the hosts and
+    /// ports of its SRV records (except on Windows).
+    ///
+    /// The node joins in the background, and one reachable seed is enough. Use [`Gossip::ready`](crate::Gossip::ready)
+    /// to wait for the join, or [`Gossip::join`](crate::Gossip::join) to get the outcome for each seed.
+    ///
+    /// While a seed is not a live member, the node resolves its name again and retries it every
+    /// [`JoinConfig::reconnect_interval`](gossip_core::JoinConfig::reconnect_interval). It resolves the other seeds
+    /// every eight intervals, and joins through any new address that has no live member.
+    /// [`Gossip::set_seeds`](crate::Gossip::set_seeds) replaces the seeds at run time.
+    ///
+    /// The node emits a [`Warning`](crate::Warning) once if a name does not resolve, or if no seed responds within
+    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
+    pub fn seeds<T: ToString>(mut self, seeds: impl IntoIterator<Item = T>) -> Self {
+        self.options.seeds = seeds.into_iter().map(|seed| seed.to_string()).collect();
         self
     }
 
+    /// Finds seeds on the LAN with mDNS, in addition to any [`seeds`](Self::seeds).
+    ///
+    /// The node announces its bound address as an instance of `_gossip._udp.local`, and searches for nodes with its
+    /// cluster name. It uses the interface of that address, or all but loopback if the address is a wildcard. If mDNS
+    /// is unavailable, it logs a warning and retries with backoff. An [unbound](Self::unbound) node ignores this
+    /// option.
+    ///
+    /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
+    /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
+    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). It searches again after that, less often the more
+    /// peers it has, so that partitions heal.
+    ///
+    /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
+    /// which take 2.5 s, and then for its seeds. A node that finds none founds the cluster.
+    ///
+    /// Requires the `mdns` feature.
+    #[cfg(feature = "mdns")]
+    pub fn discover(mut self) -> Self {
+        self.options.discovers = true;
+        self
+    }
+
+    /// Sets the protocol configuration, which is [`Config::lan`] by default.
+    ///
+    /// Use the same limits on all nodes of a cluster. Timeouts and intervals may differ.
+    pub fn config(mut self, config: Config) -> Self {
+        self.options.config = config;
+        self
+    }
+
+    /// Binds the sockets and starts the node.
+    ///
+    /// The node joins its seeds in the background. Use [`Gossip::ready`](crate::Gossip::ready) to wait until it has.
+    ///
+    /// # Errors
+    ///
+    /// Fails with an [`Error`](crate::Error) if:
+    ///
+    /// - an address or seed is malformed, or the bind or advertise address does not resolve;
+    /// - the port is in use, or the advertised address is one that peers could never reach;
+    /// - an option is out of range or incompatible with the transport;
+    /// - the snapshot or keys file cannot be read or written;
+    /// - the adapter needs a runtime and none is running.
+    pub fn start(self) -> S {
+        self.start.call(self.options)
+    }
+}
+
+/// **Identity**: the node's id, name and epoch, and the metadata that other members see.
+impl<S> Builder<S> {
     /// Sets the node's id, which must be unique in the cluster.
     ///
     /// A node that restarts with the same id is the same member. The default is the id in the
@@ -156,6 +158,31 @@ impl<S> Builder<S> {
         self
     }
 
+    /// Sets the node's [`Tags`], for example `.tags([("zone", "a"), ("port", "8080")])`.
+    ///
+    /// Other members read them with [`Member::tag`](gossip_core::Member::tag). Tags are stored in the metadata, so they
+    /// replace [`meta`](Self::meta) and share its 512-byte limit. The encoding adds two bytes per tag and four bytes in
+    /// total. For more data, use [node-owned keys](crate::Keys).
+    pub fn tags<K: Into<String>, V: Into<String>>(
+        mut self,
+        tags: impl IntoIterator<Item = (K, V)>,
+    ) -> Self {
+        self.options.meta = Tags::from_iter(tags).to_meta();
+        self
+    }
+
+    /// Sets the node's metadata as raw bytes, which all members can read.
+    ///
+    /// The metadata is empty by default and limited to [`MAX_META`](gossip_core::MAX_META) bytes. For string pairs, use
+    /// [`tags`](Self::tags) instead.
+    pub fn meta(mut self, meta: impl Into<Vec<u8>>) -> Self {
+        self.options.meta = meta.into();
+        self
+    }
+}
+
+/// **Network**: the advertised address and the transport.
+impl<S> Builder<S> {
     /// Sets the address that peers use to reach this node, as `host:port`.
     ///
     /// If the port is missing or 0, the bound port is used. A host name is resolved once, at startup, preferring an
@@ -172,16 +199,49 @@ impl<S> Builder<S> {
         self
     }
 
-    /// Sets the cluster name, which is empty by default.
+    /// Sends all traffic over a stream transport instead of UDP.
     ///
-    /// Nodes with different cluster names ignore each other. Give every cluster a unique name: two clusters with the
-    /// same name merge as soon as a node in one contacts a member of the other, for example after an IP address is
-    /// reused. The node logs a warning if it has [`seeds`](Self::seeds) but no cluster name.
-    pub fn cluster(mut self, name: impl Into<String>) -> Self {
-        self.options.cluster = name.into();
+    /// Only `gossip-tokio` supports this. It accepts `Tcp`, `Tls` or your own `Transport`. All members must use the
+    /// same transport. To migrate a running cluster, see [`udp`](Self::udp).
+    ///
+    /// The protocol gives the same guarantees as over UDP. A closed connection does not make a member suspect: the node
+    /// reconnects, and only failed probes count.
+    ///
+    /// # Limits
+    ///
+    /// - **The cluster should have at most about 500 members.** Adverts go to random members, so a busy node soon has a
+    ///   stream to and from each one. It keeps 512 streams in each direction, and beyond that it constantly evicts and
+    ///   redials. Raise the open file limit to 4,096.
+    /// - **Peers must be able to dial the advertised address.** A node replies on a stream that it dials itself, so a
+    ///   node with a wrong address cannot join. It reports [`Warning::NotDialed`](crate::Warning::NotDialed).
+    /// - **The RTT must be below one second**, because a dial including its handshake, and the ack of a keepalive, each
+    ///   time out after 3 s.
+    /// - **Datagrams can still be dropped.** Each stream queues up to 256 KiB for at most one second, so that a slow
+    ///   member does not delay the rest. The protocol retransmits as it does over UDP.
+    /// - **Packet loss adds latency**, because of TCP's head-of-line blocking. Below about 1 Mbit/s, streams use a link
+    ///   less efficiently than UDP, and large messages may become gaps.
+    #[doc(alias = "transport")]
+    pub fn over<Adapter, T: Send + Sync + 'static>(mut self, transport: T) -> Self
+    where
+        S: StartOver<Adapter, T>,
+    {
+        let start = move |options| S::start_over(options, transport);
+        self.start = Start::Over(AssertUnwindSafe(Box::new(start)));
         self
     }
 
+    /// Sets how a node with a [transport](Self::over) uses UDP during a migration.
+    ///
+    /// The default is [`UdpMode::Off`]. In any other mode the node accepts traffic that TLS does not protect. See
+    /// [`UdpMode`] for the migration steps.
+    pub fn udp(mut self, mode: UdpMode) -> Self {
+        self.options.udp = Some(mode);
+        self
+    }
+}
+
+/// **Security**: encryption and signatures.
+impl<S> Builder<S> {
     /// Enables encryption with the given keyring.
     ///
     /// The node encrypts and authenticates everything it sends, and ignores traffic that none of the keys can decrypt.
@@ -203,6 +263,7 @@ impl<S> Builder<S> {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(alias = "encryption")]
     pub fn key_ring(mut self, keys: impl Into<KeyRing>) -> Self {
         self.options.key_ring = keys.into();
         self
@@ -220,79 +281,10 @@ impl<S> Builder<S> {
         self.options.identity = Some(identity);
         self
     }
+}
 
-    /// Sets the node's metadata as raw bytes, which all members can read.
-    ///
-    /// The metadata is empty by default and limited to [`MAX_META`](gossip_core::MAX_META) bytes. For string pairs, use
-    /// [`tags`](Self::tags) instead.
-    pub fn meta(mut self, meta: impl Into<Vec<u8>>) -> Self {
-        self.options.meta = meta.into();
-        self
-    }
-
-    /// Sets the node's [`Tags`], for example `.tags([("zone", "a"), ("port", "8080")])`.
-    ///
-    /// Other members read them with [`Member::tag`](gossip_core::Member::tag). Tags are stored in the metadata, so they
-    /// replace [`meta`](Self::meta) and share its 512-byte limit. The encoding adds two bytes per tag and four bytes in
-    /// total. For more data, use [node-owned keys](crate::Keys).
-    pub fn tags<K: Into<String>, V: Into<String>>(
-        mut self,
-        tags: impl IntoIterator<Item = (K, V)>,
-    ) -> Self {
-        self.options.meta = Tags::from_iter(tags).to_meta();
-        self
-    }
-
-    /// Sets the protocol configuration, which is [`Config::lan`] by default.
-    ///
-    /// Use the same limits on all nodes of a cluster. Timeouts and intervals may differ.
-    pub fn config(mut self, config: Config) -> Self {
-        self.options.config = config;
-        self
-    }
-
-    /// Sets the seeds through which the node joins the cluster, each as `host:port`.
-    ///
-    /// The port defaults to 7946. A host name may resolve to one node, several nodes or the whole cluster, including
-    /// this node. With the `srv` feature, a service name such as `_gossip._udp.example.org` expands to the hosts and
-    /// ports of its SRV records (except on Windows).
-    ///
-    /// The node joins in the background, and one reachable seed is enough. Use [`Gossip::ready`](crate::Gossip::ready)
-    /// to wait for the join, or [`Gossip::join`](crate::Gossip::join) to get the outcome for each seed.
-    ///
-    /// While a seed is not a live member, the node resolves its name again and retries it every
-    /// [`JoinConfig::reconnect_interval`](gossip_core::JoinConfig::reconnect_interval). It resolves the other seeds
-    /// every eight intervals, and joins through any new address that has no live member.
-    /// [`Gossip::set_seeds`](crate::Gossip::set_seeds) replaces the seeds at run time.
-    ///
-    /// The node emits a [`Warning`](crate::Warning) once if a name does not resolve, or if no seed responds within
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
-    pub fn seeds<T: ToString>(mut self, seeds: impl IntoIterator<Item = T>) -> Self {
-        self.options.seeds = seeds.into_iter().map(|seed| seed.to_string()).collect();
-        self
-    }
-
-    /// Finds seeds on the LAN with mDNS, in addition to any [`seeds`](Self::seeds).
-    ///
-    /// The node announces its bound address as an instance of `_gossip._udp.local`, and searches for nodes with its
-    /// cluster name. It uses the interface of that address, or all but loopback if the address is a wildcard. If mDNS
-    /// is unavailable, it logs a warning and retries with backoff. An [unbound](Self::unbound) node ignores this option.
-    ///
-    /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
-    /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). It searches again after that, less often the more
-    /// peers it has, so that partitions heal.
-    ///
-    /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
-    /// which take 2.5 s, and then for its seeds. A node that finds none founds the cluster.
-    ///
-    /// Requires the `mdns` feature.
-    #[cfg(feature = "mdns")]
-    pub fn discover(mut self) -> Self {
-        self.options.discovers = true;
-        self
-    }
-
+/// **Files**: the state that survives a restart.
+impl<S> Builder<S> {
     /// Sets the file in which the node stores its [`Snapshot`](crate::Snapshot).
     ///
     /// The snapshot holds the node's id, its epoch and the addresses of some live and dead members. With it, a
@@ -345,7 +337,10 @@ impl<S> Builder<S> {
         self.options.keys_file = Some(file.into());
         self
     }
+}
 
+/// **Leases**: voting, and the duration of a lease.
+impl<S> Builder<S> {
     /// Makes this node a voter for [leases](crate::lease), occupying seat `ordinal` of `count`.
     ///
     /// Ordinals start at 0, and `count` is at most 15. A majority of the voters grants each lease, so three voters
@@ -354,6 +349,7 @@ impl<S> Builder<S> {
     ///
     /// **No two processes may have the same ordinal.** Take it from the host's configuration or a StatefulSet, never
     /// from the member list. The [`lease`](crate::lease) module explains how to add and remove voters.
+    #[doc(alias = "voter")]
     pub fn seat(mut self, ordinal: usize, count: usize) -> Self {
         self.options.seat = Some((ordinal, count));
         self
@@ -370,14 +366,17 @@ impl<S> Builder<S> {
         self.options.lease_duration = duration;
         self
     }
+}
 
+/// **Tests**: repeatable randomness and time.
+#[cfg(feature = "test-util")]
+impl<S> Builder<S> {
     /// Derives the default [`id`](Self::id) and the protocol's random choices from `seed`, for repeatable tests.
     ///
     /// Give each node, and each restart, its own seed. Encryption nonces and generated keys still come from system
     /// entropy. Never use this option in production, because it makes hash keys and challenges predictable.
     ///
     /// Requires the `test-util` feature.
-    #[cfg(feature = "test-util")]
     pub fn rng_seed(mut self, seed: u64) -> Self {
         self.options.rng_seed = Some(seed);
         self
@@ -389,26 +388,52 @@ impl<S> Builder<S> {
     /// the system clock and suspends. As on a real host, a time before 2026 counts as a clock that is not set.
     ///
     /// Requires the `test-util` feature.
-    #[cfg(feature = "test-util")]
     pub fn wall_clock(mut self, start: std::time::SystemTime) -> Self {
         self.options.wall_clock = Some(start);
         self
     }
+}
 
-    /// Binds the sockets and starts the node.
+/// **Adapters**: the constructors behind the `bind` and `unbound` functions of an adapter.
+impl<S> Builder<S> {
+    /// Creates a builder for a node that binds to `address` and is started by `start`.
     ///
-    /// The node joins its seeds in the background. Use [`Gossip::ready`](crate::Gossip::ready) to wait until it has.
+    /// This is for adapters. Applications call their adapter's `bind` function.
+    pub fn new(address: impl ToString, start: fn(Options) -> S) -> Self {
+        let options = Options {
+            bind: address.to_string(),
+            is_bound: true,
+            udp: None,
+            id: None,
+            epoch: None,
+            advertise: None,
+            cluster: String::new(),
+            name: None,
+            meta: Vec::new(),
+            key_ring: KeyRing::default(),
+            #[cfg(feature = "signed")]
+            identity: None,
+            config: Config::default(),
+            seeds: Vec::new(),
+            discovers: false,
+            snapshot: None,
+            keys_file: None,
+            seat: None,
+            lease_duration: Leases::DURATION,
+            time: Instant::now,
+            is_paused: || false,
+            rng_seed: None,
+            wall_clock: None,
+        };
+        Self { options, start: Start::Plain(start) }
+    }
+
+    /// Creates a builder for a node that opens no socket and is dialed at `address`.
     ///
-    /// # Errors
-    ///
-    /// Fails with an [`Error`](crate::Error) if:
-    ///
-    /// - an address or seed is malformed, or the bind or advertise address does not resolve;
-    /// - the port is in use, or the advertised address is one that peers could never reach;
-    /// - an option is out of range or incompatible with the transport;
-    /// - the snapshot or keys file cannot be read or written;
-    /// - the adapter needs a runtime and none is running.
-    pub fn start(self) -> S {
-        self.start.call(self.options)
+    /// This is for adapters. Applications call `gossip_tokio::unbound`.
+    pub fn unbound(address: impl ToString, start: fn(Options) -> S) -> Self {
+        let mut builder = Self::new(address, start);
+        builder.options.is_bound = false;
+        builder
     }
 }

@@ -36,6 +36,24 @@ use crate::{
 /// | Stop | [`leave`](Self::leave), [`shutdown`](Self::shutdown) |
 ///
 /// A method that returns a [`CommandError`] has changed nothing.
+///
+/// # Readiness and convergence
+///
+/// Seven methods report whether the node is up to date. *Settled* in their names means converged. Most applications
+/// need only the first two.
+///
+/// | Method | Waits | Condition | Use it |
+/// | --- | --- | --- | --- |
+/// | [`ready`](Self::ready) | Yes | The node has joined, and has the members and keys. | At startup |
+/// | [`is_ready`](Self::is_ready) | No | The same, but later changes do not reset it. | In a readiness probe |
+/// | [`settled`](Self::settled) | Yes | The member list has converged. | After a membership change |
+/// | [`is_settled`](Self::is_settled) | No | The same. | In a status display |
+/// | [`Keys::settled`] | Yes | Earlier writes have been exchanged with peers. | Between a write and an exit |
+/// | [`Keys::is_caught_up`] | No | The node has the cluster's keys, and keeps up. | During a rolling restart |
+/// | [`Keys::is_settled`] | No | The same, and a peer has this node's last write. | In a status display |
+///
+/// Only `ready` and `is_ready` require a node with seeds to find a peer. A node that reaches none of its seeds counts
+/// as converged once its join has timed out. [`why_not_ready`](Self::why_not_ready) returns what the node waits for.
 #[derive(Clone)]
 #[must_use = "the node stops when its last handle is dropped"]
 pub struct Gossip(Arc<StopOnDrop>);
@@ -207,6 +225,7 @@ impl Gossip {
     /// gossip.settled().await;
     /// # }
     /// ```
+    #[doc(alias = "converged")]
     pub fn settled(&self) -> Pending<bool> {
         self.engine().shared.until(State::is_settled)
     }
@@ -276,6 +295,7 @@ impl Gossip {
     /// - [`CommandError::UnknownMember`] if the id is not in the member list.
     /// - [`CommandError::Live`] if the member is this node, or is live while this node is not isolated.
     /// - [`CommandError::Stopped`] if the node has stopped.
+    #[doc(alias = "prune")]
     pub fn forget(&self, id: NodeId) -> Result<(), CommandError> {
         self.engine().command_node(|node, now| node.forget(now, id))
     }
@@ -462,6 +482,7 @@ impl Gossip {
     /// # Ok(())
     /// # }
     /// ```
+    #[doc(alias = "rpc")]
     pub fn call(
         &self,
         to: NodeId,
@@ -476,6 +497,7 @@ impl Gossip {
     ///
     /// The node declines queries and calls on a topic that has no subscription, so subscribe before other members start
     /// calling.
+    #[doc(alias = "rpc")]
     #[must_use = "queries and calls are declined once this is dropped"]
     pub fn questions(&self, topic: &str) -> Questions {
         Questions::new(self.engine(), Topic::new(topic))

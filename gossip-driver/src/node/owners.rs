@@ -34,6 +34,7 @@ impl<'a> Owners<'a> {
     /// Considers only the members for which `fits` returns `true`.
     ///
     /// `fits` has the same restrictions as a [`read`](crate::Gossip::read) closure.
+    #[doc(alias = "filter")]
     pub fn among(mut self, fits: impl FnMut(&Member) -> bool + 'a) -> Self {
         self.filters.push(Box::new(fits));
         self
@@ -42,6 +43,7 @@ impl<'a> Owners<'a> {
     /// Spreads the owners across the values of a tag, such as `zone`.
     ///
     /// Two owners share a value only if there are more owners than values. Members without the tag count as one value.
+    #[doc(alias = "spread")]
     pub fn apart(self, tag: &'a str) -> Self {
         Self { apart: Some(tag), ..self }
     }

@@ -133,6 +133,7 @@ impl Query {
     }
 
     /// Sets the timeout, which is capped at 49 days.
+    #[doc(alias = "timeout")]
     pub fn within(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self

@@ -107,7 +107,10 @@ impl<S: 'static> Builder<S> {
         Self { settings: Settings { backlog, ..Settings::default() }, start: Box::new(start) }
     }
 
-    /// Sets the swarm's name, which is empty by default. Members of different swarms ignore each other.
+    /// Sets the swarm's name, which is empty by default.
+    ///
+    /// **This names the swarm, not the member**, unlike a node's [`name`](crate::Builder::name). Give all members the
+    /// same name: members with different names belong to different swarms, and ignore each other.
     pub fn name(mut self, name: impl Into<String>) -> Self {
         self.settings.name = name.into();
         self
@@ -138,6 +141,7 @@ impl<S: 'static> Builder<S> {
     ///
     /// The member encrypts and authenticates everything it sends, and ignores traffic that none of the keys can
     /// decrypt. Without a keyring, anyone who knows the swarm's name can read its messages and publish to it.
+    #[doc(alias = "encryption")]
     pub fn key_ring(mut self, keys: impl Into<KeyRing>) -> Self {
         self.settings.key_ring = keys.into();
         self

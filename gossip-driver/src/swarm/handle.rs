@@ -178,6 +178,7 @@ impl Swarm {
     ///     }
     /// }
     /// ```
+    #[doc(alias = "validate")]
     pub fn judge(&self, ticket: Ticket, verdict: Verdict) -> bool {
         self.member()
             .shared
