@@ -134,8 +134,7 @@ fn attribute_to_setting(settings: &Settings, error: Error) -> AgentError {
 
 /// Returns whether an address has both an unspecified IP and port 0.
 fn is_wildcard(bind: &str) -> bool {
-    let bind: Result<SocketAddr, _> = bind.parse();
-    bind.is_ok_and(|bind| bind.ip().is_unspecified() && bind.port() == 0)
+    bind.parse().is_ok_and(|bind: SocketAddr| bind.ip().is_unspecified() && bind.port() == 0)
 }
 
 /// Locks the data directory until the returned files are closed.

@@ -1,7 +1,6 @@
 //! The import of shared keys: a dry run of all writes, and then the writes.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes, to_bytes};
@@ -11,6 +10,7 @@ use gossip_core::RefusedWrite;
 use gossip_tokio::Scope;
 
 use super::error::{ApiError, ApiResult};
+use super::input::AgentState;
 use super::streams::{permit, serve};
 use crate::api_types::{ImportProgress, MAX_IMPORT_LEN, SharedKey};
 use crate::state::Agent;
@@ -28,7 +28,7 @@ use crate::state::Agent;
     request_body = [SharedKey],
     responses((status = 200, body = ImportProgress, content_type = "text/event-stream"))
 )]
-pub(super) async fn import(State(agent): State<Arc<Agent>>, body: Body) -> ApiResult<Response> {
+pub(super) async fn import(State(agent): AgentState, body: Body) -> ApiResult<Response> {
     let permit = permit(&agent)?;
     let json = to_bytes(body, MAX_IMPORT_LEN)
         .await

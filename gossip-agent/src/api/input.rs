@@ -1,6 +1,8 @@
 //! Request extractors that report their errors as JSON, like the rest of the API.
 
-use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
+use std::sync::Arc;
+
+use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request, State};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode};
 use bytes::Bytes;
@@ -8,9 +10,13 @@ use serde::de::DeserializeOwned;
 
 use super::error::ApiError;
 use crate::api_types;
+use crate::state::Agent;
 
 /// Largest body, in bytes.
 pub(super) const MAX_BODY: usize = api_types::Bytes::MAX_LEN;
+
+/// The agent that serves a request.
+pub(super) type AgentState = State<Arc<Agent>>;
 
 /// A raw request body.
 pub(super) struct Payload(pub(super) Bytes);

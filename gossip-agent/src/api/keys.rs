@@ -1,7 +1,6 @@
 //! Replicated keys.
 
 use std::future::ready;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -16,7 +15,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::{Name, Options, Payload};
+use super::input::{AgentState, Name, Options, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
 use crate::api_types::{self, KeyValue};
@@ -84,7 +83,7 @@ impl Write {
 /// consistent. The keys of a dead owner remain until the member is forgotten, so check `owner_status`.
 #[utoipa::path(get, path = "/v1/kv", params(ListParams), responses((status = 200, body = [KeyValue])))]
 pub(super) async fn list(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Options(ListParams { prefix, limit }): Options<ListParams>,
 ) -> Json<Vec<KeyValue>> {
     let keys: Vec<_> = agent.gossip.read(|node| {
@@ -107,7 +106,7 @@ pub(super) async fn list(
     responses((status = 200, body = KeyValue))
 )]
 pub(super) async fn get(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Key { key }): Name<Key>,
     Options(Owner { owner }): Options<Owner>,
 ) -> ApiResult<Json<KeyValue>> {
@@ -136,7 +135,7 @@ pub(super) async fn get(
     responses((status = 204))
 )]
 pub(super) async fn set(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Key { key }): Name<Key>,
     Options(write): Options<Write>,
     headers: HeaderMap,
@@ -161,7 +160,7 @@ pub(super) async fn set(
 /// with 400.
 #[utoipa::path(delete, path = "/v1/kv/{*key}", params(Key, Write), responses((status = 204)))]
 pub(super) async fn remove(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Key { key }): Name<Key>,
     Options(write): Options<Write>,
     headers: HeaderMap,
@@ -182,7 +181,7 @@ pub(super) async fn remove(
     responses((status = 200, body = api_types::KeyChange, content_type = "text/event-stream"))
 )]
 pub(super) async fn watch(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Options(Prefix { prefix }): Options<Prefix>,
 ) -> ApiResult<Response> {
     let permit = permit(&agent)?;

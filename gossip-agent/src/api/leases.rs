@@ -1,7 +1,6 @@
 //! Leases.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Json;
@@ -13,7 +12,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::{Name, Options};
+use super::input::{AgentState, Name, Options};
 use crate::api_types::lease::{Grant, Holder, LeaseList, MAX_WAIT};
 use crate::state::Agent;
 use crate::state::leases::Refusal;
@@ -62,7 +61,7 @@ pub(super) struct Release {
 ///
 /// The holders are hints and can be stale.
 #[utoipa::path(get, path = "/v1/leases", responses((status = 200, body = LeaseList)))]
-pub(super) async fn list_leases(State(agent): State<Arc<Agent>>) -> Json<LeaseList> {
+pub(super) async fn list_leases(State(agent): AgentState) -> Json<LeaseList> {
     let keys = agent.gossip.keys().with_prefix(HOLDER_PREFIX);
     let mut holders = Vec::from_iter(keys.iter().filter_map(|key| announced_holder(&agent, key)));
     // A former holder's key may still be there, so the highest term must come last.
@@ -96,7 +95,7 @@ fn announced_holder(agent: &Agent, key: &KeyValue) -> Option<(String, Holder)> {
     responses((status = 200, body = Holder))
 )]
 pub(super) async fn holder(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Lease { name }): Name<Lease>,
 ) -> ApiResult<Json<Holder>> {
     let (id, term) = agent.gossip.read(|node| Leases::holder(node, &name)).ok_or_else(|| {
@@ -123,7 +122,7 @@ pub(super) async fn holder(
     responses((status = 200, body = Grant))
 )]
 pub(super) async fn acquire(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Lease { name }): Name<Lease>,
     Options(Wait { wait_ms }): Options<Wait>,
 ) -> ApiResult<Json<Grant>> {
@@ -158,7 +157,7 @@ pub(super) async fn acquire(
     responses((status = 200, body = Grant))
 )]
 pub(super) async fn renew(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Lease { name }): Name<Lease>,
     Options(Client { id }): Options<Client>,
 ) -> ApiResult<Json<Grant>> {
@@ -176,7 +175,7 @@ pub(super) async fn renew(
     responses((status = 204))
 )]
 pub(super) async fn release(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Lease { name }): Name<Lease>,
     Options(Release { id, lost }): Options<Release>,
 ) -> ApiResult<StatusCode> {
@@ -194,6 +193,6 @@ impl From<Refusal> for ApiError {
             Refusal::Lost(_) => StatusCode::CONFLICT,
             Refusal::Unknown => StatusCode::NOT_FOUND,
         };
-        Self::new(status, refusal.to_string())
+        Self::new(status, refusal)
     }
 }

@@ -1,7 +1,5 @@
 //! Readiness, reload and leave.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -9,9 +7,8 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::Options;
+use super::input::{AgentState, Options};
 use crate::api_types::{Ready, Reloaded};
-use crate::state::Agent;
 
 /// What readiness includes. Unknown parameters are ignored, because probes add some to defeat caches.
 #[derive(Deserialize, IntoParams)]
@@ -30,7 +27,7 @@ pub(super) struct Criteria {
 /// Returns 503 with the reason in `error` if the agent is not ready. Like every API route, this one requires the token.
 #[utoipa::path(get, path = "/v1/ready", params(Criteria), responses((status = 200, body = Ready)))]
 pub(super) async fn ready(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Options(Criteria { voting }): Options<Criteria>,
 ) -> ApiResult<Json<Ready>> {
     let is_excused = voting == Some(false)
@@ -47,7 +44,7 @@ pub(super) async fn ready(
 /// Equivalent to `gossip reload` or SIGHUP. The status is 200 even if some changes were not applied, so check
 /// `not_applied`. An invalid configuration changes nothing and returns 422.
 #[utoipa::path(post, path = "/v1/reload", responses((status = 200, body = Reloaded)))]
-pub(super) async fn reload(State(agent): State<Arc<Agent>>) -> ApiResult<Json<Reloaded>> {
+pub(super) async fn reload(State(agent): AgentState) -> ApiResult<Json<Reloaded>> {
     let Some(outcome) = agent.reloads.request().await else {
         let text = "this agent cannot reload: it is stopping, or is part of a demo";
         return Err(ApiError::new(StatusCode::CONFLICT, text));
@@ -59,7 +56,7 @@ pub(super) async fn reload(State(agent): State<Arc<Agent>>) -> ApiResult<Json<Re
 ///
 /// Responds once the graceful leave has finished.
 #[utoipa::path(post, path = "/v1/leave", responses((status = 204)))]
-pub(super) async fn leave(State(agent): State<Arc<Agent>>) -> StatusCode {
+pub(super) async fn leave(State(agent): AgentState) -> StatusCode {
     agent.leave().await;
     StatusCode::NO_CONTENT
 }

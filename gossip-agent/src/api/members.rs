@@ -11,7 +11,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::{Input, Name};
+use super::input::{AgentState, Input, Name};
 use crate::api_types::{
     Info, Join, Joined, MIN_ID_PREFIX, Reach, RoundTrip, Spread, TagChange, Tags, Why,
 };
@@ -27,7 +27,7 @@ pub(super) struct Named {
 
 /// Show the agent's status
 #[utoipa::path(get, path = "/v1/info", responses((status = 200, body = Info)))]
-pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
+pub(super) async fn info(State(agent): AgentState) -> Json<Info> {
     let gossip = &agent.gossip;
     let local = gossip.local();
     let mut members = BTreeMap::new();
@@ -72,7 +72,7 @@ pub(super) async fn info(State(agent): State<Arc<Agent>>) -> Json<Info> {
     responses((status = 200, body = Why))
 )]
 pub(super) async fn why(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<Json<Why>> {
     let is_suspect_or_dead = |status| matches!(status, Status::Suspect | Status::Dead);
@@ -109,7 +109,7 @@ pub(super) async fn why(
     responses((status = 200, body = Spread))
 )]
 pub(super) async fn spread(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<Json<Spread>> {
     let member = find_live(&agent.gossip, &name)?;
@@ -131,7 +131,7 @@ fn format_evidence(agent: &Agent, verdict: &Verdict) -> String {
 /// An isolated agent removes a live peer only from its own list, until that peer responds.
 #[utoipa::path(delete, path = "/v1/members/{member}", params(Named), responses((status = 204)))]
 pub(super) async fn forget(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Named { member: name }): Name<Named>,
 ) -> ApiResult<StatusCode> {
     let member = find(&agent.gossip, &name, |status| !status.is_live())?;
@@ -149,7 +149,7 @@ pub(super) async fn forget(
     responses((status = 200, body = [Joined]))
 )]
 pub(super) async fn join(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Input(Join { seeds }): Input<Join>,
 ) -> ApiResult<Json<Vec<Joined>>> {
     if seeds.is_empty() {
@@ -168,7 +168,7 @@ pub(super) async fn join(
 ///
 /// The list includes tags that a failing health check has withdrawn.
 #[utoipa::path(get, path = "/v1/tags", responses((status = 200, body = Tags)))]
-pub(super) async fn tags(State(agent): State<Arc<Agent>>) -> Json<Tags> {
+pub(super) async fn tags(State(agent): AgentState) -> Json<Tags> {
     Json(Tags(agent.own_tags().all.iter().map(|(key, value)| (key.into(), value.into())).collect()))
 }
 
@@ -184,7 +184,7 @@ pub(super) async fn tags(State(agent): State<Arc<Agent>>) -> Json<Tags> {
     responses((status = 200, body = Tags))
 )]
 pub(super) async fn change_tags(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Input(TagChange { set, remove }): Input<TagChange>,
 ) -> ApiResult<Json<Tags>> {
     let is_name = |key: &String| key == "name";
@@ -204,9 +204,7 @@ pub(super) async fn change_tags(
 
 /// Measure the RTT to every other live member
 #[utoipa::path(get, path = "/v1/rtt", responses((status = 200, body = [RoundTrip])))]
-pub(super) async fn round_trips(
-    State(agent): State<Arc<Agent>>,
-) -> ApiResult<Json<Vec<RoundTrip>>> {
+pub(super) async fn round_trips(State(agent): AgentState) -> ApiResult<Json<Vec<RoundTrip>>> {
     Ok(Json(diagnostics::round_trips(&agent).await?))
 }
 
@@ -215,7 +213,7 @@ pub(super) async fn round_trips(
 /// Runs the same check as `gossip reachability`, which can take 8 seconds, and returns one report per live member. The
 /// status is 200 even if links are faulty.
 #[utoipa::path(get, path = "/v1/reachability", responses((status = 200, body = [Reach])))]
-pub(super) async fn reachability(State(agent): State<Arc<Agent>>) -> ApiResult<Json<Vec<Reach>>> {
+pub(super) async fn reachability(State(agent): AgentState) -> ApiResult<Json<Vec<Reach>>> {
     Ok(Json(diagnostics::reachability(&agent).await?))
 }
 

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::{Input, Name, Payload};
+use super::input::{AgentState, Input, Name, Payload};
 use super::members::find_live;
 use super::streams::{permit, serve};
 use crate::api_types::{self, Published, Question, Sequence, TopicMessage};
@@ -40,7 +40,7 @@ pub(super) struct Topic {
     responses((status = 200, body = Published))
 )]
 pub(super) async fn publish(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Topic { topic }): Name<Topic>,
     Payload(message): Payload,
 ) -> ApiResult<Json<Published>> {
@@ -59,7 +59,7 @@ pub(super) async fn publish(
     responses((status = 200, body = TopicMessage, content_type = "text/event-stream"))
 )]
 pub(super) async fn subscribe(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(Topic { topic }): Name<Topic>,
 ) -> ApiResult<Response> {
     let permit = permit(&agent)?;
@@ -92,7 +92,7 @@ pub(super) async fn subscribe(
     responses((status = 200, body = api_types::Answer, content_type = "text/event-stream"))
 )]
 pub(super) async fn query(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Input(question): Input<Question>,
 ) -> ApiResult<Response> {
     let permit = permit(&agent)?;

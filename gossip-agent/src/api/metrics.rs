@@ -1,6 +1,5 @@
 //! The metrics of the node, and those of the agent, in the text format that the client asks for.
 
-use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use axum::extract::State;
@@ -9,6 +8,7 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use gossip_tokio::metrics::{Kind, Metric, Sample};
 
+use super::input::AgentState;
 use crate::api_types::{CheckStatus, Problem};
 use crate::state::{Agent, name_of, problems};
 
@@ -26,10 +26,7 @@ const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
         content((String = "text/plain"), (String = "application/openmetrics-text"))
     ))
 )]
-pub(super) async fn metrics(
-    State(agent): State<Arc<Agent>>,
-    headers: HeaderMap,
-) -> impl IntoResponse {
+pub(super) async fn metrics(State(agent): AgentState, headers: HeaderMap) -> impl IntoResponse {
     let metrics = agent_metrics(&agent).into_iter().chain(agent.gossip.metrics());
     let accept = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
     if prefers_open_metrics(&accept.collect::<Vec<_>>().join(",")) {

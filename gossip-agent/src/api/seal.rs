@@ -1,7 +1,5 @@
 //! Encryption keys.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use gossip_tokio::{SealKey, SealKeyId, SealKeyStatus, SealMode, Suite};
@@ -9,9 +7,8 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::{Input, Name, Options};
+use super::input::{AgentState, Input, Name, Options};
 use crate::api_types::{self, NewSealKey, Seal, SealMode as NewMode};
-use crate::state::Agent;
 
 /// The path parameter that names an encryption key.
 #[derive(Deserialize, IntoParams)]
@@ -34,7 +31,7 @@ pub(super) struct Force {
 ///
 /// Returns the encryption mode and the keyring, without key material.
 #[utoipa::path(get, path = "/v1/seal", responses((status = 200, body = Seal)))]
-pub(super) async fn show(State(agent): State<Arc<Agent>>) -> Json<Seal> {
+pub(super) async fn show(State(agent): AgentState) -> Json<Seal> {
     let now = agent.gossip.now();
     let seal = agent.gossip.seal();
     let describe = |status: SealKeyStatus| api_types::SealKey {
@@ -62,11 +59,10 @@ pub(super) async fn show(State(agent): State<Arc<Agent>>) -> Json<Seal> {
     responses((status = 200, body = Seal))
 )]
 pub(super) async fn add(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Input(NewSealKey { key, shareable }): Input<NewSealKey>,
 ) -> ApiResult<Json<Seal>> {
-    let key: SealKey =
-        key.trim().parse().map_err(|error| ApiError::bad_request(format!("{error}")))?;
+    let key: SealKey = key.trim().parse().map_err(ApiError::bad_request)?;
     let id = key.id();
     let changed = agent.gossip.seal().add(if shareable { key.shareable() } else { key });
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
@@ -84,7 +80,7 @@ pub(super) async fn add(
     responses((status = 200, body = Seal))
 )]
 pub(super) async fn promote(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(KeyId { id }): Name<KeyId>,
     Options(Force { force }): Options<Force>,
 ) -> ApiResult<Json<Seal>> {
@@ -108,7 +104,7 @@ pub(super) async fn promote(
     responses((status = 200, body = Seal))
 )]
 pub(super) async fn remove(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Name(KeyId { id }): Name<KeyId>,
     Options(Force { force }): Options<Force>,
 ) -> ApiResult<Json<Seal>> {
@@ -131,10 +127,10 @@ pub(super) async fn remove(
     responses((status = 200, body = Seal))
 )]
 pub(super) async fn set_mode(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Input(NewMode { mode, force }): Input<NewMode>,
 ) -> ApiResult<Json<Seal>> {
-    let mode: SealMode = mode.parse().map_err(|error| ApiError::bad_request(format!("{error}")))?;
+    let mode: SealMode = mode.parse().map_err(ApiError::bad_request)?;
     let seal = agent.gossip.seal();
     let changed = if force { seal.force_mode(mode) } else { seal.set_mode(mode) };
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;

@@ -1,7 +1,6 @@
 //! The list of members: all of them, the owners of a key, or the nearest ones.
 
 use std::str::FromStr;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
@@ -11,7 +10,7 @@ use utoipa::IntoParams;
 use utoipa::openapi::Array;
 
 use super::error::{ApiError, ApiResult};
-use super::input::Options;
+use super::input::{AgentState, Options};
 use super::members::find_live;
 use crate::api_types::{self, STATUSES};
 use crate::state::{Agent, millis};
@@ -154,7 +153,7 @@ fn set<T: FromStr>(option: &mut Option<T>, name: &str, value: &str) -> ApiResult
     responses((status = 200, body = [api_types::Member]))
 )]
 pub(super) async fn members(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Options(options): Options<Vec<(String, String)>>,
 ) -> ApiResult<Json<Vec<api_types::Member>>> {
     let selection = Selection::read(options)?;

@@ -1,5 +1,6 @@
 //! The Unix socket of the control API.
 
+use std::fs::remove_file;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::os::unix::net::UnixStream;
@@ -33,7 +34,7 @@ impl Link {
             return None;
         }
         // A dangling link is left over from an agent that was killed.
-        let _ = std::fs::remove_file(&link);
+        let _ = remove_file(&link);
         symlink(socket, &link).ok()?;
         Some(Self(link))
     }
@@ -41,7 +42,7 @@ impl Link {
 
 impl Drop for Link {
     fn drop(&mut self) {
-        let _ = std::fs::remove_file(&self.0);
+        let _ = remove_file(&self.0);
     }
 }
 
@@ -49,7 +50,7 @@ impl Drop for Socket {
     fn drop(&mut self) {
         // Another process may have removed or replaced it.
         if identity(&self.path).is_ok_and(|file| file == self.file) {
-            let _ = std::fs::remove_file(&self.path);
+            let _ = remove_file(&self.path);
         }
     }
 }
@@ -86,7 +87,7 @@ pub(crate) fn listen(path: &Path) -> io::Result<Socket> {
                     "the file exists and is not a socket: remove it, or choose another --socket";
                 return Err(io::Error::new(ErrorKind::AlreadyExists, text));
             }
-            std::fs::remove_file(path)?;
+            remove_file(path)?;
         }
         Err(_) => {}
     }
@@ -110,7 +111,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("socket");
         let first = listen(&path).unwrap();
-        std::fs::remove_file(&path).unwrap();
+        remove_file(&path).unwrap();
         let second = listen(&path).unwrap();
         drop(first);
         assert!(path.exists());

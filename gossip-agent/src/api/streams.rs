@@ -17,7 +17,7 @@ use tokio::time::timeout;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
-use super::input::Options;
+use super::input::{AgentState, Options};
 use crate::api_types::{self, HISTORY_LEN};
 use crate::state::Agent;
 use crate::state::events::event;
@@ -49,7 +49,7 @@ pub(super) struct History {
     responses((status = 200, body = api_types::Event, content_type = "text/event-stream"))
 )]
 pub(super) async fn events(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Options(History { last }): Options<History>,
 ) -> ApiResult<Response> {
     if last > HISTORY_LEN {

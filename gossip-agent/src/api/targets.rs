@@ -1,7 +1,6 @@
 //! Prometheus HTTP service discovery.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
@@ -9,8 +8,8 @@ use gossip_tokio::{Member, Tags};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::input::Options;
-use crate::state::{Agent, name_of};
+use super::input::{AgentState, Options};
+use crate::state::name_of;
 use crate::util::service;
 
 /// The members to list.
@@ -43,7 +42,7 @@ pub(super) struct TargetGroup {
     responses((status = 200, body = [TargetGroup]))
 )]
 pub(super) async fn targets(
-    State(agent): State<Arc<Agent>>,
+    State(agent): AgentState,
     Options(Filter { tag }): Options<Filter>,
 ) -> Json<Vec<TargetGroup>> {
     let mut members = agent.gossip.live_members();

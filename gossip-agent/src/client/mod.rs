@@ -218,12 +218,7 @@ impl Client {
         }
     }
 
-    fn prepare(
-        &self,
-        method: Method,
-        path: &str,
-        body: Body,
-    ) -> Result<Request<Full<Bytes>>, CliError> {
+    fn prepare(&self, method: Method, path: &str, body: Body) -> CliResult<Request<Full<Bytes>>> {
         let host = match &self.address {
             Address::Http(host) => host,
             Address::Socket(_) => "localhost",

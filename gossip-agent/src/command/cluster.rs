@@ -8,7 +8,8 @@ use super::output::{
     self, Table, age, cluster_name, done, health, print_json, print_json_list, print_line, status,
 };
 use crate::api_types::{
-    CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES, TagChange, Why,
+    self, CheckStatus, HealthCheck, Info, Join, Joined, LIVE_STATUSES, Member, STATUSES, TagChange,
+    Why,
 };
 use crate::cli::{ClientOptions, OneMember, Seeds, Tags};
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
@@ -165,7 +166,7 @@ async fn note_isolation(client: &Client, common: &ClientOptions, consequence: &s
 pub(super) async fn tags(tags: Tags) -> CliResult {
     let change = TagChange { set: pairs(&tags.set)?, remove: tags.remove };
     let client = Client::new(&tags.common)?;
-    let all: std::collections::BTreeMap<String, String> =
+    let api_types::Tags(all) =
         client.request_json(Method::PATCH, "/v1/tags", Body::json(&change)).await?;
     if tags.common.json {
         return print_json(&all);

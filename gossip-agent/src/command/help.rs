@@ -1,6 +1,6 @@
 //! Completions and the manual page.
 
-use std::io::Write;
+use std::io::{self, Write};
 
 use clap::{Arg, CommandFactory};
 use clap_complete::Shell;
@@ -12,15 +12,15 @@ use crate::client::CliResult;
 pub(super) fn completions(shell: Shell) -> CliResult {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Cli::command(), "gossip", &mut script);
-    Ok(std::io::stdout().write_all(&script)?)
+    Ok(io::stdout().write_all(&script)?)
 }
 
 /// Prints one page with all commands and their options.
 pub(super) fn manual() -> CliResult {
-    Ok(std::io::stdout().write_all(&page()?)?)
+    Ok(io::stdout().write_all(&page()?)?)
 }
 
-fn page() -> std::io::Result<Vec<u8>> {
+fn page() -> io::Result<Vec<u8>> {
     let mut command = Cli::command();
     command.build();
     let mut page = Vec::new();
@@ -41,7 +41,7 @@ fn page() -> std::io::Result<Vec<u8>> {
 }
 
 /// Renders each subcommand with its usage, options and examples. The alias `keys` is skipped.
-fn describe(command: &clap::Command, page: &mut Vec<u8>) -> std::io::Result<()> {
+fn describe(command: &clap::Command, page: &mut Vec<u8>) -> io::Result<()> {
     for command in command.get_subcommands().filter(|it| !["help", "keys"].contains(&it.get_name()))
     {
         let mut section = Vec::new();

@@ -59,7 +59,7 @@ pub(crate) fn pairs(texts: &[String]) -> CliResult<BTreeMap<String, String>> {
 }
 
 /// Reads tag filters: `KEY=VALUE`, or `KEY` for any value. The last value of a key counts.
-pub(crate) fn tag_filters(texts: &[String]) -> Result<BTreeMap<String, Option<String>>, CliError> {
+pub(crate) fn tag_filters(texts: &[String]) -> CliResult<BTreeMap<String, Option<String>>> {
     let (keys, with_values): (Vec<_>, Vec<_>) =
         texts.iter().cloned().partition(|text| !text.is_empty() && !text.contains('='));
     let with_values = pairs(&with_values)?.into_iter().map(|(key, value)| (key, Some(value)));

@@ -1,7 +1,7 @@
 //! Compatibility with handlers written for HashiCorp's Serf: its environment variables and input.
 
 use std::net::SocketAddr;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use gossip_tokio::Member;
 
@@ -28,7 +28,7 @@ pub(super) fn env_vars(own: &Member, trigger: &str) -> Vec<(String, String)> {
 
 /// Returns the environment variables of a user event or query. The time increases like Serf's Lamport time.
 fn named(event: &str, variable: &str, name: &str, time: &str) -> Vec<(String, String)> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_millis();
     vec![
         ("SERF_EVENT".into(), event.into()),
         (variable.into(), name.into()),
@@ -38,7 +38,7 @@ fn named(event: &str, variable: &str, name: &str, time: &str) -> Vec<(String, St
 
 /// Returns the line with which Serf describes a member: its name, address, role and tags, with tabs between them.
 pub(super) fn line(member: &api_types::Member) -> Vec<u8> {
-    let address: Result<SocketAddr, _> = member.address.parse();
+    let address = member.address.parse::<SocketAddr>();
     let address = address.map_or_else(|_| member.address.clone(), |it| it.ip().to_string());
     let role = member.tags.get("role").cloned().unwrap_or_default();
     let tags = member.tags.iter().filter(|(key, _)| *key != "name");

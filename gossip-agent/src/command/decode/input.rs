@@ -46,7 +46,7 @@ pub(super) fn bytes(file: Vec<u8>) -> CliResult<Vec<u8>> {
 }
 
 /// Reads a dump as `xxd`, `hexdump -C`, `tcpdump -x` and Wireshark print it. Returns `None` for another text.
-fn dump(text: &str) -> Result<Option<Vec<u8>>, CliError> {
+fn dump(text: &str) -> CliResult<Option<Vec<u8>>> {
     let mut lines = text.lines().filter_map(parse_dump_line).peekable();
     if lines.peek().is_none_or(|(offset, _)| *offset != 0) {
         return Ok(None);

@@ -60,7 +60,7 @@ pub(crate) async fn run(common: &ClientOptions) -> CliResult {
     let mut terminal = ratatui::try_init()?;
     let result = tokio::select! {
         result = show(&mut terminal, state, has_colors, updates, &client, &sender) => result,
-        result = shutdown_signal() => result.map_err(CliError::from),
+        result = shutdown_signal() => result,
     };
     ratatui::restore();
     result
@@ -106,7 +106,7 @@ async fn show(
 }
 
 /// Waits for a termination signal, so that the terminal can be restored.
-async fn shutdown_signal() -> std::io::Result<()> {
+async fn shutdown_signal() -> CliResult {
     Signals::new(&[Signal::TERM, Signal::HUP, Signal::INT])?.recv().await;
     Ok(())
 }

@@ -6,7 +6,7 @@ mod turn;
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, UNIX_EPOCH};
 
 use tokio::sync::broadcast::{self, Receiver};
 
@@ -137,7 +137,7 @@ impl Event {
 
 /// Creates an event with the current time.
 pub(crate) fn event(kind: &str, text: String) -> Event {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let since = UNIX_EPOCH.elapsed().unwrap_or_default();
     let time = since.as_millis() as u64;
     Event { time, kind: kind.into(), text, ..Event::default() }
 }
