@@ -5,8 +5,7 @@
 use std::sync::Arc;
 
 use crate::engine::{Engine, State, members};
-use crate::wait::notifier::Notifier;
-use crate::wait::reader::{Queue, Reader, reader_methods};
+use crate::wait::{Queue, Reader, reader_methods};
 
 pub use gossip_core::{DetectorEvent, KeyEvent, MessageEvent, SealEvent, SendId};
 
@@ -46,7 +45,7 @@ impl Events {
         let number = subscribers.subscribe(capacity, members(node));
         subscribers.replay(number, startup_warnings.replay(now));
         subscribers.note_read(number, now);
-        Self(Reader::new(engine, Subscriber(number)))
+        Self(Reader::new(engine, Subscriber(number), &engine.shared.published))
     }
 }
 
@@ -56,10 +55,6 @@ struct Subscriber(u64);
 
 impl Queue<Engine> for Subscriber {
     type Item = Update;
-
-    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
-        &engine.shared.published
-    }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Update>> {
         let State { node, subscribers, driver, .. } = &mut *engine.shared.lock();

@@ -37,13 +37,9 @@ pub use gossip_core::{
 /// ```
 #[doc(alias = "encryption")]
 #[derive(Clone, Copy, Debug)]
-pub struct Seal<'a>(&'a Arc<Engine>);
+pub struct Seal<'a>(pub(crate) &'a Arc<Engine>);
 
-impl<'a> Seal<'a> {
-    pub(crate) fn new(engine: &'a Arc<Engine>) -> Self {
-        Self(engine)
-    }
-
+impl Seal<'_> {
     /// Returns the installed keys, primary key first, with each key's last use and the members that are missing it.
     ///
     /// The list is empty if encryption is off.

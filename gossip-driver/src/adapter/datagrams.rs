@@ -174,7 +174,7 @@ impl<E: Driven> Datagrams<E> {
 
     /// Takes the next batch from the engine. Returns whether that may have more.
     fn fill(&mut self) -> bool {
-        let node = self.engine.as_node().map(|node| (node, node.link().clock.now()));
+        let node = self.engine.as_node().map(|node| (node, node.now()));
         let poll = |buf: &mut [u8]| match node {
             Some((node, now)) => node.poll_transmit_at(now, buf).map(|it| (it.bytes.len(), it.to)),
             None => self.engine.poll_datagram(buf),
@@ -192,7 +192,7 @@ impl<E: Driven> Datagrams<E> {
         if link.local_addr.ip().is_unspecified() {
             self.sources.expire(link.instant());
             if let Some(node) = self.engine.as_node() {
-                self.sources.advertise(node.read(|node| node.local().address().ip()));
+                self.sources.advertise(node.advertised().ip());
             }
         }
     }

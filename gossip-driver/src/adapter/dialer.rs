@@ -16,8 +16,7 @@ use super::connection::{Buffered, Connection};
 use crate::connections::frame::{Outgoing, Trailer};
 use crate::connections::pool::{NewConnection, Pool, PoolKey, PooledId, Unsent};
 use crate::engine::Engine;
-use crate::wait::notifier::Notifier;
-use crate::wait::{until, until_with_timer};
+use crate::wait::{Notifier, until, until_with_timer};
 use crate::{Node, trace};
 
 /// A node's connection pool. It replaces [`Engine::poll_request`] in the driver loop.

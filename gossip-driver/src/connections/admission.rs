@@ -112,7 +112,7 @@ pub(crate) struct Admission {
     timeout: Duration,
     budget: usize,
     pub(crate) peers: Peers,
-    stats: ConnectionStats,
+    pub(crate) stats: ConnectionStats,
 }
 
 #[derive(Debug)]
@@ -129,10 +129,6 @@ struct Connection {
 impl Admission {
     pub(crate) fn new(slots: usize, timeout: Duration, max_frame: usize) -> Self {
         Self { slots, timeout, budget: MEMORY_BUDGET.max(max_frame), ..Self::default() }
-    }
-
-    pub(crate) fn stats(&self) -> ConnectionStats {
-        self.stats
     }
 
     pub(crate) fn free_slots(&self) -> usize {

@@ -15,7 +15,7 @@ use gossip_core::RequestsConfig;
 use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId};
 use super::budget::IdleBudget;
 use super::members::{MemberConnections, Sender};
-use crate::wait::notifier::{Notifier, Notifiers};
+use crate::wait::{Notifier, Notifiers};
 
 /// The unit of the limits on connections. With an open-file limit below 1,024, the idle budget is the unit instead.
 const MAX_UNIT: usize = 128;

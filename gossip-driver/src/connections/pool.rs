@@ -39,7 +39,7 @@ use gossip_core::{Epoch, Instant, NodeId, Request, RequestId, RequestInfo};
 
 use super::budget::{IdleBudget, IdlePermit};
 use super::frame::Trailer;
-use crate::wait::notifier::{Notifier, Notifiers};
+use crate::wait::{Notifier, Notifiers};
 
 /// Time for which a client keeps an idle connection. Servers wait twice as long, and gossip-sim models the same time.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);

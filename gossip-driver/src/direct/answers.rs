@@ -3,7 +3,7 @@
 use gossip_core::{CommandError, Instant, NodeId, QuestionId};
 
 use crate::Node;
-use crate::wait::backlog::{Backlog, Blocked, Timeout};
+use crate::wait::{Backlog, Blocked, Timeout};
 
 /// Queued response bytes at which further queries from their recipients are held back from the application.
 const MAX_BYTES: usize = 16 << 20;

@@ -10,9 +10,7 @@ use gossip_core::{
 
 use super::CallError;
 use crate::Node;
-use crate::wait::backlog::{Backlog, Blocked, Started, Ticket, Timeout};
-use crate::wait::notifier::Notifiers;
-use crate::wait::outcome::Outcome;
+use crate::wait::{Backlog, Blocked, Notifiers, Outcome, Started, Ticket, Timeout};
 
 pub(crate) type CallOutcome = Outcome<Result<Vec<u8>, CallError>>;
 
@@ -130,8 +128,7 @@ impl Calls {
                     Some(Bottleneck::Node) => Err(Blocked::All),
                 }
             });
-            let Some(Started { ticket: (lane, _), timeout, operation, outcome: started, .. }) =
-                next
+            let Some(Started { ticket: (lane, _), timeout, operation, outcome: started }) = next
             else {
                 continue;
             };

@@ -1,12 +1,12 @@
 //! The combined state of calls, responses and reliable sends.
 
-use gossip_core::{Instant, MessageEvent};
+use gossip_core::Instant;
 
 use super::CallError;
 use super::answers::WaitingAnswers;
 use super::calls::Calls;
 use super::sends::Sends;
-use crate::wait::notifier::Notifiers;
+use crate::wait::Notifiers;
 
 /// This node's unfinished operations that address a single member.
 #[derive(Debug, Default)]
@@ -31,10 +31,5 @@ impl Direct {
         self.calls.end_waiting(now, CallError::TimedOut, &mut self.due);
         self.sends.expire(now, &mut self.due);
         self.may_have_room = true;
-    }
-
-    /// Returns whether the event is the outcome of a reliable send, which goes only to its caller.
-    pub(crate) fn on_message_event(&mut self, now: Instant, event: &MessageEvent) -> bool {
-        self.sends.on_event(now, event, &mut self.due)
     }
 }

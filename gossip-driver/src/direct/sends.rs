@@ -9,9 +9,7 @@ use gossip_core::{CommandError, Instant, MessageEvent, NodeId, RequestInfo, Send
 use super::SendError;
 use crate::Node;
 use crate::clock::NEVER;
-use crate::wait::backlog::{Backlog, Blocked, Started, Ticket, Timeout};
-use crate::wait::notifier::Notifiers;
-use crate::wait::outcome::Outcome;
+use crate::wait::{Backlog, Blocked, Notifiers, Outcome, Started, Ticket, Timeout};
 
 /// A member and a size class.
 type Lane = (NodeId, u8);

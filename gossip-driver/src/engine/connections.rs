@@ -15,8 +15,7 @@ use crate::connections::streams::outbound::Outbound;
 use crate::connections::streams::socket::limit_delay;
 use crate::sockets::dial;
 use crate::sockets::route::{leaves_host, prefers_advertised};
-use crate::wait::notifier::Notifier;
-use crate::wait::until_with_timer;
+use crate::wait::{Notifier, until_with_timer};
 use crate::warnings::filter::Side;
 use crate::{Member, Warning};
 
@@ -46,12 +45,8 @@ impl Engine {
         self.connections.lock().admission.peers = peers;
     }
 
-    pub(crate) fn peers(&self) -> Peers {
-        self.connections.lock().admission.peers
-    }
-
     pub(crate) fn connection_stats(&self) -> ConnectionStats {
-        self.connections.lock().admission.stats()
+        self.connections.lock().admission.stats
     }
 
     /// Frees the sockets and memory of dead members, whose hosts may never close their connections.
@@ -175,7 +170,7 @@ impl Engine {
         let now = self.instant();
         let mut pool = self.streams.outbound.lock();
         let result = f(&mut pool, now);
-        let due = pool.take_due();
+        let due = std::mem::take(&mut pool.due);
         drop(pool);
         due.iter().for_each(Notifier::notify);
         result

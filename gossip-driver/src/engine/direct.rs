@@ -11,9 +11,7 @@ use crate::clock::NEVER;
 use crate::direct::calls::Call;
 use crate::direct::queues::Direct;
 use crate::direct::{CallError, SendError};
-use crate::wait::Pending;
-use crate::wait::backlog::Timeout;
-use crate::wait::outcome::Outcome;
+use crate::wait::{Outcome, Pending, Timeout};
 
 /// The longest timeout that the core gives a call. The deadline here must agree, to tell a timeout from a lost member.
 const MAX_TIMEOUT: Duration = Duration::from_millis(u32::MAX as u64);
@@ -83,7 +81,7 @@ impl Engine {
         let called = self.shared.command(|State { node, driver, direct, .. }, now| {
             driver.ensure_running().or(Err(CallError::Stopped))?;
             let deadline = now + timeout.min(MAX_TIMEOUT);
-            direct.calls.call(node, now, Call { to, topic, deadline, payload }, outcome.share())
+            direct.calls.call(node, now, Call { to, topic, deadline, payload }, outcome.clone())
         });
         let pending = match called {
             Ok(None) => outcome.pending(|| ()),
@@ -116,7 +114,7 @@ impl Engine {
                 to,
                 Timeout { start: now, deadline: now + timeout },
                 payload,
-                outcome.share(),
+                outcome.clone(),
             ))
         });
         let pending = match queued {

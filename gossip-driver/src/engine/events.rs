@@ -1,5 +1,6 @@
 //! Dispatches the core's events to subscribers, the log and the other parts of the engine.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use gossip_core::{Instant, NodeId, TopicEvent, TopicMessage};
@@ -35,7 +36,9 @@ impl State {
                 }
                 Event::Topic(_) => {}
                 Event::Query(event) => self.deliver_query(event, now),
-                Event::Message(event) if self.direct.on_message_event(now, &event) => {}
+                // The outcome of a reliable send goes only to its caller.
+                Event::Message(event)
+                    if self.direct.sends.on_event(now, &event, &mut self.direct.due) => {}
                 Event::Lagged { lost } => {
                     self.has_delivered = true;
                     self.topic_subscribers.lost();
@@ -52,13 +55,13 @@ impl State {
                 }
             }
         }
-        for warning in std::mem::take(&mut self.warnings) {
+        for warning in take(&mut self.warnings) {
             self.startup_warnings.record(now, &warning);
             self.publish_update(Update::Warning(warning), None);
         }
-        let expired = std::mem::take(&mut self.queries.expired);
+        let expired = take(&mut self.queries.expired);
         self.count_drops(now, DropReason::SlowResponder, expired);
-        let dropped = std::mem::take(&mut self.subscribers.dropped);
+        let dropped = take(&mut self.subscribers.dropped);
         self.count_drops(now, DropReason::SlowEventReader, dropped);
     }
 

@@ -72,10 +72,10 @@ impl Engine {
                 return;
             }
             let Some(writer) = &state.keys_writer else { return };
-            let export = writer.export(&state.node, self.link.clock.now(), self.link.clock.wall());
+            let export = writer.export(&state.node, self.now(), self.link.clock.wall());
             (writer.file.clone(), export)
         };
-        while export.read(&self.shared.lock().node, self.link.clock.now()) {
+        while export.read(&self.shared.lock().node, self.now()) {
             // Locking again immediately would starve the driver.
             thread::sleep(PAGE_PAUSE);
         }

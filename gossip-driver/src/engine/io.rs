@@ -11,8 +11,6 @@ use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit}
 
 use super::{Engine, State};
 use crate::clock::NEVER;
-use crate::files::keys_writer::KeysWriter;
-use crate::files::snapshot_writer::SnapshotWriter;
 use crate::shared::DriverState;
 use crate::sockets::batch::{MAX_BATCH, SEGMENTS_PER_LOCK};
 use crate::trace;
@@ -61,7 +59,7 @@ impl Engine {
     /// Encodes the next outgoing datagram into `buf`, which must hold at least [`Config::datagram_budget`] bytes.
     #[must_use = "the datagram is lost unless it is sent"]
     pub fn poll_transmit<'b>(&self, buf: &'b mut [u8]) -> Option<Transmit<'b, SocketAddr>> {
-        self.poll_transmit_at(self.link.clock.now(), buf)
+        self.poll_transmit_at(self.now(), buf)
     }
 
     /// Like [`poll_transmit`](Self::poll_transmit), but lets a batch read the clock only once.
@@ -79,7 +77,7 @@ impl Engine {
     /// Returns the next outgoing request, and writes its frame to `frame`.
     #[must_use = "the request fails unless it is made"]
     pub fn poll_request(&self, frame: &mut Vec<u8>) -> Option<Request<SocketAddr>> {
-        let request = self.shared.lock().node.poll_request(self.link.clock.now(), frame)?;
+        let request = self.shared.lock().node.poll_request(self.now(), frame)?;
         trace::request(self.link.id, request.to, frame.len());
         Some(request)
     }
@@ -87,7 +85,7 @@ impl Engine {
     /// Returns the time left until the `deadline` of a [`Request`].
     #[must_use]
     pub fn time_left(&self, deadline: gossip_core::Instant) -> Duration {
-        deadline.saturating_duration_since(self.link.clock.now())
+        deadline.saturating_duration_since(self.now())
     }
 
     /// Handles the result of opening a new connection for an outgoing request.
@@ -200,12 +198,12 @@ impl Engine {
             state.revisions.deadline(),
             state.seeds.deadline(),
             state.seed_probes.deadline(),
-            state.snapshot_writer.as_ref().and_then(SnapshotWriter::deadline),
-            state.keys_writer.as_ref().and_then(KeysWriter::deadline),
+            state.snapshot_writer.as_ref().and_then(|writer| writer.deadline),
+            state.keys_writer.as_ref().and_then(|writer| writer.deadline),
             #[cfg(feature = "metrics")]
             Some(self.exporter.due()),
         ];
-        let next = deadlines.iter().fold(NEVER, |next, it| next.min(it.unwrap_or(NEVER)));
+        let next = deadlines.into_iter().flatten().min().unwrap_or(NEVER);
         self.link.clock.to_runtime_instant(next)
     }
 

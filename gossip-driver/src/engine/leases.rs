@@ -10,7 +10,7 @@ use super::{Engine, State};
 use crate::queues::lease_status::{LeaseLoss, LeaseStatus};
 use crate::queues::leases::Ticket;
 use crate::trace::Entry;
-use crate::wait::notifier::Notifier;
+use crate::wait::Notifier;
 use crate::{Event, Warning};
 
 impl State {

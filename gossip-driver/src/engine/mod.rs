@@ -46,7 +46,7 @@ use crate::connections::streams::Pools;
 use crate::metrics::exporter::Exporter;
 use crate::shared::link::Link;
 use crate::shared::{DriverState, Shared};
-use crate::wait::notifier::Notifier;
+use crate::wait::Notifier;
 use crate::{Node, Pending};
 
 /// A node behind a lock, shared by the application's handles and the adapter's driver.

@@ -5,7 +5,7 @@ use gossip_core::{Instant, QueryEvent};
 use super::State;
 use crate::DropReason;
 use crate::queues::queries::QueuedQuestion;
-use crate::wait::backlog::Timeout;
+use crate::wait::Timeout;
 
 impl State {
     /// Passes a query event to its call or receiver.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gossip_core::Instant;
 
-use crate::wait::notifier::{Notifier, Notifiers};
+use crate::wait::{Notifier, Notifiers};
 use crate::{Event, Member};
 
 /// Minimum time before a revision for inputs that may have changed only counters or RTTs.

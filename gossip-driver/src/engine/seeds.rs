@@ -112,10 +112,10 @@ impl Engine {
 
     fn resolve_and_join(self: &Arc<Self>, slot: SeedSlot, seed: String) {
         let engine = Arc::clone(self);
-        let deadline = self.link.clock.now() + self.config.join.timeout;
+        let deadline = self.now() + self.config.join.timeout;
         let resolving = self.shared.resolver.look_up(&self.link.clock, move || {
             // The join timed out while this lookup was queued.
-            if engine.link.clock.now() >= deadline {
+            if engine.now() >= deadline {
                 return;
             }
             let mut asked = 0;

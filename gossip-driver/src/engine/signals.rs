@@ -25,11 +25,7 @@ const EXIT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 static NODES: Mutex<Option<Vec<Weak<Engine>>>> = Mutex::new(None);
 
 /// Whether a signal ends the process once all those nodes have stopped, if the application has said so.
-static EXITS: Mutex<Option<bool>> = Mutex::new(None);
-
-pub(crate) fn set_exit_on_signal(exits: bool) {
-    *EXITS.lock() = Some(exits);
-}
+pub(crate) static EXITS: Mutex<Option<bool>> = Mutex::new(None);
 
 impl Engine {
     /// Leaves at the first signal, and stops at the second one. A second call changes nothing.

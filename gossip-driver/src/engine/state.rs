@@ -28,7 +28,7 @@ use crate::shared::publish::Publish;
 use crate::shared::{DriverState, Effects, Protocol};
 use crate::sockets::address::LocalAddress;
 use crate::trace::Entry;
-use crate::wait::notifier::Notifier;
+use crate::wait::Notifier;
 use crate::warnings::filter::WarningFilter;
 use crate::warnings::startup::StartupWarnings;
 use crate::{Member, Node, Snapshot, Warning};
@@ -134,11 +134,6 @@ impl State {
         self.node.is_settled() && !self.is_joining_or_stopped()
     }
 
-    /// Returns whether the keys have converged.
-    pub(crate) fn keys_are_settled(&self) -> bool {
-        self.node.keys().is_settled() && !self.is_joining_or_stopped()
-    }
-
     /// Returns whether the node has stopped, or still looks for its seeds.
     pub(crate) fn is_joining_or_stopped(&self) -> bool {
         self.driver == DriverState::Stopped
@@ -232,7 +227,7 @@ impl Protocol for State {
         let mut wakes_driver = !served.is_empty();
         wakes_driver |= self.serve_direct(now);
         wakes_driver |= self.advance_readiness(now);
-        let mut notifiers = self.topic_subscribers.take_due();
+        let mut notifiers = take(&mut self.topic_subscribers.due);
         notifiers.extend(served);
         notifiers.append(&mut self.direct.due);
         notifiers.extend(self.take_lease_notifier());

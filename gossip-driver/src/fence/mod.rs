@@ -245,7 +245,7 @@ impl Stripe {
     /// Locks the stripe. A closure that panicked under the lock did not touch the generation.
     #[track_caller]
     fn lock(&self) -> MutexGuard<'_, ()> {
-        assert!(!Filling::is_running(), "a fence must not be used inside a `Fence::fill` closure");
+        assert!(!FILLING.get(), "a fence must not be used inside a `Fence::fill` closure");
         self.lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -257,10 +257,6 @@ impl Filling {
     fn begin() -> Self {
         FILLING.set(true);
         Self
-    }
-
-    fn is_running() -> bool {
-        FILLING.get()
     }
 }
 

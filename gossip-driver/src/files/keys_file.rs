@@ -1,6 +1,6 @@
 //! The keys file, which persists shared keys across restarts.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -156,7 +156,7 @@ impl KeysFile {
     }
 
     pub(crate) fn move_to(&self, path: &Path) -> Result<(), KeysFileError> {
-        std::fs::rename(&self.path, path).map_err(|source| self.failed("move aside", source))
+        fs::rename(&self.path, path).map_err(|source| self.failed("move aside", source))
     }
 
     /// Restores the last file of this cluster that was moved aside, in case the node ran with another cluster name for
@@ -169,7 +169,7 @@ impl KeysFile {
         let Some(own) = self.moved_paths(UNUSED).take(MAX_MOVED).filter(is_own).last() else {
             return Ok(false);
         };
-        let moved = std::fs::rename(own, &self.path);
+        let moved = fs::rename(own, &self.path);
         moved.map(|()| true).map_err(|source| self.failed("take back", source))
     }
 
@@ -191,7 +191,7 @@ impl KeysFile {
     /// Renames that copy, so that the next start begins no quarantine.
     pub(crate) fn end_quarantine(&self) -> Result<(), KeysFileError> {
         let copy = self.quarantined();
-        match std::fs::rename(&copy.path, with_suffix(&self.path, ".old")) {
+        match fs::rename(&copy.path, with_suffix(&self.path, ".old")) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             moved => moved.map_err(|source| copy.failed("move aside", source)),
         }

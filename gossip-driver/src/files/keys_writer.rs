@@ -30,7 +30,7 @@ pub(crate) struct KeysWriter {
     /// The content of that copy, until it is written.
     unwritten_copy: Option<Arc<SavedKeys>>,
     /// When to check whether the file is out of date; `None` while a thread writes it.
-    deadline: Option<Instant>,
+    pub(crate) deadline: Option<Instant>,
     /// Whether the file was damaged at the start.
     pub(crate) was_damaged: bool,
     /// The last error.
@@ -82,6 +82,7 @@ impl KeysWriter {
         node: &mut Node,
         file: KeysFile,
     ) -> Result<Self, KeysFileError> {
+        let id = node.local().id();
         let now = clock.now();
         let mut writer = Self {
             file: file.clone(),
@@ -93,17 +94,17 @@ impl KeysWriter {
             error: None,
         };
         match writer.restore(clock, node, &file) {
-            Ok(restored) => trace::keys_restored(node.local().id(), restored),
+            Ok(restored) => trace::keys_restored(id, restored),
             Err(error @ KeysFileError::File { .. }) => return Err(error),
             Err(error) => {
-                trace::keys_file(node.local().id(), &error);
-                trace::keys_moved_aside(node.local().id(), &writer.file.move_aside()?);
+                trace::keys_file(id, &error);
+                trace::keys_moved_aside(id, &file.move_aside()?);
                 writer.was_damaged = true;
                 writer.error = Some(Arc::new(error));
-                if writer.file.restore_moved()? {
+                if file.restore_moved()? {
                     match writer.restore(clock, node, &file) {
-                        Ok(restored) => trace::keys_restored(node.local().id(), restored),
-                        Err(_) => drop(writer.file.move_aside()?),
+                        Ok(restored) => trace::keys_restored(id, restored),
+                        Err(_) => drop(file.move_aside()?),
                     }
                 }
             }
@@ -113,7 +114,7 @@ impl KeysWriter {
         while node.poll_event().is_some() {}
         let mut export = writer.export(node, now, clock.wall());
         while export.read(node, now) {}
-        match export.save(&writer.file) {
+        match export.save(&file) {
             Err(error) if !is_disk_full(&error) => return Err(error),
             result => writer.finish_write(clock.now(), Duration::ZERO, result),
         }
@@ -222,11 +223,6 @@ impl KeysWriter {
             ends_quarantine,
             next: Some(0),
         }
-    }
-
-    /// Returns when to call [`is_stale`](Self::is_stale).
-    pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.deadline
     }
 
     /// Returns the error of the last write, if it failed.
@@ -375,12 +371,12 @@ mod tests {
 
         // A node without these keys stands for one that has dropped them.
         let (mut writer, decided) = (start().1, node());
-        let now = writer.deadline().unwrap();
+        let now = writer.deadline.unwrap();
         assert!(writer.is_stale(now, &decided));
         let result = writer.export(&decided, now, clock.wall()).save(&writer.file);
         writer.finish_write(now, Duration::ZERO, result);
         assert_eq!((copy("keys.quarantined"), copy("keys.old")), (None, Some(old.into())));
-        assert!(!writer.is_stale(writer.deadline().unwrap(), &decided));
+        assert!(!writer.is_stale(writer.deadline.unwrap(), &decided));
         assert!(!start().0.keys().has_quarantine());
     }
 
@@ -450,22 +446,22 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let (clock, mut node) = (paused::clock(), node());
         let mut writer = KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-        let mut now = writer.deadline().unwrap();
+        let mut now = writer.deadline.unwrap();
         assert!(!writer.is_stale(now, &node), "nothing has changed");
         node.set_key(now, Scope::Own, b"a", b"1", None).unwrap();
-        now = writer.deadline().unwrap();
+        now = writer.deadline.unwrap();
         assert!(!writer.is_stale(now, &node), "own keys are not stored");
         node.set_key(now, Scope::Shared, b"a", b"1", None).unwrap();
         assert!(!writer.is_stale(now, &node), "it is too early");
-        now = writer.deadline().unwrap();
+        now = writer.deadline.unwrap();
         assert!(writer.is_stale(now, &node));
-        assert_eq!(writer.deadline(), None, "a thread writes it");
+        assert_eq!(writer.deadline, None, "a thread writes it");
 
         let mut export = writer.export(&node, now, clock.wall());
         while export.read(&node, now) {}
         let result = export.save(&writer.file);
         writer.finish_write(now, Duration::from_secs(1), result);
-        assert_eq!(writer.deadline(), Some(now + Duration::from_secs(20)));
+        assert_eq!(writer.deadline, Some(now + Duration::from_secs(20)));
         now = now + Duration::from_secs(20);
         assert!(!writer.is_stale(now, &node));
         now = now + Duration::from_secs(450);

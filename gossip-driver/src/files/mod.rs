@@ -34,7 +34,7 @@ pub use self::keys_file::{KeysFile, SavedKeys};
 pub use self::snapshot::Snapshot;
 
 /// Appends a suffix to the file name of `path`.
-pub(crate) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(suffix);
     name.into()
@@ -63,7 +63,7 @@ pub(crate) fn replace(path: &Path, parts: &[&[u8]]) -> io::Result<()> {
 }
 
 /// Returns whether a write failed for lack of space, which may be temporary.
-pub(crate) fn is_disk_full(error: &dyn Error) -> bool {
+fn is_disk_full(error: &dyn Error) -> bool {
     let kind = error.source().and_then(|source| source.downcast_ref()).map(io::Error::kind);
     matches!(kind, Some(io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded))
 }

@@ -22,7 +22,7 @@ pub(crate) struct SnapshotWriter {
     /// avoids scanning a large member list.
     checked: Option<(u64, usize)>,
     /// When to check whether the file is out of date; `None` while a thread writes it.
-    deadline: Option<Instant>,
+    pub(crate) deadline: Option<Instant>,
     /// Whether the file was damaged at the start.
     pub(crate) was_damaged: bool,
     /// The last error.
@@ -72,11 +72,6 @@ impl SnapshotWriter {
             was_damaged: error.is_some(),
             error: error.map(Arc::new),
         }
-    }
-
-    /// Returns when to call [`is_stale`](Self::is_stale).
-    pub(crate) fn deadline(&self) -> Option<Instant> {
-        self.deadline
     }
 
     /// Returns the error of the last write, if it failed.
@@ -143,29 +138,29 @@ mod tests {
         let mut snapshot_writer =
             SnapshotWriter::new(Instant::ORIGIN, "snapshot".into(), current.clone(), None);
 
-        let deadline = snapshot_writer.deadline().unwrap();
+        let deadline = snapshot_writer.deadline.unwrap();
         assert_eq!(deadline, Instant::ORIGIN + Snapshot::PERIOD);
         assert!(!snapshot_writer.is_stale(Instant::ORIGIN, &node, &restored), "not yet");
         assert!(!snapshot_writer.is_stale(deadline, &node, &restored), "it is up to date");
-        assert_eq!(snapshot_writer.deadline(), Some(deadline + Snapshot::PERIOD));
+        assert_eq!(snapshot_writer.deadline, Some(deadline + Snapshot::PERIOD));
 
         snapshot_writer.written.epoch = Epoch::MAX;
         snapshot_writer.checked = None;
-        let deadline = snapshot_writer.deadline().unwrap();
+        let deadline = snapshot_writer.deadline.unwrap();
         assert!(snapshot_writer.is_stale(deadline, &node, &restored));
-        assert_eq!(snapshot_writer.deadline(), None, "not again while it is being done");
+        assert_eq!(snapshot_writer.deadline, None, "not again while it is being done");
         let full = SnapshotError::Damaged("snapshot".into());
         snapshot_writer.finish_write(deadline, current.clone(), Err(full));
         assert!(snapshot_writer.write_error().is_some());
         snapshot_writer.written = current.clone();
-        let deadline = snapshot_writer.deadline().unwrap();
+        let deadline = snapshot_writer.deadline.unwrap();
         assert!(
             snapshot_writer.is_stale(deadline, &node, &restored),
             "only a write ends a failure"
         );
         snapshot_writer.finish_write(deadline, current.clone(), Ok(()));
         assert!(snapshot_writer.write_error().is_none());
-        assert!(!snapshot_writer.is_stale(snapshot_writer.deadline().unwrap(), &node, &restored));
+        assert!(!snapshot_writer.is_stale(snapshot_writer.deadline.unwrap(), &node, &restored));
     }
 
     #[test]

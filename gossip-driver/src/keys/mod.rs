@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, NodeId, Value};
 
-use crate::engine::State;
 use crate::trace::Entry;
 use crate::{Engine, KeysFileError, Pending};
 
@@ -81,13 +80,9 @@ pub use crate::queues::keys::{KeyChange, KeyValue};
 /// }
 /// ```
 #[derive(Clone, Copy, Debug)]
-pub struct Keys<'a>(&'a Arc<Engine>);
+pub struct Keys<'a>(pub(crate) &'a Arc<Engine>);
 
-impl<'a> Keys<'a> {
-    pub(crate) fn new(engine: &'a Arc<Engine>) -> Self {
-        Self(engine)
-    }
-
+impl Keys<'_> {
     /// Returns the node-owned key `key` of the member `owner`, if it exists.
     #[must_use]
     pub fn get(self, owner: &NodeId, key: impl AsRef<[u8]>) -> Option<KeyValue> {
@@ -272,7 +267,7 @@ impl<'a> Keys<'a> {
     /// and the [comparison of the readiness methods](crate::Gossip#readiness-and-convergence).
     #[must_use]
     pub fn is_settled(self) -> bool {
-        self.0.shared.view(State::keys_are_settled)
+        self.0.shared.view(|state| state.node.keys().is_settled() && !state.is_joining_or_stopped())
     }
 
     /// Returns `true` if this node has received the cluster's keys and is keeping up with changes.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use crate::KeyChange;
 use crate::engine::{Engine, State};
-use crate::wait::notifier::Notifier;
-use crate::wait::reader::{Queue, Reader, reader_methods};
+use crate::wait::{Queue, Reader, reader_methods};
 
 /// A subscription to the keys with a given prefix, returned by [`Keys::watch`](crate::Keys::watch).
 ///
@@ -28,7 +27,7 @@ impl KeyWatch {
     pub(crate) fn new(engine: &Arc<Engine>, prefix: &[u8]) -> Self {
         let State { node, key_watchers, .. } = &mut *engine.shared.lock();
         let number = key_watchers.subscribe(node, prefix.to_vec());
-        Self(Reader::new(engine, Watcher(number)))
+        Self(Reader::new(engine, Watcher(number), &engine.shared.published))
     }
 }
 
@@ -38,10 +37,6 @@ struct Watcher(u64);
 
 impl Queue<Engine> for Watcher {
     type Item = KeyChange;
-
-    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
-        &engine.shared.published
-    }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<KeyChange>> {
         let State { node, key_watchers, driver, .. } = &mut *engine.shared.lock();

@@ -60,6 +60,8 @@ pub(crate) mod exporter;
 mod metric;
 
 pub use gossip_core::Stats;
+use std::sync::atomic::Ordering;
+
 use gossip_core::{MessageStats, Status};
 
 pub use self::metric::{Kind, Metric, Sample};
@@ -160,8 +162,15 @@ impl MetricsSnapshot {
         let mut counters = Vec::new();
         stats.each(|group, name, value| counters.push((group, name, value)));
         connections.each(|name, value| counters.push(("connections", name, value)));
-        sockets.each(|name, value| counters.push(("sockets", name, value)));
-        streams.each(|name, value| counters.push(("streams", name, value)));
+        counters.extend([
+            ("sockets", "full", sockets.full.load(Ordering::Relaxed)),
+            ("sockets", "errors", sockets.errors.load(Ordering::Relaxed)),
+            ("streams", "dialed", streams.dialed),
+            ("streams", "accepted", streams.accepted),
+            ("streams", "failed", streams.failed),
+            ("streams", "evicted", streams.evicted),
+            ("streams", "datagrams_dropped", streams.datagrams_dropped),
+        ]);
         for (name, value) in DropReason::COUNTERS.into_iter().zip(warnings.dropped) {
             counters.push(("dropped", name, value));
         }

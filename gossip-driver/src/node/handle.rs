@@ -164,7 +164,7 @@ impl Gossip {
     /// - [`SetAddressError::Command`] with [`CommandError::Stopped`] if the node has stopped.
     pub fn set_address(&self, address: SocketAddr) -> Result<(), SetAddressError> {
         let address = advertisable(address)?;
-        self.engine().shared.lock().local_address.set_explicit();
+        self.engine().shared.lock().local_address.is_explicit = true;
         Ok(self.engine().command_node(|node, now| node.set_address(now, address))?)
     }
 }
@@ -420,7 +420,7 @@ impl Gossip {
     /// Returns the replicated key-value store.
     #[must_use]
     pub fn keys(&self) -> Keys<'_> {
-        Keys::new(self.engine())
+        Keys(self.engine())
     }
 
     /// Returns a handle for publishing and subscribing to the topic with the given name.
@@ -592,7 +592,7 @@ impl Gossip {
     /// Returns how many leases this node holds and awaits, whether it votes, and whether it reaches a quorum.
     #[must_use]
     pub fn lease_status(&self) -> LeaseStatus {
-        self.engine().shared.view(|state| state.lease_status(self.engine().now()))
+        self.engine().shared.view(|state| state.lease_status(self.now()))
     }
 
     /// Returns the member that owns `key`, by rendezvous hashing over the members that are up or suspect.
@@ -683,7 +683,7 @@ impl Gossip {
     /// Returns the node's keyring, for rotating encryption keys or enabling encryption in a running cluster.
     #[must_use]
     pub fn seal(&self) -> Seal<'_> {
-        Seal::new(self.engine())
+        Seal(self.engine())
     }
 
     /// Returns the current value of every counter and gauge.
@@ -827,7 +827,7 @@ impl Gossip {
     /// install a handler later, for example with `tokio::signal::ctrl_c`.
     #[cfg(feature = "signal")]
     pub fn set_exit_on_signal(exits: bool) {
-        crate::engine::signals::set_exit_on_signal(exits);
+        *crate::engine::signals::EXITS.lock() = Some(exits);
     }
 }
 

@@ -23,7 +23,7 @@ use crate::resolver::{
     with_default_port,
 };
 use crate::sockets::address::{LocalAddress, advertisable};
-use crate::wait::notifier::Notifier;
+use crate::wait::Notifier;
 use crate::{
     AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot,
     TransportError, clock, sockets, trace,
@@ -183,8 +183,8 @@ impl Options {
             advertise.map(|addresses| choose_advertised(addresses, bound)).filter(is_useful);
         let given = given.or_else(|| (!bound.ip().is_unspecified()).then_some(bound));
         let own = LocalAddress::new(bound, given.is_some());
-        let seeds = || seeds.iter().filter_map(|seed| seed.parse().ok()).collect::<Vec<_>>();
-        let address = given.unwrap_or_else(|| own.initial_address(&seeds()));
+        let seeds: Vec<_> = seeds.iter().filter_map(|seed| seed.parse().ok()).collect();
+        let address = given.unwrap_or_else(|| own.initial_address(&seeds));
         (own, address)
     }
 

@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 use crate::Node;
 use crate::engine::Engine;
 use crate::shared::DriverState;
-use crate::wait::notifier::Notifier;
-use crate::wait::{Until, until};
+use crate::wait::{Notifier, Until, until};
 
 /// A value computed from the node's state, returned by [`Gossip::watch`](crate::Gossip::watch).
 ///

@@ -8,8 +8,7 @@ use gossip_core::{NodeId, QueryId};
 use crate::engine::{Engine, State};
 use crate::queues::queries::{Answer, QueryEnd};
 use crate::shared::DriverState;
-use crate::wait::notifier::Notifier;
-use crate::wait::reader::{Queue, Reader, reader_methods};
+use crate::wait::{Queue, Reader, reader_methods};
 
 /// The responses to a query, returned by [`Query::ask`](crate::Query::ask).
 ///
@@ -30,7 +29,7 @@ reader_methods! { Answers, (NodeId, Vec<u8>), "response", "the query has ended" 
 
 impl Answers {
     pub(crate) fn new(engine: &Arc<Engine>, id: QueryId) -> Self {
-        Self(Reader::new(engine, AnswerQueue(id)))
+        Self(Reader::new(engine, AnswerQueue(id), &engine.delivered))
     }
 
     /// Returns how the query ended, or `None` if it is still running.
@@ -55,10 +54,6 @@ struct AnswerQueue(QueryId);
 
 impl Queue<Engine> for AnswerQueue {
     type Item = Answer;
-
-    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
-        &engine.delivered
-    }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Answer>> {
         let State { queries, driver, .. } = &mut *engine.shared.lock();

@@ -7,8 +7,7 @@ use gossip_core::{CommandError, NodeId, QuestionId, Topic};
 
 use crate::engine::{Engine, State};
 use crate::queues::queries::{MAX_QUESTIONS, QueuedQuestion};
-use crate::wait::notifier::Notifier;
-use crate::wait::reader::{Queue, Reader, reader_methods};
+use crate::wait::{Queue, Reader, reader_methods};
 
 /// Incoming queries and calls on one topic, returned by [`Gossip::questions`](crate::Gossip::questions).
 ///
@@ -55,7 +54,7 @@ impl Questions {
         let State { node, queries, .. } = &mut *engine.shared.lock();
         queries.add_reader(topic);
         node.accept_queries(topic);
-        Self(Reader::new(engine, QuestionQueue(topic)))
+        Self(Reader::new(engine, QuestionQueue(topic), &engine.delivered))
     }
 }
 
@@ -71,10 +70,6 @@ struct QuestionQueue(Topic);
 impl Queue<Engine> for QuestionQueue {
     type Item = Question;
 
-    fn changed<'a>(&self, engine: &'a Engine) -> &'a Notifier {
-        &engine.delivered
-    }
-
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<Question>> {
         let State { node, queries, driver, direct, .. } = &mut *engine.shared.lock();
         let now = engine.now();
@@ -84,7 +79,15 @@ impl Queue<Engine> for QuestionQueue {
             |id| node.is_question_open(now, id),
             |asker| direct.answers.holds_back(asker),
         );
-        driver.next_or_end(waiting.map(|waiting| Question::new(Arc::clone(engine), waiting)))
+        let question = waiting.map(|QueuedQuestion { id, from, payload, .. }| Question {
+            from,
+            payload,
+            engine: Arc::clone(engine),
+            asker: from,
+            id,
+            answered: false,
+        });
+        driver.next_or_end(question)
     }
 
     /// Dropping a topic's last receiver declines the queued queries and all future ones.
@@ -117,11 +120,6 @@ pub struct Question {
 }
 
 impl Question {
-    fn new(engine: Arc<Engine>, waiting: QueuedQuestion) -> Self {
-        let QueuedQuestion { id, from, payload, .. } = waiting;
-        Self { from, payload, engine, asker: from, id, answered: false }
-    }
-
     /// Sends the response.
     ///
     /// A large response is queued while 1 MiB is in flight to that member, or 16 MiB in total. While 16 MiB of

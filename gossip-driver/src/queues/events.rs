@@ -41,10 +41,8 @@ impl Display for Update {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Snapshot(members) => {
-                members.iter().enumerate().try_for_each(|(index, member)| {
-                    let before = if index == 0 { "" } else { "\n" };
-                    write!(f, "{before}{member}")
-                })
+                let lines = Vec::from_iter(members.iter().map(Member::to_string));
+                f.write_str(&lines.join("\n"))
             }
             Self::Event(event) => Display::fmt(event, f),
             &Self::Lagged { lost } => Display::fmt(&Event::Lagged { lost }, f),

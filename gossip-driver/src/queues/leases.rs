@@ -8,7 +8,7 @@ use gossip_core::lease::{Clocks, LeaseError, Leases, Seat};
 
 use super::lease_status::{LeaseLoss, LeaseStatus};
 use crate::Node;
-use crate::wait::notifier::Notifier;
+use crate::wait::Notifier;
 
 /// Identifies one call to `acquire`.
 pub(crate) type Ticket = u64;

@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gossip_core::{CommandError, Order, Topic};
 
-use crate::wait::backlog::Ticket;
-use crate::wait::notifier::Notifiers;
-use crate::wait::outcome::Outcome;
+use crate::wait::{Notifiers, Outcome, Ticket};
 
 /// Number of the smallest messages that are offered out of turn. Some may wait for a payload on their own topic.
 const MAX_OVERTAKING: usize = 4;
@@ -15,7 +13,7 @@ const MAX_OVERTAKING: usize = 4;
 pub(crate) type Published<E = CommandError> = Result<u64, E>;
 
 /// A publish error that may be temporary.
-pub(crate) trait Retryable {
+pub(crate) trait Retryable: Clone {
     /// Returns whether the same message can be published later.
     fn is_temporary(&self) -> bool;
 }
@@ -77,7 +75,7 @@ impl<T: Copy + Ord, E: Retryable + Send + 'static> Publishers<T, E> {
         let ticket = (topic, self.count);
         let outcome = Outcome::new();
         let message =
-            QueuedMessage { turn: 0, order, payload: payload.into(), outcome: outcome.share() };
+            QueuedMessage { turn: 0, order, payload: payload.into(), outcome: outcome.clone() };
         self.waiting.insert(ticket, message);
         self.schedule(topic);
         (ticket, outcome)

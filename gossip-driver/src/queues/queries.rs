@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, NodeId, QueryId, QuestionId, Topic};
 
-use crate::wait::backlog::Timeout;
+use crate::wait::Timeout;
 
 /// Bytes of unread responses that a query buffers. An empty buffer accepts a response of any size.
 const MAX_BYTES: usize = 4 << 20;

@@ -1,12 +1,13 @@
 //! The queues of all subscribers to topics.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem::take;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use gossip_core::{NodeId, Topic};
 
-use crate::wait::notifier::{Notifier, Notifiers};
+use crate::wait::{Notifier, Notifiers};
 
 /// Bytes that an update takes besides its payload.
 const OVERHEAD: usize = 128;
@@ -79,10 +80,10 @@ impl Queue {
         let update = self.updates.pop_front()?;
         self.bytes -= size_in_queue(&update);
         if self.updates.is_empty() {
-            for (origin, (first, last)) in std::mem::take(&mut self.missed) {
+            for (origin, (first, last)) in take(&mut self.missed) {
                 self.append(TopicUpdate::Gap { origin, first, last });
             }
-            if std::mem::take(&mut self.may_miss_any) {
+            if take(&mut self.may_miss_any) {
                 self.append(TopicUpdate::Lagged);
             }
         }
@@ -102,7 +103,8 @@ fn size_in_queue(update: &TopicUpdate) -> usize {
 pub(crate) struct TopicSubscribers {
     queues: BTreeMap<SubscriberKey, Queue>,
     next: u64,
-    due: Notifiers,
+    /// The notifiers of the subscribers that have something new to read.
+    pub(crate) due: Notifiers,
 }
 
 impl TopicSubscribers {
@@ -148,11 +150,6 @@ impl TopicSubscribers {
     /// Wakes all subscribers, because the node has stopped.
     pub(crate) fn end(&mut self) {
         self.due.extend(self.queues.values().map(|queue| queue.filled.clone()));
-    }
-
-    /// Takes the notifiers of the subscribers that have something new to read.
-    pub(crate) fn take_due(&mut self) -> Notifiers {
-        std::mem::take(&mut self.due)
     }
 }
 

@@ -140,7 +140,7 @@ type Job = Box<dyn FnOnce() + Send>;
 
 impl Resolver {
     /// Maximum number of threads at the same time.
-    pub(crate) const MAX_THREADS: usize = 16;
+    const MAX_THREADS: usize = 16;
 
     /// Runs a job as soon as a thread is free. Jobs begin in the order of the calls.
     ///
@@ -197,6 +197,7 @@ impl Resolver {
 
     /// Drops all jobs that have not begun.
     pub(crate) fn clear(&self) {
+        // The jobs are dropped after the lock is released.
         let dropped = std::mem::take(&mut self.0.lock().waiting);
         drop(dropped);
     }

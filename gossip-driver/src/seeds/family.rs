@@ -1,6 +1,5 @@
 //! Seeds that a UDP socket cannot reach because of their IP version.
 
-use std::io;
 use std::net::SocketAddr;
 
 use gossip_core::Address;
@@ -16,14 +15,6 @@ pub(crate) fn check_family(bound: SocketAddr, addresses: &[SocketAddr]) -> Resul
         return Ok(());
     }
     Err(SeedError::AddressFamily { bound })
-}
-
-/// Returns the addresses of a seed if a socket can send to one of them. Otherwise the seed counts as unresolved.
-pub(crate) fn in_family(
-    bound: SocketAddr,
-    addresses: Vec<SocketAddr>,
-) -> io::Result<Vec<SocketAddr>> {
-    check_family(bound, &addresses).map(|()| addresses).map_err(io::Error::other)
 }
 
 #[cfg(test)]

@@ -14,9 +14,7 @@ use gossip_core::NodeId;
 use crate::clock::Clock;
 use crate::sockets::SocketStats;
 use crate::trace;
-use crate::wait::budget::Budget;
-use crate::wait::notifier::Notifier;
-use crate::wait::{Pending, until};
+use crate::wait::{Budget, Notifier, Pending, until};
 
 /// The state shared by an engine and its driver: the runtime's clock, the wake-up signal and socket counters.
 #[derive(Debug)]

@@ -14,8 +14,7 @@ use self::lock::{Lock, Locked};
 use self::log::LogQueue;
 use crate::clock::Clock;
 use crate::resolver::Resolver;
-use crate::wait::Pending;
-use crate::wait::notifier::{Notifier, Notifiers};
+use crate::wait::{Notifier, Notifiers, Pending};
 
 /// A state machine of the core, with the driver's queues around it.
 pub(crate) trait Protocol: Send + Sync + 'static {

@@ -6,8 +6,7 @@ use gossip_core::{Instant, Order};
 
 use super::{Protocol, Shared};
 use crate::queues::publishers::{Published, Publishers, Retryable};
-use crate::wait::Pending;
-use crate::wait::notifier::Notifiers;
+use crate::wait::{Notifiers, Pending};
 
 /// A protocol that publishes messages.
 pub(crate) trait Publish: Protocol {

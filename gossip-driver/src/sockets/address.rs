@@ -43,19 +43,14 @@ pub(crate) struct LocalAddress {
     pub(crate) bound: SocketAddr,
     /// Whether the node sends from its UDP socket. A transport dials from sockets of any IP version.
     pub(crate) sends_udp: bool,
-    is_explicit: bool,
+    /// Whether the application has chosen the address, which turns off address detection.
+    pub(crate) is_explicit: bool,
     next_check: Instant,
 }
 
 impl LocalAddress {
-    /// `is_explicit` turns off address detection.
     pub(crate) fn new(bound: SocketAddr, is_explicit: bool) -> Self {
         Self { bound, sends_udp: true, is_explicit, next_check: Instant::ORIGIN }
-    }
-
-    /// Turns off address detection.
-    pub(crate) fn set_explicit(&mut self) {
-        self.is_explicit = true;
     }
 
     /// Returns the address to begin with. It is loopback as long as there is no route to another machine.

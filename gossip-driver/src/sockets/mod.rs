@@ -11,7 +11,7 @@ pub(crate) mod sources;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 
 use socket2::{Domain, Socket, Type};
 
@@ -24,14 +24,6 @@ pub(crate) struct SocketStats {
     pub(crate) full: AtomicU64,
     /// Errors of the sockets, those of single connections included.
     pub(crate) errors: AtomicU64,
-}
-
-impl SocketStats {
-    /// Calls `visit` with the name and value of each counter.
-    pub(crate) fn each(&self, mut visit: impl FnMut(&'static str, u64)) {
-        visit("full", self.full.load(Ordering::Relaxed));
-        visit("errors", self.errors.load(Ordering::Relaxed));
-    }
 }
 
 /// The listen backlog. The system may cap it.

@@ -10,8 +10,7 @@ use gossip_core::SealMode;
 
 use crate::connections::streams::inbound::StreamInfo;
 use crate::connections::streams::wire::Decoder;
-use crate::wait::notifier::Notifier;
-use crate::wait::until_with_timer;
+use crate::wait::{Notifier, until_with_timer};
 use crate::{Engine, Served};
 
 impl Served {
@@ -45,7 +44,7 @@ impl Served {
 }
 
 fn trusts_hellos(engine: &Engine) -> bool {
-    let peers = engine.peers();
+    let peers = engine.connections.lock().admission.peers;
     peers.are_authenticated
         || peers.are_proxied
         || engine.read(|node| node.seal_mode() == SealMode::Require)

@@ -8,8 +8,7 @@ use std::time::Instant;
 use crate::Engine;
 use crate::connections::streams::outbound::{Action, StreamId};
 use crate::connections::streams::wire::ACK;
-use crate::wait::notifier::Notifier;
-use crate::wait::{until, until_with_timer};
+use crate::wait::{Notifier, until, until_with_timer};
 use crate::warnings::filter::Side;
 
 /// The outgoing stream to one address, driven by a task that reconnects as needed.

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use super::member::Member;
 use super::update::Update;
-use crate::wait::notifier::Notifier;
-use crate::wait::reader::{Queue, Reader, reader_methods};
+use crate::wait::{Queue, Reader, reader_methods};
 
 /// A subscription to a swarm member's messages, events and warnings, returned by
 /// [`Swarm::events`](super::Swarm::events).
@@ -20,7 +19,7 @@ reader_methods! { Events, Update, "update", "the member has stopped" }
 impl Events {
     pub(super) fn new(member: &Arc<Member>) -> Self {
         let number = member.shared.lock().subscribe();
-        Self(Reader::new(member, Subscriber(number)))
+        Self(Reader::new(member, Subscriber(number), &member.shared.published))
     }
 }
 
@@ -30,10 +29,6 @@ struct Subscriber(u64);
 
 impl Queue<Member> for Subscriber {
     type Item = Update;
-
-    fn changed<'a>(&self, member: &'a Member) -> &'a Notifier {
-        &member.shared.published
-    }
 
     fn next(&self, member: &Arc<Member>) -> Option<Option<Update>> {
         let mut state = member.shared.lock();

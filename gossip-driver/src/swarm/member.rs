@@ -1,10 +1,10 @@
 //! The member of one swarm: its shared state, and the methods that the driver calls.
 
-use std::fmt;
 use std::net::SocketAddr;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fmt, io};
 
 use gossip_core::NodeId;
 use gossip_core::swarm::Local;
@@ -14,7 +14,7 @@ use super::builder::{Blocked, Settings};
 use super::state::State;
 use crate::entropy::entropy;
 use crate::resolver::parse_seeds;
-use crate::seeds::family::in_family;
+use crate::seeds::family::check_family;
 use crate::shared::Shared;
 use crate::{Error, Link, trace};
 
@@ -96,8 +96,11 @@ impl Member {
             names,
             found,
             move |name, result| {
-                let result =
-                    result.and_then(|addresses| in_family(shared.link.local_addr, addresses));
+                // A seed that the socket cannot send to counts as unresolved.
+                let result = result.and_then(|addresses| {
+                    check_family(shared.link.local_addr, &addresses).map_err(io::Error::other)?;
+                    Ok(addresses)
+                });
                 shared.command(|state, now| state.seed_resolved(now, name, result));
             },
         );

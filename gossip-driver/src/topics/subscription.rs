@@ -8,8 +8,7 @@ use gossip_core::Topic;
 use crate::TopicUpdate;
 use crate::engine::{Engine, State};
 use crate::queues::topics::SubscriberKey;
-use crate::wait::notifier::Notifier;
-use crate::wait::reader::{Queue, Reader, reader_methods};
+use crate::wait::{Notifier, Queue, Reader, reader_methods};
 
 /// A subscription to a topic, returned by [`TopicHandle::subscribe`](crate::TopicHandle::subscribe).
 ///
@@ -40,7 +39,7 @@ impl<P> Subscription<P> {
         node.subscribe(topic);
         let filled = Notifier::default();
         let key = topic_subscribers.subscribe(topic, capacity, filled.clone());
-        Self(Reader::new(engine, Subscriber { key, filled, decode }))
+        Self(Reader::new(engine, Subscriber { key, decode }, &filled))
     }
 }
 
@@ -54,16 +53,11 @@ impl<P> fmt::Debug for Subscription<P> {
 /// A subscriber to a topic, and the decoder of its payloads.
 struct Subscriber<P> {
     key: SubscriberKey,
-    filled: Notifier,
     decode: fn(Arc<[u8]>) -> P,
 }
 
 impl<P> Queue<Engine> for Subscriber<P> {
     type Item = TopicUpdate<P>;
-
-    fn changed(&self, _: &Engine) -> &Notifier {
-        &self.filled
-    }
 
     fn next(&self, engine: &Arc<Engine>) -> Option<Option<TopicUpdate<P>>> {
         let next = {

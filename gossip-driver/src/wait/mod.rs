@@ -1,13 +1,13 @@
 //! Waiting for a condition, in async code and on plain threads alike.
 
-pub(crate) mod backlog;
-pub(crate) mod budget;
-pub(crate) mod notifier;
-pub(crate) mod outcome;
-pub(crate) mod reader;
+mod backlog;
+mod budget;
+mod notifier;
+mod outcome;
+mod reader;
 
 use std::fmt;
-use std::future::{Future, poll_fn};
+use std::future::poll_fn;
 use std::ops::ControlFlow;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
@@ -15,8 +15,12 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 use std::time::{Duration, Instant};
 
-use crate::wait::budget::Budget;
-use crate::wait::notifier::{Listener, Notifier};
+pub(crate) use self::backlog::{Backlog, Blocked, Started, Ticket, Timeout};
+pub(crate) use self::budget::Budget;
+use self::notifier::Listener;
+pub(crate) use self::notifier::{Notifier, Notifiers};
+pub(crate) use self::outcome::Outcome;
+pub(crate) use self::reader::{Queue, Reader, reader_methods};
 
 /// A wait until `ready` returns a value. It calls `ready` after each notification of `changed`.
 pub(crate) struct Until<F> {
@@ -73,7 +77,7 @@ pub(crate) async fn until_with_timer<T, S: Future>(
 }
 
 /// Polls `ready`, and listens to `changed` while it returns nothing.
-pub(crate) fn poll_until<T>(
+fn poll_until<T>(
     changed: &Notifier,
     listener: &mut Option<Listener>,
     mut ready: impl FnMut() -> Option<T>,

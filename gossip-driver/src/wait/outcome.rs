@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::wait::Pending;
-use crate::wait::notifier::{Notifier, Notifiers};
+use super::{Notifier, Notifiers, Pending};
 
-/// A slot for one result, which the caller takes without locking the node.
-#[derive(Debug)]
+/// A slot for one result, which the caller takes without locking the node. Clones share the slot.
+#[derive(Clone, Debug)]
 pub(crate) struct Outcome<T> {
     value: Arc<Mutex<Option<T>>>,
     done: Notifier,
@@ -17,11 +16,6 @@ pub(crate) struct Outcome<T> {
 impl<T: Send + 'static> Outcome<T> {
     pub(crate) fn new() -> Self {
         Self { value: Arc::default(), done: Notifier::default() }
-    }
-
-    /// Returns a second handle to the same slot.
-    pub(crate) fn share(&self) -> Self {
-        Self { value: Arc::clone(&self.value), done: self.done.clone() }
     }
 
     /// Sets the outcome, and adds the caller to those that are woken once the node is unlocked.

@@ -5,18 +5,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 #[cfg(feature = "stream")]
-use crate::wait::notifier::Listener;
-use crate::wait::notifier::Notifier;
-#[cfg(feature = "stream")]
-use crate::wait::poll_until;
-use crate::wait::{Until, until};
+use super::{Listener, poll_until};
+use super::{Notifier, Until, until};
 
 /// Identifies one subscription's queue in the engine `E`.
 pub(crate) trait Queue<E> {
     type Item;
-
-    /// Returns the notifier that is called after each new item, and at the end.
-    fn changed<'a>(&'a self, engine: &'a E) -> &'a Notifier;
 
     /// Takes the next item: `None` if it has not come yet, `Some(None)` if no more will come.
     fn next(&self, engine: &Arc<E>) -> Option<Option<Self::Item>>;
@@ -30,15 +24,18 @@ pub(crate) trait Queue<E> {
 pub(crate) struct Reader<Q: Queue<E>, E> {
     pub(crate) engine: Arc<E>,
     pub(crate) queue: Q,
+    /// Notified after each new item, and at the end.
+    changed: Notifier,
     #[cfg(feature = "stream")]
     listener: Option<Listener>,
 }
 
 impl<Q: Queue<E>, E> Reader<Q, E> {
-    pub(crate) fn new(engine: &Arc<E>, queue: Q) -> Self {
+    pub(crate) fn new(engine: &Arc<E>, queue: Q, changed: &Notifier) -> Self {
         Self {
             engine: Arc::clone(engine),
             queue,
+            changed: changed.clone(),
             #[cfg(feature = "stream")]
             listener: None,
         }
@@ -46,7 +43,7 @@ impl<Q: Queue<E>, E> Reader<Q, E> {
 
     /// Waits for the next item, or for the end.
     pub(crate) fn next(&self) -> Until<impl FnMut() -> Option<Option<Q::Item>> + Unpin> {
-        until(self.queue.changed(&self.engine), || self.queue.next(&self.engine))
+        until(&self.changed, || self.queue.next(&self.engine))
     }
 
     pub(crate) fn try_next(&self) -> Option<Q::Item> {
@@ -55,8 +52,7 @@ impl<Q: Queue<E>, E> Reader<Q, E> {
 
     #[cfg(feature = "stream")]
     pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Q::Item>> {
-        let Self { engine, queue, listener } = self;
-        poll_until(queue.changed(engine), listener, || queue.next(engine), cx)
+        poll_until(&self.changed, &mut self.listener, || self.queue.next(&self.engine), cx)
     }
 }
 

@@ -40,7 +40,7 @@ fn flooding_source_evicts_only_its_own_connections() {
     assert_eq!(test.admit(3).1, Some(flood[0]));
     test.admit_many(2, 1_000);
     assert!(delayed.iter().all(|&id| test.admission.deadline(id) == Some(test.now + TIMEOUT)));
-    assert_eq!(test.admission.stats(), ConnectionStats { displaced: 1_001, ..Default::default() });
+    assert_eq!(test.admission.stats, ConnectionStats { displaced: 1_001, ..Default::default() });
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn untrusted_bytes_do_not_close_a_member_connection() {
         let id = test.admit(source).0;
         test.admission.received(id, MAX_FRAME / 8);
     }
-    assert!(test.admission.stats().over_budget > 0);
+    assert!(test.admission.stats.over_budget > 0);
     assert!(test.admission.deadline(member).is_some());
 }
 
@@ -125,7 +125,7 @@ fn source_with_most_bytes_loses_its_oldest_frame() {
         assert_eq!(test.admission.received(id, MAX_FRAME), []);
     }
     assert_eq!(test.admission.received(modest, 1), [greedy[0]]);
-    assert_eq!(test.admission.stats(), ConnectionStats { over_budget: 1, ..Default::default() });
+    assert_eq!(test.admission.stats, ConnectionStats { over_budget: 1, ..Default::default() });
 
     test.admission.request_complete(greedy[1]);
     assert_eq!(test.admission.received(silent, MAX_FRAME), [], "a complete request is not held");
@@ -157,7 +157,7 @@ proptest! {
             prop_assert!(test.admission.connections.len() <= SLOTS);
             prop_assert!(test.admission.buffered() <= MEMORY_BUDGET);
         }
-        let stats = test.admission.stats();
+        let stats = test.admission.stats;
         prop_assert!(stats.displaced > 0 && stats.over_budget > 0, "{stats:?}");
     }
 }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::stats::StreamStats;
 use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS};
 use crate::connections::admission::ConnectionId;
-use crate::wait::notifier::Notifier;
+use crate::wait::Notifier;
 
 /// How much longer the receiver waits than the dialer, because only the dialer can close without losing a datagram.
 const GRACE: Duration = Duration::from_secs(60);
@@ -64,20 +64,21 @@ impl Inbound {
                 ends = ends.min(other.opened + LINGER);
             }
         }
-        let victim = self.victim().and_then(|number| self.streams.remove(&number));
-        self.evicted += u64::from(victim.is_some());
+        let victim = self.evict();
         self.accepted += 1;
         let stream = Stream { info, opened: now, ends, last_used: now, evicted };
         self.streams.insert(self.accepted, stream);
         (self.accepted, victim.map(|stream| stream.evicted))
     }
 
-    /// Returns the least recently used stream of a full pool.
-    fn victim(&self) -> Option<u64> {
+    /// Removes the least recently used stream of a full pool.
+    fn evict(&mut self) -> Option<Stream> {
         if self.streams.len() < MAX_STREAMS {
             return None;
         }
-        self.streams.iter().min_by_key(|(_, stream)| stream.last_used).map(|(number, _)| *number)
+        let (&number, _) = self.streams.iter().min_by_key(|(_, stream)| stream.last_used)?;
+        self.evicted += 1;
+        self.streams.remove(&number)
     }
 
     /// Records that the node has accepted a datagram of a stream.

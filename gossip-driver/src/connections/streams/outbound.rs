@@ -11,7 +11,7 @@ use super::stats::StreamStats;
 use super::wire::{write_hello, write_keepalive};
 use super::{IDLE_TIMEOUT, MAX_AGE, MAX_STREAMS, STALL_TIMEOUT};
 use crate::entropy::repeatable_hash;
-use crate::wait::notifier::{Notifier, Notifiers};
+use crate::wait::{Notifier, Notifiers};
 
 /// Minimum time between two dials to one address.
 const DIAL_INTERVAL: Duration = Duration::from_secs(1);
@@ -45,7 +45,7 @@ pub(crate) struct Outbound {
     is_closing: bool,
     counters: StreamStats,
     /// The writers to wake once the pool is unlocked.
-    due: Notifiers,
+    pub(crate) due: Notifiers,
 }
 
 /// The stream to one address. It outlives its connections, and has at most one at a time.
@@ -283,11 +283,6 @@ impl Outbound {
     pub(crate) fn close(&mut self) {
         self.is_closing = true;
         self.due.extend(self.streams.values().map(|stream| stream.changed.clone()));
-    }
-
-    /// Takes the writers to wake.
-    pub(crate) fn take_due(&mut self) -> Notifiers {
-        std::mem::take(&mut self.due)
     }
 
     pub(crate) fn stats(&self) -> StreamStats {
