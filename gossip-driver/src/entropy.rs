@@ -18,7 +18,7 @@ pub(crate) fn repeatable_hash(value: impl Hash) -> u64 {
 }
 
 /// The source of a node's random choices: the system, unless there is a seed.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Randomness {
     seed: Option<u64>,
     words_drawn: u64,

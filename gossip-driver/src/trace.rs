@@ -17,7 +17,6 @@ use crate::{
 
 /// A log entry recorded while the node was locked. It is written after unlocking, because a log subscriber may block or
 /// read the node.
-#[derive(Debug)]
 pub(crate) enum Entry {
     /// An update, with the member's name if the event carries only an id.
     Update(Arc<Update>, Option<String>),

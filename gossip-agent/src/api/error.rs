@@ -10,7 +10,6 @@ use crate::api_types::Failure;
 use crate::state::Agent;
 
 /// A request that fails, with the reason and advice.
-#[derive(Debug)]
 pub(crate) struct ApiError {
     pub(crate) status: StatusCode,
     pub(crate) error: String,

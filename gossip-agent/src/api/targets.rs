@@ -22,7 +22,7 @@ pub(super) struct Filter {
 }
 
 /// A target with its labels.
-#[derive(Debug, Serialize, ToSchema)]
+#[derive(Serialize, ToSchema)]
 pub(super) struct TargetGroup {
     /// One address, as `host:port`.
     targets: [String; 1],

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// One member's reachability report.
-#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Reach {
     /// The member's id.
     pub(crate) member: String,
@@ -31,7 +31,7 @@ impl Reach {
 
 /// Whether a member probed the others (`done`), or why not.
 #[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
+    Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
 )]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Probing {
@@ -65,7 +65,7 @@ pub(crate) struct Links {
 }
 
 /// The RTT to a member.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct RoundTrip {
     /// The member's id.
     pub(crate) member: String,

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// Something that is currently wrong with the agent.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Problem {
     /// A stable identifier, such as `no-quorum`. Later versions may add codes.
     pub(crate) code: String,
@@ -15,7 +15,7 @@ pub(crate) struct Problem {
 }
 
 /// A health check of the agent.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct HealthCheck {
     /// The tag that the agent withdraws while the check fails.
     pub(crate) tag: String,
@@ -28,7 +28,7 @@ pub(crate) struct HealthCheck {
 }
 
 /// The status of a health check. It is pending until the first result.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum CheckStatus {
     Pending,

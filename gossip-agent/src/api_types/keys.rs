@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::{Bytes, status};
 
 /// An entry in the key-value store. It is a shared key unless it has an owner.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct KeyValue {
     pub(crate) key: Bytes,
     pub(crate) value: Bytes,
@@ -26,7 +26,7 @@ pub(crate) struct KeyValue {
 }
 
 /// A change of a key.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(tag = "change", rename_all = "lowercase")]
 pub(crate) enum KeyChange {
     /// The key was set. A change in the owner's status, or a TTL renewal with the same value, is not reported.

@@ -12,7 +12,7 @@ use super::status;
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(50);
 
 /// Permission for one client to act under a lease for a limited time.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Grant {
     /// Identifies this client when it renews or releases the lease.
     pub(crate) id: String,
@@ -26,7 +26,7 @@ pub(crate) struct Grant {
 
 /// The member that last announced a lease. This hint can be stale, and names a crashed holder until it is marked as
 /// dead.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Holder {
     /// The holder's id.
     pub(crate) member: String,
@@ -37,7 +37,7 @@ pub(crate) struct Holder {
 }
 
 /// The leases of the cluster and their voters, as this agent sees them.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct LeaseList {
     /// The holder of each lease that a live member announces, by the name of the lease.
     pub(crate) holders: BTreeMap<String, Holder>,
@@ -53,7 +53,7 @@ pub(crate) struct LeaseList {
 }
 
 /// A member that votes on leases.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Voter {
     /// The voter's seat, such as `0/3`.
     pub(crate) seat: String,

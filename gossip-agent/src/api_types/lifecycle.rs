@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The response of an agent that is ready.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Ready {
     /// Always true.
     pub(crate) ready: bool,
 }
 
 /// The result of a reload, with one human-readable line per change.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Default, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Reloaded {
     /// The changes that were applied.
     pub(crate) applied: Vec<String>,

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 use super::Bytes;
 
 /// A message on a topic, or a notice that messages were lost.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub(crate) enum TopicMessage {
     /// A message from the publisher whose id is `origin`.
@@ -35,17 +35,17 @@ pub(crate) enum TopicMessage {
 
 /// A sequence number that increases with each message from a publisher. A large message advances it by more than one,
 /// so rely on `gap` to detect losses.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Sequence(pub(crate) u64);
 
 /// The result of publishing a message.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Published {
     pub(crate) sequence: Sequence,
 }
 
 /// A query to send to members.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Question {
     /// The query name, which selects the `query:NAME` handler on each member.
@@ -65,7 +65,7 @@ pub(crate) struct Question {
 }
 
 /// One item in a query's response stream. If the stream closes without an `end`, responses may be missing.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub(crate) enum Answer {
     /// One member's response, with the member's id and name.

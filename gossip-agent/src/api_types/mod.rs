@@ -67,7 +67,7 @@ pub(crate) const KINDS: [&str; 16] = [
 const MODES: [&str; 3] = ["plain", "prefer", "require"];
 
 /// The status of an agent.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Info {
     /// The agent's version.
     pub(crate) version: String,
@@ -140,7 +140,7 @@ impl Info {
 }
 
 /// The clock skew between a member and this agent.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Clock {
     /// The member's name.
     pub(crate) name: String,
@@ -173,7 +173,7 @@ pub(crate) struct Member {
 }
 
 /// Why a member is suspect or dead.
-#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Default, Serialize, Deserialize, ToSchema)]
 pub(crate) struct Why {
     pub(crate) member: Member,
     /// A human-readable explanation. Its wording may change.
@@ -196,7 +196,7 @@ pub(crate) struct Why {
 }
 
 /// How fast a member's latest update propagated.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Spread {
     /// The member, in the state whose propagation was measured.
     pub(crate) member: Member,
@@ -244,7 +244,7 @@ impl Event {
 }
 
 /// A request to join a cluster.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Join {
     /// The addresses or DNS names of existing members. The default port is 7946.
@@ -252,7 +252,7 @@ pub(crate) struct Join {
 }
 
 /// The result of contacting one seed.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Joined {
     /// The seed that was contacted.
     pub(crate) seed: String,
@@ -265,11 +265,11 @@ pub(crate) struct Joined {
 }
 
 /// The tags of a node.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Tags(pub(crate) BTreeMap<String, String>);
 
 /// A change to this node's tags. The `name` tag holds the node's name, and can be changed but not removed.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TagChange {
     /// The tags to add or overwrite.
@@ -312,7 +312,7 @@ impl From<&[u8]> for Bytes {
 }
 
 /// The request failed.
-#[derive(Debug, Serialize, Deserialize, ToSchema, ToResponse)]
+#[derive(Serialize, Deserialize, ToSchema, ToResponse)]
 pub(crate) struct Failure {
     /// What failed, and what to do about it. The wording may change.
     pub(crate) error: String,

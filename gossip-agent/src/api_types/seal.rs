@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use super::mode;
 
 /// An encryption key, without its key material.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct SealKey {
     /// The key id.
     pub(crate) id: String,
@@ -24,7 +24,7 @@ pub(crate) struct SealKey {
 }
 
 /// An agent's encryption mode and keyring.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 pub(crate) struct Seal {
     #[schema(schema_with = mode)]
     pub(crate) mode: String,
@@ -44,7 +44,7 @@ pub(crate) struct NewSealKey {
 }
 
 /// A change of the encryption mode.
-#[derive(Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SealMode {
     #[schema(schema_with = mode)]

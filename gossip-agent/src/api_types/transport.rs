@@ -27,7 +27,7 @@ impl fmt::Display for Transport {
 }
 
 /// How an agent's traffic is protected, for human-readable output.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(crate) enum Encryption {
     Off,
     /// The agent encrypts where it can, but still accepts plaintext.

@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use super::{ClientOptions, read};
 
 /// The subcommands of `gossip kv`.
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub(crate) enum Kv {
     /// Print the value of a key
     ///
@@ -62,7 +62,7 @@ pub(crate) enum Kv {
 }
 
 /// The options of `gossip kv get`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct KeyName {
     /// Key to read
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -75,7 +75,7 @@ pub(crate) struct KeyName {
 }
 
 /// The options of `gossip kv rm`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct RemoveKey {
     /// Key to remove
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -88,7 +88,7 @@ pub(crate) struct RemoveKey {
 }
 
 /// The options of `gossip kv set`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct SetKey {
     /// Key to set
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -106,7 +106,7 @@ pub(crate) struct SetKey {
 }
 
 /// The options of `gossip kv ls` and `gossip kv watch`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Prefix {
     /// Show only keys with this prefix
     #[arg(default_value = "", hide_default_value = true)]

@@ -9,7 +9,7 @@ use gossip_core::lease::{LeaseError, Leases};
 use super::{ClientOptions, read};
 
 /// A lease, and the command to run under it.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Lease {
     /// Lease name, 1 to 128 bytes. Without it, all leases and their voters are listed
     #[arg(value_parser = name)]

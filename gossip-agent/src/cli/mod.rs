@@ -23,7 +23,7 @@ use crate::settings::options::AgentOptions;
 /// address, and --token or GOSSIP_TOKEN to its token.
 ///
 /// Run `gossip COMMAND -h` for a summary of a command, or `gossip COMMAND --help` for its full reference.
-#[derive(Debug, Parser)]
+#[derive(Parser)]
 #[command(name = "gossip", version, propagate_version = true, arg_required_else_help = true)]
 #[command(after_long_help = after_help::GOSSIP)]
 pub(crate) struct Cli {
@@ -33,7 +33,7 @@ pub(crate) struct Cli {
 
 /// The subcommands. All except `agent`, `demo`, `seal generate`, `decode`, `completions` and `man` need a running
 /// agent.
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub(crate) enum Command {
     /// Run an agent, which is one node of a cluster
     ///
@@ -272,7 +272,7 @@ pub(crate) enum Command {
 }
 
 /// The options shared by all commands that talk to an agent.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct ClientOptions {
     /// Socket path or HTTP address of the agent, such as http://127.0.0.1:7980
     #[arg(long, env = "GOSSIP_AGENT", value_name = "ADDRESS")]
@@ -286,7 +286,7 @@ pub(crate) struct ClientOptions {
 }
 
 /// The options of `gossip demo`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Demo {
     /// Number of agents, 3 to 50
     #[arg(long, default_value_t = 5, value_parser = value_parser!(u8).range(3..=50))]
@@ -300,7 +300,7 @@ pub(crate) struct Demo {
 }
 
 /// The options of `gossip members`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Members {
     /// Filter by status: a comma-separated list of up, leaving, suspect, dead, left or live
     ///
@@ -321,7 +321,7 @@ pub(crate) struct Members {
 }
 
 /// The options of `gossip events`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Events {
     /// Start with this many past events, up to 100
     #[arg(long, value_name = "NUMBER", value_parser = value_parser!(u64).range(..=HISTORY_LEN as u64))]
@@ -331,7 +331,7 @@ pub(crate) struct Events {
 }
 
 /// The options of `gossip rtt`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct RoundTrips {
     /// Name or id of one member to show
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -344,7 +344,7 @@ pub(crate) struct RoundTrips {
 }
 
 /// The options of `gossip nearest`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Nearest {
     /// Filter by tag. KEY alone matches any value. Can be repeated
     #[arg(long = "tag", value_name = "KEY[=VALUE]")]
@@ -357,7 +357,7 @@ pub(crate) struct Nearest {
 }
 
 /// The options of `gossip owners`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Owners {
     /// Shard key: any string that identifies the work or data
     pub(crate) key: String,
@@ -378,7 +378,7 @@ pub(crate) struct Owners {
 }
 
 /// The options of a command that targets one member.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct OneMember {
     /// Member name, id, or id prefix of at least four digits
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -388,7 +388,7 @@ pub(crate) struct OneMember {
 }
 
 /// The options of `gossip join`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Seeds {
     /// Addresses of existing members. The default port is 7946
     #[arg(required = true, value_name = "HOST[:PORT]")]
@@ -398,7 +398,7 @@ pub(crate) struct Seeds {
 }
 
 /// The options of `gossip wait`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Wait {
     /// Maximum time to wait, or 0 to check once
     #[arg(long, default_value = "1m", value_name = "TIME", value_parser = humantime::parse_duration)]
@@ -408,7 +408,7 @@ pub(crate) struct Wait {
 }
 
 /// The options of `gossip tags`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Tags {
     /// Tags to set. The config file is not changed
     #[arg(value_name = "KEY=VALUE")]
@@ -421,7 +421,7 @@ pub(crate) struct Tags {
 }
 
 /// The options of `gossip publish`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Publish {
     /// Topic to publish to
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -433,7 +433,7 @@ pub(crate) struct Publish {
 }
 
 /// The options of `gossip subscribe`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Subscribe {
     /// Topic to subscribe to
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -443,7 +443,7 @@ pub(crate) struct Subscribe {
 }
 
 /// The options of `gossip query`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Query {
     /// Query name, which selects the `query:NAME` handler on each member
     pub(crate) name: String,
@@ -465,7 +465,7 @@ pub(crate) struct Query {
 }
 
 /// The subcommands of `gossip seal`.
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 pub(crate) enum Seal {
     /// Generate an encryption key and print it
     ///
@@ -517,7 +517,7 @@ pub(crate) enum Seal {
 }
 
 /// The options of a command that targets one encryption key.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct KeyChoice {
     /// Key id, as shown by `gossip seal list`
     pub(crate) id: String,
@@ -529,7 +529,7 @@ pub(crate) struct KeyChoice {
 }
 
 /// The options of `gossip decode`.
-#[derive(Args, Debug)]
+#[derive(Args)]
 pub(crate) struct Decode {
     /// Capture (pcap or pcapng), raw datagram or hex dump, or `-` for standard input
     pub(crate) file: PathBuf,

@@ -97,7 +97,7 @@ pub(crate) fn url_encode(text: &str) -> impl Display {
 }
 
 /// A client of one agent. Each request has a connection of its own.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Client {
     address: Address,
     token: Option<String>,

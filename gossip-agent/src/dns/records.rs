@@ -12,7 +12,7 @@ use crate::util::service;
 const NODE_SERVICE: &str = "gossip";
 
 /// The data of a record.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) enum Record {
     Address(IpAddr),
     Service(Service),
@@ -33,7 +33,7 @@ impl Record {
 }
 
 /// An address at which a member serves.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Service {
     pub(super) address: SocketAddr,
     /// A valid host name to prefer as the SRV target. Other members may share it.
@@ -57,7 +57,7 @@ impl Service {
 }
 
 /// The part of a member's state that determines its records.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(PartialEq, Eq)]
 pub(super) struct Source {
     pub(super) name: String,
     pub(super) address: SocketAddr,

@@ -15,7 +15,6 @@ use crate::state::name_of;
 use crate::util::service;
 
 /// The names of a cluster. A change costs the records of one member, and a query those of its answer.
-#[derive(Debug)]
 pub(super) struct Zone {
     /// The zone apex, as in `orders.gossip`.
     pub(super) origin: Name<Vec<u8>>,
@@ -28,7 +27,7 @@ pub(super) struct Zone {
 }
 
 /// How complete the zone is. Clients take a partial list or NXDOMAIN as final, but retry after SERVFAIL.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) enum Stage {
     /// The agent is in its first join attempt, and answers for no name.
     Joining,

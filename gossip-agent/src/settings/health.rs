@@ -16,7 +16,7 @@ const MAX_CHECKS: usize = 64;
 const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(3_600);
 
 /// The health checks of an agent.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) struct HealthSettings {
     /// Keyed by tag.
     pub(crate) probes: BTreeMap<String, Probe>,

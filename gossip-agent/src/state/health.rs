@@ -8,7 +8,6 @@ use crate::api_types::{CheckStatus, HealthCheck};
 const THRESHOLD: u8 = 2;
 
 /// The debounced result of a health check.
-#[derive(Debug)]
 pub(crate) struct CheckState {
     /// The effective result. The first run sets it immediately.
     outcome: Option<Result<(), String>>,

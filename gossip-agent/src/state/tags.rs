@@ -8,7 +8,6 @@ use super::health::CheckState;
 use crate::api_types::HealthCheck;
 
 /// The tags from the settings and the API, and the states of their checks.
-#[derive(Debug)]
 pub(crate) struct OwnTags {
     pub(crate) all: Tags,
     checks: BTreeMap<String, CheckState>,

@@ -279,7 +279,6 @@ impl<E: Driven> Datagrams<E> {
 }
 
 /// The result of one send call.
-#[derive(Debug, PartialEq, Eq)]
 enum Sent {
     /// This many datagrams were sent.
     Datagrams(usize),

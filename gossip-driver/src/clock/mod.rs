@@ -150,7 +150,6 @@ const JUMP_MILLIS: u64 = 1_000;
 
 /// Follows the wall clock, and notices its jumps. A sleep counts as one: a hibernated machine may resume from the
 /// same image twice.
-#[derive(Debug)]
 pub(crate) struct WallClockMonitor {
     /// When to pass the wall clock to the core again.
     due: gossip_core::Instant,

@@ -102,7 +102,7 @@ impl From<Closed> for io::Error {
 pub(crate) type ConnectionId = u64;
 
 /// The connections that have slots.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Admission {
     /// Sorted by source, and then from the oldest. A flood makes each accept look for a victim, which takes one pass.
     connections: Vec<Connection>,
@@ -115,7 +115,6 @@ pub(crate) struct Admission {
     pub(crate) stats: ConnectionStats,
 }
 
-#[derive(Debug)]
 struct Connection {
     id: ConnectionId,
     source: IpAddr,

@@ -25,7 +25,6 @@ const MAX_UNIT: usize = 128;
 const MAX_CLOSING: usize = 64;
 
 /// The admitted connections, and how to wake their tasks.
-#[derive(Debug)]
 pub(crate) struct Connections {
     pub(crate) admission: Admission,
     pub(crate) members: MemberConnections,

@@ -11,7 +11,7 @@ use crate::{Member, Node};
 const SCAN_INTERVAL_PER_MEMBER: Duration = Duration::from_micros(1);
 
 /// The IP addresses that live peers advertise.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct MemberAddresses {
     addresses: HashSet<IpAddr>,
     /// Number of member changes so far, and at the last scan.

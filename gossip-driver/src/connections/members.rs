@@ -47,7 +47,7 @@ const BUDGET: usize = 32 << 20;
 const MAX_SMALL: usize = 64 << 10;
 
 /// A member, as seen from one source address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Sender {
     pub(crate) member: NodeId,
     pub(crate) ip: IpAddr,
@@ -63,7 +63,6 @@ struct Usage {
     bytes: usize,
 }
 
-#[derive(Debug)]
 struct Connection {
     sender: Sender,
     /// Whether a member advertises its address or has been served from it, or the node is behind a proxy.
@@ -80,7 +79,6 @@ struct Connection {
     bytes: usize,
 }
 
-#[derive(Debug)]
 pub(crate) struct MemberConnections {
     connections: BTreeMap<ConnectionId, Connection>,
     senders: BTreeMap<Sender, Usage>,

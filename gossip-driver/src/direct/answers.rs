@@ -9,7 +9,7 @@ use crate::wait::{Backlog, Blocked, Timeout};
 const MAX_BYTES: usize = 16 << 20;
 
 /// The queued responses by recipient.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct WaitingAnswers {
     waiting: Backlog<NodeId, (QuestionId, Vec<u8>)>,
     bytes: usize,

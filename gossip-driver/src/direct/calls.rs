@@ -42,7 +42,7 @@ impl Call<'_> {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Calls {
     /// Queued calls that fit in a datagram.
     small: Backlog<Lane, Waiting>,
@@ -51,14 +51,12 @@ pub(crate) struct Calls {
     open: BTreeMap<QueryId, Open>,
 }
 
-#[derive(Debug)]
 struct Waiting {
     topic: Topic,
     payload: Vec<u8>,
     outcome: CallOutcome,
 }
 
-#[derive(Debug)]
 struct Open {
     lane: Lane,
     started_at: Instant,

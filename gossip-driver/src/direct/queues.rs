@@ -9,7 +9,7 @@ use super::sends::Sends;
 use crate::wait::Notifiers;
 
 /// This node's unfinished operations that address a single member.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Direct {
     pub(crate) calls: Calls,
     pub(crate) answers: WaitingAnswers,

@@ -20,7 +20,7 @@ const MAX_BACKOFF: Duration = Duration::from_millis(320);
 
 pub(crate) type SendOutcome = Outcome<Result<(), SendError>>;
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Sends {
     waiting: Backlog<Lane, (Vec<u8>, SendOutcome)>,
     in_flight: BTreeMap<SendId, InFlight>,
@@ -30,7 +30,6 @@ pub(crate) struct Sends {
     grace_periods: BTreeMap<NodeId, Instant>,
 }
 
-#[derive(Debug)]
 struct InFlight {
     ticket: Ticket<Lane>,
     timeout: Timeout,
@@ -42,7 +41,6 @@ struct InFlight {
     is_refused: bool,
 }
 
-#[derive(Debug)]
 struct Backoff {
     pause: Duration,
     /// When the pause ends, or `None` once it has.

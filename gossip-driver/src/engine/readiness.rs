@@ -8,7 +8,7 @@ use crate::trace::Entry;
 use crate::{Node, NotReady, NotReadyCause};
 
 /// The progress of a node in finding its cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum JoinProgress {
     /// It has no live peer, and no seed but itself.
     Standalone,
@@ -24,7 +24,7 @@ pub(crate) enum JoinProgress {
 }
 
 /// Whether readiness waits for a voter to vote.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Vote {
     #[default]
     NotAwaited,
@@ -34,7 +34,6 @@ enum Vote {
     Waived,
 }
 
-#[derive(Debug)]
 struct Waiter {
     deadline: Instant,
     /// Set once the members have converged: an earlier barrier could be passed among newcomers that lack the keys.
@@ -44,7 +43,7 @@ struct Waiter {
 }
 
 /// What the log has said about a node that is not ready.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct CauseLog {
     /// When to log the cause, unless the node is ready by then.
     pub(super) due: Option<Instant>,
@@ -54,7 +53,7 @@ pub(super) struct CauseLog {
 }
 
 /// The readiness of a node, and its waiters by ticket.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Readiness {
     /// Stays set through changes of members and keys, so that a readiness probe does not flap.
     has_converged: bool,

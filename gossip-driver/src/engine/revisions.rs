@@ -13,7 +13,6 @@ use crate::{Event, Member};
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Numbers the states of a node that its watches must see.
-#[derive(Debug)]
 pub(crate) struct Revisions {
     current: u64,
     /// Notified after each revision. Each watch holds a reference.

@@ -33,7 +33,6 @@ use crate::warnings::filter::WarningFilter;
 use crate::warnings::startup::StartupWarnings;
 use crate::{Member, Node, Snapshot, Warning};
 
-#[derive(Debug)]
 pub(crate) struct State {
     pub(crate) node: Node,
     pub(crate) driver: DriverState,

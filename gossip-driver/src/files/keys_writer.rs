@@ -20,7 +20,6 @@ const IDLE_FACTOR: u32 = 20;
 const REWRITES_PER_GRACE: u32 = 8;
 
 /// A node's keys file and its write schedule.
-#[derive(Debug)]
 pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
     /// The fingerprint of the keys in the file, and when it was written; `None` if the last write has failed.
@@ -38,7 +37,6 @@ pub(crate) struct KeysWriter {
 }
 
 /// A write in progress. The keys are read one page at a time.
-#[derive(Debug)]
 pub(crate) struct Export {
     saved: SavedKeys,
     /// The old file, to be copied before it is replaced.

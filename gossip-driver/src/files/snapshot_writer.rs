@@ -10,7 +10,6 @@ use crate::files::is_disk_full;
 use crate::{Node, Snapshot, SnapshotError, trace};
 
 /// The snapshot file of a node, and its content.
-#[derive(Debug)]
 pub(crate) struct SnapshotWriter {
     pub(crate) path: PathBuf,
     /// The content of the file, unless the last write has failed.

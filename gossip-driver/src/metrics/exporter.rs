@@ -13,7 +13,6 @@ use crate::Node;
 const EXPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Publishes a node's metrics to the global recorder.
-#[derive(Debug)]
 pub(crate) struct Exporter {
     /// The recorder's handles, one per sample, in the order of the list.
     values: Vec<Value>,
@@ -21,7 +20,6 @@ pub(crate) struct Exporter {
     due: AtomicU64,
 }
 
-#[derive(Debug)]
 enum Value {
     Counter(Counter),
     Gauge(Gauge),

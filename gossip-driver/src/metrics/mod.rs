@@ -73,7 +73,6 @@ use crate::warnings::filter::WarningFilter;
 use crate::{DropReason, Node};
 
 /// The values of all metrics, copied under the node's lock and formatted after it is released.
-#[derive(Debug)]
 pub(crate) struct MetricsSnapshot {
     /// The name, help text and value of each gauge.
     gauges: Vec<(&'static str, &'static str, usize)>,

@@ -51,7 +51,6 @@ impl Display for Update {
     }
 }
 
-#[derive(Debug)]
 struct Entry<U> {
     update: Arc<U>,
     is_reliable: bool,
@@ -59,7 +58,6 @@ struct Entry<U> {
 
 /// The unread updates of one subscriber. A full queue drops new updates, and reports their number in place of the
 /// first one. Until then it accepts only reliable payloads.
-#[derive(Debug)]
 struct Queue<U> {
     updates: VecDeque<Entry<U>>,
     /// Maximum number of updates, excluding reliable payloads.
@@ -130,7 +128,6 @@ impl HasPayload for Update {
 }
 
 /// The queues of all subscribers, by key.
-#[derive(Debug)]
 pub(crate) struct Subscribers<U = Update> {
     queues: BTreeMap<u64, Queue<U>>,
     next: u64,

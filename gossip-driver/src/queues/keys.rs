@@ -84,7 +84,6 @@ impl Display for KeyChange {
 type KeyId = (Option<NodeId>, Arc<[u8]>);
 
 /// A key that a watcher has seen, or will see.
-#[derive(Debug)]
 struct KeyState {
     /// Its place in the queue, if it is dirty.
     ticket: Option<u64>,
@@ -94,7 +93,7 @@ struct KeyState {
 
 /// One watcher's dirty keys, oldest first. A key that is removed before the watcher sees it is dropped, so the size is
 /// bounded by twice the store's peak number of keys.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Watcher {
     prefix: Vec<u8>,
     seen: BTreeMap<KeyId, KeyState>,
@@ -185,7 +184,7 @@ fn find<'a>(node: &'a Node, owner: Option<NodeId>, key: &[u8]) -> Option<Value<'
 }
 
 /// The watchers of keys, by number.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct KeyWatchers {
     watchers: BTreeMap<u64, Watcher>,
     next: u64,

@@ -14,7 +14,6 @@ use crate::wait::Notifier;
 pub(crate) type Ticket = u64;
 
 /// The core's lease state machine, which requests a lease for as long as a caller is in its queue.
-#[derive(Debug)]
 pub(crate) struct LeaseWaiters {
     pub(crate) machine: Leases,
     queues: BTreeMap<String, Queue>,
@@ -31,7 +30,7 @@ pub(crate) struct LeaseWaiters {
 }
 
 /// The callers for one lease. A grant belongs to the first.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Queue {
     tickets: VecDeque<Ticket>,
     /// Whether the first caller has claimed its grant.

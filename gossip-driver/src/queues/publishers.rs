@@ -24,7 +24,6 @@ impl Retryable for CommandError {
     }
 }
 
-#[derive(Debug)]
 struct QueuedMessage<E> {
     /// Its place in the round robin, once it is the first on its topic.
     turn: u64,
@@ -34,7 +33,6 @@ struct QueuedMessage<E> {
 }
 
 /// The queued messages. Topics take turns, and the core lets smaller messages fill up the turn of a larger one.
-#[derive(Debug)]
 pub(crate) struct Publishers<T = Topic, E = CommandError> {
     waiting: BTreeMap<Ticket<T>, QueuedMessage<E>>,
     /// The first message of each topic, by turn and by size.

@@ -41,7 +41,6 @@ pub enum QueryEnd {
 }
 
 /// An incoming query that has not been read yet.
-#[derive(Debug)]
 pub(crate) struct QueuedQuestion {
     pub(crate) id: QuestionId,
     pub(crate) from: NodeId,
@@ -50,7 +49,7 @@ pub(crate) struct QueuedQuestion {
 }
 
 /// The unread responses to one query.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Answers {
     answers: VecDeque<Answer>,
     bytes: usize,
@@ -59,7 +58,7 @@ struct Answers {
 }
 
 /// The unread incoming queries on one topic.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Questions {
     readers: usize,
     waiting: VecDeque<QueuedQuestion>,
@@ -73,7 +72,7 @@ struct Questions {
 }
 
 /// The queues of all responses and incoming queries.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct QueryQueues {
     answers: BTreeMap<QueryId, Answers>,
     questions: BTreeMap<Topic, Questions>,

@@ -20,7 +20,7 @@ pub(crate) type SubscriberKey = (Topic, u64);
 
 /// The updates of one subscriber. A full queue accepts nothing until the subscriber has emptied it, and then reports a
 /// gap for each publisher.
-#[derive(Debug, Default)]
+#[derive(Default)]
 struct Queue {
     updates: VecDeque<TopicUpdate>,
     /// Bytes of the updates.
@@ -99,7 +99,7 @@ fn size_in_queue(update: &TopicUpdate) -> usize {
 }
 
 /// The queues of all subscribers, by topic and number.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct TopicSubscribers {
     queues: BTreeMap<SubscriberKey, Queue>,
     next: u64,

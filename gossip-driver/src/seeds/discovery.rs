@@ -7,7 +7,7 @@ use super::without_members;
 use crate::Node;
 
 /// The seeds that mDNS has found. Without the `mdns` feature it stays empty.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Discovery {
     /// The untrusted results of the last search, for as long as the node tries them.
     pub(crate) found: Vec<SocketAddr>,

@@ -33,14 +33,13 @@ impl Display for SeedOutcome {
 }
 
 /// The position of one seed of one join.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(crate) struct SeedSlot {
     pub(crate) ticket: u64,
     pub(crate) index: usize,
 }
 
 /// The progress of one seed. It is done once nothing is pending.
-#[derive(Debug)]
 struct Progress {
     /// The deadline of the resolution, while it is pending.
     resolving: Option<Instant>,
@@ -76,7 +75,6 @@ impl Progress {
 
 /// The joins in progress, by ticket. An entry lives until the caller takes its outcomes or stops
 /// waiting.
-#[derive(Debug)]
 pub(crate) struct Joins {
     in_progress: BTreeMap<u64, Vec<(String, Progress)>>,
     next: u64,

@@ -37,7 +37,7 @@ pub use self::joins::SeedOutcome;
 const REFRESH_INTERVALS: u32 = 8;
 
 /// The seeds, with the addresses of their last resolution.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Seeds {
     seeds: Vec<Seed>,
     /// Members from the snapshot, which serve as seeds until `restored_until`.
@@ -51,7 +51,6 @@ pub(crate) struct Seeds {
     pub(crate) discovery: discovery::Discovery,
 }
 
-#[derive(Debug)]
 struct Seed {
     name: String,
     addresses: Vec<SocketAddr>,

@@ -8,7 +8,6 @@ use gossip_core::{JoinError, JoinId, NodeId};
 const MAX_ADDRESSES: usize = 64;
 
 /// What the joins of a node have shown about their seeds.
-#[derive(Debug)]
 pub(crate) struct OwnSeeds {
     pub(super) id: NodeId,
     /// The addresses at which this node has answered its own join.

@@ -36,7 +36,7 @@ const BACKEND_REPLIES: u8 = 8;
 const ENOUGH_PEERS: usize = 16;
 
 /// The joins whose seeds are to be probed, and the probes in progress.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct SeedProbes {
     waiting: Vec<(Instant, JoinId, Vec<SocketAddr>)>,
     in_flight: usize,

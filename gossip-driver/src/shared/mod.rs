@@ -169,7 +169,7 @@ impl<S: Protocol> Shared<S> {
 }
 
 /// State of the adapter's driver.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum DriverState {
     Running,
     /// The node is leaving, and starts no new joins.

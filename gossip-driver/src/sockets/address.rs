@@ -38,7 +38,6 @@ const MAX_ROUTE_LOOKUPS: usize = 16;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The bound address, and whether the node detects its advertised address automatically.
-#[derive(Debug)]
 pub(crate) struct LocalAddress {
     pub(crate) bound: SocketAddr,
     /// Whether the node sends from its UDP socket. A transport dials from sockets of any IP version.

@@ -35,7 +35,7 @@ struct Slot {
 
 /// GSO segments: consecutive datagrams for one address. All have the same size, but the last may be shorter. The kernel
 /// carries them as one packet, and splits that as late as possible.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(crate) struct Segments<'b> {
     /// The source address, unless the system chooses it.
     pub(crate) from: Option<Source>,

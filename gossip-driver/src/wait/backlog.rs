@@ -12,7 +12,7 @@ use crate::Node;
 pub(crate) type Ticket<L> = (L, u64);
 
 /// The time for which a caller waits.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct Timeout {
     pub(crate) start: Instant,
     pub(crate) deadline: Instant,
@@ -41,7 +41,7 @@ impl Timeout {
 }
 
 /// How the operations of a lane have ended.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Default)]
 struct History {
     last_timeout: Option<Instant>,
     /// The time that an operation needs once it has started, or zero if that is unknown.
@@ -51,7 +51,6 @@ struct History {
 
 /// Queued operations in lanes. The lanes are served round robin, so a blocked lane does not delay the others. Each is
 /// FIFO unless it is [overloaded](Timeout::shows_overload).
-#[derive(Debug)]
 pub(crate) struct Backlog<L, T> {
     waiting: BTreeMap<Ticket<L>, (Timeout, T)>,
     deadlines: BTreeSet<(Instant, Ticket<L>)>,

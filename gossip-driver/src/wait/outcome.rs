@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use super::{Notifier, Notifiers, Pending};
 
 /// A slot for one result, which the caller takes without locking the node. Clones share the slot.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Outcome<T> {
     value: Arc<Mutex<Option<T>>>,
     done: Notifier,

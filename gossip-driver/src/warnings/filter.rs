@@ -28,14 +28,14 @@ const LOSS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The side of a connection that this node is on. Each has its own limit, so port scanners hide no warning about a
 /// member.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) enum Side {
     Dialed,
     Accepted,
 }
 
 /// Remembers the warnings that were emitted, and suppresses repeats.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct WarningFilter {
     seeds: BoundedMap<SocketAddr, JoinError>,
     names: BoundedMap<String, String>,
@@ -294,7 +294,6 @@ impl WarningFilter {
 }
 
 /// The latest value for each key. A full map accepts no new keys.
-#[derive(Debug)]
 struct BoundedMap<K, V>(VecDeque<(K, V)>);
 
 impl<K, V> Default for BoundedMap<K, V> {

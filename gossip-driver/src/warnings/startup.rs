@@ -13,7 +13,6 @@ const PERIOD: Duration = Duration::from_secs(5);
 const MAX_WARNINGS: usize = 64;
 
 /// The warnings of a node's first seconds, which are replayed to every subscriber that arrives in that time.
-#[derive(Debug)]
 pub(crate) struct StartupWarnings {
     until: Instant,
     warnings: Vec<Warning>,

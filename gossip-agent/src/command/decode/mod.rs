@@ -20,7 +20,7 @@ use crate::util::text::sanitize;
 const BYTES_PER_LINE: usize = 7;
 
 /// The meaning of a datagram or frame.
-#[derive(Debug, Default, Serialize)]
+#[derive(Default, Serialize)]
 struct Explanation {
     /// `datagram` or `frame`.
     form: &'static str,

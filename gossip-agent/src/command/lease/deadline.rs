@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::supervisor::Moment;
 
 /// When to stop the command, unless the lease is renewed.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(super) struct Deadline {
     /// When the renewal was sent.
     pub(super) sent_at: Moment,

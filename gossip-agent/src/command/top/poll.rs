@@ -9,7 +9,7 @@ use crate::api_types::{Info, Member};
 use crate::client::{Body, CliResult, Client};
 
 /// The agent and its members at one moment.
-#[derive(Debug, Serialize)]
+#[derive(Serialize)]
 pub(super) struct Snapshot {
     pub(super) info: Info,
     pub(super) members: Vec<Member>,

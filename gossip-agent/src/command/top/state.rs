@@ -17,7 +17,7 @@ const MAX_EVENTS: usize = 200;
 const PAGE: isize = 10;
 
 /// The order of the members.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Default)]
 pub(super) enum Sort {
     /// Most severe status first.
     #[default]
@@ -70,7 +70,7 @@ fn severity(status: &str) -> u8 {
 }
 
 /// The part of the view that has keyboard focus.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Default)]
 pub(super) enum Focus {
     #[default]
     Members,
@@ -89,7 +89,7 @@ pub(super) enum Effect {
     AskWhy(String),
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(super) struct State {
     pub(super) snapshot: Option<Snapshot>,
     /// Traffic per second.

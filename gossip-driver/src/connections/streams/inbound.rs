@@ -16,7 +16,7 @@ const GRACE: Duration = Duration::from_secs(60);
 const LINGER: Duration = Duration::from_millis(100);
 
 /// The streams by their numbers. No number is used twice.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Inbound {
     streams: BTreeMap<u64, Stream>,
     accepted: u64,
@@ -24,7 +24,7 @@ pub(crate) struct Inbound {
 }
 
 /// What is known about a stream once its first datagram is accepted.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub(crate) struct StreamInfo {
     pub(crate) sender: SocketAddr,
     /// The ids are in the order in which the connections were accepted.
@@ -39,7 +39,6 @@ impl StreamInfo {
     }
 }
 
-#[derive(Debug)]
 struct Stream {
     info: StreamInfo,
     opened: Instant,

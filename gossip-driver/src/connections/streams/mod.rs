@@ -36,7 +36,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 const MAX_AGE: Duration = Duration::from_secs(3_600);
 
 /// The streams of a node. No other lock is taken while a pool is locked.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Pools {
     pub(crate) outbound: Mutex<Outbound>,
     pub(crate) inbound: Mutex<Inbound>,

@@ -29,7 +29,7 @@ pub(crate) struct StreamId {
     number: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Outbound {
     /// Ordered, so that evictions and wake-ups are repeatable.
     streams: BTreeMap<SocketAddr, Stream>,
@@ -49,7 +49,6 @@ pub(crate) struct Outbound {
 }
 
 /// The stream to one address. It outlives its connections, and has at most one at a time.
-#[derive(Debug)]
 struct Stream {
     number: u64,
     queue: Queue,
@@ -62,7 +61,6 @@ struct Stream {
     changed: Notifier,
 }
 
-#[derive(Debug)]
 struct Connection {
     /// The address in its hello, once that is written.
     sender: Option<SocketAddr>,

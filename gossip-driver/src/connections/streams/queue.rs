@@ -14,7 +14,7 @@ pub(crate) const CAPACITY: usize = 256 << 10;
 const CHUNK: usize = 16 << 10;
 
 /// A queue that drops its oldest datagrams if it is full or they have waited too long.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub(crate) struct Queue {
     /// The length-prefixed datagrams.
     bytes: VecDeque<u8>,

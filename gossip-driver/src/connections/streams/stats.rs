@@ -1,7 +1,7 @@
 //! The counters and gauges of streams.
 
 /// The [metrics](crate::metrics) of the pools.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct StreamStats {
     pub(crate) outgoing: usize,
     pub(crate) incoming: usize,

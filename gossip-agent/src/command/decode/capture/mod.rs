@@ -19,7 +19,7 @@ use crate::command::output::{print_json, print_line};
 use crate::util::text::print_stderr;
 
 /// The format of a capture.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(super) enum Format {
     Pcap,
     PcapNg,
@@ -63,7 +63,7 @@ struct Captured<'a> {
 }
 
 /// The summary of a capture.
-#[derive(Debug, Default, PartialEq, Serialize)]
+#[derive(Default, Serialize)]
 struct Summary {
     /// Number of datagrams of a cluster.
     explained: usize,
