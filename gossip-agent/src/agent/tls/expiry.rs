@@ -62,7 +62,8 @@ fn bisect(mut valid: u64, mut invalid: u64, is_valid: impl Fn(UnixTime) -> bool)
 mod tests {
     use super::*;
 
-    /// Polls just after each full hour of a certificate's validity and of the next day. Returns the hours with a warning.
+    /// Polls just after each full hour of a certificate's validity and of the next day. Returns the hours with a
+    /// warning.
     fn warnings(lifetime_hours: u64) -> Vec<u64> {
         let at = |hour: u64| Duration::from_secs(1_800_000_000 + hour * 3_600);
         let validity = at(0).as_secs()..=at(lifetime_hours).as_secs();
