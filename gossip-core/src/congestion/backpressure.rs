@@ -138,8 +138,10 @@ impl<P, T: Copy> Sender<P, T> {
             && let Some(rate) = self.delivery_rate(now, newest)
         {
             // If the messages are delegated anyway, there are no direct copies to fall back to.
-            let needs_relays =
-                self.first_hops().filter_map(|path| path.queue.peek(false)).any(|it| it.has_duty);
+            let needs_relays = self
+                .first_hops()
+                .filter_map(|path| path.queue.peek(false))
+                .any(|it| it.is_delegated);
             // Direct copies go to all peers, even if the last message took a single relay.
             let direct_rate = (!needs_relays).then(|| rate / self.paths.len() as u64);
             self.own.batching.start(now, window.rtt, direct_rate);

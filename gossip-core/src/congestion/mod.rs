@@ -7,8 +7,8 @@
 //! # Path of a packet
 //!
 //! A *packet* is one copy of a message or fragment, and small packets share a datagram. It is *own* if this member
-//! published the message, and *delegated* ([`Packet::has_duty`]) if its receiver, the *relay*, must forward it to a
-//! group of members. The *host* is the node or swarm that owns the [`Sender`].
+//! published the message, and *delegated* if its receiver, the *relay*, must forward it to a group of members. The
+//! *host* is the node or swarm that owns the [`Sender`].
 //!
 //! 1. The host chooses a peer, preferring a low [`Cost`], and [pushes](Sender::push) the packet into that peer's queue.
 //!    It does so whether the packet is its own, relayed, retransmitted or requested.
@@ -163,7 +163,7 @@ pub(crate) struct Packet<T> {
     /// Whether it is a push of this member's own message. Only these packets cause backpressure while they are queued.
     pub(crate) is_own: bool,
     /// Whether it is delegated: the peer must forward it to a group, so another member of that group could take it.
-    pub(crate) has_duty: bool,
+    pub(crate) is_delegated: bool,
     /// Whether the peer has requested it.
     is_repair: bool,
     bytes: u32,
@@ -189,7 +189,7 @@ impl<T> Packet<T> {
             tries: 0,
             class,
             is_own: false,
-            has_duty: false,
+            is_delegated: false,
             is_repair: false,
             bytes: (len + HEADER_BYTES) as u32,
             payload_hash: match class {

@@ -121,7 +121,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
                 self.reclaim_queued(index, &|_| true);
             } else if path.is_silent() && !was_silent {
                 // Other members depend on these packets, and another relay can take them.
-                self.reclaim_queued(index, &|packet| packet.has_duty);
+                self.reclaim_queued(index, &|packet| packet.is_delegated);
             }
             self.set_timer(index);
             self.schedule(index);
@@ -141,7 +141,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
         for packet in self.paths[index].1.queue.take(is_taken) {
             self.own.queued[packet.class as usize] -= packet.own_bytes();
             self.drop_queued(peer, packet.id);
-            if packet.has_duty {
+            if packet.is_delegated {
                 self.unsent.push_back((peer, packet));
             }
         }

@@ -240,7 +240,7 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
     fn send(&mut self, now: Instant, index: usize, packet: &mut Packet<T>) -> bool {
         let (peer, path) = &mut self.paths[index];
         // An ack for an undelegated copy of the same message must not cancel the delegation.
-        if packet.has_duty && packet.tries == 0 {
+        if packet.is_delegated && packet.tries == 0 {
             self.outstanding.insert((*peer, packet.id), packet.is_own);
         }
         let Some(slot) = self.outstanding.slot_mut((*peer, packet.id)) else { return false };

@@ -48,7 +48,7 @@ impl Bench {
             tries: 0,
             class: Class::new(is_bulk, false),
             is_own: true,
-            has_duty: true,
+            is_delegated: true,
             bytes,
             payload_hash: 0,
         }
@@ -138,7 +138,7 @@ fn queue_survives_a_second_of_timeouts_at_a_short_rtt() {
     bench.wait(2);
     bench.ack(0, Load::NONE, &[1]);
     for _ in 0..100 {
-        let packet = Packet { has_duty: false, ..bench.packet(true) };
+        let packet = Packet { is_delegated: false, ..bench.packet(true) };
         bench.push(0, packet);
     }
     let began = bench.now;
@@ -209,7 +209,7 @@ fn ambiguous_ack_gives_no_rtt_sample() {
 fn ack_of_a_response_does_not_cancel_a_queued_delegation() {
     let mut bench = Bench::new();
     let delegated = bench.packet(true);
-    bench.push(0, Packet { has_duty: false, ..delegated });
+    bench.push(0, Packet { is_delegated: false, ..delegated });
     bench.push_bulk(0, 5);
     bench.push(0, delegated);
     assert_eq!(bench.sent().len(), 6);

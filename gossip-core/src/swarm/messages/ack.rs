@@ -58,7 +58,7 @@ impl<A: Address> Swarm<A> {
         let ids = sequences.map(|sequence| packet_id(origin, sequence, level));
         let mut done = SmallVec::<[Delegation; 1 + RecentAcks::<Name>::REPEATED]>::new();
         self.sender.on_acks(self.state.now, from, feedback.load, ids, Some(rtt), |packet| {
-            done.extend(packet.has_duty.then_some(packet.route.delegation));
+            done.extend(packet.is_delegated.then_some(packet.route.delegation));
         });
         for delegation in done {
             if feedback.cannot_forward && delegation.subtree != Subtree::ALL {

@@ -102,7 +102,7 @@ impl<A: Address> Swarm<A> {
         let Some(kept) = self.kept(origin, sequence) else { return };
         let mut packet = kept.packet(origin, self.state.now, route);
         packet.id.level = subtree.depth();
-        packet.has_duty = true;
+        packet.is_delegated = true;
         packet.is_own = origin == self.name;
         if self.state.config.judge && subtree != Subtree::ALL {
             // Stagger the subtrees, so that each can validate and forward a whole payload while the next receives it.
@@ -229,12 +229,12 @@ impl<A: Address> Swarm<A> {
         self.kept(origin, sequence)?;
         let should_reassign = self.table.get(last).is_none()
             || self.sender.should_hand_over(self.state.now, last, packet, loss);
-        let to = if packet.has_duty && should_reassign {
+        let to = if packet.is_delegated && should_reassign {
             self.assign_delegate(packet, Some(last))?
         } else {
             last
         };
-        let count = if packet.has_duty {
+        let count = if packet.is_delegated {
             self.table.in_subtree(subtree).len().min(MAX_PEER_TRIES)
         } else {
             1

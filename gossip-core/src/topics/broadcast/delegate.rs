@@ -86,7 +86,7 @@ impl Broadcast {
             let Some(to) = self.choose_relay(cx, &packet, part, None) else { continue };
             let span = if part.is_single(table) { None } else { part.span(table) };
             packet.route.part = span.map_or(Part::Leaf, Part::Span);
-            packet.has_duty = span.is_some();
+            packet.is_delegated = span.is_some();
             if !self.push(cx, to, packet) {
                 cx.stats.broadcast.not_passed_on += 1;
             }
@@ -174,7 +174,7 @@ impl Broadcast {
                 return true;
             }
             window.has(&packet.route.name, packet.route.sequence)
-                && (packet.has_duty || table.is_live_in(&to, Group::Topics))
+                && (packet.is_delegated || table.is_live_in(&to, Group::Topics))
         };
         while let Some((to, packet)) = self.sender.poll_transmit(now, is_wanted) {
             let Route { name: origin, sequence: first, part, .. } = packet.route;
