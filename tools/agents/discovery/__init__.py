@@ -1,0 +1,1 @@
+"""The checks. Each row is a function whose docstring states its target."""

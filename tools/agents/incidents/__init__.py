@@ -1,0 +1,1 @@
+"""A comparison of gossip and Serf in ordinary incidents."""

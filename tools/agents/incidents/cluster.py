@@ -1,0 +1,76 @@
+"""Starts, signals and stops the agents of one cluster, and feeds their logs to its observer."""
+
+from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
+from random import Random
+from signal import SIGKILL, Signals
+from tempfile import TemporaryDirectory
+from time import sleep
+
+from ..testbed.namespaces import Follower
+from ..testbed.network import Host
+from ..testbed.system import Failure
+from .observer import Observer
+from .products import Installer, Product
+from .sites import Sites
+
+SEEDS = 3
+
+
+class Cluster:
+    """One agent per host. `installers` has an entry for each host of the first site, and then of the second."""
+
+    def __init__(self, name: str, installers: list[Installer], random: Random, cleanup: ExitStack) -> None:
+        self.name = name
+        # /run is in memory, so a busy disk cannot delay the threads that copy the logs.
+        folder = Path(cleanup.enter_context(TemporaryDirectory(dir="/run")))
+        self.network = Sites(len(installers), cleanup)
+        self.observer = Observer()
+        # Shuffled, so that any slice is a random sample.
+        self.members = random.sample(self.network.hosts, len(installers))
+        self._seeds = self.network.hosts[:SEEDS]
+        self._products: dict[Host, Product] = {}
+        for host, install in zip(self.network.sites[0] + self.network.sites[1], installers):
+            self._products[host] = install(host, folder, [seed for seed in self._seeds if seed != host])
+        self._followers: dict[Host, Follower] = {}
+
+    def start_all(self) -> None:
+        """Starts all agents, the seeds first."""
+        for host in sorted(self.members, key=lambda host: host not in self._seeds):
+            self.start(host)
+            sleep(0.05)
+
+    def running(self) -> list[Host]:
+        return [host for host in self.members if host in self.observer.running]
+
+    def start(self, host: Host) -> None:
+        product = self._products[host]
+        # The observer goes first, because it ignores the events of agents that are not running.
+        self.observer.on_start(host)
+        self._followers[host] = host.follow(*product.command(), log=product.log, on_line=partial(self._on_line, host))
+
+    def send_signal(self, group: list[Host], signal: Signals) -> None:
+        """Signals agents without the observer's knowledge."""
+        for host in group:
+            self._followers[host].process.send_signal(signal)
+
+    def stop(self, group: list[Host], signal: Signals = SIGKILL) -> None:
+        """Signals agents and waits until they have exited."""
+        # The observer goes first, or it would count a prompt report of the death as false.
+        for host in group:
+            self.observer.on_stop(host)
+        self.send_signal(group, signal)
+        for host in group:
+            self._followers[host].wait()
+
+    def verify_log(self, host: Host) -> None:
+        """Fails unless the list rebuilt from the log is the agent's own. Retries, because it may be changing."""
+        for _ in range(10):
+            if self._products[host].live_ids() == self.observer.running[host].live_ids:
+                return
+        raise Failure(f"the log of {host.name} in {self.name} disagrees with its member list")
+
+    def _on_line(self, host: Host, line: str) -> None:
+        if event := self._products[host].parse(line):
+            self.observer.on_event(host, event)

@@ -1,0 +1,135 @@
+"""Takes a gossip cluster and a Serf cluster through one incident at the same time."""
+
+import math
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+from random import Random
+from threading import Lock
+from time import monotonic, sleep
+
+from ..testbed.system import Failure, concurrently, wait_until
+from .cluster import Cluster
+from .incidents import CONTROL, Incident
+from .products import Gossip, Installer, Serf
+from .results import Comparison, Result
+
+WARM_UP_SECONDS = 10
+LIMIT_SECONDS = 120
+HOLD_SECONDS = 15
+POLL_SECONDS = 0.1
+MAX_LAG_SECONDS = 1
+VERIFIED_LOGS = 3
+
+
+@dataclass(frozen=True)
+class Setup:
+    """What all incidents of a run share."""
+
+    agent: Path
+    old_agent: Path
+    old_share: float
+    seed: int
+    # Only one incident creates its clusters at a time, to limit the load on those that are being measured.
+    creating: Lock = field(default_factory=Lock)
+
+    def gossip_agents(self, nodes: int) -> list[Installer]:
+        """Returns a cluster's agents, with the old ones evenly spaced, so that both sites get the same share."""
+        count = round(nodes * self.old_share)
+        old = {number * nodes // count for number in range(count)}
+        return [partial(Gossip, self.old_agent if index in old else self.agent) for index in range(nodes)]
+
+
+class Trial:
+    """One cluster during one incident."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._observer = cluster.observer
+        self._deadline = monotonic() + LIMIT_SECONDS
+        self._last_step = math.inf
+        self._bytes_before = 0
+
+    def play(self, incident: Incident) -> None:
+        self._bytes_before = self._cluster.network.bytes_sent()
+        self._observer.reset_counts()
+        incident.script(self._cluster)
+        self._last_step = monotonic()
+
+    def is_over(self) -> bool:
+        return monotonic() >= min(self._recovered_at(), self._deadline) + HOLD_SECONDS
+
+    def result(self) -> Result:
+        has_recovered = self._observer.right_since <= self._deadline
+        return Result(
+            seconds=round(self._recovered_at() - self._last_step, 1) if has_recovered else None,
+            false_deaths=self._observer.false_deaths,
+            other_deaths=self._observer.other_deaths,
+            bytes_sent=self._cluster.network.bytes_sent() - self._bytes_before,
+        )
+
+    def _recovered_at(self) -> float:
+        return max(self._observer.right_since, self._last_step)
+
+
+def measure(incident: Incident, setup: Setup) -> Comparison:
+    # With equal seeds, the incident affects the same members of both clusters.
+    seed = f"{setup.seed} {incident.name}"
+    with ExitStack() as cleanup:
+        with setup.creating:
+            clusters = [
+                Cluster(f"gossip-{incident.name}", setup.gossip_agents(incident.nodes), Random(seed), cleanup),
+                Cluster(f"serf-{incident.name}", [Serf] * incident.nodes, Random(seed), cleanup),
+            ]
+            concurrently(Cluster.start_all, clusters)
+        # The fraction varies where in a probe interval the incident begins.
+        _warm_up(clusters, WARM_UP_SECONDS + Random(setup.seed).random())
+        trials = [Trial(cluster) for cluster in clusters]
+        lag = _play(trials, incident)
+        gossip, serf = concurrently(Trial.result, trials)
+        comparison = Comparison(incident, setup.seed, gossip, serf, round(lag, 2))
+        _verify(clusters, comparison)
+        for cluster in clusters:
+            # This also fails if a log was not read to its end.
+            cluster.stop(cluster.running())
+        return comparison
+
+
+def _warm_up(clusters: list[Cluster], seconds: float) -> None:
+    """Waits until all member lists have been right for some time."""
+
+    def is_warm() -> bool:
+        return all(monotonic() >= cluster.observer.right_since + seconds for cluster in clusters)
+
+    wait_until(f"{' and '.join(cluster.name for cluster in clusters)} to form", is_warm, LIMIT_SECONDS, POLL_SECONDS)
+
+
+def _play(trials: list[Trial], incident: Incident) -> float:
+    """Plays an incident until all trials are over. Returns the longest scheduling delay."""
+    lag = 0.0
+    with ThreadPoolExecutor(len(trials)) as pool:
+        scripts = [pool.submit(trial.play, incident) for trial in trials]
+        while not all(trial.is_over() for trial in trials):
+            due = monotonic() + POLL_SECONDS
+            sleep(POLL_SECONDS)
+            lag = max(lag, monotonic() - due)
+            if lag > MAX_LAG_SECONDS:
+                raise Failure(f"the machine is overloaded (lag {lag:.1f} s): lower --jobs")
+        if not all(script.done() for script in scripts):
+            raise Failure("the incident's steps did not finish in time")
+    for script in scripts:
+        script.result()
+    return lag
+
+
+def _verify(clusters: list[Cluster], comparison: Comparison) -> None:
+    """Fails if the figures cannot be trusted, for example because a log format has changed."""
+    for cluster in clusters:
+        for host in cluster.running()[:VERIFIED_LOGS]:
+            cluster.verify_log(host)
+    survivors = comparison.incident.nodes - 1
+    counted = comparison.gossip.false_deaths, comparison.serf.false_deaths
+    if comparison.incident.name == CONTROL and counted != (survivors, survivors):
+        raise Failure(f"expected {survivors} false deaths each, but counted {counted}")

@@ -1,0 +1,1 @@
+"""The procedures of the agent's manual, rehearsed on a busy cluster."""

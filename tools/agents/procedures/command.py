@@ -1,0 +1,55 @@
+"""Takes five busy agents through the manual's procedures, and fails if their clients would notice.
+
+It needs the commands openssl and dig. The logs of failed rows are kept."""
+
+import argparse
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from ..testbed.cluster import Setup
+from ..testbed.report import Report
+from ..testbed.rows import add_row_arguments, run_rows
+from .controls import controls
+from .deployment import Deployment, deploy
+from .evidence import timestamp
+from .invariants import Invariants
+from .procedures import reload, replace_ca, replace_machines, restart, rotate_certificates, rotate_key, upgrade
+from .scaling import scaling
+
+
+def udp(setup: Setup, report: Report) -> None:
+    """Every invariant holds through an upgrade, a key rotation, a restart, a reload and new machines."""
+    with deploy(setup, setup.released_agent, "udp") as deployment:
+        rehearse(deployment, [upgrade, rotate_key, restart, reload, replace_machines], report)
+
+
+def tls(setup: Setup, report: Report) -> None:
+    """The same holds over TLS, where the certificates and the CA are also replaced."""
+    # The restart follows the rotations, because only new streams use the new certificates.
+    procedures = [upgrade, rotate_key, rotate_certificates, replace_ca, restart, reload, replace_machines]
+    with deploy(setup, setup.released_agent, "tls") as deployment:
+        rehearse(deployment, procedures, report)
+
+
+def rehearse(deployment: Deployment, procedures: Sequence[Callable[[Deployment], None]], report: Report) -> None:
+    invariants = Invariants(deployment)
+    with invariants.observing():
+        for procedure in procedures:
+            report.note(f"{procedure.__name__} begins at {timestamp(time.monotonic())}")
+            procedure(deployment)
+        deployment.wait_until_whole()
+    for invariant in invariants.all():
+        evidence = invariant()
+        report.check(evidence.holds(), f"{invariant.__doc__} {evidence}")
+
+
+ROWS = controls, udp, tls, scaling
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add_row_arguments(parser, ROWS, release="f33dc80d")
+
+
+def run(options: argparse.Namespace) -> int:
+    return run_rows(ROWS, options.selected, partial(Setup, options.agent, options.released_agent))

@@ -1,0 +1,59 @@
+"""upgrades.md, "Stop and start a whole cluster", as a StatefulSet with ordered pods does it."""
+
+import shutil
+import time
+from contextlib import ExitStack
+
+from ..testbed.agent import Agent
+from ..testbed.cluster import Setup
+from ..testbed.network import Network
+from ..testbed.report import Report
+from ..testbed.system import wait_for
+
+AGENTS = 5
+# The later cycles start from snapshots that also hold the addresses of earlier ones.
+CYCLES = 3
+# Half of the time that an agent would spend on an unresponsive seed.
+READY_SECONDS = 5
+
+
+def scaling(setup: Setup, report: Report) -> None:
+    """Five agents scale down to zero and up again on new addresses, and each has all keys once it is ready."""
+    with ExitStack() as cleanup:
+        network = Network(cleanup)
+        stopped: list[Agent] = []
+        keys: dict[str, str] = {}
+        incomplete = []
+        slowest = 0.0
+        for cycle in range(CYCLES):
+            agents: list[Agent] = []
+            for index in range(AGENTS):
+                agent = Agent(network.add_host(), setup.folder, setup.agent, ["--cluster=orders"])
+                agents.append(agent)
+                agent.flags.append(f"--join={agents[0].address}")
+                if stopped:
+                    take_over_volume(agent, stopped[index])
+                slowest = max(slowest, start_and_wait(agent))
+                if agent.keys() != keys:
+                    incomplete.append(agent.name)
+                keys[f"{cycle}-{index}"] = agent.address
+                agent.set_key(f"{cycle}-{index}", agent.address)
+                wait_for("the write", agents, lambda agent: agent.keys() == keys)
+            for agent in reversed(agents):
+                agent.leave()
+            stopped = agents
+    report.check(not incomplete, f"Every agent has all keys once it is ready. Exceptions: {incomplete}")
+    report.at_most("The slowest start", slowest, READY_SECONDS, "s")
+
+
+def take_over_volume(agent: Agent, predecessor: Agent) -> None:
+    agent.name = predecessor.name
+    shutil.move(predecessor.folder / "data", agent.folder / "data")
+
+
+def start_and_wait(agent: Agent) -> float:
+    """Returns the seconds until the agent is ready."""
+    start = time.monotonic()
+    agent.spawn()
+    agent.cli("wait")
+    return time.monotonic() - start

@@ -1,0 +1,1 @@
+"""A soak test of the examples that bring their own network stack."""

@@ -1,0 +1,56 @@
+"""Selects and runs rows. A row is a function that reports figures, and whose docstring states their targets."""
+
+import argparse
+import shutil
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import TypeVar
+
+from .cluster import Setup
+from .options import add_agent, add_program, add_selection
+from .report import Report
+from .system import ABORTS
+
+S = TypeVar("S", bound=Setup)
+Row = Callable[[S, Report], None]
+
+
+def add_row_arguments(parser: argparse.ArgumentParser, rows: Sequence[Row[S]], release: str) -> None:
+    """Adds the rows to run and the agents to run them with. `release` is the commit of the released agent."""
+    add_selection(parser, "row", {row.__name__: row.__doc__ for row in rows})
+    add_agent(parser)
+    released_agent = f"target/released/{release}-agent/target/release/gossip"
+    add_program(parser, "--released-agent", released_agent, f"the {release} agent")
+
+
+def run_rows(rows: Sequence[Row[S]], selected: list[str], new_setup: Callable[[Path], S]) -> int:
+    """Runs the selected rows, or all of them, each with the setup for a new folder. Returns the exit status."""
+    by_name = {row.__name__: row for row in rows}
+    missed = []
+    for name in selected or by_name:
+        report = Report(name)
+        with row_folder(report) as folder:
+            by_name[name](new_setup(folder), report)
+        if report.misses:
+            missed.append(name)
+    if missed:
+        print(f"missed: {', '.join(missed)}", file=sys.stderr)
+        return 1
+    return 0
+
+
+@contextmanager
+def row_folder(report: Report) -> Iterator[Path]:
+    """Yields a new folder for a row's files. A failure in the block counts as a miss, and a miss keeps the folder."""
+    folder = Path(mkdtemp(prefix=f"gossip-{report.row}-"))
+    try:
+        yield folder
+    except ABORTS as error:
+        report.check(False, f"aborted: {error}")
+    if report.misses:
+        report.note(f"logs: {folder}")
+    else:
+        shutil.rmtree(folder)

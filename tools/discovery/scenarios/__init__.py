@@ -1,1 +1,0 @@
-"""The checks. Each scenario is a function whose docstring states its target."""

@@ -1,1 +1,0 @@
-"""Real agents on a real network: namespaces, certificates, proxies and packet captures."""
