@@ -78,11 +78,16 @@ class Peer(Agent):
                 self.logged_warnings.append(message)
 
     def _on_key(self, line: str) -> None:
-        match json.loads(line):
+        match _watcher_output(line):
             case {"owner": self.device_id, "value": {"text": text}}:
                 self.applied = text
 
     def _on_message(self, line: str) -> None:
-        match json.loads(line):
+        match _watcher_output(line):
             case {"origin": self.device_id, "payload": {"text": text}}:
                 self.pong = text
+
+
+def _watcher_output(line: str) -> object:
+    """Parses a line of a CLI watcher. It warns in plain text while its agent still waits for the absent seed."""
+    return None if line.startswith("warning:") else json.loads(line)
