@@ -3,15 +3,13 @@
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+use gossip_peers::Error;
 use gossip_peers::broadcast::{self, Broadcast};
 use gossip_peers::instructions::{self, Idle, Instructions};
 use gossip_peers::keys::{self, Keys};
 use gossip_peers::links::{self, Links, Member};
-use gossip_peers::simulated::{self, Simulated};
-use gossip_peers::sockets::{self, Cluster, Sockets};
 use gossip_peers::swarm::{self, Swarm};
 use gossip_peers::topic::{self, Topic};
-use gossip_peers::{Error, packets};
 use peers_calls::Calls;
 
 /// Benchmarks gossip against foca, chitchat, iroh-gossip and gossipsub.
@@ -24,70 +22,10 @@ struct Args {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Cluster formation and idle cost on loopback, compared with foca
-    ///
-    /// Runs gossip on tokio, smol, async-std (through the smol adapter) and plain threads, and foca on
-    /// tokio.
-    ///
-    /// Setup:
-    /// - Each cluster runs in its own process, so CPU and memory figures cover one cluster. The order of
-    ///   the systems rotates between rounds.
-    /// - Every runtime has one worker thread. A node is one UDP socket and one task or thread.
-    /// - Both libraries use their LAN preset, with a 1 s probe interval and a fanout of 3. The gossip
-    ///   interval is 100 ms for gossip and 200 ms for foca. All nodes join through one seed.
-    /// - Our foca driver sends directly from foca's buffer, keeps timers in one heap, reuses buffers, and
-    ///   reads pending datagrams before it fires timers. It announces a node every second until that node
-    ///   has a peer. The identity and codec are those of foca's example agent.
-    ///
-    /// Metrics:
-    /// - Time from the first join until convergence (5 ms resolution), and the cost up to that point.
-    /// - Idle CPU time, datagrams, bytes and TCP requests, for --seconds starting 5 s later.
-    /// - Growth in resident memory, and the thread count including the measuring thread.
-    /// - Rejected datagrams, as a check that both libraries are driven correctly.
-    ///
-    /// Interpretation:
-    /// - With --spread 0, foca's nodes probe in lockstep, so their shared process wakes less often. Nodes
-    ///   in separate processes have no such advantage. gossip's nodes start at a random phase.
-    /// - A foca node recovers missed updates from an announcement every 30 s, so formation takes just over
-    ///   0, 30 or 60 s. A short idle window contains few announcements, whose replies take up to 1,400
-    ///   bytes.
-    /// - gossip's memory includes a TCP listener per node.
-    /// - smol and async-std have an extra reactor thread, which wakes hundreds of times per second at any
-    ///   cluster size, and polls again whenever a timer changes.
-    #[command(verbatim_doc_comment)]
-    Sockets(Sockets),
-    /// Cluster formation and idle traffic in a simulated network, compared with foca
-    ///
-    /// Both libraries use their LAN preset and get the same timeline, latency (0.5 to 2 ms, uniform), loss
-    /// and seed. All nodes join together through one seed. Every figure except wall time is deterministic.
-    ///
-    /// Metrics:
-    /// - Time and bytes until convergence. gossip's packets include TCP requests and replies.
-    /// - Idle traffic starting 15 s later, for about a million packets or at least one minute.
-    ///
-    /// Measurement stops if a cluster has not converged after 600 s, or if it exceeds --wall-limit. Missing
-    /// figures appear as a dash.
-    ///
-    /// Interpretation:
-    /// - Wall time covers the network and the nodes. gossip's simulation also hashes every datagram and
-    ///   tracks which members each node knows, which foca's does not. Invariant checks are off.
-    /// - Addresses are integers and nodes are in their first generation, so packets are smaller than on
-    ///   real sockets. This benefits foca more, because its identity contains nothing else.
-    /// - As in `sockets`, a foca node announces itself every second until it has a peer.
-    #[command(verbatim_doc_comment)]
-    Sim(Simulated),
-    /// CPU time per packet for a node with 100 or 10,000 members, compared with foca
-    ///
-    /// A node handles packets and encodes its replies on one thread, without sockets. The libraries
-    /// alternate batch by batch. Pings come from 32 members in turn. Packets with 50 known records are
-    /// either identical, which favours the CPU cache, or rotate among 32 variants. foca's node has no
-    /// pending updates to piggyback on its acks.
-    #[command(verbatim_doc_comment)]
-    Packet,
     /// Instruction counts of idle nodes, compared with foca (requires Valgrind)
     ///
-    /// Runs an idle cluster with IPv4 addresses under callgrind, in the simulated network of `sim`. The
-    /// counts do not depend on machine load. A thousand nodes take a few minutes.
+    /// Runs an idle cluster with IPv4 addresses under callgrind, in a simulated network with a latency of
+    /// 0.5 to 2 ms. The counts do not depend on machine load. A thousand nodes take a few minutes.
     ///
     /// After 20 s of virtual time, one minute is counted: every call into a node for a datagram or timer,
     /// and one copy of its output. The network is excluded. A node sends one datagram for each that it
@@ -127,6 +65,7 @@ enum Command {
     /// - All nodes join together and converge for ten minutes. An idle window follows, and then an equally
     ///   long window in which random nodes publish 64-byte messages. The first message is measured like any
     ///   other.
+    /// - A foca node announces itself every second until it has a peer.
     /// - iroh-gossip assumes reliable streams, which are modelled. Each frame is one packet and arrives in
     ///   stream order. A lost packet is retransmitted after 30 ms with exponential backoff, like QUIC's
     ///   probe timeout. Connections open instantly.
@@ -271,9 +210,6 @@ enum Command {
     /// - Above about 25 Mbit/s, the swarm's rate limit is the bottleneck.
     #[command(verbatim_doc_comment)]
     Links(Links),
-    /// One cluster, in the process that measures it.
-    #[command(hide = true)]
-    Cluster(Cluster),
     /// One idle cluster, in the process whose instructions are counted.
     #[command(hide = true)]
     Idle(Idle),
@@ -296,9 +232,6 @@ fn main() -> ExitCode {
 
 fn run(command: Command) -> Result<(), Error> {
     match command {
-        Command::Sockets(sockets) => sockets::measure(sockets),
-        Command::Sim(simulated) => simulated::measure(simulated),
-        Command::Packet => packets::measure(),
         Command::Instructions(options) => instructions::measure(options),
         Command::Keys(keys) => keys::measure(keys),
         Command::Broadcast(broadcast) => broadcast::measure(broadcast),
@@ -308,7 +241,6 @@ fn run(command: Command) -> Result<(), Error> {
         }
         Command::Swarm(swarm) => swarm::measure(swarm),
         Command::Links(links) => links::measure(links),
-        Command::Cluster(cluster) => cluster.run(),
         Command::Idle(idle) => idle.run(),
         Command::Member(member) => member.run(),
     }

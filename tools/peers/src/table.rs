@@ -1,7 +1,5 @@
 //! Medians, and their display.
 
-use std::ops::Div;
-
 use comfy_table::{CellAlignment, Table, presets};
 
 /// The distribution of one figure over several runs.
@@ -13,7 +11,7 @@ pub(crate) struct Spread {
 }
 
 impl Spread {
-    /// Returns the distribution of at min one value.
+    /// Returns the distribution of at least one value.
     pub(crate) fn new(mut values: Vec<f64>) -> Self {
         values.sort_by(f64::total_cmp);
         let (low, high) = (values[(values.len() - 1) / 2], values[values.len() / 2]);
@@ -29,14 +27,6 @@ impl Spread {
     pub(crate) fn show(self, decimals: usize) -> String {
         let [min, median, max] = self.array().map(|value| number(value, decimals));
         if min == max { median } else { format!("{median} ({min} to {max})") }
-    }
-}
-
-impl Div<f64> for Spread {
-    type Output = Self;
-
-    fn div(self, by: f64) -> Self {
-        Self { min: self.min / by, median: self.median / by, max: self.max / by }
     }
 }
 

@@ -18,7 +18,6 @@ pub(crate) use self::iroh::{IrohSpeakers, TOPIC};
 pub(crate) use self::run::{Heard, Report, Speakers, number, payload};
 use self::run::{Run, Task, run};
 pub(crate) use self::streams::IDLE_TIMEOUT;
-use crate::simulated::probability;
 use crate::{Error, table};
 
 /// Options for `broadcast`.
@@ -47,12 +46,12 @@ pub struct Broadcast {
     json: bool,
 }
 
-/// Reads a loss with which reliable streams still make progress.
+/// Parses a loss rate at which reliable streams still make progress.
 pub(crate) fn loss(text: &str) -> Result<f64, String> {
-    probability(text)
-        .ok()
-        .filter(|loss| *loss <= 0.9)
-        .ok_or_else(|| "it must be from 0 to 0.9".into())
+    match text.parse() {
+        Ok(loss) if (0.0..=0.9).contains(&loss) => Ok(loss),
+        _ => Err("it must be from 0 to 0.9".into()),
+    }
 }
 
 /// A figure: title, decimals to show, and accessor.

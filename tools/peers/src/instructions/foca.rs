@@ -5,10 +5,10 @@ use std::time::Duration;
 use foca::{Member, Notification, PostcardCodec, Runtime, Timer};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use testkit::populate::address;
 
 use super::run::{self, Input, Outputs};
-use crate::known::{foca_config, id};
-use crate::{Foca, Id};
+use crate::foca_node::{Foca, Id, lan_config};
 
 pub(super) struct Node {
     foca: Foca,
@@ -18,7 +18,7 @@ pub(super) struct Node {
 impl Node {
     pub(super) fn new(number: u32, size: u32) -> Self {
         let rng = SmallRng::seed_from_u64(number.into());
-        Self { foca: Foca::new(id(number), foca_config(size), rng, PostcardCodec), size }
+        Self { foca: Foca::new(id(number), lan_config(size), rng, PostcardCodec), size }
     }
 }
 
@@ -42,6 +42,11 @@ impl run::Node for Node {
     fn peers(&self) -> usize {
         self.foca.num_members()
     }
+}
+
+/// Returns the identity of a node, at the address that gossip's node of this number has.
+fn id(number: u32) -> Id {
+    Id { addr: address(number), bump: 1_700_000_000 }
 }
 
 struct Port<'o> {

@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 use super::readers::{PREFIX, Readers};
 use super::run::KeyCluster;
 use crate::Error;
-use crate::clusters::tokio;
+use crate::runtime::tokio;
 
 pub(super) struct ChitchatCluster {
     nodes: Vec<ChitchatHandle>,

@@ -8,7 +8,7 @@ use tokio::runtime::Runtime;
 use super::readers::{PREFIX, Readers};
 use super::run::KeyCluster;
 use crate::Error;
-use crate::clusters::tokio;
+use crate::runtime::tokio;
 
 pub(super) struct GossipCluster {
     nodes: Vec<Gossip>,

@@ -1,4 +1,4 @@
-//! Foca nodes in our simulated network, driven as on sockets.
+//! foca's nodes in the simulated network.
 
 use std::time::Duration;
 
@@ -7,22 +7,19 @@ use gossip_sim::{Network, Traffic};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-use super::{Air, Meeting, Nodes};
-use crate::clusters::ANNOUNCE_AGAIN;
-use crate::{Foca, known};
+use super::{Air, Nodes};
+use crate::foca_node::{self, Foca};
+
+/// Time between two announcements while a node has no peer.
+const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The identity of a node. Its address is its number, as for our simulated nodes.
-pub(crate) type Id = crate::Id<u32>;
+pub(crate) type Id = foca_node::Id<u32>;
 
 /// A cluster of foca nodes, which join through node 0.
 pub(crate) struct FocaNodes<B: BroadcastHandler<Id>> {
     nodes: Vec<Node<B>>,
-    /// Number of nodes that know all others.
-    informed: usize,
     port: Port,
-    delivered: u64,
-    /// Inputs that the nodes refused.
-    errors: u64,
 }
 
 struct Node<B: BroadcastHandler<Id>> {
@@ -47,7 +44,7 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
         seed: u64,
         mut handler: impl FnMut(u32) -> B,
     ) -> Self {
-        let config = known::foca_config(size);
+        let config = foca_node::lan_config(size);
         let mut seeds = SmallRng::seed_from_u64(seed);
         let node = |number| {
             let (id, rng) = (id(number), SmallRng::from_rng(&mut seeds));
@@ -57,7 +54,7 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
         };
         let nodes: Vec<Node<B>> = (0..size).map(node).collect();
         let port = Port { air: Air::new(size, network, seed), sender: 0, spare: Vec::new() };
-        let mut this = Self { nodes, informed: 0, port, delivered: 0, errors: 0 };
+        let mut this = Self { nodes, port };
         (1..size).for_each(|number| this.seek_later(number, Duration::ZERO));
         this
     }
@@ -88,20 +85,15 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
     /// Runs the next step, unless it is later than `limit`.
     fn step(&mut self, limit: u64) -> bool {
         let Some(entry) = self.port.air.next(limit) else { return false };
-        let (number, seeks) = match entry {
-            Entry::Seek(number) => (number, true),
-            Entry::Timer(number, _) | Entry::Datagram(number, _) => (number, false),
+        let (number, announce_after) = match entry {
+            Entry::Seek(number) => (number, ANNOUNCE_INTERVAL),
+            Entry::Timer(number, _) | Entry::Datagram(number, _) => (number, Duration::ZERO),
         };
-        let others = self.nodes.len() - 1;
-        let before = self.nodes[number as usize].foca.num_members();
-        if self.handle(number, entry).is_err() {
-            self.errors += 1;
-        }
-        let after = self.nodes[number as usize].foca.num_members();
-        self.informed += usize::from(after == others);
-        self.informed -= usize::from(before == others);
-        if after == 0 && number > 0 {
-            self.seek_later(number, if seeks { ANNOUNCE_AGAIN } else { Duration::ZERO });
+        // A rejected input is like a lost packet.
+        let _ = self.handle(number, entry);
+        let is_alone = self.nodes[number as usize].foca.num_members() == 0;
+        if is_alone && number > 0 {
+            self.seek_later(number, announce_after);
         }
         true
     }
@@ -117,7 +109,6 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
             }
             Entry::Timer(_, timer) => foca.handle_timer(timer, &mut self.port),
             Entry::Datagram(_, bytes) => {
-                self.delivered += 1;
                 let result = foca.handle_data(&bytes, &mut self.port);
                 self.port.spare.push(bytes);
                 result
@@ -141,27 +132,6 @@ impl<B: BroadcastHandler<Id>> Nodes for FocaNodes<B> {
 
     fn traffic(&self, number: usize) -> Traffic {
         self.port.air.traffic(number)
-    }
-}
-
-impl<B: BroadcastHandler<Id>> Meeting for FocaNodes<B> {
-    fn run_until_all_know_all(&mut self, limit: Duration) -> Option<Duration> {
-        let begin = self.now();
-        let end = self.port.air.after(limit);
-        while self.informed < self.nodes.len() {
-            if !self.step(end) {
-                return None;
-            }
-        }
-        Some(Duration::from_micros(self.now() - begin))
-    }
-
-    fn delivered(&self) -> u64 {
-        self.delivered
-    }
-
-    fn errors(&self) -> u64 {
-        self.errors
     }
 }
 

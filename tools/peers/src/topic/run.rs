@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::Error;
-use crate::clusters::tokio;
+use crate::runtime::tokio;
 
 /// Time between the start of a system and its first message.
 const CALM: Duration = Duration::from_secs(1);
