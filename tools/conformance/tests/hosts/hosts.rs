@@ -2,56 +2,56 @@
 
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::process::{Child, ChildStdin, ChildStdout, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 use std::{env, thread};
 
 use gossip_core::Status;
+use testkit::namespace::Namespace;
 
-use crate::node::{self, HERE, HOST, START};
-use crate::shell;
+use crate::node::{self, HOST, START};
 use crate::world::{Cut, NODES, Views, World, all_see, pairs};
 
-/// A report of a node: the status of another one in its view, or `None` at its end.
+/// An observer, and a subject's status in its view. `None` means that the observer's process has exited.
 type StatusReport = (usize, Option<(usize, Status)>);
 
 /// Five hosts, and the bridge between them.
 pub(crate) struct Hosts {
-    /// The number of this bridge in the process's namespace.
-    network: usize,
+    switch: Namespace,
     hosts: Vec<Host>,
-    told: Receiver<StatusReport>,
+    reports: Receiver<StatusReport>,
     views: [[Option<Status>; NODES]; NODES],
-    verdicts: BTreeSet<(usize, usize)>,
+    deaths: BTreeSet<(usize, usize)>,
 }
 
 /// A process in a namespace. Both end when this is dropped.
 pub(crate) struct Host {
-    pub(crate) process: Child,
+    pub(crate) namespace: Namespace,
+    process: Child,
     input: ChildStdin,
 }
 
 impl Host {
     /// Returns a host without interfaces, and its output.
-    pub(crate) fn spawn(number: usize) -> (Self, BufReader<ChildStdout>) {
-        let this = env::current_exe().expect("this program has a path");
-        let mut command = Command::new("unshare");
-        command.arg("--net").arg(this).env(HOST, number.to_string());
-        let mut process =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it starts");
+    pub(crate) fn spawn(number: usize) -> (Self, ChildStdout) {
+        let namespace = Namespace::new().unwrap();
+        let mut command = namespace.command(env::current_exe().expect("this program has a path"));
+        command.env(HOST, number.to_string()).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = command.spawn().expect("it starts");
         let input = process.stdin.take().expect("it is piped");
-        let mut output = BufReader::new(process.stdout.take().expect("it is piped"));
-        let host = Self { process, input };
-
-        let mut line = String::new();
-        output.read_line(&mut line).expect("the host runs");
-        assert_eq!(line.trim_end(), HERE, "host {number} is in its namespace");
-        (host, output)
+        let output = process.stdout.take().expect("it is piped");
+        (Self { namespace, process, input }, output)
     }
 
-    /// Sends lines for [`node::run`].
+    /// Runs each line as a command in the host's namespace.
+    pub(crate) fn run(&self, lines: &str) {
+        for line in lines.lines() {
+            self.namespace.run(line).unwrap();
+        }
+    }
+
+    /// Sends a line to [`node::run`].
     pub(crate) fn send_command(&mut self, line: &str) {
         writeln!(self.input, "{line}").expect("the host runs");
     }
@@ -68,57 +68,41 @@ impl Drop for Host {
 impl Hosts {
     /// Starts the hosts. Their nodes join at the same time.
     pub(crate) fn new() -> Self {
-        static NETWORKS: AtomicUsize = AtomicUsize::new(0);
-        let network = NETWORKS.fetch_add(1, Ordering::Relaxed);
-        let (tell, told) = channel();
-        let (views, verdicts) = ([[None; NODES]; NODES], BTreeSet::new());
-        let mut hosts = Self { network, hosts: Vec::new(), told, views, verdicts };
-        shell::run(&format!("ip link add name bridge{network} type bridge"));
-        shell::run(&format!("ip link set bridge{network} up"));
+        let switch = Namespace::new().unwrap();
+        switch.run("ip link add name bridge0 up type bridge").unwrap();
+        let (sender, reports) = channel();
+        let mut hosts = Vec::new();
         for number in 0..NODES {
-            hosts.add(number, tell.clone());
+            let (host, output) = Host::spawn(number);
+            switch.connect(&format!("port{number}"), &host.namespace, "eth0").unwrap();
+            switch.run(&format!("ip link set port{number} master bridge0")).unwrap();
+            host.run(&format!("ip address add {}/24 dev eth0", node::address(number)));
+            hosts.push(host);
+            let sender = sender.clone();
+            thread::spawn(move || listen(number, output, &sender));
         }
-        for (number, host) in hosts.hosts.iter_mut().enumerate() {
-            host.send_command(&format!("ip address add {}/24 dev eth0", node::address(number)));
-            host.send_command("ip link set eth0 up");
+        for host in &mut hosts {
             host.send_command(START);
         }
-        hosts
+        Self { switch, hosts, reports, views: [[None; NODES]; NODES], deaths: BTreeSet::new() }
     }
 
-    fn add(&mut self, number: usize, tell: Sender<StatusReport>) {
-        let (host, output) = Host::spawn(number);
-        let id = host.process.id();
-        self.hosts.push(host);
-        let port = self.port(number);
-        shell::run(&format!("ip link add name {port} type veth peer name eth0 netns {id}"));
-        shell::run(&format!("ip link set {port} master bridge{} up", self.network));
-        thread::spawn(move || listen(number, output, &tell));
-    }
-
-    /// Returns the name of the host's interface at the bridge.
-    fn port(&self, number: usize) -> String {
-        format!("port{}-{number}", self.network)
-    }
-
-    fn note(&mut self, (observer, told): StatusReport) {
-        let (subject, status) = told.unwrap_or_else(|| panic!("host {observer} has ended"));
+    fn record(&mut self, (observer, report): StatusReport) {
+        let (subject, status) = report.unwrap_or_else(|| panic!("host {observer} has ended"));
         self.views[observer][subject] = Some(status);
         if status == Status::Dead {
-            self.verdicts.insert((observer, subject));
+            self.deaths.insert((observer, subject));
         }
     }
 }
 
 /// Forwards the reports of a host's node.
-fn listen(observer: usize, output: BufReader<ChildStdout>, tell: &Sender<StatusReport>) {
-    let lines = output.lines().map_while(Result::ok);
-    let told = lines.map(|line| (observer, Some(parse(&line))));
-    for told in told.chain([(observer, None)]) {
-        if tell.send(told).is_err() {
-            return;
-        }
+fn listen(observer: usize, output: ChildStdout, reports: &Sender<StatusReport>) {
+    // A send fails only after the scenario has ended.
+    for line in BufReader::new(output).lines().map_while(Result::ok) {
+        let _ = reports.send((observer, Some(parse(&line))));
     }
+    let _ = reports.send((observer, None));
 }
 
 fn parse(line: &str) -> (usize, Status) {
@@ -133,29 +117,29 @@ fn parse(line: &str) -> (usize, Status) {
 
 impl World for Hosts {
     fn cut(&mut self, cut: Cut) {
-        let table = format!("bridge network{}", self.network);
-        let mut rules = format!(
-            "table {table} {{ chain forward {{ type filter hook forward priority 0; }}; }}\n\
-             flush chain {table} forward\n"
+        // `nft` applies all rules of one command atomically.
+        let mut rules = String::from(
+            "table bridge cuts { chain forward { type filter hook forward priority 0; }; }; \
+             flush chain bridge cuts forward",
         );
         for (from, to) in pairs().filter(|&(from, to)| cut(from, to)) {
-            let (from, to) = (self.port(from), self.port(to));
-            rules += &format!("add rule {table} forward iifname {from} oifname {to} drop\n");
+            rules +=
+                &format!("; add rule bridge cuts forward iifname port{from} oifname port{to} drop");
         }
-        shell::load(&rules);
+        self.switch.run(&format!("nft {rules}")).unwrap();
     }
 
     fn set_link(&mut self, node: usize, up: bool) {
         let state = if up { "up" } else { "down" };
-        self.hosts[node].send_command(&format!("ip link set eth0 {state}"));
+        self.hosts[node].run(&format!("ip link set eth0 {state}"));
     }
 
     fn sees(&self, observer: usize, subject: usize) -> Option<Status> {
         self.views[observer][subject]
     }
 
-    fn verdicts(&self) -> BTreeSet<(usize, usize)> {
-        self.verdicts.clone()
+    fn deaths(&self) -> BTreeSet<(usize, usize)> {
+        self.deaths.clone()
     }
 
     fn run_until(&mut self, limit: Duration, expected: Views<'_>) -> Option<Duration> {
@@ -164,8 +148,8 @@ impl World for Hosts {
             if all_see(|observer, subject| self.sees(observer, subject), expected) {
                 return Some(begin.elapsed());
             }
-            match self.told.recv_timeout(limit.saturating_sub(begin.elapsed())) {
-                Ok(told) => self.note(told),
+            match self.reports.recv_timeout(limit.saturating_sub(begin.elapsed())) {
+                Ok(report) => self.record(report),
                 Err(RecvTimeoutError::Timeout) => return None,
                 Err(RecvTimeoutError::Disconnected) => panic!("all hosts have ended"),
             }

@@ -31,7 +31,7 @@ const SEEDS: u64 = 40;
 /// Time that a busy machine and the start of processes may add.
 const SLACK: Duration = Duration::from_secs(2);
 
-/// Environment variable of the process in the namespace of the bridges.
+/// Environment variable of the process that may create namespaces.
 const INSIDE: &str = "GOSSIP_HOSTS_INSIDE";
 
 fn main() -> ExitCode {
@@ -72,8 +72,8 @@ fn trials() -> Vec<Trial> {
         sources::source_is_advertised_within_its_network();
         Ok(())
     });
-    let nat = Trial::test("unanswered_source_gives_way_behind_nat", || {
-        sources::unanswered_source_gives_way_behind_nat();
+    let nat = Trial::test("unanswered_source_is_replaced_behind_nat", || {
+        sources::unanswered_source_is_replaced_behind_nat();
         Ok(())
     });
     scenarios::ALL.iter().map(trial).chain([sources, nat]).collect()
@@ -83,7 +83,8 @@ fn compare(name: &str, scenario: Scenario) {
     let simulated: Vec<_> = (0..SEEDS).map(|seed| scenario(&mut Simulated::new(seed))).collect();
     for (stage, (what, took)) in scenario(&mut Hosts::new()).into_iter().enumerate() {
         let times = || simulated.iter().map(|stages| stages[stage].1);
-        let (min, max) = (times().min().unwrap_or_default(), times().max().unwrap_or_default());
+        let min = times().min().unwrap_or_default();
+        let max = times().max().unwrap_or_default();
         let line = format!("{name}: {what}: {took:.1?}, simulated {min:.1?} to {max:.1?}");
         println!("{line}");
         assert!(min <= took + SLACK && took <= 2 * max + SLACK, "{line}");

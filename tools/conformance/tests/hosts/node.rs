@@ -7,16 +7,12 @@ use gossip_core::{Config, NodeId};
 use gossip_driver::{Builder, Event, Gossip, Member, MemberEvent, Update};
 
 use crate::adapters;
-use crate::shell;
 use crate::world::TIMEOUT;
 
 /// Environment variable of a host's process: its number.
 pub(crate) const HOST: &str = "GOSSIP_HOST";
 
-/// The line that the process prints once it is in its namespace.
-pub(crate) const HERE: &str = "here";
-
-/// The line on which the process starts its node.
+/// The command that starts the node of a scenario.
 pub(crate) const START: &str = "start";
 
 /// The command that starts a node on all addresses. Its arguments are the advertised address and a seed.
@@ -32,16 +28,15 @@ pub(crate) fn number() -> Option<usize> {
     env::var(HOST).ok()?.parse().ok()
 }
 
-/// Runs command lines, and the node after [`START`], [`JOIN`] or [`GREET`], until the input ends.
+/// Starts a node for each [`START`], [`JOIN`] or [`GREET`], in place of the previous one, until the input ends.
 pub(crate) fn run(number: usize) -> ExitCode {
-    println!("{HERE}");
     let mut node = None;
     for line in io::stdin().lines().map_while(Result::ok) {
         match Vec::from_iter(line.split(' '))[..] {
             [START] => node = Some(start(number)),
             [JOIN, advertised, seed] => node = Some(join(advertised, seed)),
             [GREET, transport, advertised, seed] => node = Some(greet(transport, advertised, seed)),
-            _ => shell::run(&line),
+            _ => panic!("unknown command `{line}`"),
         }
     }
     drop(node);

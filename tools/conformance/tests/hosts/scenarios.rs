@@ -1,10 +1,10 @@
-//! The faults of a network.
+//! The network faults.
 
 use std::time::Duration;
 
 use gossip_core::Status;
 
-use crate::world::{World, heal, until, until_dead, until_whole, wait};
+use crate::world::{World, heal, until, until_all_up, until_dead, wait};
 
 /// The time of each stage, by name.
 type Stages = Vec<(&'static str, Duration)>;
@@ -14,23 +14,23 @@ pub(crate) type Scenario = fn(&mut dyn World) -> Stages;
 
 /// All scenarios by name.
 pub(crate) const ALL: &[(&str, Scenario)] = &[
-    ("cut_off_host_is_dead_until_healed", cut_off_host_is_dead_until_healed),
-    ("healed_halves_are_whole", healed_halves_are_whole),
-    ("host_returns_with_its_link", host_returns_with_its_link),
-    ("one_way_break_kills_no_host", one_way_break_kills_no_host),
-    ("unheard_host_is_dead_until_healed", unheard_host_is_dead_until_healed),
+    ("isolated_host_is_dead_until_healed", isolated_host_is_dead_until_healed),
+    ("partitioned_halves_merge_after_healing", partitioned_halves_merge_after_healing),
+    ("host_rejoins_when_its_link_is_up", host_rejoins_when_its_link_is_up),
+    ("one_way_loss_causes_no_death", one_way_loss_causes_no_death),
+    ("host_that_cannot_send_is_dead_until_healed", host_that_cannot_send_is_dead_until_healed),
 ];
 
-const LONE: usize = 4;
+const ISOLATED: usize = 4;
 
 /// A host is cut off in both directions.
-fn cut_off_host_is_dead_until_healed(world: &mut dyn World) -> Stages {
-    let met = until_whole(world);
-    world.cut(|from, to| (from == LONE) != (to == LONE));
-    let dead = until_dead(world, LONE);
+fn isolated_host_is_dead_until_healed(world: &mut dyn World) -> Stages {
+    let converged = until_all_up(world);
+    world.cut(|from, to| (from == ISOLATED) != (to == ISOLATED));
+    let dead = until_dead(world, ISOLATED);
     heal(world);
-    let healed = until_whole(world);
-    vec![("they meet", met), ("all others see it dead", dead), ("all see all again", healed)]
+    let healed = until_all_up(world);
+    vec![("they meet", converged), ("all others see it dead", dead), ("all see all again", healed)]
 }
 
 const fn are_apart(one: usize, other: usize) -> bool {
@@ -38,53 +38,53 @@ const fn are_apart(one: usize, other: usize) -> bool {
 }
 
 /// Two hosts on one side, three on the other.
-fn healed_halves_are_whole(world: &mut dyn World) -> Stages {
-    let met = until_whole(world);
+fn partitioned_halves_merge_after_healing(world: &mut dyn World) -> Stages {
+    let converged = until_all_up(world);
     world.cut(are_apart);
     let apart = until(world, &|observer, subject| {
         Some(if are_apart(observer, subject) { Status::Dead } else { Status::Up })
     });
-    let verdicts = world.verdicts();
-    assert!(verdicts.iter().all(|&(one, other)| are_apart(one, other)), "{verdicts:?}");
+    let deaths = world.deaths();
+    assert!(deaths.iter().all(|&(one, other)| are_apart(one, other)), "{deaths:?}");
     heal(world);
-    let healed = until_whole(world);
-    vec![("they meet", met), ("each half is alone", apart), ("all see all again", healed)]
+    let healed = until_all_up(world);
+    vec![("they meet", converged), ("each half is alone", apart), ("all see all again", healed)]
 }
 
 const DOWN: usize = 2;
 
 /// A host's interface goes down, so that sending fails at once, and comes up.
-fn host_returns_with_its_link(world: &mut dyn World) -> Stages {
-    let met = until_whole(world);
+fn host_rejoins_when_its_link_is_up(world: &mut dyn World) -> Stages {
+    let converged = until_all_up(world);
     world.set_link(DOWN, false);
     let dead = until_dead(world, DOWN);
     world.set_link(DOWN, true);
-    let back = until_whole(world);
-    vec![("they meet", met), ("all others see it dead", dead), ("all see it back", back)]
+    let back = until_all_up(world);
+    vec![("they meet", converged), ("all others see it dead", dead), ("all see it back", back)]
 }
 
 /// Longer than failure detection takes with the LAN preset, which is 8.3 s.
 const BROKEN: Duration = Duration::from_secs(12);
 
 /// One host cannot receive from another, and the others relay.
-fn one_way_break_kills_no_host(world: &mut dyn World) -> Stages {
-    let met = until_whole(world);
+fn one_way_loss_causes_no_death(world: &mut dyn World) -> Stages {
+    let converged = until_all_up(world);
     world.cut(|from, to| (from, to) == (1, 2));
     wait(world, BROKEN);
     heal(world);
-    let healed = until_whole(world);
-    assert!(world.verdicts().is_empty(), "{:?}", world.verdicts());
-    vec![("they meet", met), ("nobody is suspected", healed)]
+    let healed = until_all_up(world);
+    assert!(world.deaths().is_empty(), "{:?}", world.deaths());
+    vec![("they meet", converged), ("nobody is suspected", healed)]
 }
 
 const MUTE: usize = 3;
 
 /// A host receives from all others, and its packets reach none of them.
-fn unheard_host_is_dead_until_healed(world: &mut dyn World) -> Stages {
-    let met = until_whole(world);
+fn host_that_cannot_send_is_dead_until_healed(world: &mut dyn World) -> Stages {
+    let converged = until_all_up(world);
     world.cut(|from, _| from == MUTE);
     let dead = until_dead(world, MUTE);
     heal(world);
-    let healed = until_whole(world);
-    vec![("they meet", met), ("all others see it dead", dead), ("all see all again", healed)]
+    let healed = until_all_up(world);
+    vec![("they meet", converged), ("all others see it dead", dead), ("all see all again", healed)]
 }

@@ -1,4 +1,4 @@
-//! The commands of the system that create networks.
+//! Runs the commands that create networks.
 
 use std::env;
 use std::process::{Command, Output};
@@ -18,7 +18,7 @@ pub(crate) fn load(rules: &str) {
 
 #[track_caller]
 fn succeed(command: &mut Command) {
-    if let Err(reason) = tried(command) {
+    if let Err(reason) = try_run(command) {
         panic!("{command:?}: {reason}");
     }
 }
@@ -41,7 +41,7 @@ pub(crate) fn namespace() -> Result<Command, String> {
     };
     let mut reason = String::new();
     for way in ways {
-        match tried(unshare(way).args(["sh", "-c", NEEDED])) {
+        match try_run(unshare(way).args(["sh", "-c", NEEDED])) {
             Ok(()) => return Ok(unshare(way)),
             Err(why) => reason = why,
         }
@@ -49,11 +49,11 @@ pub(crate) fn namespace() -> Result<Command, String> {
     Err(reason)
 }
 
-fn tried(command: &mut Command) -> Result<(), String> {
+fn try_run(command: &mut Command) -> Result<(), String> {
     let Output { status, stderr, .. } = command.output().map_err(|error| {
         let program = command.get_program().to_string_lossy();
         format!("{program}: {error}")
     })?;
-    let said = String::from_utf8_lossy(&stderr);
-    if status.success() { Ok(()) } else { Err(format!("{} ({status})", said.trim())) }
+    let stderr = String::from_utf8_lossy(&stderr);
+    if status.success() { Ok(()) } else { Err(format!("{} ({status})", stderr.trim())) }
 }

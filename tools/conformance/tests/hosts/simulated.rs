@@ -23,13 +23,14 @@ impl Simulated {
     pub(crate) fn new(seed: u64) -> Self {
         let config = Config::lan().with(|config| config.requests.enabled = seed.is_multiple_of(2));
         let mut sim = Sim::cluster(NODES, SimConfig::new(seed), &config);
-        sim.record(|told| matches!(told.event, Event::Member(MemberEvent::Failed { .. })));
+        sim.record(|logged| matches!(logged.event, Event::Member(MemberEvent::Failed { .. })));
         sim.join_all(Duration::ZERO);
         Self { sim, cut: |_, _| false, down: Vec::new() }
     }
 
     fn apply(&mut self) {
-        let (cut, down) = (self.cut, self.down.clone());
+        let cut = self.cut;
+        let down = self.down.clone();
         self.sim.cut(move |from, to| cut(from, to) || down.contains(&from) || down.contains(&to));
     }
 
@@ -46,7 +47,9 @@ impl World for Simulated {
 
     fn set_link(&mut self, node: usize, up: bool) {
         self.down.retain(|&down| down != node);
-        self.down.extend((!up).then_some(node));
+        if !up {
+            self.down.push(node);
+        }
         self.apply();
     }
 
@@ -54,10 +57,10 @@ impl World for Simulated {
         sees(&self.sim, observer, subject)
     }
 
-    fn verdicts(&self) -> BTreeSet<(usize, usize)> {
-        let failed = self.sim.log().iter().filter_map(|told| match &told.event {
+    fn deaths(&self) -> BTreeSet<(usize, usize)> {
+        let failed = self.sim.log().iter().filter_map(|logged| match &logged.event {
             Event::Member(MemberEvent::Failed { member, .. }) => {
-                Some((told.node, self.index(member.id())))
+                Some((logged.node, self.index(member.id())))
             }
             _ => None,
         });

@@ -28,11 +28,11 @@ const HOST: &str = "ip link set lo up
 pub(crate) fn source_is_advertised_within_its_network() {
     let (mut host, _output) = Host::spawn(0);
     for (own, peer) in [("first", "eth0"), ("second", "eth1")] {
-        let id = host.process.id();
+        let id = host.namespace.pid();
         shell::run(&format!("ip link add name {own} up type veth peer name {peer} netns {id}"));
     }
     SEEDS.lines().for_each(shell::run);
-    host.send_command(HOST);
+    host.run(HOST);
     for (case, advertised, seed, source) in [
         ("alias", "10.1.0.2", "10.1.0.9", "10.1.0.2"),
         ("floating address", "10.9.0.1", "10.1.0.9", "10.9.0.1"),
@@ -80,13 +80,13 @@ const HOST_BEHIND_NAT: &str = "ip link set lo up
     ip address add 10.4.0.1/24 dev eth0
     ip address add 203.0.113.7/32 dev lo";
 
-pub(crate) fn unanswered_source_gives_way_behind_nat() {
+pub(crate) fn unanswered_source_is_replaced_behind_nat() {
     let (mut host, _output) = Host::spawn(0);
-    let id = host.process.id();
+    let id = host.namespace.pid();
     shell::run(&format!("ip link add name cloud up type veth peer name eth0 netns {id}"));
     ROUTER.lines().for_each(shell::run);
     shell::load(NAT);
-    host.send_command(HOST_BEHIND_NAT);
+    host.run(HOST_BEHIND_NAT);
     for transport in ["udp", "tcp"] {
         let seed = start_over(transport, gossip_tokio::bind("10.4.0.9:0"));
         let mut events = seed.events();

@@ -30,7 +30,7 @@ pub(crate) trait World {
     fn sees(&self, observer: usize, subject: usize) -> Option<Status>;
 
     /// Returns the pairs of observer and subject in which the observer ever saw the subject dead.
-    fn verdicts(&self) -> BTreeSet<(usize, usize)>;
+    fn deaths(&self) -> BTreeSet<(usize, usize)>;
 
     /// Waits until all views are as expected, at most for `limit`. Returns how long it took.
     fn run_until(&mut self, limit: Duration, expected: Views<'_>) -> Option<Duration>;
@@ -50,7 +50,7 @@ pub(crate) fn until(world: &mut dyn World, expected: Views<'_>) -> Duration {
 
 /// Waits until every node sees every other up.
 #[track_caller]
-pub(crate) fn until_whole(world: &mut dyn World) -> Duration {
+pub(crate) fn until_all_up(world: &mut dyn World) -> Duration {
     until(world, &|_, _| Some(Status::Up))
 }
 
@@ -63,9 +63,9 @@ pub(crate) fn until_dead(world: &mut dyn World, dead: usize) -> Duration {
         (false, true) => Some(Status::Dead),
         (false, false) => Some(Status::Up),
     });
-    let verdicts = world.verdicts();
+    let deaths = world.deaths();
     let concern = |&(observer, subject)| observer == dead || subject == dead;
-    assert!(verdicts.iter().all(concern), "{verdicts:?}");
+    assert!(deaths.iter().all(concern), "{deaths:?}");
     took
 }
 
