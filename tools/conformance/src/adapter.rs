@@ -65,7 +65,7 @@ impl Adapter {
         cluster(size, tolerant_config(), |_| self)
     }
 
-    /// Does as [`cluster`](Self::cluster), with this configuration.
+    /// Like [`cluster`](Self::cluster), with this configuration.
     pub(crate) fn cluster_with(self, size: usize, config: Config) -> Vec<Gossip> {
         cluster(size, config, |_| self)
     }

@@ -1,4 +1,4 @@
-//! Connections of hosts that are no members.
+//! Connections from hosts that are not members.
 
 use std::io::{ErrorKind, Read};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, TcpStream};
@@ -27,7 +27,7 @@ pub(crate) fn read_until_closed(stream: &mut TcpStream) -> Vec<u8> {
     stream.set_read_timeout(Some(TIMEOUT)).unwrap();
     let mut received = Vec::new();
     if let Err(error) = stream.read_to_end(&mut received) {
-        // A reset cuts off as an end does.
+        // A reset counts as a close.
         assert_eq!(error.kind(), ErrorKind::ConnectionReset, "{error}");
     }
     received

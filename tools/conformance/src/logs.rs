@@ -24,7 +24,7 @@ static WRITTEN: Condvar = Condvar::new();
 pub struct Log(String);
 
 impl Log {
-    /// Begins to note the lines of a node, which no other scenario may use.
+    /// Starts to record the lines of a node, which no other scenario may use.
     pub fn of(node: NodeId) -> Self {
         static SET: Once = Once::new();
         SET.call_once(|| {
@@ -63,7 +63,7 @@ fn lines() -> MutexGuard<'static, Lines> {
     LINES.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Notes the line of a chosen node.
+/// Records the line of a chosen node.
 fn collect(event: &Event<'_>) {
     let mut line = Line::default();
     event.record(&mut line);

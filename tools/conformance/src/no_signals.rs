@@ -4,7 +4,7 @@ use crate::{Adapter, Scenario};
 
 pub(crate) const ALL: &[(&str, Scenario)] = &[];
 
-/// Returns that this is no other process.
+/// Returns `false`, since this process is never a child.
 pub(crate) fn run_other(_: Adapter) -> bool {
     false
 }

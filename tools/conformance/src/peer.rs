@@ -1,4 +1,4 @@
-//! Peers that are no nodes: they send or receive datagrams in the way of the adapter under test.
+//! Fake peers, which send or receive datagrams over the transport of the adapter under test.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
@@ -9,7 +9,7 @@ use rustix::net::{AddressFamily, SocketType, bind, listen, socket};
 use crate::ports::with_own_port;
 use crate::wait::TIMEOUT;
 
-/// The way in which the nodes under test exchange datagrams.
+/// The transport over which the nodes under test exchange datagrams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Network {
     /// UDP, with requests on TCP.
@@ -43,7 +43,8 @@ impl Silent {
     pub(crate) fn receiver(self, network: Network) -> impl FnMut() {
         self.udp.set_read_timeout(Some(TIMEOUT)).unwrap();
         listen(&self.tcp, 8).unwrap();
-        let (mut stream, mut decoder) = (None, Decoder::default());
+        let mut stream = None;
+        let mut decoder = Decoder::default();
         move || {
             if network == Network::Udp {
                 self.udp.recv(&mut [0; 1_500]).expect("a datagram");
@@ -78,7 +79,8 @@ impl Sender {
         let (port, address) = silent();
         port.udp.connect(to).unwrap();
         let stream = (network != Network::Udp).then(|| {
-            let (mut stream, mut hello) = (TcpStream::connect(to).unwrap(), Vec::new());
+            let mut stream = TcpStream::connect(to).unwrap();
+            let mut hello = Vec::new();
             write_hello(&mut hello, address);
             stream.set_nodelay(true).unwrap();
             stream.write_all(&hello).unwrap();

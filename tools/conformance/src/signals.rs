@@ -18,10 +18,10 @@ use crate::adapter::{id, probeless_config};
 use crate::wait::{done, sees};
 use crate::{Adapter, Scenario};
 
-/// Environment variable of the other process: the seed of its node.
+/// Environment variable of the child process: the seed of its node.
 const SEED: &str = "GOSSIP_SIGNALS_SEED";
 
-/// Environment variable of the other process: the group of its adapter.
+/// Environment variable of the child process: the group of its adapter.
 const GROUP: &str = "GOSSIP_SIGNALS_GROUP";
 
 /// Values of [`SEED`] for a process that outlives its node: how it handles SIGTERM.
@@ -42,7 +42,7 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("own_handler_keeps_process_running", own_handler_keeps_process_running),
 ];
 
-/// Runs the node of the other process if this is it. Returns whether it was.
+/// Runs the child's node if this process is the child. Returns whether it was.
 pub(crate) fn run_other(adapter: Adapter) -> bool {
     if env::var(GROUP).as_deref() != Ok(adapter.group) {
         return false;
@@ -87,7 +87,9 @@ fn run_after_node(adapter: Adapter, mode: &str) {
     }
     done(node.shutdown());
     println!("here");
-    if let Some(mut signals) = early.or(late).filter(|_| mode != EXITS) {
+    if let Some(mut signals) = early.or(late)
+        && mode != EXITS
+    {
         signals.forever().next();
         // One thread handles the signals in turn, so a node leaves at a second one only if the first has not ended
         // the process.
@@ -101,7 +103,7 @@ fn run_after_node(adapter: Adapter, mode: &str) {
     }
 }
 
-/// Starts the other process, with a node that knows this one.
+/// Starts the child process, with a node that knows this one.
 fn start(adapter: Adapter, seed: &Gossip) -> Child {
     start_with(adapter, &seed.local_addr().to_string())
 }

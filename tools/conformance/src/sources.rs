@@ -22,7 +22,8 @@ pub(crate) fn first_datagram<J>(join: impl FnOnce(SocketAddr) -> J) -> Vec<u8> {
 /// Checks that the seed on this port replies to a datagram from each address at which it gets it.
 pub(crate) fn replies_from_called_address(port: u16, datagram: &[u8]) {
     for host in [1, 2, 3] {
-        let (caller, called) = (silent().0.udp, SocketAddr::from(([127, 0, 0, host], port)));
+        let caller = silent().0.udp;
+        let called = SocketAddr::from(([127, 0, 0, host], port));
         caller.send_to(datagram, called).unwrap();
         assert_eq!(receive(&caller).1, called);
     }

@@ -1,4 +1,4 @@
-//! Waits with a time limit.
+//! Waiting with a timeout.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use gossip_driver::{
     Event, Events, Gossip, MessageEvent, Node, Pending, SeedError, SeedOutcome, Update, Warning,
 };
 
-/// Time limit of a wait, far longer than a busy machine needs.
+/// Timeout of a wait, far longer than a busy machine needs.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Waits for an operation and returns its result.

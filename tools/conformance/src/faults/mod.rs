@@ -1,7 +1,7 @@
-//! Scenarios in which the system refuses its services. Socket errors do not end a driver.
+//! Scenarios in which system calls fail. Socket errors must not stop a driver.
 //!
-//! A node's driver must run on threads that begin where the node starts, since the refusals apply
-//! to one thread and to those that it begins.
+//! A node's driver must run on threads that are spawned when the node starts, since the failures apply
+//! to one thread and to those that it spawns.
 
 #[cfg(unix)]
 mod open_files;

@@ -60,7 +60,7 @@ fn when(argument: u8, is: SeccompCmpOp, value: u64) -> SeccompCondition {
 }
 
 /// Runs `scenario` on a thread for which the kernel refuses these calls, as it does for all threads
-/// that begin there. Skips the scenario where the system does not allow that.
+/// that it spawns. Skips the scenario where the system does not allow that.
 pub(super) fn with(
     refusals: impl IntoIterator<Item = SyscallFault>,
     scenario: impl FnOnce() + Send,

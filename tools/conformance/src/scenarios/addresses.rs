@@ -4,12 +4,12 @@ use gossip_core::{CommandError, Delivery};
 use gossip_driver::{AddressError, Error, Gossip, SeedError, SetAddressError};
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 
-use crate::{Adapter, Builder};
-use crate::sources::{first_datagram, receive, replies_from_called_address, wildcards};
 use crate::adapter::{own_address, probeless_config};
 use crate::peer::{Network, silent};
 use crate::ports::with_own_port;
+use crate::sources::{first_datagram, receive, replies_from_called_address, wildcards};
 use crate::wait::{TIMEOUT, done, joins, message, until};
+use crate::{Adapter, Builder};
 
 pub(super) fn dual_stack_socket_reaches_ipv4(adapter: Adapter) {
     if !has_ipv6() {
@@ -80,7 +80,9 @@ pub(super) fn node_replies_from_called_address(adapter: Adapter) {
 /// A node drops payloads from another source than the advertised address, so a call elsewhere must not change it.
 pub(super) fn nodes_join_at_unadvertised_addresses(adapter: Adapter) {
     for wildcard in wildcards() {
-        let [one, other] = [(); 2].map(|()| adapter.bind(with_own_port(wildcard)).advertise("127.0.0.1:0").start().unwrap());
+        let [one, other] = [(); 2].map(|()| {
+            adapter.bind(with_own_port(wildcard)).advertise("127.0.0.1:0").start().unwrap()
+        });
         let pairs = [(&one, &other), (&other, &one)];
         for (from, to) in pairs {
             let outcomes = done(from.join([format!("127.0.0.2:{}", to.local_addr().port())]));
@@ -103,7 +105,12 @@ const SECOND: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 fn on_second_address(adapter: Adapter) -> impl Iterator<Item = Gossip> {
     let specific = cfg!(target_os = "linux").then_some("127.0.0.2");
     wildcards().chain(specific).map(move |host| {
-        adapter.bind(with_own_port(host)).advertise(SECOND).config(probeless_config()).start().unwrap()
+        adapter
+            .bind(with_own_port(host))
+            .advertise(SECOND)
+            .config(probeless_config())
+            .start()
+            .unwrap()
     })
 }
 
@@ -138,7 +145,9 @@ pub(super) fn second_address_loses_no_reliable_send(adapter: Adapter) {
         let payloads = Vec::from_iter((0..200).map(|number| vec![number; 100]));
         let send = |payload| node.send_reliable(member.id(), payload, TIMEOUT);
         let sends = Vec::from_iter(payloads.iter().map(send));
-        sends.into_iter().for_each(|send| done(send).unwrap());
+        for send in sends {
+            done(send).unwrap();
+        }
         let mut received = Vec::from_iter(payloads.iter().map(|_| message(&mut events).1));
         received.sort();
         assert_eq!(received, payloads);
@@ -158,7 +167,8 @@ const UNREACHABLE: [&str; 4] =
 
 pub(super) fn unreachable_address_is_refused(adapter: Adapter) {
     for address in UNREACHABLE {
-        let error = adapter.bind(with_own_port("127.0.0.1")).advertise(address).start().unwrap_err();
+        let error =
+            adapter.bind(with_own_port("127.0.0.1")).advertise(address).start().unwrap_err();
         assert!(matches!(error, Error::Address(_)), "{error}");
         assert!(error.to_string().contains(address), "{error}");
     }

@@ -2,7 +2,7 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::CommandError;
-use gossip_driver::{CallError, Gossip, Question};
+use gossip_driver::{CallError, Gossip};
 
 use crate::Adapter;
 use crate::adapter::id;
@@ -12,12 +12,13 @@ const MIB: usize = 1 << 20;
 
 /// Responds to each call with its payload, until the node stops.
 pub(super) fn echo(node: &Gossip) {
-    let mut questions = node.questions("echo");
-    let answer = |question: Question| {
-        let answer = question.payload.clone();
-        question.answer(answer).unwrap();
-    };
-    thread::spawn(move || questions.iter().for_each(answer));
+    let mut queries = node.questions("echo");
+    thread::spawn(move || {
+        for query in queries.iter() {
+            let response = query.payload.clone();
+            query.answer(response).unwrap();
+        }
+    });
 }
 
 /// Returns a payload that no other number has.
@@ -43,11 +44,11 @@ pub(super) fn call_carries_a_mebibyte_each_way(adapter: Adapter) {
 pub(super) fn leaving_member_delivers_its_answers(adapter: Adapter) {
     for len in [2, 100_000] {
         let nodes = adapter.cluster(2);
-        let mut questions = nodes[1].questions("get");
+        let mut queries = nodes[1].questions("get");
         let call = nodes[0].call(id(2), "get", "", TIMEOUT);
-        let question = questions.wait_timeout(TIMEOUT).unwrap();
+        let query = queries.wait_timeout(TIMEOUT).unwrap();
         assert!(nodes[1].leave().wait_timeout(Duration::from_millis(100)).is_none());
-        question.answer(vec![7; len]).unwrap();
+        query.answer(vec![7; len]).unwrap();
         assert_eq!(done(call).unwrap().len(), len);
         done(nodes[1].stopped());
     }

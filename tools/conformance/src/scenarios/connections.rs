@@ -14,9 +14,11 @@ use crate::wait::{done, until};
 fn probe_reports(adapter: Adapter, peers: usize, address: SocketAddr, expected: ConnectionOutcome) {
     let nodes = adapter.cluster(1 + peers);
     redirect(&nodes[1], address, &nodes[..1]);
-    nodes[1..].iter().for_each(|peer| done(peer.shutdown()));
+    for peer in &nodes[1..] {
+        done(peer.shutdown());
+    }
     until(&nodes[0], move |node| {
-        node.why(&id(2)).and_then(|verdict| verdict.probe?.connection) == Some(expected)
+        node.why(&id(2)).and_then(|reason| reason.probe?.connection) == Some(expected)
     });
 }
 

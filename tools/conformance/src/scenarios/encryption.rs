@@ -14,12 +14,13 @@ fn key(byte: u8) -> SealKey {
     SealKey::new(Suite::default(), [byte; 32])
 }
 
-/// Nodes with the same key join. A node with another key learns why it cannot, and each side logs it once.
+/// Nodes with the same encryption key join. A node with another key learns why it cannot, and each side logs it once.
 pub(super) fn sealed_nodes_tell_wrong_keys(adapter: Adapter) {
     let [here, there] = [own_id(), own_id()].map(|id| (id, Log::of(id)));
     let first = adapter.node(1).id(here.0).key_ring(key(1)).start().unwrap();
     let second = adapter.node(2).key_ring(key(1)).start().unwrap();
-    let other = adapter.node(3).id(there.0).config(short_join_config()).key_ring(key(2)).start().unwrap();
+    let other =
+        adapter.node(3).id(there.0).config(short_join_config()).key_ring(key(2)).start().unwrap();
     let mut events = first.events();
     assert!(done(second.join([first.local_addr()]))[0].result.is_ok());
 

@@ -53,8 +53,8 @@ pub(super) fn replaced_seeds_are_joined(adapter: Adapter) {
     let (_socket, nobody) = silent();
     let node = adapter.node(1).seeds([nobody]).start().unwrap();
     let address = own_address();
-    let (by_name, by_address) =
-        (adapter.bind(address).start().unwrap(), adapter.node(2).start().unwrap());
+    let by_name = adapter.bind(address).start().unwrap();
+    let by_address = adapter.node(2).start().unwrap();
 
     let error = node.set_seeds(["127.0.0.1:1", "hello:"]).unwrap_err();
     assert!(matches!(&error, Error::NoPort { name } if name == "hello:"), "{error}");

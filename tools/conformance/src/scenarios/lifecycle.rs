@@ -7,7 +7,7 @@ use gossip_core::{CommandError, Delivery, Status};
 use gossip_driver::{Event, MemberEvent};
 
 use crate::Adapter;
-use crate::adapter::{id, own_address, probeless_config, fast_detection_config};
+use crate::adapter::{fast_detection_config, id, own_address, probeless_config};
 use crate::ports::with_own_port;
 use crate::wait::{TIMEOUT, done, ended, event, joins, message, sees, until};
 
@@ -18,13 +18,14 @@ pub(super) fn last_handle_dropped_stops_node(adapter: Adapter) {
     joins(&node, &stays);
     sees(&stays, id(2), Status::Up);
 
-    let (clone, mut events) = (node.clone(), node.events());
+    let clone = node.clone();
+    let mut events = node.events();
     drop(node);
     assert!(adapter.bind(address).start().is_err(), "a clone keeps it running");
     drop(clone);
     // A subscription does not keep the node running, and ends.
     ended(&mut events);
-    // The next node at that port is of another cluster, so that it is not taken for a third member.
+    // The next node at that port belongs to another cluster, so that it is not taken for a third member.
     let next = adapter.bind(address).cluster("another").start();
     drop(next.expect("the port is free again"));
     sees(&stays, id(2), Status::Dead);
@@ -38,7 +39,8 @@ pub(super) fn members_follow_address_change(adapter: Adapter) {
         return eprintln!("skipped: this host has no address {ELSEWHERE}");
     }
     let stays = adapter.node(1).start().unwrap();
-    let moves = adapter.bind(with_own_port("0.0.0.0")).id(id(2)).advertise("127.0.0.1:0").start().unwrap();
+    let moves =
+        adapter.bind(with_own_port("0.0.0.0")).id(id(2)).advertise("127.0.0.1:0").start().unwrap();
     joins(&moves, &stays);
 
     let there = SocketAddr::new(ELSEWHERE, moves.local_addr().port());

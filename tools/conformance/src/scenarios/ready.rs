@@ -17,7 +17,8 @@ pub(super) fn node_that_is_its_only_seed_is_ready(adapter: Adapter) {
     assert_eq!(done(named.ready(TIMEOUT)), Ok(()));
 
     // Only the answer shows that the seed is this node.
-    let (address, (_socket, advertised)) = (own_address(), silent());
+    let address = own_address();
+    let (_socket, advertised) = silent();
     let node = adapter.bind(address).advertise(advertised).cluster("a").seeds([address]);
     let node = node.start().unwrap();
     drop(node.join([address]));

@@ -13,11 +13,15 @@ pub(super) fn failing_send_keeps_node_running(adapter: Adapter) {
     let one = adapter.node(1).config(short_join_config()).start().unwrap();
     let other = adapter.node(2).start().unwrap();
     // The socket refuses to send to a broadcast address and to another family.
-    let seeds = ["255.255.255.255:1", "[::1]:1", &other.local_addr().to_string()].map(str::to_owned);
+    let seeds =
+        ["255.255.255.255:1", "[::1]:1", &other.local_addr().to_string()].map(str::to_owned);
     let outcomes = answered_join(&one, &seeds);
     let (last, refused) = outcomes.split_last().unwrap();
     assert!(
-        refused.iter().all(|seed| matches!(seed.result, Err(SeedError::Join(_) | SeedError::AddressFamily { .. }))),
+        refused.iter().all(|seed| matches!(
+            seed.result,
+            Err(SeedError::Join(_) | SeedError::AddressFamily { .. })
+        )),
         "{refused:?}"
     );
     assert!(matches!(last.result, Ok(id) if id == other.id()), "{last:?}");
@@ -29,7 +33,8 @@ pub(super) fn payloads_arrive_both_ways(adapter: Adapter) {
     let mut events = [nodes[0].events(), nodes[1].events()];
     let large = vec![5; 100_000];
     for (from, to) in [(0, 1), (1, 0)] {
-        let (sender, receiver) = (&nodes[from], nodes[to].id());
+        let sender = &nodes[from];
+        let receiver = nodes[to].id();
         sender.send(receiver, b"small", Delivery::Datagram).unwrap();
         assert_eq!(message(&mut events[to]), (sender.id(), b"small".to_vec()));
 
@@ -65,7 +70,8 @@ pub(super) fn refused_request_is_reported(adapter: Adapter) {
 
 pub(super) fn leave_waits_for_reliable_sends(adapter: Adapter) {
     let nodes = adapter.cluster(3);
-    let (mut events, part) = (nodes[0].events(), vec![7; 100_000]);
+    let mut events = nodes[0].events();
+    let part = vec![7; 100_000];
     for _ in 0..40 {
         nodes[1].send(id(1), &part, Delivery::Request).unwrap();
     }
@@ -78,7 +84,8 @@ pub(super) fn leave_waits_for_reliable_sends(adapter: Adapter) {
 
 pub(super) fn stalled_member_takes_few_requests(adapter: Adapter) {
     let nodes = adapter.cluster_with(3, probeless_config());
-    let (_inbox, mut events) = (nodes[2].events(), nodes[0].events());
+    let _inbox = nodes[2].events();
+    let mut events = nodes[0].events();
     // The system accepts connections at the member's new address, and nobody reads them.
     let stalled = TcpListener::bind(with_own_port("127.0.0.1")).unwrap();
     let address = stalled.local_addr().unwrap();

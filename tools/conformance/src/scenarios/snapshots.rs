@@ -10,7 +10,7 @@ pub(super) fn node_rejoins_through_snapshot(adapter: Adapter) {
     let file = folder.path().join("snapshot");
     let home = adapter.node(1).start().unwrap();
 
-    // The options give neither id nor epoch: they come from chance, the wall clock and the file.
+    // The options give neither id nor epoch: they come from the RNG, the wall clock and the file.
     let first = adapter.bind(with_own_port("127.0.0.1")).snapshot(&file).start().unwrap();
     let before = first.local().epoch();
     joins(&first, &home);
@@ -20,12 +20,14 @@ pub(super) fn node_rejoins_through_snapshot(adapter: Adapter) {
     assert_eq!(kept.members, [home.local_addr()]);
 
     // A clock that went back changes nothing.
-    let restarted = adapter.bind(with_own_port("127.0.0.1")).epoch(crate::adapter::epoch(1)).snapshot(&file);
+    let restarted =
+        adapter.bind(with_own_port("127.0.0.1")).epoch(crate::adapter::epoch(1)).snapshot(&file);
     let restarted = restarted.start().unwrap();
     assert_eq!(restarted.id(), first.id());
     assert_eq!(restarted.local().epoch().get(), before.get() + 1);
     until(&restarted, |node| node.member(&id(1)).is_some());
-    let (id, address) = (restarted.id(), restarted.local_addr());
+    let id = restarted.id();
+    let address = restarted.local_addr();
     until(&home, move |node| node.member(&id).is_some_and(|m| *m.address() == address));
     assert!(restarted.snapshot_error().is_none());
 

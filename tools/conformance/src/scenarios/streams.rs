@@ -31,9 +31,8 @@ pub(super) fn frames_above_budget_are_cut_off(adapter: Adapter) {
         let _ = stream.write_all(&frame);
         stream
     });
-    let closed = (0..2).cycle().find(|&index| {
-        closes_within(&mut streams[index], Duration::from_millis(20))
-    });
+    let closed =
+        (0..2).cycle().find(|&index| closes_within(&mut streams[index], Duration::from_millis(20)));
     let other = &mut streams[1 - closed.unwrap()];
     other.write_all(b"\0").unwrap();
     assert_eq!(read_until_closed(other), frame::REFUSAL);
@@ -133,7 +132,9 @@ pub(super) fn trickling_stream_is_cut_off(adapter: Adapter) {
     let node = adapter.node(1).config(config).start().unwrap();
     let connect = || TcpStream::connect(node.local_addr()).unwrap();
     let begin = Instant::now();
-    let (mut silent, mut stalled, mut trickling) = (connect(), connect(), connect());
+    let mut silent = connect();
+    let mut stalled = connect();
+    let mut trickling = connect();
     stalled.write_all(b"\0\0\xff\xffnever").unwrap();
     trickling.write_all(b"\0\0\xff\xff").unwrap();
     while !closes_within(&mut trickling, Duration::from_millis(100)) {

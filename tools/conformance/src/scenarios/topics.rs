@@ -1,8 +1,8 @@
-use std::thread;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::pin::pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
+use std::thread;
 
 use gossip_core::{CommandError, NodeId, Order};
 use gossip_driver::{Gossip, Subscription, TopicUpdate};

@@ -2,7 +2,7 @@ use gossip_driver::{Event, LocalEvent, Warning};
 use tracing::Level;
 
 use crate::Adapter;
-use crate::adapter::{epoch, own_id, fast_detection_config};
+use crate::adapter::{epoch, fast_detection_config, own_id};
 use crate::logs::Log;
 use crate::peer::{Sender, silent};
 use crate::ports::with_own_port;
@@ -14,7 +14,13 @@ pub(super) fn accused_node_is_warned_once(adapter: Adapter) {
     let log = Log::of(id);
     // The others send to an address at which this node is not.
     let (_socket, elsewhere) = silent();
-    let node = adapter.node(4).id(id).config(fast_detection_config()).advertise(elsewhere).start().unwrap();
+    let node = adapter
+        .node(4)
+        .id(id)
+        .config(fast_detection_config())
+        .advertise(elsewhere)
+        .start()
+        .unwrap();
     let mut events = node.events();
     joins(&node, &nodes[0]);
     let heard = [(); 3].map(|()| {
@@ -25,8 +31,9 @@ pub(super) fn accused_node_is_warned_once(adapter: Adapter) {
     });
     // The first suspicion is a warning, and so is being marked as dead.
     for dead in [heard[0], heard.contains(&true)] {
-        let verdict = if dead { "dead" } else { "suspect" };
-        let line = log.has_once(Level::WARN, &format!("other members marked this node as {verdict}"));
+        let status = if dead { "dead" } else { "suspect" };
+        let line =
+            log.has_once(Level::WARN, &format!("other members marked this node as {status}"));
         assert!(line.contains(&format!("advertised={elsewhere}")), "{line}");
     }
 }
@@ -57,11 +64,13 @@ pub(super) fn start_is_logged_once(adapter: Adapter) {
     let id = own_id();
     let log = Log::of(id);
     let (_socket, nobody) = silent();
-    let node = adapter.bind(with_own_port("0.0.0.0")).id(id).epoch(epoch(7)).advertise("127.0.0.1:0");
+    let node =
+        adapter.bind(with_own_port("0.0.0.0")).id(id).epoch(epoch(7)).advertise("127.0.0.1:0");
     let node = node.cluster("named").seeds([nobody]).start().unwrap();
     done(node.shutdown());
     let line = log.has_once(Level::INFO, "started");
-    let (bound, advertised) = (node.local_addr(), *node.local().address());
+    let bound = node.local_addr();
+    let advertised = *node.local().address();
     let fields = format!(
         r#"started epoch=7 bound={bound} advertised={advertised} cluster="named" seeds=["{nobody}"] seal=plain"#
     );
@@ -76,8 +85,8 @@ pub(super) fn unresolved_name_is_warned_of_once(adapter: Adapter) {
     let log = Log::of(id);
     let node = adapter.node(1).id(id).cluster("a").seeds([NAME]).start().unwrap();
     let mut events = node.events();
-    let told = warning(&mut events);
-    assert!(matches!(&told, Warning::Unresolved { seed, .. } if seed == NAME), "{told:?}");
+    let reported = warning(&mut events);
+    assert!(matches!(&reported, Warning::Unresolved { seed, .. } if seed == NAME), "{reported:?}");
     for _ in 0..2 {
         assert!(done(node.join([NAME]))[0].result.is_err());
     }

@@ -1,4 +1,4 @@
-//! Members that do not get in.
+//! Members that are refused or blocked.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -11,11 +11,12 @@ use super::{Start, fast_retry_config, joined, member, text, warning};
 use crate::logs::Log;
 use crate::wait::done;
 
-/// Both sides of a wrong name or key warn of it, and once.
+/// Both sides of a wrong name or encryption key warn of it once.
 pub fn mismatches_are_warned_of_once(start: Start) {
     let [key, wrong] = [(); 2].map(|()| generate_key(Suite::default()).unwrap());
     let seed = member(start).key_ring(key.clone()).start().unwrap();
-    let (log, mut events) = (Log::of(seed.id()), seed.events());
+    let log = Log::of(seed.id());
+    let mut events = seed.events();
     let stranger = || member(start).config(fast_retry_config()).seeds([seed.local_addr()]);
     let misnamed = stranger().name("chta").key_ring(key).start().unwrap();
     assert_eq!(warning(&mut events), Warning::OtherCluster { from: misnamed.local_addr() });
@@ -30,7 +31,7 @@ pub fn mismatches_are_warned_of_once(start: Start) {
     log.has_once(Level::WARN, "another swarm");
 }
 
-/// Members that sign and encrypt rotate their key while they run.
+/// Members that sign and encrypt rotate their encryption key while they run.
 pub fn signed_members_rotate_their_key(start: Start) {
     let [old, new] = [(); 2].map(|()| generate_key(Suite::default()).unwrap());
     let signed = |secret| member(start).identity(Identity::new([secret; 32]));
@@ -44,7 +45,7 @@ pub fn signed_members_rotate_their_key(start: Start) {
     assert_eq!(text(&mut seed.events()), "secret");
 }
 
-/// Nothing passes a block on either side, and the members meet once it is lifted.
+/// Nothing passes a block on either side, and the members connect once it is lifted.
 pub fn block_holds_until_it_is_lifted(start: Start) {
     for seed_blocks in [true, false] {
         let holds = Arc::new(AtomicBool::new(true));

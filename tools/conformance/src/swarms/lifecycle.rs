@@ -1,4 +1,4 @@
-//! The start and the end of members.
+//! Starting and stopping members.
 
 use std::net::UdpSocket;
 
@@ -48,8 +48,10 @@ pub fn last_handle_dropped_stops_member(start: Start) {
     let swarm = Builder::new(address, start).start().unwrap();
     drop(swarm.clone());
     assert_eq!(swarm.try_publish("alone"), Err(PublishError::NoContact));
-    let (waiting, never) = (swarm.publish("alone"), swarm.until(|_| false));
-    let (stopped, mut events) = (swarm.stopped(), swarm.events());
+    let waiting = swarm.publish("alone");
+    let never = swarm.until(|_| false);
+    let stopped = swarm.stopped();
+    let mut events = swarm.events();
     drop(swarm);
     done(stopped);
     UdpSocket::bind(address).expect("the port is free");

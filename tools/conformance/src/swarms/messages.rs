@@ -1,4 +1,4 @@
-//! Publishers, readers and judges.
+//! Publishing, reading and validating messages.
 
 use gossip_driver::swarm::{Config, Event, PublishError, Update, Verdict};
 use tracing::Level;
@@ -32,12 +32,13 @@ pub fn publisher_waits_for_room(start: Start) {
     assert!((0..=count).all(|number| text(&mut events) == payload(number)));
 }
 
-/// A slow reader learns how much it has lost, and holds up no other.
+/// A slow reader learns how much it has lost, and delays no other reader.
 pub fn slow_reader_learns_its_lag(start: Start) {
     let seed = member(start).start().unwrap();
     let swarm = joined(member(start).backlog(2), &seed);
     drop(swarm.events());
-    let (mut slow, mut quick) = (swarm.events(), swarm.events());
+    let mut slow = swarm.events();
+    let mut quick = swarm.events();
     let log = Log::of(swarm.id());
     for payload in ["a", "b", "c", "d", "e"] {
         done(swarm.publish(payload)).unwrap();
@@ -51,8 +52,9 @@ pub fn slow_reader_learns_its_lag(start: Start) {
 /// A member that validates messages reports only the accepted ones.
 pub fn validation_decides(start: Start) {
     let config = Config::default().with(|config| config.judge = true);
-    let judge = member(start).config(config).start().unwrap();
-    let (publisher, mut events) = (joined(member(start), &judge), judge.events());
+    let validator = member(start).config(config).start().unwrap();
+    let publisher = joined(member(start), &validator);
+    let mut events = validator.events();
     for (payload, verdict) in [("spam", Verdict::Ignore), ("news", Verdict::Accept)] {
         done(publisher.publish(payload)).unwrap();
         let ticket = first(&mut events, |update| match update {
@@ -60,7 +62,7 @@ pub fn validation_decides(start: Start) {
             Update::Event(Event::Message(message)) => panic!("not accepted: {message:?}"),
             _ => None,
         });
-        assert!(judge.judge(ticket, verdict));
+        assert!(validator.judge(ticket, verdict));
     }
     assert_eq!(text(&mut events), "news");
 }

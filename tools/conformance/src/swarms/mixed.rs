@@ -14,7 +14,8 @@ const PUBLISHERS: usize = 10;
 ///
 /// `SWARM_MEMBERS` and `SWARM_MESSAGES` in the environment set the size. All messages are published at once.
 pub fn one_swarm_of_all_adapters(adapters: &[Start]) {
-    let (size, messages) = (number("SWARM_MEMBERS", 24), number("SWARM_MESSAGES", 100));
+    let size = number("SWARM_MEMBERS", 24);
+    let messages = number("SWARM_MESSAGES", 100);
     let publishers = PUBLISHERS.min(size);
     let began = Instant::now();
     let mut members = vec![member(adapters[0]).start().unwrap()];
@@ -28,11 +29,16 @@ pub fn one_swarm_of_all_adapters(adapters: &[Start]) {
     for number in 0..messages {
         done(members[number % publishers].publish(number.to_string())).unwrap();
     }
-    readers.iter_mut().for_each(|reader| reader.read(messages));
+    for reader in &mut readers {
+        reader.read(messages);
+    }
     println!("{messages} messages reached each of them in {:.1?}", began.elapsed());
     print_counters(&members);
 
-    Vec::from_iter(members.iter().map(Swarm::shutdown)).into_iter().for_each(done);
+    let shutdowns: Vec<_> = members.iter().map(Swarm::shutdown).collect();
+    for shutdown in shutdowns {
+        done(shutdown);
+    }
     for update in readers.iter_mut().flat_map(|reader| reader.events.iter()) {
         assert!(
             !matches!(update, Update::Event(Event::Message(_) | Event::Gap { .. })),

@@ -44,7 +44,7 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("validation_decides", validation_decides),
 ];
 
-/// Returns a configuration that soon tries again.
+/// Returns a configuration with short retry intervals.
 fn fast_retry_config() -> Config {
     Config::default().with(|config| {
         config.ping_interval = Duration::from_millis(100);

@@ -29,7 +29,8 @@ impl Mapping {
         let inside = socket();
         let address = inside.local_addr().unwrap();
         let state = Arc::new(Mutex::new(Sockets { inside, outside: socket(), member: None }));
-        let (outbound, inbound) = (Arc::downgrade(&state), Arc::downgrade(&state));
+        let outbound = Arc::downgrade(&state);
+        let inbound = Arc::downgrade(&state);
         thread::spawn(move || {
             while let Some((bytes, from, state)) = receive(&outbound, |it| &it.inside) {
                 let mut sockets = state.lock().unwrap();
@@ -40,7 +41,9 @@ impl Mapping {
         thread::spawn(move || {
             while let Some((bytes, from, state)) = receive(&inbound, |it| &it.outside) {
                 let sockets = state.lock().unwrap();
-                if let Some(member) = sockets.member.filter(|_| from == destination) {
+                if let Some(member) = sockets.member
+                    && from == destination
+                {
                     _ = sockets.inside.send_to(&bytes, member);
                 }
             }

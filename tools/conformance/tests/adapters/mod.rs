@@ -1,4 +1,4 @@
-//! The start of a node on each adapter.
+//! Starts a node on each adapter.
 
 use std::sync::LazyLock;
 

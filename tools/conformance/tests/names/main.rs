@@ -45,7 +45,9 @@ fn main() -> ExitCode {
 fn trials() -> Vec<Trial> {
     let trial = |&(name, scenario): &(&'static str, scenarios::Scenario)| {
         Trial::test(name, move || {
-            adapters::ALL.into_iter().for_each(scenario);
+            for adapter in adapters::ALL {
+                scenario(adapter);
+            }
             Ok(())
         })
     };

@@ -23,7 +23,7 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("node_on_all_addresses_follows_its_way", node_on_all_addresses_follows_its_route),
 ];
 
-/// Time limit of a wait, far longer than a busy machine needs.
+/// Timeout of a wait, far longer than a busy machine needs.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -90,9 +90,13 @@ fn name_with_live_members_is_resolved_seldom(adapter: Start) {
     let nodes = std::array::from_fn::<_, 4, _>(|index| {
         start(adapter, ips[index], &[&format!("{}:7946", names[index])])
     });
-    nodes.iter().for_each(|node| knows(node, 1));
+    for node in &nodes {
+        knows(node, 1);
+    }
     write(["here.test"; 4]);
-    nodes.iter().for_each(|node| knows(node, 3));
+    for node in &nodes {
+        knows(node, 3);
+    }
     stop(&nodes);
 }
 

@@ -24,7 +24,7 @@ pub(crate) enum Report {
     Joined,
     /// It has the intact payload with this number.
     Payload(usize),
-    /// The swarm has told it that messages are lost.
+    /// The swarm has reported lost messages.
     Gap,
 }
 

@@ -26,7 +26,7 @@ impl Progress {
         }
     }
 
-    pub(crate) fn note(&mut self, at: Instant, report: Report) {
+    pub(crate) fn record(&mut self, at: Instant, report: Report) {
         match report {
             Report::Payload(number) => {
                 self.payloads.insert(number);

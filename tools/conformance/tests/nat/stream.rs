@@ -20,7 +20,7 @@ const STALL: Duration = Duration::from_secs(10);
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Time limit of the stream, which takes about 30 s at the default rate limit.
+/// Timeout of the stream, which takes about 30 s at the default rate limit.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A change of a member's address.
@@ -52,7 +52,7 @@ pub(crate) fn run() -> Result<(), Failed> {
     let members = follow(&network, &reports, start);
     let end = Instant::now();
     print_figures(&members, start, end);
-    judge(&members, end)
+    check_result(&members, end)
 }
 
 /// Waits for the first report of each member, which says that it has a peer.
@@ -66,7 +66,7 @@ fn wait_for_joins(reports: &Reports) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Notes the reports and makes the moves, until the stream has ended everywhere or has stalled somewhere.
+/// Records the reports and makes the moves, until the stream has ended everywhere or has stalled somewhere.
 fn follow(network: &Network, reports: &Reports, start: Instant) -> Vec<Progress> {
     let mut members: Vec<_> = (0..=JOINERS).map(|_| Progress::new(start)).collect();
     let is_stalled = |member: &Progress| member.longest_silence(Instant::now()) > STALL;
@@ -75,7 +75,7 @@ fn follow(network: &Network, reports: &Reports, start: Instant) -> Vec<Progress>
         && start.elapsed() < STREAM_TIMEOUT
     {
         if let Ok((number, at, report)) = reports.recv_timeout(MAX_SILENCE) {
-            members[number].note(at, report);
+            members[number].record(at, report);
         }
         for Move { member, after, apply, .. } in MOVES {
             if !members[member].has_moved && members[member].delivered() >= after {
@@ -112,7 +112,7 @@ fn print_figures(members: &[Progress], start: Instant, end: Instant) {
     );
 }
 
-fn judge(members: &[Progress], end: Instant) -> Result<(), Failed> {
+fn check_result(members: &[Progress], end: Instant) -> Result<(), Failed> {
     let mut faults = Vec::new();
     let misses = |member: &&Progress| member.delivered() < PAYLOADS || member.gaps > 0;
     if let count @ 1.. = members.iter().filter(misses).count() {

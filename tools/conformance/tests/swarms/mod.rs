@@ -1,4 +1,4 @@
-//! The start of a swarm member on tokio and smol.
+//! Starts a swarm member on tokio and smol.
 //!
 //! Each member has a thread, as if it were a process. The system shares out its time by threads, so on a busy machine
 //! hundreds of members on one executor would starve beside those that have their own.
