@@ -14,7 +14,8 @@ impl Spread {
     /// Returns the distribution of at least one value.
     pub(crate) fn new(mut values: Vec<f64>) -> Self {
         values.sort_by(f64::total_cmp);
-        let (low, high) = (values[(values.len() - 1) / 2], values[values.len() / 2]);
+        let low = values[(values.len() - 1) / 2];
+        let high = values[values.len() / 2];
         // Equal values are not averaged: both may be infinite.
         let median = if low == high { low } else { low / 2.0 + high / 2.0 };
         Self { min: values[0], median, max: values[values.len() - 1] }
@@ -35,7 +36,7 @@ pub(crate) fn number(value: f64, decimals: usize) -> String {
     if value.is_finite() { format!("{value:.decimals$}") } else { "never".to_owned() }
 }
 
-/// Returns our value divided by theirs, where that is meaningful.
+/// Returns gossip's value divided by the other system's, where that is meaningful.
 pub(crate) fn ratio(ours: f64, theirs: f64) -> String {
     let ratio = ours / theirs;
     if ratio.is_finite() && ratio > 0.0 { format!("{ratio:.2}") } else { "-".to_owned() }

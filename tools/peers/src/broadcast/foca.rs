@@ -1,4 +1,4 @@
-//! Foca nodes, which spread messages as custom broadcasts.
+//! foca's nodes, which spread messages as custom broadcasts.
 
 use std::collections::HashSet;
 use std::convert::Infallible;
@@ -8,37 +8,37 @@ use std::time::Duration;
 use foca::{BroadcastHandler, Invalidates};
 use gossip_sim::{Network, Traffic};
 
-use super::run::{Heard, Report, Speakers, number};
+use super::run::{Broadcaster, Received, Report, number};
 use crate::Error;
 use crate::simulated::{FocaNodes, Id, Nodes};
 
 /// A cluster of foca nodes with readers.
-pub(super) struct FocaSpeakers {
+pub(super) struct FocaCluster {
     nodes: FocaNodes<Reader>,
     copies: Receiver<Copy>,
-    heard: Heard,
+    received: Received,
     /// Whether a node forwards a new message immediately instead of piggybacking it on its next packets.
     at_once: bool,
 }
 
-impl FocaSpeakers {
+impl FocaCluster {
     /// Starts a cluster that begins to join.
     pub(super) fn start(size: u32, network: Network, seed: u64, at_once: bool) -> Self {
         let (sender, copies) = channel();
         let reader = |node| Reader { node, seen: HashSet::new(), copies: sender.clone() };
         let nodes = FocaNodes::new(size, network, seed, reader);
-        Self { nodes, copies, heard: Heard::default(), at_once }
+        Self { nodes, copies, received: Received::default(), at_once }
     }
 }
 
-impl Nodes for FocaSpeakers {
+impl Nodes for FocaCluster {
     fn run_for(&mut self, duration: Duration) {
-        let Self { nodes, copies, heard, at_once } = self;
+        let Self { nodes, copies, received, at_once } = self;
         nodes.run_with(duration, |nodes| {
             for Copy { node, number, is_new } in copies.try_iter() {
-                heard.copies += 1;
+                received.copies += 1;
                 if is_new {
-                    heard.reports.push(Report { number, at: nodes.now() });
+                    received.reports.push(Report { number, at: nodes.now() });
                     if *at_once {
                         send_now(nodes, node);
                     }
@@ -52,7 +52,7 @@ impl Nodes for FocaSpeakers {
     }
 }
 
-impl Speakers for FocaSpeakers {
+impl Broadcaster for FocaCluster {
     fn publish(&mut self, sender: u32, payload: &[u8]) -> Result<(), Error> {
         self.nodes.call(sender, |foca, _| foca.add_broadcast(payload))?;
         if self.at_once {
@@ -61,8 +61,8 @@ impl Speakers for FocaSpeakers {
         Ok(())
     }
 
-    fn heard(self) -> Heard {
-        self.heard
+    fn received(self) -> Received {
+        self.received
     }
 }
 
@@ -78,7 +78,7 @@ struct Copy {
     is_new: bool,
 }
 
-/// The handler of a node, which passes on each message once.
+/// The handler of a node, which forwards each message once.
 struct Reader {
     node: u32,
     seen: HashSet<u32>,

@@ -13,9 +13,9 @@ use clap::{Args, value_parser};
 use gossip_sim::Network;
 use serde_json::json;
 
-use self::foca::FocaSpeakers;
-pub(crate) use self::iroh::{IrohSpeakers, TOPIC};
-pub(crate) use self::run::{Heard, Report, Speakers, number, payload};
+use self::foca::FocaCluster;
+pub(crate) use self::iroh::{IrohCluster, TOPIC};
+pub(crate) use self::run::{Broadcaster, Received, Report, number, payload};
 use self::run::{Run, Task, run};
 pub(crate) use self::streams::IDLE_TIMEOUT;
 use crate::{Error, table};
@@ -108,12 +108,14 @@ fn print(options: Broadcast, runs: &[Run; 4]) {
 
 /// Runs all systems, in the order of the table.
 fn all(task: Task, loss: f64) -> Result<[Run; 4], Error> {
-    let (size, seed, network) = (task.nodes, task.seed, Network::lan().loss(loss));
+    let size = task.nodes;
+    let seed = task.seed;
+    let network = Network::lan().loss(loss);
     Ok([
         run(task, gossip::start(size, network, seed))?,
-        run(task, FocaSpeakers::start(size, network, seed, false))?,
-        run(task, FocaSpeakers::start(size, network, seed, true))?,
-        run(task, IrohSpeakers::start(size, network, seed))?,
+        run(task, FocaCluster::start(size, network, seed, false))?,
+        run(task, FocaCluster::start(size, network, seed, true))?,
+        run(task, IrohCluster::start(size, network, seed))?,
     ])
 }
 

@@ -12,27 +12,27 @@ use crate::simulated::Nodes;
 /// Bytes of a payload.
 const PAYLOAD: usize = 64;
 
-/// Time in which the nodes join and settle.
-const SETTLING: Duration = Duration::from_secs(600);
+/// Time in which the nodes join and converge.
+const CONVERGENCE: Duration = Duration::from_secs(600);
 
-/// The period of foca's announcements. This engine names a message on pings for as long.
+/// The period of foca's announcements. gossip's pings advertise a message for as long.
 const PERIOD: Duration = Duration::from_secs(30);
 
-/// The stream of randomness that chooses senders.
+/// The random number stream that chooses senders.
 const STREAM: u64 = u64::MAX;
 
 /// The nodes of one system, which publish messages.
-pub(crate) trait Speakers: Nodes + Sized {
+pub(crate) trait Broadcaster: Nodes + Sized {
     /// Publishes a payload to all nodes.
     fn publish(&mut self, sender: u32, payload: &[u8]) -> Result<(), Error>;
 
     /// Stops the cluster and returns everything that the nodes received.
-    fn heard(self) -> Heard;
+    fn received(self) -> Received;
 }
 
 /// The messages that nodes received from other nodes.
 #[derive(Debug, Default)]
-pub(crate) struct Heard {
+pub(crate) struct Received {
     /// Number of payloads that arrived, repeated ones included.
     pub(crate) copies: u64,
     pub(crate) reports: Vec<Report>,
@@ -43,7 +43,7 @@ pub(crate) struct Heard {
 pub(crate) struct Report {
     /// The number of the message.
     pub(crate) number: u32,
-    /// Microseconds since the origin of time.
+    /// Microseconds since time zero.
     pub(crate) at: u64,
 }
 
@@ -82,13 +82,14 @@ pub(super) struct Run {
 }
 
 /// Runs a cluster that begins to join.
-pub(super) fn run(task: Task, mut cluster: impl Speakers) -> Result<Run, Error> {
+pub(super) fn run(task: Task, mut cluster: impl Broadcaster) -> Result<Run, Error> {
     let Task { nodes, messages, interval, seed } = task;
-    let (size, window) = (nodes as usize, task.window());
-    cluster.run_for(SETTLING);
-    let settled = cluster.total_traffic(size);
+    let size = nodes as usize;
+    let window = task.window();
+    cluster.run_for(CONVERGENCE);
+    let before_idle = cluster.total_traffic(size);
     cluster.run_for(window);
-    let rested = cluster.total_traffic(size);
+    let after_idle = cluster.total_traffic(size);
 
     let mut random = Random::new(seed, STREAM);
     for number in 0..messages {
@@ -97,15 +98,16 @@ pub(super) fn run(task: Task, mut cluster: impl Speakers) -> Result<Run, Error> 
     }
     cluster.run_for(window - interval * messages);
 
-    let (idle, busy) = (rested - settled, cluster.total_traffic(size) - rested);
+    let idle = after_idle - before_idle;
+    let busy = cluster.total_traffic(size) - after_idle;
     let share = f64::from(nodes) * f64::from(messages);
     let added = |of: fn(&Traffic) -> u64| (of(&busy) as f64 - of(&idle) as f64) / share;
-    let heard = cluster.heard();
-    let begin = SETTLING + window;
-    let delays = delays(&heard.reports, |number| begin + interval * number, task);
+    let received = cluster.received();
+    let begin = CONVERGENCE + window;
+    let delays = delays(&received.reports, |number| begin + interval * number, task);
     let at = |percent: usize| delays[((delays.len() - 1) * percent).div_ceil(100)];
     Ok(Run {
-        copies: heard.copies as f64 / delays.len() as f64,
+        copies: received.copies as f64 / delays.len() as f64,
         packets: added(|sent| sent.datagrams + sent.frames),
         bytes: added(Traffic::bytes),
         delay_s_median: at(50),

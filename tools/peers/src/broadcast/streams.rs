@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use iroh_gossip::proto::InEvent;
 
-use crate::simulated::Air;
+use crate::simulated::Net;
 
-/// Time until QUIC sends a lost packet again for the first time, by RFC 9002: about one round trip,
-/// and the 25 ms by which the receiver may delay its acknowledgement.
+/// Time until QUIC's first retransmission of a lost packet, by RFC 9002: about one RTT, plus the
+/// 25 ms by which the receiver may delay its ack.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(30);
 
 /// Silence after which iroh 1.4 gives up a connection: the default of its `max_idle_timeout`.
@@ -17,7 +17,7 @@ pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Reliable streams over the simulated network: each frame is a datagram of its own.
 pub(crate) struct Streams {
-    pub(super) air: Air<(u32, InEvent<u32>)>,
+    pub(super) net: Net<(u32, InEvent<u32>)>,
     /// When the last frame from one node to another arrives.
     arrivals: HashMap<(u32, u32), u64>,
     /// The connections on which a node received something, by their ends.
@@ -32,9 +32,9 @@ pub(crate) struct Streams {
 }
 
 impl Streams {
-    pub(super) fn new(air: Air<(u32, InEvent<u32>)>, idle_timeout: Duration) -> Self {
+    pub(super) fn new(net: Net<(u32, InEvent<u32>)>, idle_timeout: Duration) -> Self {
         Self {
-            air,
+            net,
             arrivals: HashMap::new(),
             open: BTreeSet::new(),
             idle_timeout,
@@ -44,10 +44,10 @@ impl Streams {
         }
     }
 
-    /// Takes the next input of a node, as [`Air::next`] does. It may tell of a broken connection.
+    /// Takes the next input of a node, as [`Net::next`] does. The input may report a broken connection.
     pub(super) fn next(&mut self, limit: u64) -> Option<(u32, InEvent<u32>)> {
         while let Some(&(at, [from, to])) = self.deadlines.front().filter(|(at, _)| *at <= limit) {
-            if let Some(earlier) = self.air.next(at) {
+            if let Some(earlier) = self.net.next(at) {
                 return Some(earlier);
             }
             self.deadlines.pop_front();
@@ -58,29 +58,30 @@ impl Streams {
                 return Some((from, InEvent::PeerDisconnected(to)));
             }
         }
-        self.air.next(limit)
+        self.net.next(limit)
     }
 
-    /// Sends a frame until it is not lost. It arrives after all earlier ones of its stream.
+    /// Retransmits a frame until it arrives. It follows all earlier frames of its stream.
     pub(super) fn send(&mut self, from: u32, to: u32, len: usize, event: InEvent<u32>) {
         if self.is_cut(from, to) {
             self.stall(from, to).push((len, event));
             return;
         }
-        let (mut waited, mut timeout) = (Duration::ZERO, PROBE_TIMEOUT);
+        let mut waited = Duration::ZERO;
+        let mut timeout = PROBE_TIMEOUT;
         let delay = loop {
-            if let Some(passage) = self.air.send(from, to, len) {
+            if let Some(passage) = self.net.send(from, to, len) {
                 break passage.delay;
             }
             waited += timeout;
             timeout *= 2;
         };
         let last = self.arrivals.entry((from, to)).or_default();
-        *last = (*last).max(self.air.after(waited) + delay);
-        self.air.schedule(*last, (to, event));
+        *last = (*last).max(self.net.after(waited) + delay);
+        self.net.schedule(*last, (to, event));
     }
 
-    /// Notes that a frame has arrived.
+    /// Records that a frame has arrived.
     pub(super) fn on_received(&mut self, from: u32, to: u32) {
         self.open.insert(ends(from, to));
     }
@@ -103,12 +104,14 @@ impl Streams {
         }
     }
 
-    /// Ends the split. The streams that have not broken go on at once.
+    /// Heals the partition. The streams that have not broken resume immediately.
     pub(crate) fn heal(&mut self) {
         self.side.clear();
         self.deadlines.clear();
         for ([from, to], frames) in mem::take(&mut self.stalled) {
-            frames.into_iter().for_each(|(len, event)| self.send(from, to, len, event));
+            for (len, event) in frames {
+                self.send(from, to, len, event);
+            }
         }
     }
 
@@ -119,7 +122,7 @@ impl Streams {
     /// Starts the timeout of a stream unless it runs, and returns the frames that wait.
     fn stall(&mut self, from: u32, to: u32) -> &mut Vec<(usize, InEvent<u32>)> {
         self.stalled.entry([from, to]).or_insert_with(|| {
-            self.deadlines.push_back((self.air.after(self.idle_timeout), [from, to]));
+            self.deadlines.push_back((self.net.after(self.idle_timeout), [from, to]));
             Vec::new()
         })
     }
@@ -141,7 +144,7 @@ mod tests {
 
     /// Cuts node 0 off, which is connected to node 1. Ten seconds later node 2 dials it.
     fn cut() -> Streams {
-        let mut streams = Streams::new(Air::new(3, Network::lan(), 1), IDLE_TIMEOUT);
+        let mut streams = Streams::new(Net::new(3, Network::lan(), 1), IDLE_TIMEOUT);
         streams.on_received(0, 1);
         streams.split(&[0]);
         assert_eq!(inputs(&mut streams, 10), []);
@@ -149,12 +152,12 @@ mod tests {
         streams
     }
 
-    /// Returns each input until a second: its second, its node, and whether it tells of a break.
+    /// Returns each input until a second: its second, its node, and whether it reports a break.
     fn inputs(streams: &mut Streams, until: u64) -> Vec<(u64, u32, bool)> {
         let next = || {
             let (node, event) = streams.next(until * 1_000_000)?;
             let is_break = matches!(event, InEvent::PeerDisconnected(_));
-            Some((streams.air.now() / 1_000_000, node, is_break))
+            Some((streams.net.now() / 1_000_000, node, is_break))
         };
         iter::from_fn(next).collect()
     }
@@ -165,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn shorter_split_only_delays_frames() {
+    fn short_partition_only_delays_frames() {
         let mut streams = cut();
         assert_eq!(inputs(&mut streams, 29), []);
         streams.heal();

@@ -1,4 +1,4 @@
-//! A foca node, which is told of all others: a join of a thousand would take minutes.
+//! A foca node, which is given the member list, because a join of a thousand would take minutes.
 
 use std::time::Duration;
 
@@ -26,7 +26,8 @@ impl run::Node for Node {
     type Timer = Timer<Id>;
 
     fn handle(&mut self, now: u64, input: &mut Input<Timer<Id>>, out: &mut Outputs<Timer<Id>>) {
-        let (Self { foca, size }, port) = (self, Port { now, out });
+        let Self { foca, size } = self;
+        let port = Port { now, out };
         let handled = match input {
             Input::Start => {
                 let own = foca.identity().clone();

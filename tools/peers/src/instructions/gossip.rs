@@ -1,4 +1,4 @@
-//! Our node, which joins through the first.
+//! A gossip node, which joins through the first.
 
 use std::hint::black_box;
 

@@ -71,8 +71,11 @@ fn count(system: &str, nodes: u32) -> Result<Count, Error> {
     command.arg(env::current_exe()?).args(["idle", system, &nodes.to_string()]);
     let output = command.stdin(Stdio::null()).stderr(Stdio::inherit()).output();
     let output = output.map_err(|error| format!("cannot run valgrind: {error}"))?;
-    let text =
-        fs::read_to_string(&profile).and_then(|text| fs::remove_file(&profile).map(|()| text));
+    // The profile is removed even if the cluster has failed.
+    let text = fs::read_to_string(&profile);
+    if text.is_ok() {
+        fs::remove_file(&profile)?;
+    }
     if !output.status.success() {
         return Err(format!("the {system} cluster ended with {}", output.status).into());
     }
@@ -92,7 +95,8 @@ fn count(system: &str, nodes: u32) -> Result<Count, Error> {
 ///
 /// Fails if Valgrind is missing, or a cluster does not form.
 pub fn measure(Instructions { nodes, json }: Instructions) -> Result<(), Error> {
-    let (ours, theirs) = (count("gossip", nodes)?, count("foca", nodes)?);
+    let ours = count("gossip", nodes)?;
+    let theirs = count("foca", nodes)?;
     if json {
         let ratio = ours.instructions_per_node_s / theirs.instructions_per_node_s;
         let systems = json!({ "gossip": ours, "foca": theirs });
@@ -116,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn idle_nodes_of_both_systems_ping_and_answer() {
+    fn idle_nodes_of_both_systems_ping_and_ack() {
         for datagrams in [run(20, gossip::Node::new), run(20, foca::Node::new)] {
             let each = datagrams.unwrap() as f64 / 20.0 / WINDOW.as_secs_f64();
             assert!((1.9..2.5).contains(&each), "{each} per node and second");

@@ -8,25 +8,25 @@ use gossip_sim::Network;
 use testkit::populate::address;
 
 use crate::Error;
-use crate::simulated::Air;
+use crate::simulated::Net;
 
 /// The name of the function within which callgrind counts.
 pub(super) const COUNTED: &str = "gossip_peers::instructions::run::counted";
 
-/// Time for the nodes to meet and calm down, and the time that is counted after it.
-const CALM: Duration = Duration::from_secs(20);
+/// Time for the nodes to join and become idle, and the time that is counted after it.
+const WARM_UP: Duration = Duration::from_secs(20);
 pub(super) const WINDOW: Duration = Duration::from_secs(60);
 
 /// A node of either system.
 pub(super) trait Node {
     type Timer;
 
-    /// Handles an input at a time in microseconds, and gives out all that follows from it.
+    /// Handles an input at a time in microseconds, and writes all resulting output.
     fn handle(&mut self, now: u64, input: &mut Input<Self::Timer>, out: &mut Outputs<Self::Timer>);
 
     fn peers(&self) -> usize;
 
-    /// Returns whether a timer is still wanted. A driver would have set it anew.
+    /// Returns whether a timer is still wanted. A driver would have replaced a stale one.
     fn wants(&self, _now: u64) -> bool {
         true
     }
@@ -38,7 +38,7 @@ pub(super) enum Input<T> {
     Datagram(SocketAddr, Vec<u8>),
 }
 
-/// What a node wants after an input, in memory that is used again.
+/// A node's output for one input, in reused buffers.
 pub(super) struct Outputs<T> {
     bytes: Vec<u8>,
     datagrams: Vec<(SocketAddr, usize)>,
@@ -52,17 +52,19 @@ impl<T> Outputs<T> {
         self.datagrams.push((to, bytes.len()));
     }
 
-    /// Puts all into the network and its timeline.
-    fn carry(&mut self, from: u32, air: &mut Air<(u32, Input<T>)>) {
+    /// Moves the datagrams into the network, and the timers into its timeline.
+    fn carry(&mut self, from: u32, net: &mut Net<(u32, Input<T>)>) {
         let mut bytes = self.bytes.drain(..);
         for (to, len) in self.datagrams.drain(..) {
-            let (to, input) =
-                (number(to), Input::Datagram(address(from), bytes.by_ref().take(len).collect()));
-            if let Some(passage) = air.send(from, to, len) {
-                air.schedule(air.now() + passage.delay, (to, input));
+            let to = number(to);
+            let input = Input::Datagram(address(from), bytes.by_ref().take(len).collect());
+            if let Some(passage) = net.send(from, to, len) {
+                net.schedule(net.now() + passage.delay, (to, input));
             }
         }
-        self.timers.drain(..).for_each(|(at, timer)| air.schedule(at, (from, Input::Timer(timer))));
+        for (at, timer) in self.timers.drain(..) {
+            net.schedule(at, (from, Input::Timer(timer)));
+        }
     }
 }
 
@@ -77,21 +79,24 @@ fn number(of: SocketAddr) -> u32 {
 #[inline(never)]
 fn counted(step: &mut dyn FnMut()) {
     step();
-    // Or the call above would be a jump, and this function would end there.
+    // Otherwise the call above would be a tail call, and callgrind would see this function end there.
     black_box(());
 }
 
 /// Runs a cluster of nodes that `new` makes from their number and its size. Returns the datagrams of the window.
 pub(super) fn run<N: Node>(size: u32, new: fn(u32, u32) -> N) -> Result<u64, Error> {
     let mut nodes: Vec<N> = (0..size).map(|number| new(number, size)).collect();
-    let mut air = Air::new(size, Network::lan(), 1);
-    (0..size).for_each(|number| air.schedule(0, (number, Input::Start)));
+    let mut net = Net::new(size, Network::lan(), 1);
+    for number in 0..size {
+        net.schedule(0, (number, Input::Start));
+    }
     let mut out = Outputs { bytes: Vec::new(), datagrams: Vec::new(), timers: Vec::new() };
     let mut datagrams = 0;
-    for (time, is_counted) in [(CALM, false), (WINDOW, true)] {
-        let end = air.after(time);
-        while let Some((number, mut input)) = air.next(end) {
-            let (node, now) = (&mut nodes[number as usize], air.now());
+    for (time, is_counted) in [(WARM_UP, false), (WINDOW, true)] {
+        let end = net.after(time);
+        while let Some((number, mut input)) = net.next(end) {
+            let node = &mut nodes[number as usize];
+            let now = net.now();
             match input {
                 Input::Timer(_) if !node.wants(now) => continue,
                 Input::Datagram(..) if is_counted => datagrams += 1,
@@ -103,7 +108,7 @@ pub(super) fn run<N: Node>(size: u32, new: fn(u32, u32) -> N) -> Result<u64, Err
             } else {
                 step();
             }
-            out.carry(number, &mut air);
+            out.carry(number, &mut net);
         }
         if nodes.iter().any(|node| node.peers() + 1 != size as usize) {
             return Err("not all nodes know all".into());

@@ -50,10 +50,10 @@ impl ChitchatCluster {
                 let node = spawn_chitchat(config, Vec::new(), &transport).await?;
                 node.with_chitchat(|chitchat| {
                     let readers = Arc::clone(&readers);
-                    let note = move |event: chitchat::KeyChangeEvent<'_>| {
-                        readers.note(index, event.value);
+                    let record = move |event: chitchat::KeyChangeEvent<'_>| {
+                        readers.record(index, event.value);
                     };
-                    chitchat.subscribe_event(PREFIX, note).forever();
+                    chitchat.subscribe_event(PREFIX, record).forever();
                 })
                 .await;
                 anyhow::Ok(node)

@@ -1,4 +1,4 @@
-//! Our own nodes, each with a watch of all keys.
+//! gossip's nodes, each with a watch of all keys.
 
 use std::sync::Arc;
 
@@ -27,11 +27,12 @@ impl GossipCluster {
                 // The join goes on in the background. The readers show the outcome.
                 drop(node.join([first.local_addr()]));
             }
-            let (mut watch, readers) = (node.keys().watch(PREFIX), Arc::clone(readers));
+            let mut watch = node.keys().watch(PREFIX);
+            let readers = Arc::clone(readers);
             tokio.spawn(async move {
                 while let Some(change) = watch.next().await {
                     if let KeyChange::Set(key) = change {
-                        readers.note(index, &String::from_utf8_lossy(&key.value));
+                        readers.record(index, &String::from_utf8_lossy(&key.value));
                     }
                 }
             });

@@ -69,8 +69,8 @@ pub fn measure(options: Keys) -> Result<(), Error> {
         window: Duration::from_secs(seconds.into()),
     };
     let ours = run(task, GossipCluster::start)?;
-    let interval_of_theirs = Duration::from_millis(interval.into());
-    let theirs = run(task, |readers| ChitchatCluster::start(readers, interval_of_theirs))?;
+    let chitchat_interval = Duration::from_millis(interval.into());
+    let theirs = run(task, |readers| ChitchatCluster::start(readers, chitchat_interval))?;
     if json {
         let object = json!({
             "nodes": nodes, "keys": keys, "updates": updates, "seconds": seconds,
@@ -83,7 +83,8 @@ pub fn measure(options: Keys) -> Result<(), Error> {
     println!("gossip interval of chitchat {interval} ms; windows of {seconds} s, bytes per node");
     let mut table = table::new(&["", "gossip", "chitchat", "ratio"]);
     for Figure(title, decimals, of) in FIGURES {
-        let (ours, theirs) = (of(&ours), of(&theirs));
+        let ours = of(&ours);
+        let theirs = of(&theirs);
         let [one, other] = [ours, theirs].map(|figure| table::number(figure, decimals));
         table.add_row([title.to_owned(), one, other, table::ratio(ours, theirs)]);
     }

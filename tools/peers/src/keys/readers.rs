@@ -13,15 +13,15 @@ const VALUE: usize = 64;
 /// The nodes as readers of keys. Each value has a number. Those of one key differ by the number of all
 /// keys.
 pub(super) struct Readers {
-    keys_of_each: usize,
+    keys_per_node: usize,
     /// For each node, when it first read a value or a later one of its key, by the number of the value.
     read: Vec<Mutex<Vec<Option<Instant>>>>,
 }
 
 impl Readers {
-    pub(super) fn new(nodes: usize, keys_of_each: usize) -> Arc<Self> {
+    pub(super) fn new(nodes: usize, keys_per_node: usize) -> Arc<Self> {
         let read = (0..nodes).map(|_| Mutex::default()).collect();
-        Arc::new(Self { keys_of_each, read })
+        Arc::new(Self { keys_per_node, read })
     }
 
     /// Returns the number of nodes.
@@ -31,7 +31,7 @@ impl Readers {
 
     /// Returns the number of keys in the cluster.
     pub(super) fn keys(&self) -> usize {
-        self.nodes() * self.keys_of_each
+        self.nodes() * self.keys_per_node
     }
 
     /// Returns the node that owns the key of a value.
@@ -49,8 +49,8 @@ impl Readers {
         format!("{number:0VALUE$}")
     }
 
-    /// Notes that a node reads a value now.
-    pub(super) fn note(&self, node: usize, value: &str) {
+    /// Records that a node reads a value now.
+    pub(super) fn record(&self, node: usize, value: &str) {
         let now = Instant::now();
         let Ok(number) = value.parse::<usize>() else { return };
         let mut read = self.of(node);
@@ -83,8 +83,9 @@ impl Readers {
             let read = self.of(node);
             let changes = (self.keys()..).zip(written);
             for (number, &at) in changes.filter(|(number, _)| self.owner(*number) != node) {
-                let read = read.get(number).copied().flatten();
-                staleness.extend(read.map(|read| read.saturating_duration_since(at).as_secs_f64()));
+                if let Some(Some(read_at)) = read.get(number) {
+                    staleness.push(read_at.saturating_duration_since(at).as_secs_f64());
+                }
             }
         }
         staleness.sort_unstable_by(f64::total_cmp);
@@ -106,7 +107,7 @@ mod tests {
         assert_eq!((readers.owner(7), readers.key(7)), (1, "key/1".to_owned()));
         assert_eq!(readers.find_unread(3..4), Some((0, 3)));
         let written = Instant::now();
-        readers.note(0, &Readers::value(7));
+        readers.record(0, &Readers::value(7));
         assert_eq!(readers.find_unread(3..4), None);
         assert_eq!(readers.find_unread(7..8), None);
         assert_eq!(readers.find_unread(1..2), Some((0, 1)));

@@ -1,4 +1,4 @@
-//! One run of one cluster: its keys at rest, then their changes.
+//! One run of one cluster: an idle window, then a window of writes.
 
 use std::sync::Arc;
 use std::thread::sleep;
@@ -9,11 +9,11 @@ use serde::Serialize;
 use super::readers::Readers;
 use crate::Error;
 
-/// Time limit for all nodes to read all keys.
+/// Timeout for all nodes to read all keys.
 const LIMIT: Duration = Duration::from_secs(120);
 
 /// Time before the idle window begins.
-const CALM: Duration = Duration::from_secs(5);
+const WARM_UP: Duration = Duration::from_secs(5);
 
 /// The nodes of one system, which run until it is dropped.
 pub(super) trait KeyCluster {
@@ -65,16 +65,18 @@ pub(super) fn run<C: KeyCluster>(
     wait(&readers, 0..count)?;
     let ready_s = begin.elapsed().as_secs_f64();
 
-    sleep(CALM);
+    sleep(WARM_UP);
     let rate = |before: u64, begin: Instant| {
         let sent = (cluster.bytes() - before) as f64;
         sent / task.nodes as f64 / begin.elapsed().as_secs_f64()
     };
-    let (begin, before) = (Instant::now(), cluster.bytes());
+    let begin = Instant::now();
+    let before = cluster.bytes();
     sleep(task.window);
     let idle_bytes_per_node_s = rate(before, begin);
 
-    let (begin, before) = (Instant::now(), cluster.bytes());
+    let begin = Instant::now();
+    let before = cluster.bytes();
     let changes = task.updates * task.window.as_secs() as u32;
     let mut written = Vec::new();
     for change in 0..changes {

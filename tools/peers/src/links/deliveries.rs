@@ -36,18 +36,21 @@ impl Deliveries {
         }
     }
 
-    pub(super) fn owed(&self) -> usize {
+    pub(super) fn expected(&self) -> usize {
         self.published * SUBSCRIBERS
     }
 
-    /// Returns the deliveries among those owed. A payload can reach a subscriber before `publish` returns.
-    pub(super) fn heard(&self) -> usize {
-        let owed = self.receivers.iter().filter(|&(&number, _)| (number as usize) < self.published);
-        owed.map(|(_, receivers)| receivers.len()).sum()
+    /// Returns the completed deliveries among the expected ones.
+    ///
+    /// A payload can reach a subscriber before `publish` returns, and is not yet expected then.
+    pub(super) fn completed(&self) -> usize {
+        let expected =
+            self.receivers.iter().filter(|&(&number, _)| (number as usize) < self.published);
+        expected.map(|(_, receivers)| receivers.len()).sum()
     }
 
     pub(super) fn is_done(&self) -> bool {
-        self.is_finished && self.heard() == self.owed()
+        self.is_finished && self.completed() == self.expected()
     }
 
     /// Returns the payload bytes per second that every subscriber received.
@@ -78,9 +81,9 @@ mod tests {
     }
 
     #[test]
-    fn goodput_ends_with_last_payload_that_all_have() {
+    fn goodput_ends_at_the_last_complete_payload() {
         let deliveries = deliver(&[(1, &[1, 2, 3, 4]), (8, &[1, 2, 3, 4]), (9, &[1, 2, 3])]);
-        assert_eq!((deliveries.owed(), deliveries.heard()), (12, 11));
+        assert_eq!((deliveries.expected(), deliveries.completed()), (12, 11));
         assert_eq!(deliveries.goodput(PUBLISHING), 32_768.0);
     }
 
@@ -92,7 +95,7 @@ mod tests {
     #[test]
     fn duplicates_and_own_payloads_do_not_count() {
         let deliveries = deliver(&[(1, &[PUBLISHER, 1, 1, 2, 3])]);
-        assert_eq!((deliveries.heard(), deliveries.goodput(PUBLISHING)), (3, 0.0));
+        assert_eq!((deliveries.completed(), deliveries.goodput(PUBLISHING)), (3, 0.0));
     }
 
     #[test]

@@ -87,7 +87,8 @@ fn watch_input() -> oneshot::Receiver<Duration> {
 }
 
 async fn publish(endpoint: &mut impl Endpoint, duration: Duration) -> Result<(), Error> {
-    let (begin, mut payload) = (Instant::now(), vec![7; PAYLOAD]);
+    let begin = Instant::now();
+    let mut payload = vec![7; PAYLOAD];
     for number in (0_u32..).take_while(|_| begin.elapsed() < duration) {
         payload[..4].copy_from_slice(&number.to_le_bytes());
         endpoint.publish(&payload).await?;
@@ -100,8 +101,10 @@ async fn publish(endpoint: &mut impl Endpoint, duration: Duration) -> Result<(),
 async fn receive(endpoint: &mut impl Endpoint) -> Result<(), Error> {
     loop {
         let payload = endpoint.receive().await?;
-        let number = payload.first_chunk().filter(|_| payload.len() == PAYLOAD);
-        let number = number.ok_or("a payload has the wrong length")?;
-        Report::Received(u32::from_le_bytes(*number)).print()?;
+        if payload.len() != PAYLOAD {
+            return Err("a payload has the wrong length".into());
+        }
+        let number = u32::from_le_bytes(payload[..4].try_into()?);
+        Report::Received(number).print()?;
     }
 }

@@ -13,7 +13,7 @@ use super::systems::System;
 use super::{MEMBERS, PUBLISHER};
 use crate::Error;
 
-/// Time limit for all members to start and connect.
+/// Timeout for all members to start and connect.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A member and its report, or `None` if its process has ended.
@@ -83,7 +83,8 @@ impl Processes {
 
     /// Describes how a member's process has ended.
     fn failure(&mut self, member: u8) -> Result<String, Error> {
-        let (child, mut reason) = (&mut self.children[usize::from(member)], String::new());
+        let child = &mut self.children[usize::from(member)];
+        let mut reason = String::new();
         child.stderr.take().ok_or("no pipe")?.read_to_string(&mut reason)?;
         Ok(format!("member {member} ended with {} {}", child.wait()?, reason.trim()))
     }

@@ -13,7 +13,7 @@ use super::uplink::{Counters, Uplink};
 use crate::Error;
 
 /// Time between the last connection and the first payload.
-const CALM: Duration = Duration::from_secs(1);
+const WARM_UP: Duration = Duration::from_secs(1);
 
 /// The parameters of a measurement.
 #[derive(Clone, Copy, Debug)]
@@ -42,7 +42,7 @@ pub(super) struct Run {
 pub(super) fn run(system: System, task: Task) -> Result<Run, Error> {
     let network = Network::new(task.uplink, task.limited)?;
     let mut processes = Processes::start(system, &network)?;
-    thread::sleep(CALM);
+    thread::sleep(WARM_UP);
 
     let begin = Instant::now();
     let deadline = begin + task.publishing + task.drain;
@@ -57,8 +57,8 @@ pub(super) fn run(system: System, task: Task) -> Result<Run, Error> {
     let counters = network.counters()?;
     let goodput = deliveries.goodput(task.publishing);
     Ok(Run {
-        owed: deliveries.owed(),
-        heard: deliveries.heard(),
+        owed: deliveries.expected(),
+        heard: deliveries.completed(),
         goodput,
         goodput_share: goodput / f64::from(task.uplink.bytes_per_second()),
         sent_bytes: counters.iter().map(|uplink| uplink.sent_bytes).sum(),

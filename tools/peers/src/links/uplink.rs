@@ -32,7 +32,8 @@ impl Uplink {
     }
 
     pub(super) fn limit(self, host: &Namespace) -> Result<(), Error> {
-        let (burst, limit) = (self.bytes_in(BURST_MS), self.bytes_in(self.queue_ms));
+        let burst = self.bytes_in(BURST_MS);
+        let limit = self.bytes_in(self.queue_ms);
         let bucket = format!("rate {}mbit burst {burst} limit {limit}", self.mbit);
         // A second bucket of one frame makes tbf split GSO packets, so it queues and drops single frames.
         let peak = format!("peakrate 1gbit mtu {FRAME}");

@@ -7,13 +7,13 @@ use gossip_sim::{Network, Traffic};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
 
-use super::{Air, Nodes};
+use super::{Net, Nodes};
 use crate::foca_node::{self, Foca};
 
 /// Time between two announcements while a node has no peer.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The identity of a node. Its address is its number, as for our simulated nodes.
+/// The identity of a node. Its address is its number, as for gossip's simulated nodes.
 pub(crate) type Id = foca_node::Id<u32>;
 
 /// A cluster of foca nodes, which join through node 0.
@@ -25,13 +25,13 @@ pub(crate) struct FocaNodes<B: BroadcastHandler<Id>> {
 struct Node<B: BroadcastHandler<Id>> {
     foca: Foca<u32, B>,
     /// Whether the node's next announcement is in the timeline.
-    seeks: bool,
+    will_announce: bool,
 }
 
 /// A step, and its node.
 enum Entry {
-    /// The node announces itself, if it knows no other.
-    Seek(u32),
+    /// The node announces itself, if it has no peer.
+    Announce(u32),
     Timer(u32, Timer<Id>),
     Datagram(u32, Vec<u8>),
 }
@@ -47,26 +47,30 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
         let config = foca_node::lan_config(size);
         let mut seeds = SmallRng::seed_from_u64(seed);
         let node = |number| {
-            let (id, rng) = (id(number), SmallRng::from_rng(&mut seeds));
-            let (config, handler) = (config.clone(), handler(number));
+            let id = id(number);
+            let rng = SmallRng::from_rng(&mut seeds);
+            let config = config.clone();
+            let handler = handler(number);
             let foca = Foca::with_custom_broadcast(id, config, rng, PostcardCodec, handler);
-            Node { foca, seeks: false }
+            Node { foca, will_announce: false }
         };
         let nodes: Vec<Node<B>> = (0..size).map(node).collect();
-        let port = Port { air: Air::new(size, network, seed), sender: 0, spare: Vec::new() };
+        let port = Port { net: Net::new(size, network, seed), sender: 0, spare: Vec::new() };
         let mut this = Self { nodes, port };
-        (1..size).for_each(|number| this.seek_later(number, Duration::ZERO));
+        for number in 1..size {
+            this.announce_later(number, Duration::ZERO);
+        }
         this
     }
 
-    /// Returns the microseconds since the origin of time.
+    /// Returns the microseconds since time zero.
     pub(crate) const fn now(&self) -> u64 {
-        self.port.air.now()
+        self.port.net.now()
     }
 
     /// Runs for this time, and calls `watch` after each step.
     pub(crate) fn run_with(&mut self, duration: Duration, mut watch: impl FnMut(&mut Self)) {
-        let end = self.port.air.after(duration);
+        let end = self.port.net.after(duration);
         while self.step(end) {
             watch(self);
         }
@@ -84,26 +88,26 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
 
     /// Runs the next step, unless it is later than `limit`.
     fn step(&mut self, limit: u64) -> bool {
-        let Some(entry) = self.port.air.next(limit) else { return false };
+        let Some(entry) = self.port.net.next(limit) else { return false };
         let (number, announce_after) = match entry {
-            Entry::Seek(number) => (number, ANNOUNCE_INTERVAL),
+            Entry::Announce(number) => (number, ANNOUNCE_INTERVAL),
             Entry::Timer(number, _) | Entry::Datagram(number, _) => (number, Duration::ZERO),
         };
         // A rejected input is like a lost packet.
         let _ = self.handle(number, entry);
         let is_alone = self.nodes[number as usize].foca.num_members() == 0;
         if is_alone && number > 0 {
-            self.seek_later(number, announce_after);
+            self.announce_later(number, announce_after);
         }
         true
     }
 
     fn handle(&mut self, number: u32, entry: Entry) -> Result<(), foca::Error> {
-        let Node { foca, seeks } = &mut self.nodes[number as usize];
+        let Node { foca, will_announce } = &mut self.nodes[number as usize];
         self.port.sender = number;
         match entry {
-            Entry::Seek(_) => {
-                *seeks = false;
+            Entry::Announce(_) => {
+                *will_announce = false;
                 let alone = foca.num_members() == 0;
                 if alone { foca.announce(id(0), &mut self.port) } else { Ok(()) }
             }
@@ -117,10 +121,11 @@ impl<B: BroadcastHandler<Id>> FocaNodes<B> {
     }
 
     /// Lets a node announce itself after this time, unless an announcement is scheduled.
-    fn seek_later(&mut self, number: u32, after: Duration) {
-        let seeks = &mut self.nodes[number as usize].seeks;
-        if !std::mem::replace(seeks, true) {
-            self.port.air.schedule(self.port.air.after(after), Entry::Seek(number));
+    fn announce_later(&mut self, number: u32, after: Duration) {
+        let will_announce = &mut self.nodes[number as usize].will_announce;
+        if !*will_announce {
+            *will_announce = true;
+            self.port.net.schedule(self.port.net.after(after), Entry::Announce(number));
         }
     }
 }
@@ -131,7 +136,7 @@ impl<B: BroadcastHandler<Id>> Nodes for FocaNodes<B> {
     }
 
     fn traffic(&self, number: usize) -> Traffic {
-        self.port.air.traffic(number)
+        self.port.net.traffic(number)
     }
 }
 
@@ -142,7 +147,7 @@ fn id(number: u32) -> Id {
 
 /// The runtime that foca calls while it handles an input.
 pub(crate) struct Port {
-    air: Air<Entry>,
+    net: Net<Entry>,
     /// The calling node.
     sender: u32,
     /// Buffers of datagrams that have been read, for reuse.
@@ -154,7 +159,7 @@ impl Port {
         let mut bytes = self.spare.pop().unwrap_or_default();
         bytes.clear();
         bytes.extend_from_slice(data);
-        self.air.schedule(self.air.now() + delay, Entry::Datagram(to, bytes));
+        self.net.schedule(self.net.now() + delay, Entry::Datagram(to, bytes));
     }
 }
 
@@ -162,7 +167,7 @@ impl Runtime<Id> for Port {
     fn notify(&mut self, _: Notification<'_, Id>) {}
 
     fn send_to(&mut self, to: Id, data: &[u8]) {
-        let Some(passage) = self.air.send(self.sender, to.addr, data.len()) else { return };
+        let Some(passage) = self.net.send(self.sender, to.addr, data.len()) else { return };
         if let Some(delay) = passage.double {
             self.carry(to.addr, data, delay);
         }
@@ -170,6 +175,6 @@ impl Runtime<Id> for Port {
     }
 
     fn submit_after(&mut self, event: Timer<Id>, after: Duration) {
-        self.air.schedule(self.air.after(after), Entry::Timer(self.sender, event));
+        self.net.schedule(self.net.after(after), Entry::Timer(self.sender, event));
     }
 }

@@ -7,7 +7,7 @@ use gossip_sim::{Network, Sim, SimConfig, Traffic};
 use super::Nodes;
 
 /// Returns a simulation with the invariant checks disabled.
-pub(crate) fn set_up(network: Network, seed: u64) -> SimConfig {
+pub(crate) fn sim_config(network: Network, seed: u64) -> SimConfig {
     SimConfig { checks: false, ..SimConfig::new(seed).network(network) }
 }
 

@@ -1,16 +1,16 @@
 //! Runs the nodes of each library in the same simulated network.
 
-mod air;
 mod foca;
 mod gossip;
+mod net;
 
 use std::time::Duration;
 
 use gossip_sim::Traffic;
 
-pub(crate) use self::air::Air;
 pub(crate) use self::foca::{FocaNodes, Id};
-pub(crate) use self::gossip::set_up;
+pub(crate) use self::gossip::sim_config;
+pub(crate) use self::net::Net;
 
 /// The nodes of one system in their network. They begin to join at time zero.
 pub(crate) trait Nodes {
@@ -23,7 +23,9 @@ pub(crate) trait Nodes {
     /// Returns the traffic that the first `size` nodes sent.
     fn total_traffic(&self, size: usize) -> Traffic {
         let mut sum = Traffic::default();
-        (0..size).for_each(|number| sum += self.traffic(number));
+        for number in 0..size {
+            sum += self.traffic(number);
+        }
         sum
     }
 }

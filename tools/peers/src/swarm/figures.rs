@@ -9,7 +9,7 @@ use crate::table::{self, Spread, number};
 /// Titles, each with the figure of one system.
 type Rows = Vec<(&'static str, String)>;
 
-/// Returns the table of our results and those of iroh-gossip.
+/// Returns the table of gossip's and iroh-gossip's results.
 pub(super) fn table([ours, theirs]: &[Run; 2]) -> Table {
     let mut table = table::new(&["", "gossip", "iroh-gossip"]);
     for ((heading, ours), (_, theirs)) in sections(ours).into_iter().zip(sections(theirs)) {

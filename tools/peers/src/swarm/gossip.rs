@@ -1,4 +1,4 @@
-//! Members of our own swarm.
+//! The members of gossip's swarm.
 
 use std::collections::HashSet;
 use std::mem;
@@ -12,7 +12,7 @@ use gossip_sim::{Network, Traffic};
 
 use super::members::{Members, TICK};
 use crate::Error;
-use crate::broadcast::{Heard, Report, number};
+use crate::broadcast::{Received, Report, number};
 use crate::simulated::Nodes;
 
 /// A swarm, and a listener on each member.
@@ -65,7 +65,9 @@ impl Nodes for GossipMembers {
     fn total_traffic(&self, size: usize) -> Traffic {
         let mut sum = Traffic::default();
         let members = self.sim.members().take_while(|(member, _)| *member < size);
-        members.for_each(|(_, swarm)| sum += traffic(swarm));
+        for (_, swarm) in members {
+            sum += traffic(swarm);
+        }
         sum
     }
 }
@@ -83,8 +85,11 @@ impl Members for GossipMembers {
 
     fn crash_all_but(&mut self, survivors: &[u32]) {
         let survivors = set(survivors);
-        let victims = (0..self.copies.len()).filter(|member| !survivors.contains(member));
-        victims.for_each(|member| self.sim.crash(member));
+        for member in 0..self.copies.len() {
+            if !survivors.contains(&member) {
+                self.sim.crash(member);
+            }
+        }
     }
 
     fn split(&mut self, side: &[u32]) {
@@ -96,13 +101,13 @@ impl Members for GossipMembers {
         self.sim.heal();
     }
 
-    fn take_heard(&mut self) -> Heard {
+    fn take_received(&mut self) -> Received {
         let copies = self.sim.members().map(|(member, swarm)| {
             let stats = swarm.stats().broadcast;
             let all = stats.learned + stats.repeated;
             all - mem::replace(&mut self.copies[member], all)
         });
-        Heard { copies: copies.sum(), reports: mem::take(&mut self.reports) }
+        Received { copies: copies.sum(), reports: mem::take(&mut self.reports) }
     }
 
     fn take_last_hop(&mut self) -> u16 {

@@ -11,7 +11,8 @@ static ALLOCATOR: &stats_alloc::StatsAlloc<std::alloc::System> = &INSTRUMENTED_S
 
 /// Returns the mean bytes of some values and all that they own, if allocations are counted.
 pub(super) fn mean<T>(values: Vec<T>) -> Option<f64> {
-    let (count, values) = (values.len(), values.into_boxed_slice());
+    let count = values.len();
+    let values = values.into_boxed_slice();
     let region = Region::new(&INSTRUMENTED_SYSTEM);
     drop(black_box(values));
     cfg!(feature = "heap").then(|| region.change().bytes_deallocated as f64 / count as f64)

@@ -1,9 +1,9 @@
-//! What a measurement asks of either system.
+//! The operations that a measurement needs from either system.
 
 use std::time::Duration;
 
 use crate::Error;
-use crate::broadcast::Heard;
+use crate::broadcast::Received;
 use crate::simulated::Nodes;
 
 /// The resolution of all times.
@@ -17,17 +17,17 @@ pub(super) trait Members: Nodes {
     /// Publishes a payload to all members.
     fn publish(&mut self, member: u32, payload: &[u8]) -> Result<(), Error>;
 
-    /// Ends all members but these, without a word.
+    /// Crashes all other members.
     fn crash_all_but(&mut self, survivors: &[u32]);
 
     /// Cuts these members off from the others.
     fn split(&mut self, side: &[u32]);
 
-    /// Ends the split. The members are not told.
+    /// Heals the partition. The members are not notified.
     fn heal(&mut self);
 
     /// Returns what the members received since the last call.
-    fn take_heard(&mut self) -> Heard;
+    fn take_received(&mut self) -> Received;
 
     /// Returns the most hops that a message took since the last call.
     fn take_last_hop(&mut self) -> u16;

@@ -17,7 +17,7 @@ use serde_json::json;
 use self::gossip::GossipMembers;
 use self::run::{Run, Task, run};
 use crate::Error;
-use crate::broadcast::{IDLE_TIMEOUT, IrohSpeakers, loss};
+use crate::broadcast::{IDLE_TIMEOUT, IrohCluster, loss};
 
 /// Options for `swarm`.
 #[derive(Clone, Copy, Debug, Args)]
@@ -85,13 +85,14 @@ pub fn measure(options: Swarm) -> Result<(), Error> {
 /// Runs both systems, in the order of the table.
 fn both(options: Swarm) -> Result<[Run; 2], Error> {
     let Swarm { nodes, loss, messages, interval, split, idle_timeout, seed, .. } = options;
-    let [split, idle_timeout] = [split, idle_timeout].map(Duration::from_secs);
+    let split = Duration::from_secs(split);
+    let idle_timeout = Duration::from_secs(idle_timeout);
     let interval = Duration::from_millis(interval);
     let task = Task { nodes, messages: messages.into(), interval, split, seed };
     let network = Network::lan().loss(loss);
     Ok([
         run(task, || GossipMembers::new(network, seed))?,
-        run(task, || IrohSpeakers::new(nodes, network, seed, idle_timeout))?,
+        run(task, || IrohCluster::new(nodes, network, seed, idle_timeout))?,
     ])
 }
 
@@ -111,7 +112,7 @@ mod tests {
     };
 
     #[test]
-    fn both_systems_reach_all_and_outlast_a_crash_and_a_short_split() {
+    fn both_systems_deliver_after_a_crash_and_a_short_partition() {
         for run in both(SMALL).unwrap() {
             let mut messages = run.one_publisher.messages.iter().chain(&run.crash_50.minute_later);
             assert!(messages.all(|reach| reach.share == 1.0), "{run:?}");
@@ -125,7 +126,9 @@ mod tests {
         let figures = || {
             let mut runs = both(Swarm { loss: 0.05, split: 60, ..SMALL }).unwrap();
             // The allocator counts for the other tests too.
-            runs.iter_mut().for_each(|run| run.idle.heap_bytes = None);
+            for run in &mut runs {
+                run.idle.heap_bytes = None;
+            }
             runs
         };
         assert_eq!(figures(), figures());

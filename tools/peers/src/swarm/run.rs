@@ -1,4 +1,4 @@
-//! The scenarios, each in a fresh swarm: rest, messages, crashes and a split.
+//! The scenarios, each in a fresh swarm: idling, messages, crashes and a partition.
 
 use std::time::Duration;
 
@@ -19,9 +19,9 @@ const MINUTE: Duration = Duration::from_secs(60);
 const TAIL: Duration = Duration::from_secs(2);
 
 /// Number of survivors that publish after a crash. One alone may happen to be cut off.
-const WITNESSES: usize = 5;
+const CRASH_PUBLISHERS: usize = 5;
 
-/// Number of messages after a split at most, one each second.
+/// Number of messages after a partition at most, one each second.
 const PROBES: usize = 300;
 
 /// The parameters of a measurement.
@@ -31,7 +31,7 @@ pub(super) struct Task {
     /// Number of messages in a series, and the time between two.
     pub(super) messages: usize,
     pub(super) interval: Duration,
-    /// The length of the split.
+    /// The duration of the partition.
     pub(super) split: Duration,
     pub(super) seed: u64,
 }
@@ -48,7 +48,7 @@ pub(super) struct Run {
     pub(super) split: Split,
 }
 
-/// The cost of a member at rest.
+/// The cost of an idle member.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(super) struct Idle {
     pub(super) links: f64,
@@ -61,7 +61,7 @@ pub(super) struct Idle {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub(super) struct Series {
     pub(super) copies: f64,
-    /// Packets beyond those at rest: of any member, and of a publisher in the interval of its message.
+    /// Packets beyond the idle traffic: of any member, and of a publisher in the interval of its message.
     pub(super) packets: f64,
     pub(super) publisher_packets: f64,
     pub(super) last_hop: u16,
@@ -75,12 +75,12 @@ pub(super) struct Crash {
     pub(super) minute_later: Vec<Reach>,
 }
 
-/// Messages after the end of a split.
+/// Messages after a partition has healed.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(super) struct Split {
     /// The largest share of the members that a message reached.
     pub(super) share: f64,
-    /// Seconds from the end of the split until some message had reached 99 %, and all.
+    /// Seconds from the end of the partition until some message had reached 99 %, and all.
     pub(super) p99_s: f64,
     pub(super) all_s: f64,
 }
@@ -88,12 +88,12 @@ pub(super) struct Split {
 /// Runs all scenarios in swarms that `empty` creates.
 pub(super) fn run<M: Members>(task: Task, empty: impl Fn() -> M) -> Result<Run, Error> {
     let form = || Trial::form(empty(), task.nodes);
-    // Publishers, survivors and one side of the split are the first in this order.
+    // Publishers, survivors and one side of the partition are the first in this order.
     let mut order: Vec<u32> = (0..task.nodes).collect();
     order.shuffle(&mut SmallRng::seed_from_u64(task.seed));
     let changing: Vec<u32> = order.iter().copied().cycle().skip(1).take(task.messages).collect();
 
-    let idle = rest(form(), task);
+    let idle = measure_idle(form(), task);
     let mut healthy = form();
     Ok(Run {
         idle,
@@ -106,7 +106,7 @@ pub(super) fn run<M: Members>(task: Task, empty: impl Fn() -> M) -> Result<Run, 
     })
 }
 
-fn rest(mut trial: Trial<impl Members>, task: Task) -> Idle {
+fn measure_idle(mut trial: Trial<impl Members>, task: Task) -> Idle {
     let size = task.nodes as usize;
     let before = trial.members.total_traffic(size);
     trial.wait(MINUTE);
@@ -126,9 +126,12 @@ fn series(
     idle: Idle,
     publishers: &[u32],
 ) -> Result<Series, Error> {
-    let (size, count) = (task.nodes as usize, publishers.len() as f64);
-    let (before, copies) = (trial.members.total_traffic(size), trial.copies);
-    let (mut uploaded, mut end) = (0, 0);
+    let size = task.nodes as usize;
+    let count = publishers.len() as f64;
+    let before = trial.members.total_traffic(size);
+    let copies = trial.copies;
+    let mut uploaded = 0;
+    let mut end = 0;
     for &publisher in publishers {
         let before = trial.members.traffic(publisher as usize);
         end = trial.publish(&[publisher], task.interval)?.end;
@@ -138,11 +141,11 @@ fn series(
     let sent = (trial.members.total_traffic(size) - before).datagrams as f64 / size as f64;
     trial.wait(MINUTE);
 
-    let at_rest = |time: Duration| idle.packets_per_s * time.as_secs_f64();
+    let idle_packets = |time: Duration| idle.packets_per_s * time.as_secs_f64();
     Ok(Series {
         copies: (trial.copies - copies) as f64 / (size - 1) as f64 / count,
-        packets: (sent - at_rest(TAIL)) / count - at_rest(task.interval),
-        publisher_packets: uploaded as f64 / count - at_rest(task.interval),
+        packets: (sent - idle_packets(TAIL)) / count - idle_packets(task.interval),
+        publisher_packets: uploaded as f64 / count - idle_packets(task.interval),
         last_hop: trial.members.take_last_hop(),
         messages: trial.reach(end - publishers.len()..end, size),
     })
@@ -150,11 +153,12 @@ fn series(
 
 fn crash(mut trial: Trial<impl Members>, survivors: &[u32]) -> Result<Crash, Error> {
     // Longer than a flood takes, so that Plumtree's messages do not prune each other's paths.
-    let (witnesses, interval) = (&survivors[..WITNESSES], SECOND / 10);
+    let publishers = &survivors[..CRASH_PUBLISHERS];
+    let interval = SECOND / 10;
     trial.members.crash_all_but(survivors);
-    let at_once = trial.publish(witnesses, interval)?;
-    trial.wait(MINUTE - interval * WITNESSES as u32);
-    let minute_later = trial.publish(witnesses, interval)?;
+    let at_once = trial.publish(publishers, interval)?;
+    trial.wait(MINUTE - interval * CRASH_PUBLISHERS as u32);
+    let minute_later = trial.publish(publishers, interval)?;
     trial.wait(MINUTE);
     let reach = |numbers| trial.reach(numbers, survivors.len());
     Ok(Crash { at_once: reach(at_once), minute_later: reach(minute_later) })

@@ -1,4 +1,4 @@
-//! A swarm of either system under measurement: its time, its messages, and how far they came.
+//! A swarm of either system under measurement: its time, its messages, and their reach.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -14,9 +14,9 @@ use crate::broadcast::{Report, payload};
 const JOINING: Duration = Duration::from_secs(60);
 
 /// Time from the last join to the measurement.
-const SETTLING: Duration = Duration::from_secs(180);
+const CONVERGENCE: Duration = Duration::from_secs(180);
 
-/// How far a message came among the other live members. A time is infinite if it never came.
+/// How many of the other live members a message reached, and when. A time is infinite if it never arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(super) struct Reach {
     /// The share that has it.
@@ -43,24 +43,24 @@ struct Message {
 }
 
 impl<M: Members> Trial<M> {
-    /// Lets `size` members join an empty swarm and settle.
+    /// Lets `size` members join an empty swarm and converge.
     pub(super) fn form(mut members: M, size: u32) -> Self {
         let pause = Duration::from_micros((JOINING / size).as_micros() as u64);
         for _ in 0..size {
             members.join();
             members.run_for(pause);
         }
-        members.run_for(SETTLING);
-        Self { members, copies: 0, now: pause * size + SETTLING, messages: Vec::new() }
+        members.run_for(CONVERGENCE);
+        Self { members, copies: 0, now: pause * size + CONVERGENCE, messages: Vec::new() }
     }
 
     /// Runs for this time and records what arrives.
     pub(super) fn wait(&mut self, duration: Duration) {
         self.members.run_for(duration);
         self.now += duration;
-        let heard = self.members.take_heard();
-        self.copies += heard.copies;
-        for Report { number, at } in heard.reports {
+        let received = self.members.take_received();
+        self.copies += received.copies;
+        for Report { number, at } in received.reports {
             let Message { published, delays } = &mut self.messages[number as usize];
             let ticks = (u128::from(at) - published.as_micros()).div_ceil(TICK.as_micros());
             delays.push(TICK * ticks as u32);
@@ -82,17 +82,17 @@ impl<M: Members> Trial<M> {
         Ok(first..self.messages.len())
     }
 
-    /// Returns how far each of these messages has come in a swarm of `live` members.
+    /// Returns the reach of each of these messages in a swarm of `live` members.
     pub(super) fn reach(&self, numbers: Range<usize>, live: usize) -> Vec<Reach> {
         self.messages[numbers].iter().map(|message| Reach::new(&message.delays, live - 1)).collect()
     }
 }
 
 impl Reach {
-    fn new(delays: &[Duration], owed: usize) -> Self {
+    fn new(delays: &[Duration], expected: usize) -> Self {
         let seconds = |delay: Option<&Duration>| delay.map_or(f64::INFINITY, Duration::as_secs_f64);
-        let until = |percent: usize| seconds(delays.get((owed * percent).div_ceil(100) - 1));
-        let share = delays.len() as f64 / owed as f64;
+        let until = |percent: usize| seconds(delays.get((expected * percent).div_ceil(100) - 1));
+        let share = delays.len() as f64 / expected as f64;
         Self { share, p99_s: until(99), all_s: until(100), last_s: seconds(delays.last()) }
     }
 }
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_without_the_message_count_in_its_times() {
+    fn unreached_members_count_in_percentiles() {
         let delays: Vec<_> = (1..=199).map(Duration::from_secs).collect();
         let reach = Reach { share: 0.995, p99_s: 198.0, all_s: f64::INFINITY, last_s: 199.0 };
         assert_eq!(Reach::new(&delays, 200), reach);

@@ -1,4 +1,4 @@
-//! Our own nodes on tokio, started and used as by any application.
+//! gossip's nodes on tokio, started and used as by any application.
 
 use std::io;
 
@@ -14,7 +14,7 @@ pub(super) struct Cluster {
     nodes: Vec<Gossip>,
 }
 
-/// Starts the nodes, and waits until all know all.
+/// Starts the nodes, and waits until all know each other.
 pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<Cluster, Error> {
     let mut config = Config::lan();
     config.datagram_budget = task.datagram_budget;

@@ -28,12 +28,12 @@ const WINDOW: usize = 128;
 /// Bytes that a node reads from a connection at once.
 const BUFFER: usize = 64 << 10;
 
-/// The way into a node.
+/// The sender of a node's inputs.
 type Inputs = UnboundedSender<InEvent<u32>>;
 
 pub(super) struct Cluster {
     publisher: Inputs,
-    /// The deliveries that may yet be under way, and those of one message.
+    /// Permits for deliveries in flight. Each message takes `deliveries` of them.
     room: Arc<Semaphore>,
     deliveries: u32,
 }
@@ -48,10 +48,12 @@ pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<C
     let room = Arc::new(Semaphore::new(WINDOW * task.subscribers));
     let mut nodes = Vec::new();
     for (number, listener) in (0..).zip(listeners) {
-        let ((inputs, queue), (application, messages)) = (unbounded_channel(), unbounded_channel());
+        let (inputs, queue) = unbounded_channel();
+        let (application, messages) = unbounded_channel();
         let rng = SmallRng::seed_from_u64(number.into());
         let state = State::new(number, PeerData::default(), Config::default(), rng);
-        let (addresses, links) = (Arc::clone(&addresses), HashMap::new());
+        let addresses = Arc::clone(&addresses);
+        let links = HashMap::new();
         let node =
             Node { state, addresses, links, timers: BTreeMap::new(), scheduled: 0, application };
         tokio::spawn(node.run(queue));
@@ -103,7 +105,8 @@ struct Node {
 impl Node {
     /// Handles all inputs that wait, and then writes once to each peer.
     async fn run(mut self, mut queue: UnboundedReceiver<InEvent<u32>>) -> io::Result<()> {
-        let (mut inputs, mut outputs) = (Vec::new(), Vec::new());
+        let mut inputs = Vec::new();
+        let mut outputs = Vec::new();
         loop {
             let receiving = queue.recv_many(&mut inputs, usize::MAX);
             let received = match self.timers.first_key_value() {
@@ -171,7 +174,8 @@ async fn accept(listener: TcpListener, inputs: Inputs) -> io::Result<()> {
 }
 
 async fn read(stream: TcpStream, inputs: Inputs) -> io::Result<()> {
-    let (mut stream, mut frame) = (BufReader::with_capacity(BUFFER, stream), Vec::new());
+    let mut stream = BufReader::with_capacity(BUFFER, stream);
+    let mut frame = Vec::new();
     let from = stream.read_u32().await?;
     loop {
         frame.resize(stream.read_u32().await? as usize, 0);

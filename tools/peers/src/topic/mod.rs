@@ -51,7 +51,7 @@ const SYSTEMS: [System; 3] = [
     System("iroh-gossip", |task| run(task, iroh::start)),
 ];
 
-/// The places of this engine and of the yardstick among the systems.
+/// The indexes of gossip and of the baseline in `SYSTEMS`.
 const OURS: usize = 0;
 const PLAIN: usize = 1;
 
@@ -152,7 +152,7 @@ pub fn measure(options: Topic) -> Result<(), Error> {
     };
     let sizes: Vec<Rounds> = payloads.into_iter().map(measure).collect::<Result<_, _>>()?;
     if json {
-        // At the top stand this engine's figures for the size with which it does worst.
+        // The top-level fields are gossip's figures for its worst payload size.
         let ours = |figure: fn(&Rounds, usize) -> Spread| {
             Spread::new(sizes.iter().map(|size| figure(size, OURS).median).collect())
         };

@@ -37,7 +37,8 @@ pub(super) async fn start(task: Task, subscribers: &mut Subscribers) -> Result<L
 }
 
 async fn subscribe(task: Task, socket: UdpSocket) -> io::Result<()> {
-    let (mut inbox, mut buffer) = (Inbox::new(task), vec![0; task.payload]);
+    let mut inbox = Inbox::new(task);
+    let mut buffer = vec![0; task.payload];
     while !inbox.is_complete() {
         let (len, from) = socket.recv_from(&mut buffer).await?;
         inbox.read(&buffer[..len])?;
@@ -53,8 +54,11 @@ impl Publisher for Loop {
         let window = 2 * self.per_ack;
         while self.subscribers.iter().any(|(_, acknowledged)| self.sent >= acknowledged + window) {
             let (_, from) = self.socket.recv_from(&mut [0]).await?;
-            let sender = self.subscribers.iter_mut().filter(|(address, _)| *address == from);
-            sender.for_each(|(_, acknowledged)| *acknowledged += self.per_ack);
+            for (address, acknowledged) in &mut self.subscribers {
+                if *address == from {
+                    *acknowledged += self.per_ack;
+                }
+            }
         }
         for (address, _) in &self.subscribers {
             self.socket.send_to(payload, address).await?;

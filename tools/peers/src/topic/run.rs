@@ -11,9 +11,9 @@ use crate::Error;
 use crate::runtime::tokio;
 
 /// Time between the start of a system and its first message.
-const CALM: Duration = Duration::from_secs(1);
+const WARM_UP: Duration = Duration::from_secs(1);
 
-/// Time limit of a round.
+/// Timeout of a round.
 const LIMIT: Duration = Duration::from_secs(300);
 
 /// The parameters of a round.
@@ -62,7 +62,7 @@ impl Inbox {
         Self { is_read: vec![false; task.messages as usize], count: 0 }
     }
 
-    /// Notes a message, which begins with its number.
+    /// Records a message, which begins with its number.
     pub(super) fn read(&mut self, payload: &[u8]) -> io::Result<()> {
         let number = payload.first_chunk().map(|number| u32::from_le_bytes(*number));
         match number.and_then(|number| self.is_read.get_mut(number as usize)) {
@@ -90,15 +90,17 @@ pub(super) fn run<P: Publisher>(
     let round = async {
         let mut subscribers = Subscribers::new();
         let publisher = start(task, &mut subscribers).await?;
-        sleep(CALM).await;
+        sleep(WARM_UP).await;
         let sent_before = publisher.datagrams_sent();
-        let (begin, cpu) = (Instant::now(), ProcessTime::now());
-        // It stays until the end, because it may have to repeat some messages.
+        let begin = Instant::now();
+        let cpu = ProcessTime::now();
+        // The publisher stays until the end, because it may have to retransmit.
         let publisher = tokio::spawn(publish(task, publisher)).await??;
         while let Some(outcome) = subscribers.join_next().await {
             outcome??;
         }
-        let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu.elapsed());
+        let seconds = begin.elapsed().as_secs_f64();
+        let cpu = cpu.elapsed();
         let messages = f64::from(task.messages);
         let deliveries = messages * task.subscribers as f64;
         let sent = publisher.datagrams_sent().zip(sent_before);

@@ -1,4 +1,4 @@
-//! Our own `Node` on tokio, with its preset for a local network.
+//! gossip's `Node` on tokio, with its preset for a local network.
 
 use gossip_tokio::{Config, Gossip, Subscription, TopicHandle, TopicUpdate};
 

@@ -1,4 +1,4 @@
-//! Our own `Swarm` on tokio, with the rate limit of a node.
+//! gossip's `Swarm` on tokio, with the rate limit of a node.
 
 use gossip_tokio::swarm::{Config, Event, Events, Update};
 

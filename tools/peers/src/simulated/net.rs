@@ -1,4 +1,4 @@
-//! The simulated network of state machines that are not ours.
+//! The simulated network for the other libraries' state machines.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use gossip_sim::raw::{Links, Passage, Timeline};
 use gossip_sim::{Network, Traffic};
 
 /// The time, the links and the counters of some nodes. An entry of the timeline is a step of a node.
-pub(crate) struct Air<E> {
+pub(crate) struct Net<E> {
     now: u64,
     timeline: Timeline<E>,
     links: Links,
@@ -14,7 +14,7 @@ pub(crate) struct Air<E> {
     sent: Vec<Traffic>,
 }
 
-impl<E> Air<E> {
+impl<E> Net<E> {
     pub(crate) fn new(size: u32, network: Network, seed: u64) -> Self {
         Self {
             now: 0,
@@ -24,7 +24,7 @@ impl<E> Air<E> {
         }
     }
 
-    /// Returns the microseconds since the origin of time.
+    /// Returns the microseconds since time zero.
     pub(crate) const fn now(&self) -> u64 {
         self.now
     }
