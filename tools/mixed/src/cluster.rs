@@ -4,7 +4,7 @@ use std::any::Any;
 use std::time::Duration;
 
 /// The encryption key of the cluster.
-const SECRET: [u8; 32] = [9; 32];
+const ENCRYPTION_KEY: [u8; 32] = [9; 32];
 
 /// A node of any release. Times are in milliseconds, and a node's address is its index.
 pub trait Member: Any {
@@ -32,7 +32,7 @@ pub trait Member: Any {
     fn knows_tags(&self, tags: &[u8]) -> bool;
 
     /// Publishes on the topic to which all nodes subscribe.
-    fn announce(&mut self, now: u64);
+    fn publish_hello(&mut self, now: u64);
 
     /// Returns the number of signatures that were wrong or missing.
     fn refused_signatures(&self) -> u64;
@@ -81,7 +81,7 @@ macro_rules! release {
                 Scope, SealKey, Suite, Topic, TopicEvent,
             };
 
-            use super::{Events, Exchange, Member, SECRET, Streams};
+            use super::{ENCRYPTION_KEY, Events, Exchange, Member, Streams};
 
             pub(super) fn at(millis: u64) -> Instant {
                 Instant::from_micros(1_000 * millis)
@@ -128,7 +128,7 @@ macro_rules! release {
                     self.members().any(|member| member.meta() == tags)
                 }
 
-                fn announce(&mut self, now: u64) {
+                fn publish_hello(&mut self, now: u64) {
                     self.publish(at(now), Topic::new("news"), b"hello", Order::Fifo).unwrap();
                 }
 
@@ -154,7 +154,8 @@ macro_rules! release {
                     }
                     let mut buf = [0; 1_500];
                     let next = || {
-                        self.poll_transmit(at(now), &mut buf).map(|it| (it.to, it.bytes.to_vec()))
+                        self.poll_transmit(at(now), &mut buf)
+                            .map(|sent| (sent.to, sent.bytes.to_vec()))
                     };
                     std::iter::from_fn(next).collect()
                 }
@@ -193,7 +194,7 @@ macro_rules! release {
                 let local = Local::new(NodeId::from_u128(0), Epoch::default(), u32::from(index));
                 let local = local
                     .signed(Identity::new([index; 32]))
-                    .key_ring(SealKey::new(Suite::default(), SECRET));
+                    .key_ring(SealKey::new(Suite::default(), ENCRYPTION_KEY));
                 let config = Config::lan()
                     .with(|config| config.requests.enabled = streams != Streams::Disabled);
                 let mut node = build(local, config);
@@ -240,7 +241,9 @@ impl Cluster {
 
     pub fn with_streams(releases: &[Release], streams: Streams) -> Self {
         let mut cluster = Self { streams, ..Self::default() };
-        releases.iter().for_each(|&release| cluster.add(release));
+        for &release in releases {
+            cluster.add(release);
+        }
         cluster.run_for(10_000);
         assert!(cluster.nodes.iter().all(|node| node.live_peers() == releases.len() - 1));
         cluster
@@ -251,28 +254,34 @@ impl Cluster {
     }
 
     /// Returns a node of the current version, and its time.
-    pub fn present(&mut self, index: usize) -> (&mut present::Node<u32>, present::Instant) {
+    pub fn current(&mut self, index: usize) -> (&mut present::Node<u32>, present::Instant) {
         let node: &mut dyn Any = &mut *self.nodes[index];
         (node.downcast_mut().unwrap(), present::Instant::from_micros(1_000 * self.now))
+    }
+
+    fn is_cut(&self, from: usize, to: usize) -> bool {
+        self.cut_off.contains(&from) || self.cut_off.contains(&to)
     }
 
     pub fn send_requests(&mut self, from: usize) {
         let mut client = self.nodes.remove(from);
         client.send_requests(self.now, &mut |to, frame| {
             let to = to as usize;
-            if self.streams != Streams::Open
-                || [from, to].iter().any(|node| self.cut_off.contains(node))
-            {
+            if self.streams != Streams::Open || self.is_cut(from, to) {
                 return None;
             }
-            self.nodes[to - usize::from(to > from)].serve(self.now, from as u32, frame)
+            // Removing the client has shifted the nodes after it.
+            let server = if to > from { to - 1 } else { to };
+            self.nodes[server].serve(self.now, from as u32, frame)
         });
         self.nodes.insert(from, client);
     }
 
     pub fn run_for(&mut self, millis: u64) {
         for _ in 0..millis {
-            (0..self.nodes.len()).for_each(|node| self.send_requests(node));
+            for node in 0..self.nodes.len() {
+                self.send_requests(node);
+            }
             let mut sent: Vec<_> =
                 self.nodes.iter_mut().map(|node| node.poll(self.now, &mut self.events)).collect();
             if let Some(rate) = self.first_uplink {
@@ -282,7 +291,7 @@ impl Cluster {
             self.now += 1;
             for (from, datagrams) in sent.into_iter().enumerate() {
                 for (to, mut datagram) in datagrams {
-                    if ![from, to as usize].iter().any(|node| self.cut_off.contains(node)) {
+                    if !self.is_cut(from, to as usize) {
                         self.nodes[to as usize].receive(self.now, from as u32, &mut datagram);
                     }
                 }

@@ -39,11 +39,12 @@ macro_rules! release {
                         self.handle_timeout(at(now));
                     }
                     let buf = &mut [0; 1_200];
-                    let next =
-                        || self.poll_transmit(at(now), buf).map(|it| (it.to, it.bytes.to_vec()));
+                    let next = || {
+                        self.poll_transmit(at(now), buf).map(|sent| (sent.to, sent.bytes.to_vec()))
+                    };
                     let datagrams = std::iter::from_fn(next).collect();
                     let events = std::iter::from_fn(|| self.poll_event());
-                    (datagrams, events.filter(|it| matches!(it, Event::Message(_))).count())
+                    (datagrams, events.filter(|event| matches!(event, Event::Message(_))).count())
                 }
             }
 
@@ -73,7 +74,7 @@ struct Net {
     /// The source address of a member towards a destination.
     mappings: HashMap<(usize, u32), u32>,
     ports: u32,
-    heard: usize,
+    received: usize,
     datagrams: usize,
 }
 
@@ -88,8 +89,8 @@ impl Net {
         for _ in 0..millis {
             let mut sent = Vec::new();
             for index in 0..self.members.len() {
-                let (datagrams, heard) = self.members[index].poll(self.now);
-                self.heard += heard;
+                let (datagrams, received) = self.members[index].poll(self.now);
+                self.received += received;
                 sent.extend(
                     datagrams.into_iter().map(|(to, bytes)| (self.source(index, to), to, bytes)),
                 );
@@ -98,8 +99,9 @@ impl Net {
             self.datagrams += sent.len();
             for (from, to, mut bytes) in sent {
                 let index = usize::from(to as u8);
-                if self.addresses[index].or(self.mappings.get(&(index, from)).copied()) == Some(to)
-                {
+                // A symmetric NAT accepts a datagram only on the mapping towards its sender.
+                let mapping = self.mappings.get(&(index, from)).copied();
+                if self.addresses[index].or(mapping) == Some(to) {
                     self.members[index].receive(self.now, from, &mut bytes);
                 }
             }
@@ -107,21 +109,24 @@ impl Net {
     }
 
     fn source(&mut self, index: usize, to: u32) -> u32 {
-        self.addresses[index].unwrap_or_else(|| {
-            *self.mappings.entry((index, to)).or_insert_with(|| {
-                self.ports += 1;
-                self.ports << 8 | index as u32
-            })
+        if let Some(public) = self.addresses[index] {
+            return public;
+        }
+        *self.mappings.entry((index, to)).or_insert_with(|| {
+            self.ports += 1;
+            self.ports << 8 | index as u32
         })
     }
 
     /// Publishes from some members, and asserts that every member receives every message in time.
     #[track_caller]
-    fn all_hear(&mut self, origins: &[usize], millis: u64) {
-        self.heard = 0;
-        origins.iter().for_each(|origin| self.members[*origin].publish(self.now));
+    fn assert_delivery(&mut self, origins: &[usize], millis: u64) {
+        self.received = 0;
+        for &origin in origins {
+            self.members[origin].publish(self.now);
+        }
         self.run_for(millis);
-        assert_eq!(self.heard, origins.len() * self.members.len());
+        assert_eq!(self.received, origins.len() * self.members.len());
     }
 }
 
@@ -135,20 +140,20 @@ fn mixes(old: Release) -> [impl Fn(u8) -> Release + Copy; 3] {
 }
 
 #[test]
-fn first_message_after_an_idle_time_needs_no_repair() {
+fn first_message_after_idling_needs_no_retransmission() {
     for mix in RELEASES.into_iter().flat_map(mixes) {
         let mut net = Net::of(20, mix, |_| true);
         net.run_for(120_000);
-        net.all_hear(&[0, 7], 10);
+        net.assert_delivery(&[0, 7], 10);
     }
 }
 
 #[test]
-fn members_behind_symmetric_nat_take_part_and_come_to_rest() {
+fn members_behind_symmetric_nat_deliver_and_add_no_idle_traffic() {
     for (old, mix) in RELEASES.into_iter().flat_map(|old| mixes(old).map(|mix| (old, mix))) {
         let mut net = Net::of(20, mix, |index| index < 6);
         net.run_for(60_000);
-        net.all_hear(&[0, 1, 6, 7], 10_000);
+        net.assert_delivery(&[0, 1, 6, 7], 10_000);
 
         let mut before = Net::of(20, |_| old, |index| index < 6);
         let [mixed, before] = [&mut net, &mut before].map(|net| {
@@ -167,8 +172,8 @@ fn member_of_either_release_changes_its_address() {
         let mut net = Net::of(10, mix, |_| true);
         net.run_for(60_000);
         net.addresses[mover] = Some(1 << 8 | mover as u32);
-        net.all_hear(&[0], 28_000);
+        net.assert_delivery(&[0], 28_000);
         net.run_for(20_000);
-        net.all_hear(&[0, mover], 100);
+        net.assert_delivery(&[0, mover], 100);
     }
 }
