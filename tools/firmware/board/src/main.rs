@@ -10,9 +10,9 @@ use core::mem::size_of;
 use cortex_m as _; // the critical section
 use cortex_m_rt::entry;
 #[cfg(feature = "foca")]
-use foca_radio::{FRAME, MEMBERS, Station, life};
+use foca_radio::{FRAME, MEMBERS, Station, run_scenario};
 #[cfg(not(feature = "foca"))]
-use radio::{FRAME, MEMBERS, life};
+use radio::{FRAME, MEMBERS, run_scenario};
 use semihosting::{println, process};
 
 #[cfg(not(feature = "foca"))]
@@ -22,7 +22,7 @@ type Station = gossip_core::Node<u16>;
 fn main() -> ! {
     memory::init();
     for stations in [2, MEMBERS] {
-        life(stations, memory::charge, |millis, what| println!("{millis:>6} ms  {what}"));
+        run_scenario(stations, memory::charge, |millis, what| println!("{millis:>6} ms  {what}"));
     }
 
     let [code, constants, statics] = memory::sections();
@@ -30,7 +30,8 @@ fn main() -> ! {
     println!("flash: {flash} bytes, of which .text {code}");
 
     let node = size_of::<Station>();
-    let (heap, stack) = (memory::max_heap_of_station(), memory::max_stack_depth());
+    let heap = memory::max_heap_of_station();
+    let stack = memory::max_stack_depth();
     let ram = node + heap + FRAME + stack + statics;
     println!(
         "RAM: {ram} bytes: node {node}, heap {heap}, frame {FRAME}, stack {stack}, statics {statics}"

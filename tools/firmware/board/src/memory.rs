@@ -28,13 +28,13 @@ static METER: Meter = Meter {
 /// Accounts: the program itself, then the stations.
 const OWNERS: usize = 1 + MEMBERS as usize;
 
-/// The heap's account, in bytes.
+/// One owner's heap use, in bytes.
 struct Account {
     used: AtomicUsize,
     peak: AtomicUsize,
 }
 
-/// The heap, and the present account. There is one thread and no interrupt, so a read value is
+/// The accounts, and the one that is being charged. There is one thread and no interrupt, so a read value is
 /// still valid when it is written back.
 struct Meter {
     accounts: [Account; OWNERS],
@@ -54,7 +54,7 @@ unsafe impl GlobalAlloc for Meter {
         let now = used.load(Relaxed).wrapping_add(layout.size().next_multiple_of(GRAIN));
         used.store(now, Relaxed);
         peak.store(peak.load(Relaxed).max(now), Relaxed);
-        // SAFETY: the caller makes the promise that the heap requires.
+        // SAFETY: the caller upholds the heap's contract.
         unsafe { HEAP.alloc(layout) }
     }
 
@@ -62,7 +62,7 @@ unsafe impl GlobalAlloc for Meter {
         let Account { used, .. } = self.account();
         let bytes = layout.size().next_multiple_of(GRAIN);
         used.store(used.load(Relaxed).wrapping_sub(bytes), Relaxed);
-        // SAFETY: the caller makes the promise that the heap requires.
+        // SAFETY: the caller upholds the heap's contract.
         unsafe { HEAP.dealloc(pointer, layout) }
     }
 }
@@ -114,7 +114,8 @@ pub(crate) fn sections() -> [usize; 3] {
 
 /// Returns the largest depth of the stack, in bytes.
 pub(crate) fn max_stack_depth() -> usize {
-    let (mut word, start) = (&raw const _stack_end, &raw const _stack_start);
+    let mut word = &raw const _stack_end;
+    let start = &raw const _stack_start;
     // SAFETY: all memory between the two belongs to the stack, and the start-up code filled it.
     while word < start && unsafe { word.read_volatile() } == UNUSED {
         word = word.wrapping_add(1);

@@ -55,7 +55,7 @@ impl Bus {
     pub fn send(&mut self, now: u64, frame: Frame) {
         if self.current.is_none() {
             self.transmit(now, frame);
-        } else if self.queued.iter().filter(|it| it.from == frame.from).count() < QUEUE {
+        } else if self.queued.iter().filter(|queued| queued.from == frame.from).count() < QUEUE {
             self.queued.push(frame);
         }
     }
@@ -73,7 +73,8 @@ impl Bus {
             let next = self.queued.remove(index);
             self.transmit(now, next);
         }
-        (!self.rng.next_u32().is_multiple_of(LOSS)).then_some(frame)
+        let is_lost = self.rng.next_u32().is_multiple_of(LOSS);
+        if is_lost { None } else { Some(frame) }
     }
 
     /// Returns for how long frames have occupied the bus.

@@ -19,28 +19,32 @@ pub use station::{FRAME, MEMBERS, Station};
 /// A callback that learns which code runs next: that of a station, or the program's own.
 pub type Switch = fn(Option<u16>);
 
-/// Runs the scenario with 2 to [`MEMBERS`] stations, and calls `say` with each stage and its time in milliseconds.
+/// Runs the scenario with 2 to [`MEMBERS`] stations, and calls `report` with each stage and its time in milliseconds.
 ///
 /// The stations form a cluster. The last station is then isolated until it is marked as dead, and rejoins.
 ///
 /// # Panics
 ///
 /// Panics if a stage fails.
-pub fn life(stations: u16, switch: Switch, mut say: impl FnMut(u64, fmt::Arguments<'_>)) {
+pub fn run_scenario(
+    stations: u16,
+    switch: Switch,
+    mut report: impl FnMut(u64, fmt::Arguments<'_>),
+) {
     let mut cluster = Cluster::new(stations, switch);
     let millis = |cluster: &Cluster| cluster.link.now / 1_000;
 
     cluster.run_until(Cluster::has_converged);
-    say(millis(&cluster), format_args!("{stations} stations have met"));
+    report(millis(&cluster), format_args!("{stations} stations have met"));
 
     let last = stations - 1;
     cluster.link.isolated = Some(last);
     cluster.run_until(Cluster::is_last_dead);
-    say(millis(&cluster), format_args!("station {last} is lost"));
+    report(millis(&cluster), format_args!("station {last} is lost"));
 
     cluster.link.isolated = None;
     cluster.run_until(Cluster::has_converged);
-    say(millis(&cluster), format_args!("station {last} is found"));
+    report(millis(&cluster), format_args!("station {last} is found"));
 
-    say(millis(&cluster), format_args!("trace {:016x}", cluster.link.trace()));
+    report(millis(&cluster), format_args!("trace {:016x}", cluster.link.trace()));
 }

@@ -42,9 +42,8 @@ impl Link {
 
     pub(crate) fn receive(&mut self) -> Option<Frame> {
         let frame = self.bus.receive(self.now)?;
-        self.isolated
-            .is_none_or(|isolated| isolated != frame.from && isolated != frame.to)
-            .then_some(frame)
+        let is_cut = self.isolated == Some(frame.from) || self.isolated == Some(frame.to);
+        if is_cut { None } else { Some(frame) }
     }
 
     pub(crate) fn next_arrival(&self) -> Option<u64> {

@@ -72,7 +72,7 @@ impl Cluster {
         self.now = timeouts.chain(arrival).fold(limit, Instant::min).max(self.now);
     }
 
-    /// Returns whether all stations list each other, and have nothing left to repair.
+    /// Returns whether all stations list each other, and anti-entropy has nothing left to do.
     pub fn has_converged(&self) -> bool {
         let fingerprint = self.nodes[0].fingerprint();
         self.nodes.iter().all(|node| {

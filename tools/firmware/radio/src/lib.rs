@@ -9,9 +9,9 @@
 extern crate alloc;
 
 mod cluster;
-mod life;
+mod scenario;
 mod station;
 
 pub use cluster::{Cluster, Switch};
-pub use life::{Outcome, life};
+pub use scenario::{Outcome, run_scenario};
 pub use station::{FRAME, MEMBERS, id};

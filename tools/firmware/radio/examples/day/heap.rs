@@ -21,7 +21,7 @@ unsafe impl GlobalAlloc for Meter {
         if let Some(used) = USED.get(RUNNING.load(Relaxed)) {
             PEAK.fetch_max(used.fetch_add(layout.size(), Relaxed) + layout.size(), Relaxed);
         }
-        // SAFETY: the caller makes the promise that the system allocator requires.
+        // SAFETY: the caller upholds the system allocator's contract.
         unsafe { System.alloc(layout) }
     }
 
@@ -29,7 +29,7 @@ unsafe impl GlobalAlloc for Meter {
         if let Some(used) = USED.get(RUNNING.load(Relaxed)) {
             used.fetch_sub(layout.size(), Relaxed);
         }
-        // SAFETY: the caller makes the promise that the system allocator requires.
+        // SAFETY: the caller upholds the system allocator's contract.
         unsafe { System.dealloc(pointer, layout) }
     }
 }

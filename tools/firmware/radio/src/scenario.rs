@@ -25,7 +25,7 @@ pub struct Outcome {
     pub trace: u64,
 }
 
-/// Runs the scenario with 2 to [`MEMBERS`](crate::MEMBERS) stations, and calls `say` with each stage and its time in
+/// Runs the scenario with 2 to [`MEMBERS`](crate::MEMBERS) stations, and calls `report` with each stage and its time in
 /// milliseconds.
 ///
 /// The stations form a cluster and, if they have keys, publish their readings. The last station is then isolated until
@@ -34,16 +34,16 @@ pub struct Outcome {
 /// # Panics
 ///
 /// Panics if a stage fails.
-pub fn life(
+pub fn run_scenario(
     stations: u16,
     switch: Switch,
-    mut say: impl FnMut(u64, fmt::Arguments<'_>),
+    mut report: impl FnMut(u64, fmt::Arguments<'_>),
 ) -> Outcome {
     let mut cluster = Cluster::new(stations, 1, switch);
     let millis = |cluster: &Cluster| cluster.now.as_micros() / 1_000;
 
     run_until(&mut cluster, Cluster::has_converged);
-    say(millis(&cluster), format_args!("{stations} stations have met"));
+    report(millis(&cluster), format_args!("{stations} stations have met"));
 
     if cfg!(feature = "keys") {
         for station in 0..stations {
@@ -54,17 +54,17 @@ pub fn life(
         }
         let changes = run_until(&mut cluster, all_know_readings);
         assert!(changes >= stations * (stations - 1), "the stations watch their events");
-        say(millis(&cluster), format_args!("{stations} stations know all readings"));
+        report(millis(&cluster), format_args!("{stations} stations know all readings"));
     }
 
     let last = stations - 1;
     cluster.isolated = Some(last);
     run_until(&mut cluster, is_last_dead);
-    say(millis(&cluster), format_args!("station {last} is lost"));
+    report(millis(&cluster), format_args!("station {last} is lost"));
 
     cluster.isolated = None;
     run_until(&mut cluster, Cluster::has_converged);
-    say(millis(&cluster), format_args!("station {last} is found"));
+    report(millis(&cluster), format_args!("station {last} is found"));
 
     assert!(
         !cfg!(feature = "keys") || all_know_readings(&cluster),
@@ -75,7 +75,7 @@ pub fn life(
         cluster.trace.write(&owner.address().to_le_bytes());
     }
     let trace = cluster.trace.finish();
-    say(millis(&cluster), format_args!("trace {trace:016x}"));
+    report(millis(&cluster), format_args!("trace {trace:016x}"));
     Outcome { members: cluster.nodes[0].members().count() as u32, trace }
 }
 
@@ -103,7 +103,8 @@ fn all_know_readings(cluster: &Cluster) -> bool {
 
 fn is_last_dead(cluster: &Cluster) -> bool {
     let last = cluster.nodes.len() - 1;
-    let lists_it =
-        |node: &Node<u16>| node.member(&id(last as u16)).is_some_and(|it| it.status().is_live());
-    !cluster.nodes[..last].iter().any(lists_it)
+    let lists_last = |node: &Node<u16>| {
+        node.member(&id(last as u16)).is_some_and(|member| member.status().is_live())
+    };
+    !cluster.nodes[..last].iter().any(lists_last)
 }
