@@ -29,7 +29,7 @@ jobs:
         steps:
           - names circles scripts formatting_and_lints documentation
           - bare_metal firmware
-          - tests page
+          - tests page walkthroughs
           - msrv
           - minimal_versions
           - other_lints
@@ -56,9 +56,9 @@ jobs:
       # The tests create network namespaces with firewall rules, and the firmware runs in an emulator.
       # `.ci/run` installs packages only as root, and skips the checks that lack one.
       - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-        if: matrix.steps == 'tests page'
+        if: matrix.steps == 'tests page walkthroughs'
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends iproute2 nftables
-        if: matrix.steps == 'tests page'
+        if: matrix.steps == 'tests page walkthroughs'
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends qemu-system-arm
         if: matrix.steps == 'bare_metal firmware'
       - run: .ci/run ${{ matrix.steps }}
