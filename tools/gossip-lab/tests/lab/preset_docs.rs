@@ -6,7 +6,7 @@ use gossip_lab::scenario::crash::Crash;
 use gossip_lab::scenario::{Conditions, Preset, Scenario, in_parallel};
 use gossip_sim::Latency;
 
-const SOURCE: &str = include_str!("../../../gossip-core/src/config.rs");
+const SOURCE: &str = include_str!("../../../../gossip-core/src/config.rs");
 
 /// Number of crashes per figure.
 const TRIALS: u64 = 100;

@@ -3,9 +3,7 @@
 use gossip_lab::scenario::delivery::{Case, Delivery};
 use gossip_lab::scenario::{Conditions, Outcome, Scenario, broadcast::Broadcast, stream::Stream};
 
-fn figure(outcome: &Outcome, name: &str) -> f64 {
-    outcome.figures[name].as_f64().unwrap()
-}
+use crate::figure;
 
 /// Asserts that figures do not exceed their limits, and that some are above zero, because a cluster that delivers
 /// nothing would meet all limits.

@@ -1,12 +1,8 @@
 //! Writes, replication and removal of keys in small clusters.
 
-use gossip_lab::scenario::{
-    Conditions, Outcome, Scenario, state::State, store::Store, zombie::Zombie,
-};
+use gossip_lab::scenario::{Conditions, Scenario, state::State, store::Store, zombie::Zombie};
 
-fn figure(outcome: &Outcome, name: &str) -> f64 {
-    outcome.figures[name].as_f64().unwrap()
-}
+use crate::figure;
 
 #[test]
 fn writes_have_low_staleness_and_traffic() {

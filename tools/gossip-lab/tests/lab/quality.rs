@@ -66,7 +66,7 @@ fn table(cases: impl Iterator<Item = (String, Scenario)>) -> String {
 }
 
 fn compare(name: &str, found: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/snapshots").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab/snapshots").join(name);
     if std::env::var(WRITE).is_ok_and(|chosen| chosen == name) {
         std::fs::write(&path, found).unwrap();
         return;
@@ -78,6 +78,6 @@ fn compare(name: &str, found: &str) {
         expected == found,
         "the figures of {name} have changed:\n{lines}\
          If this is intended, rewrite this snapshot and review the diff:\n\
-         {WRITE}={name} cargo test -p gossip-lab --test quality\n"
+         {WRITE}={name} cargo test -p gossip-lab quality\n"
     );
 }
