@@ -8,7 +8,7 @@ mod guarantees;
 mod key_transfer;
 mod keys;
 mod keys_hostile;
-mod life;
+mod lifecycle;
 mod lying_relays;
 mod members_hostile;
 mod newer_minor_version;

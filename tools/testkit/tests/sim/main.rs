@@ -1,5 +1,5 @@
-//! Clusters in virtual time, with one file per subject. They share one test binary, because each further binary takes
-//! seconds to build.
+//! Clusters in the simulator, with one file per subject. They share one test binary, because each further binary takes
+//! seconds to build. In gossip-sim they would be optimised, which triples their build time and saves no run time.
 
 mod access;
 mod always;
