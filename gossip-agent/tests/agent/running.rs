@@ -34,7 +34,9 @@ fn poll<T>(timeout: Duration, mut check: impl FnMut() -> Option<T>) -> Option<T>
         if value.is_some() || begun.elapsed() >= timeout {
             return value;
         }
-        std::thread::sleep(Duration::from_millis(10));
+        // Many checks start a process, so a long wait polls less often.
+        let interval = begun.elapsed() / 10;
+        std::thread::sleep(interval.clamp(Duration::from_millis(10), Duration::from_millis(200)));
     }
 }
 
