@@ -13,8 +13,8 @@ const MAX_ACKS: usize = 32;
 pub(crate) struct RecentAcks<P>(VecDeque<(P, PacketId, Instant)>);
 
 impl<P: Copy + Eq> RecentAcks<P> {
-    /// Number of earlier acks that each ack repeats. A packet is retransmitted needlessly only if all of its acks are
-    /// lost.
+    /// Number of earlier acks that each ack repeats. A later ack can then make up for a lost one, which saves a
+    /// retransmission.
     pub(crate) const REPEATED: usize = 2;
 
     pub(crate) const fn new() -> Self {

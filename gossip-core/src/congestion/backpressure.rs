@@ -209,6 +209,7 @@ impl<P, T: Copy> Sender<P, T> {
         if was_queued {
             return;
         }
+        // No queue applies backpressure now, so a rate limit replaces it.
         let rate = self.uplink.rate().map_or(OUTAGE_RATE, |rate| rate / 2);
         self.own.outage_pacer.spend(now, packet.bytes(), rate);
         let ready_at = Some(self.own.outage_pacer.ready_at(OUTAGE_BURST)).filter(|at| *at > now);

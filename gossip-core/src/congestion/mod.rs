@@ -235,7 +235,7 @@ pub(crate) enum Loss {
     Dropped,
     /// The peer has acknowledged nothing since it was sent.
     Timeout,
-    /// It was still queued when its peer fell silent or was removed, or when it expired.
+    /// It was still queued when its peer fell silent, became unreachable or was removed.
     Unsent,
 }
 

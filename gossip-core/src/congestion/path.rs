@@ -8,8 +8,8 @@
 //! | --- | --- | --- |
 //! | 1 | | Two fragments may be in flight. |
 //! | 2 | [silent](Path::is_silent) | One fragment may be in flight, and delegated packets move to other relays. |
-//! | 5 | [may be unreachable](Path::may_be_unreachable) | Other members' interactive packets no longer queue. |
-//! | 5, over 1 s | [unreachable](Path::is_unreachable) | The queue is dropped, and no packets queue. |
+//! | 5 | [may be unreachable](Path::may_be_unreachable) | Other members' interactive packets need an empty path. |
+//! | 5, over 1 s | [unreachable](Path::is_unreachable) | The queue is emptied, and all packets need an empty path. |
 
 use core::time::Duration;
 

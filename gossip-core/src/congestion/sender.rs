@@ -23,8 +23,9 @@ use crate::util::deadline::Deadlines;
 use crate::util::hash::HashKey;
 use crate::{BroadcastConfig, Instant, time};
 
-/// The sender has room for one packet per this many bytes of `broadcast.window_bytes`. With more, it refuses packets
-/// sooner, and their receivers must request them. With fewer, its queues take more memory.
+/// The sender has room for one packet per this many bytes of `broadcast.window_bytes`, within bounds of 4 and 32 times
+/// `queues.max_pending`. With more, it refuses packets sooner, and their receivers must request them. With fewer, its
+/// queues take more memory.
 const BYTES_PER_PACKET: usize = 256;
 
 /// A sender frees its idle paths early if it has more than one for this many packets of its capacity. That saves memory
@@ -60,8 +61,8 @@ pub(crate) struct Sender<P, T> {
     pub(super) backlog_updated_at: Instant,
     /// Until when publishing pauses, because most peers report an overload or no peer takes packets.
     pub(super) overloaded_until: Option<Instant>,
-    /// The last peer that acknowledged a packet after its timeout. Its next late ack is ignored, because one slow peer
-    /// must not raise the timeouts of all paths.
+    /// The last peer that acknowledged a packet after its timeout. Its further late acks are ignored until another peer
+    /// sends one, because one slow peer must not raise the timeouts of all paths.
     pub(super) late_peer: Option<P>,
     swept_at: Instant,
 }

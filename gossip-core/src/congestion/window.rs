@@ -167,10 +167,12 @@ impl CongestionWindow {
         let used = max_in_flight.clamp(self.size / 2, self.size);
         let queued =
             used * self.queueing_delay.saturating_sub(DELAY_NOISE).min(self.rtt) / self.rtt;
+        // A shallow queue overflows before it reaches the target delay, so loss lowers the target.
         let delay = if self.loss_rate > SOME_LOSS { target / 4 } else { target };
         let allowed =
             (used * delay / self.rtt).min(MAX_QUEUED) + MINIMUM_WINDOW * self.datagram_size;
         let is_lossy = self.loss_rate > HEAVY_LOSS;
+        // Multiplicative decrease, by the same factor as in CUBIC.
         let size_after_loss = used * 7 / 10;
         let size = match queued.checked_sub(allowed) {
             // This applies even to a window that is not full: an uplink also overflows while packets wait only for the
@@ -181,6 +183,7 @@ impl CongestionWindow {
             _ if is_lossy => size_after_loss,
             // Additive increase, like the loss-based flow that fills the queue.
             Some(_) if is_competing => self.size + self.datagram_size,
+            // Otherwise, close half of the difference between the queued bytes and the allowed ones.
             Some(excess) => used - excess / 2,
             None => self.size + (allowed - queued) / 2,
         };

@@ -1,6 +1,6 @@
 //! A voter's decisions: which leases it has granted, to whom, and who is next.
 //!
-//! An item of a request passes these checks in turn. A renewal skips the first and the last.
+//! An item that asks for a lease passes these checks in turn. A renewal skips the first and the last.
 //!
 //! | Check | Decision if it fails | Needed for |
 //! | --- | --- | --- |

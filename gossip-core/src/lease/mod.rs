@@ -123,7 +123,7 @@ use voter::Voter;
 use crate::util::log::Prefix;
 use crate::{Address, Event, Instant, MemberEvent, Node, NodeId, QueryEvent, Topic};
 
-/// The maximum number of voters. Each one costs a query and a reply per request.
+/// The maximum number of voters. Every request goes to all of them.
 const MAX_SEATS: usize = 15;
 
 /// The lease state machine of one node.

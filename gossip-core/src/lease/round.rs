@@ -2,8 +2,8 @@
 //!
 //! A request covers several leases, and each has a [`Tally`]. The tally succeeds once a quorum has granted. It also
 //! notes a [`Condition`] for each voter that has decided, from which a failed attempt derives its [`Retry`] and its
-//! ticket. Each is the least value that satisfies some quorum, so a minority can neither delay the retry nor raise the
-//! term.
+//! ticket. Each is the least value that satisfies some quorum, so a minority delays the retry or raises the term only
+//! if the other voters that have decided are no quorum.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -1,8 +1,9 @@
 //! Timing: the timeouts and delays of leases, all derived from the lease duration `T`.
 //!
-//! Safety rests on three times that are not tunable: a grant lasts `T`, a voter abstains for `T`, and a
-//! [tenure](super::Tenure) lasts 0.9 `T`. The times here affect only how reliably a holder keeps its lease, and how
-//! soon the next one follows.
+//! Mutual exclusion rests on three times that are not tunable: a grant lasts `T`, a voter abstains for `T`, and a
+//! [tenure](super::Tenure) lasts 0.9 `T`. No time here can make two holders overlap. Most affect only how reliably a
+//! holder keeps its lease, and how soon the next one follows, but [`Timing::clock_tolerance`] and
+//! [`Timing::future_term_delay`] also keep the terms increasing across voter restarts.
 //!
 //! # From a renewal to the next holder
 //!
@@ -74,8 +75,8 @@ impl Timing {
 
     /// Returns the bound on the random delay of a retry.
     ///
-    /// Requests that are less than an RTT apart can split the vote, so a lower bound repeats splits. A higher one
-    /// delays a failover, and must stay well below the [grace period](Self::waiter_grace).
+    /// Requests that are less than an RTT apart can split the vote, so less jitter repeats splits. More delays a
+    /// failover, and the bound must stay well below the [grace period](Self::waiter_grace).
     pub(super) fn max_jitter(self, rtt: Duration) -> Duration {
         (2 * rtt).clamp(self.duration / 16, self.duration / 4)
     }

@@ -6,9 +6,9 @@
 //! | Attempting | `None` | `None` | [`Wanted::hold`], [`Wanted::on_refused`] or [`Wanted::on_no_quorum`] |
 //! | Holding | `Some` | The next renewal | [`Wanted::lose`], which returns to waiting |
 //!
-//! A refused candidate waits until the refusals show that a quorum may grant, plus a jitter. An offer ends the wait
-//! early, and so does the removal of the holder's key. The retries without an offer let the voters skip a waiter that
-//! has crashed.
+//! A refused candidate waits until the refusals show that a quorum may grant, plus a jitter. The removal of the
+//! holder's key ends the wait early, and so does an offer if the candidate has a ticket. The retries without an offer
+//! let the voters skip a waiter that has crashed.
 
 use alloc::boxed::Box;
 use alloc::string::ToString;

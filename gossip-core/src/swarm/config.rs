@@ -157,9 +157,9 @@ impl Config {
 
     /// Returns the effective rate limit for publishing, in bytes per second.
     pub(super) fn publish_rate(&self) -> u32 {
-        // The retransmit buffer then lasts for at least four seconds.
+        // One publisher then takes at least four seconds to fill a retransmit buffer.
         let repairable = self.broadcast.window_bytes as u64 / 4;
-        // Receivers have the same configuration, and would turn anything faster into gaps.
+        // Receivers with the same configuration would drop anything faster.
         let accepted = self.origin_rate().min(self.peer_rate());
         u64::from(self.bytes_per_second).min(repairable).min(accepted) as u32
     }

@@ -208,7 +208,8 @@ impl<A: Address> Swarm<A> {
         let name = author::name(author.to_ref());
         let format = Format::new(wire::HEADS, wire::ASK, config.datagram_budget);
         let swarm = HashKey::of_swarm(&local.name, proofs.is_some());
-        // Swarms that share a seed and an encryption key, and a restart with the same seed, must not repeat nonces.
+        // Swarms that share their entropy and an encryption key, and a restart with the same entropy, must not repeat
+        // nonces.
         let process =
             [&swarm.to_bytes()[..], &author.id.0, &now.as_micros().to_le_bytes()].concat();
         Ok(Self {

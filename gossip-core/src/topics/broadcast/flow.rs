@@ -2,7 +2,8 @@
 //!
 //! Fragments need *credit*: the bytes of unconfirmed fragments must stay within this node's share of a receiver's
 //! window. Receivers do not advertise a window, so the node assumes that theirs equals its own, and divides half of it
-//! among the origins that it sees sending fragments. Each [stability check](super::stability) returns credit.
+//! among the origins that it sees sending fragments. Each [stability check](super::stability) returns credit. The
+//! payload whose turn it is may exceed the share, or none might complete.
 //!
 //! Fragments are also limited by congestion control, but one leaves at least every eighth of `broadcast.window`,
 //! because members drop a payload that has stopped growing. They are limited to `repair.bytes_per_second` if that is

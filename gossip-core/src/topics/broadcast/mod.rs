@@ -30,8 +30,8 @@
 //!
 //! [`Broadcast::publish`] never waits. It returns `Busy` if the [send buffer](crate::journal::publisher) refuses the
 //! message, or if the [retransmit buffer](retention) could not hold it. [`Broadcast::report_ready`] emits `Ready` once
-//! the send buffer is empty and all limits have room. A driver makes its own `publish` wait by queueing the message and
-//! retrying.
+//! the send buffer is empty and both congestion control and the retransmit buffer have room. A driver makes its own
+//! `publish` wait by queueing the message and retrying.
 //!
 //! [`Broadcast::room`] decides what may leave the send buffer. Two feedback loops limit it:
 //!
@@ -53,8 +53,8 @@
 //! - If it is **a subscribing application**, the publisher never notices, because nodes acknowledge and confirm on
 //!   arrival. The application is told of the loss if its queue overflows.
 //!
-//! Swarms share the send buffer and congestion control, but have a rate limit instead of stability checks. They never
-//! wait for a slow member.
+//! Swarms share the send buffer and congestion control, but have a rate limit instead of stability checks. So they may
+//! wait for slow peers, but never for a slow member further away.
 
 mod copy_acks;
 mod delegate;
