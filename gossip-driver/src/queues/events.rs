@@ -41,8 +41,11 @@ impl Display for Update {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Snapshot(members) => {
-                let lines = Vec::from_iter(members.iter().map(Member::to_string));
-                f.write_str(&lines.join("\n"))
+                for (index, member) in members.iter().enumerate() {
+                    let separator = if index == 0 { "" } else { "\n" };
+                    write!(f, "{separator}{member}")?;
+                }
+                Ok(())
             }
             Self::Event(event) => Display::fmt(event, f),
             &Self::Lagged { lost } => Display::fmt(&Event::Lagged { lost }, f),
