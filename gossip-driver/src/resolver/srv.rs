@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn error_distinguishes_a_missing_service_from_a_missing_server() {
+    fn missing_service_is_not_found() {
         let missing = learned(vec![server(Rcode::NXDOMAIN, &[])]).unwrap_err();
         assert_eq!(missing.kind(), io::ErrorKind::NotFound);
     }

@@ -92,7 +92,7 @@ fn buffer_accepts_a_burst_but_no_standing_queue() {
 }
 
 #[test]
-fn topics_share_a_turn_by_bytes_without_starvation() {
+fn topics_share_a_turn_by_bytes() {
     let mut publisher = Publisher::default();
     let large = offer("a", &[0; 10_000]);
     publisher.push(NOW, large, OPEN, true).unwrap();

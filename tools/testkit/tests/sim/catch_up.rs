@@ -45,7 +45,7 @@ fn short_outage_among_many_publishers_loses_nothing() {
 }
 
 #[test]
-fn messages_survive_a_restart_of_their_publisher() {
+fn messages_of_a_restarted_publisher_are_delivered_or_reported_as_gaps() {
     for (outage, expected) in [(SECOND / 2, (5, 0)), (40 * SECOND, (0, 5))] {
         let mut sim = cluster(5);
         sim.apply(&Fault::Partition(vec![4]));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::{Config, Delivery, Event, MessageEvent};
-use gossip_sim::{Latency, Network, Sim, SimConfig};
+use gossip_sim::{Fault, Latency, Network, Sim, SimConfig};
 
 const ONE_WAY: Duration = Duration::from_millis(10);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -97,10 +97,11 @@ fn reused_connection_saves_the_handshake() {
 fn stalled_server_responds_only_after_it_resumes() {
     let (took, event) = send(100, |sim| sim.stall(2));
     assert!(matches!(event, Event::Message(MessageEvent::Failed { .. })), "{took:?}");
-    let (_, event) = send(100, |sim| {
+    let stall = Duration::from_millis(500);
+    let (took, event) = send(100, |sim| {
         sim.stall(2);
-        sim.run_for(Duration::from_millis(500));
-        sim.resume(2);
+        sim.schedule(stall, Fault::Resume(2));
     });
     assert!(matches!(event, Event::Message(MessageEvent::Delivered { .. })));
+    assert!(took > stall, "{took:?}");
 }
