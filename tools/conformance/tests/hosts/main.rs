@@ -76,6 +76,7 @@ fn trials() -> Vec<Trial> {
         sources::unanswered_source_is_replaced_behind_nat();
         Ok(())
     });
+    let nat = nat.with_ignored_flag(env::var_os(INSIDE).is_some() && !sources::is_nat_permitted());
     scenarios::ALL.iter().map(trial).chain([sources, nat]).collect()
 }
 

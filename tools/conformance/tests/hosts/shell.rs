@@ -16,6 +16,11 @@ pub(crate) fn load(rules: &str) {
     succeed(Command::new("nft").arg(rules));
 }
 
+/// Returns whether the kernel would accept these rules.
+pub(crate) fn can_load(rules: &str) -> bool {
+    try_run(Command::new("nft").args(["--check", rules])).is_ok()
+}
+
 #[track_caller]
 fn succeed(command: &mut Command) {
     if let Err(reason) = try_run(command) {

@@ -80,6 +80,11 @@ const HOST_BEHIND_NAT: &str = "ip link set lo up
     ip address add 10.4.0.1/24 dev eth0
     ip address add 203.0.113.7/32 dev lo";
 
+/// Returns whether the NAT can be set up. Some kernels let only the host's root user rewrite packets.
+pub(crate) fn is_nat_permitted() -> bool {
+    shell::can_load(NAT)
+}
+
 pub(crate) fn unanswered_source_is_replaced_behind_nat() {
     let (mut host, _output) = Host::spawn(0);
     let id = host.namespace.pid();
