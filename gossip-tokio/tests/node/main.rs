@@ -12,6 +12,7 @@ mod pages;
 mod queries;
 mod ready;
 mod requests;
+mod shards;
 mod snapshots;
 mod topics;
 mod wait;
