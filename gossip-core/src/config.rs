@@ -188,9 +188,13 @@ pub struct BroadcastConfig {
     ///
     /// A node keeps this much of its own messages, and as much again of other members' messages. Each message counts as
     /// its payload plus 112 bytes. When the buffer is full, other members' messages are evicted before `window` has
-    /// elapsed. The node keeps its own messages until all members have them, so a slow member causes backpressure. With
-    /// the `lan` preset, the publisher waits up to 5 s at a time, which can throttle it to about 0.8 MB/s. A member
-    /// that is slower than that gets gaps.
+    /// elapsed. Before the node evicts its own messages, it waits for all members to get them, so a slow member causes
+    /// backpressure.
+    ///
+    /// The wait ends after five probe intervals, and a member that is too slow then gets gaps. Large payloads may fill
+    /// half of the buffer meanwhile, so the `lan` preset can throttle them to about 0.8 MB/s (4 MiB in 5 s). The rate
+    /// can be lower for tiny messages, for concurrent publishers of large payloads, or if the slow member is the only
+    /// peer.
     ///
     /// Presets: 8 MiB.
     pub window_bytes: usize,

@@ -35,13 +35,20 @@ pub enum TopicEvent {
     ///
     /// At least one of them may have been on this topic. The node reports a gap whenever it cannot rule out a loss, so
     /// it is possible that nothing relevant is missing. A gap is reported once, before any later message that was
-    /// waiting for the missing ones. This happens within one [`window`](crate::BroadcastConfig::window) after this node
-    /// reaches any member that knows of the message. If every such member has stopped, there is no gap, and this node
-    /// only sees the publisher fail, leave or restart.
+    /// waiting for the missing ones. This node notices the loss after it reaches any member that knows of the message,
+    /// and then normally tries to recover it for at most [`hold`](crate::BroadcastConfig::hold). If every such member
+    /// has stopped, there is no gap, and this node only sees the publisher fail, leave or restart.
     ///
     /// A gap is final: if a missing message arrives afterwards, the node drops it. A late message also becomes a gap
     /// once its publisher has restarted and published on this topic again, because it could overwrite newer state. The
     /// sequence numbers then refer to the publisher's previous generation.
+    ///
+    /// The range can include the number of a message that was delivered:
+    ///
+    /// - If the node cannot tell which payload some lost fragments belong to, it reports the preceding message.
+    /// - Numbers start again at 1 when the publisher restarts, so the gap may refer to another generation.
+    /// - Beyond [`max_origins`](crate::BroadcastConfig::max_origins), the node forgets which messages it has received.
+    /// - An adapter merges the ranges that a slow subscriber misses into one gap for each publisher.
     ///
     /// A gap from 0 to 0 with this node's own id means that the cluster has [forgotten
     /// publishers](crate::BroadcastConfig::max_origins), so earlier messages from any publisher may be missing.

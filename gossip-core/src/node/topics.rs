@@ -19,10 +19,11 @@ impl<A: Address> Node<A> {
     /// This node also receives the message if it subscribes to the topic. The call does not wait for any receiver, and
     /// a node without peers reaches no one, so wait until the node has joined before you publish.
     ///
-    /// The message reaches every member that stays live and reachable, because this node retains it until they have it.
-    /// A member that misses it gets a [gap](crate::TopicEvent::Gap), unless every process that knew of the message has
-    /// stopped. With [`Order::Fifo`], one publisher's messages on one topic are delivered in order. There is no
-    /// ordering across publishers or topics.
+    /// This node retains the message for retransmission, for up to [`window`](crate::BroadcastConfig::window), and
+    /// waits only [a limited time](crate::BroadcastConfig::window_bytes) for a slow member. A member that misses the
+    /// message gets a [gap](crate::TopicEvent::Gap), unless every process that knew of the message has stopped. With
+    /// [`Order::Fifo`], one publisher's messages on one topic are delivered in order. There is no ordering across
+    /// publishers or topics.
     ///
     /// Messages published in a burst share datagrams. A payload larger than a datagram is fragmented. Congestion
     /// control limits the rate to what this node's uplink and most of its relays can carry, and a subscriber whose own

@@ -95,8 +95,8 @@ impl TopicHandle {
     ///
     /// For backpressure, the call waits while too much data is unacknowledged or a large payload is being sent. After a
     /// burst has filled the send buffer, it waits until that is empty, which can take tens of seconds on a slow link. A
-    /// slow member slows the publisher down, but not below about 0.8 MB/s by default. A member that is slower than that
-    /// gets gaps.
+    /// slow member stalls the publisher for up to 5 s at a time by default, and gets gaps if it is still too slow. See
+    /// [`BroadcastConfig::window_bytes`](gossip_core::BroadcastConfig::window_bytes) for the resulting rate.
     ///
     /// Messages on one topic are sent in the order of the calls, and topics take turns. A burst of small messages
     /// shares datagrams, so you do not need to batch them yourself.

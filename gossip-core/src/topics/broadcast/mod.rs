@@ -4,7 +4,8 @@
 //!   immediately does the same with its part. Each member receives one copy within log5 n hops. If there are zones, the
 //!   ring is split by region and zone first.
 //! - *Failover*: a member acknowledges its copy. If it stays silent, another member gets its part.
-//! - *[Stability checks](stability)*: an origin publishes at most one retransmit buffer beyond what all members have.
+//! - *[Stability checks](stability)*: before an origin drops messages early, it waits until all members have them, or
+//!   until a timeout.
 //!
 //! There is no tree to build or repair, so the first message costs no more than any other. Plumtree, by contrast,
 //! floods first and learns a tree from the result.

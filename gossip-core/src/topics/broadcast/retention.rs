@@ -1,8 +1,11 @@
 //! The retransmit buffer for this node's own messages.
 //!
-//! The node retains them for `broadcast.window`, and stops publishing when the buffer is full. Only a
-//! [stability check](super::stability) that shows that all members have them frees space earlier. Delivery therefore
-//! depends on no other node's buffer.
+//! The node retains them for `broadcast.window`, and stops publishing when the buffer is full. It drops a
+//! message earlier only to make room, and only after a [stability check](super::stability) has covered it. Delivery
+//! therefore depends on no other node's buffer.
+//!
+//! A message is *confirmed* once this node no longer waits for any member to get it: its check has succeeded or timed
+//! out, or the message has expired. A member may therefore lack a confirmed message.
 
 use alloc::vec::Vec;
 
@@ -19,7 +22,7 @@ const MAX_UNCONFIRMED: usize = 60_000;
 /// Which own messages the members may lack, and for which members this node waits.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Retention {
-    /// The number up to which all non-exempt members have every message.
+    /// The number up to which every message is confirmed.
     confirmed: u64,
     /// The number of messages above `confirmed`.
     unconfirmed: usize,
@@ -28,7 +31,7 @@ pub(super) struct Retention {
     pub(super) fragment_bytes: usize,
     /// The members that still lacked messages when the last stability check ended.
     pub(super) late: ShortIds,
-    /// Until then, checks wait for neither `late` nor `silent` members.
+    /// One window after the last check ended. A check that starts later waits for `late` and `silent` members again.
     pub(super) exempt_until: Instant,
     /// The members that ignored a stability check of this node, and have not responded since.
     pub(super) silent: Vec<NodeId>,
@@ -83,8 +86,8 @@ impl Broadcast {
     /// Returns whether the retransmit buffer has room for the send buffer plus a message of `pieces` datagrams. A
     /// quarter of it is reserved for unfragmented messages.
     pub(super) fn can_retain<A>(&self, cx: &Context<'_, A>, pieces: usize) -> bool {
-        let window = cx.config.broadcast.window_bytes;
-        let limit = if pieces > 1 { window / 4 * 3 } else { window };
+        let window_bytes = cx.config.broadcast.window_bytes;
+        let limit = if pieces > 1 { window_bytes / 4 * 3 } else { window_bytes };
         // A payload in progress must not keep small messages out.
         let buffered =
             if self.publisher.has_queue() || pieces > 1 { self.buffered_size() } else { 0 };
@@ -213,7 +216,7 @@ impl Broadcast {
         cx.stats.broadcast.unsent += self.publisher.count_abandoned(self.journal.window.own());
     }
 
-    /// Returns whether all non-exempt members have all of this node's messages.
+    /// Returns whether all of this node's messages are sent and confirmed.
     pub(crate) fn is_all_confirmed(&self) -> bool {
         self.publisher.is_empty() && self.pending().next().is_none()
     }

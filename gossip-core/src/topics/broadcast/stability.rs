@@ -5,9 +5,13 @@
 //! the number and its parts have answered. A whole window of messages therefore costs two small datagrams per member,
 //! and the origin keeps no state per member.
 //!
-//! A check waits neither for dead or [stalled](is_overdue) members, nor longer than [`max_wait`] for a late one. The
-//! origin does not wait for that member again until it has caught up or, if it was silent and not slow, until any
-//! silent member responds. Either exemption expires after one window.
+//! A check waits neither for dead members nor for *stalled* ones, which are [overdue](is_overdue) suspects. It waits
+//! for any other member for at most [`max_wait`]. That member is then *exempt*, so later checks do not wait for it:
+//!
+//! - A *late* member still lacked messages. It is exempt until it has caught up.
+//! - A *silent* member did not respond to the origin. It is exempt until any silent member responds.
+//!
+//! Exemptions carry over from one check to the next. They also end if no check runs for one `broadcast.window`.
 
 use core::time::Duration;
 
