@@ -123,7 +123,8 @@ pub enum CommandError {
     ///   buffer for responses is full (4 MiB for queries, 16 MiB for calls).
     /// - [`publish`](crate::Node::publish): the send buffer or the [retransmit
     ///   buffer](crate::BroadcastConfig::window_bytes) is full. Retry after
-    ///   [`TopicEvent::Ready`](crate::TopicEvent::Ready).
+    ///   [`TopicEvent::Ready`](crate::TopicEvent::Ready), and also after [`Event::Lagged`](crate::Event::Lagged),
+    ///   because a full event queue drops `Ready`.
     #[error(
         "busy, retry once earlier operations have finished: the default limits are 64 open queries, 4 MiB of \
          buffered responses, `requests.max_in_flight` (64) or `queues.max_transmits` (16,384) for sends, \

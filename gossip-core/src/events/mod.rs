@@ -61,7 +61,8 @@ pub enum Event<A> {
     /// The event queue overflowed, and events were dropped.
     ///
     /// The dropped events either carried payloads, or were newer than all the events returned before this one. Read the
-    /// current state from the node to resynchronise.
+    /// current state from the node to resynchronise. If a publisher is waiting for [`TopicEvent::Ready`], let it retry,
+    /// because that event may have been dropped.
     Lagged {
         /// The number of events dropped since the previous `Lagged` event.
         lost: u64,

@@ -63,6 +63,9 @@ pub enum TopicEvent {
         last: u64,
     },
     /// This node can publish again after [`CommandError::Busy`](crate::CommandError::Busy).
+    ///
+    /// A full event queue drops this event, and the node does not repeat it. A blocked publisher must therefore also
+    /// retry after [`Event::Lagged`](crate::Event::Lagged).
     Ready,
 }
 

@@ -38,7 +38,8 @@ impl<A: Address> Node<A> {
     /// - [`CommandError::TooLarge`] if the payload exceeds
     ///   [`BroadcastConfig::max_payload`](crate::BroadcastConfig::max_payload).
     /// - [`CommandError::Busy`] if the send buffer or the [retransmit buffer](crate::BroadcastConfig::window_bytes) is
-    ///   full. Retry after [`TopicEvent::Ready`](crate::TopicEvent::Ready).
+    ///   full. Retry after [`TopicEvent::Ready`](crate::TopicEvent::Ready), and also after
+    ///   [`Event::Lagged`](crate::Event::Lagged), because a full event queue drops `Ready`.
     /// - [`CommandError::Stopped`] if this node has stopped.
     pub fn publish(
         &mut self,
