@@ -1,4 +1,7 @@
-//! The node-owned keys in which members announce their seats and leases. Safety depends on neither.
+//! The node-owned keys in which members announce their seats and leases.
+//!
+//! Safety depends on neither, provided that the seats are configured correctly. Voters use the seat keys to detect a
+//! conflict, but only as a best effort, because a key may not have arrived.
 
 use alloc::collections::BTreeSet;
 use alloc::string::ToString;

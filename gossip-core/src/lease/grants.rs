@@ -10,8 +10,10 @@
 //! | There is room for the grant, because none may be evicted early. | `Full` | Bounded memory |
 //! | The term exceeds all that this voter may have granted. | `StaleTerm` | Fencing |
 //!
-//! Fencing tokens do not outrun the wall clock, so a restarted voter can start above those that it has forgotten. To
-//! keep it so, it refuses a token from a clock that is far ahead of its own.
+//! A restarted voter relies on its wall clock to start above the fencing tokens that it has forgotten. A voter
+//! therefore refuses an `Enqueue` whose token comes from a clock that is [far ahead](Timing::clock_tolerance) of its
+//! own. This bound does not apply to a token that the voters have demanded, to an `Acquire`, or at a voter without a
+//! wall clock.
 //!
 //! A free lease is offered to its first waiter, and [reserved](Timing::reservation) for it. An offer is not a grant: it
 //! only makes the waiter ask.
@@ -125,6 +127,7 @@ impl Grants {
     /// Lowers `start_term` if another member's request confirms the current wall clock. A start time that is later than
     /// now must then have been a wrong reading.
     pub(super) fn compare_clocks(&mut self, now: Clocks, items: &[Item]) {
+        // Attempts follow the renewals in a request, and all take the same term from the clock, so one item will do.
         if let Some(&(_, Action::Enqueue { term, is_from_clock: true, .. })) = items.last()
             && term.abs_diff(now.wall) <= self.timing.clock_tolerance()
         {

@@ -2,8 +2,8 @@
 //!
 //! A few members are *voters*, each of which occupies a fixed, numbered [`Seat`]. Any member can request a lease by
 //! sending a query to all voters. If a quorum grants it, the member holds the lease for 90% of the lease duration, and
-//! renews it in the same way. The algorithm is PaxosLease (arXiv 1209.4187). It needs no disk, because a voter grants
-//! nothing for one lease duration after it starts.
+//! renews it in the same way. The algorithm is a variant of PaxosLease (arXiv 1209.4187) with one phase instead of two.
+//! It needs no disk, because a voter grants nothing for one lease duration after it starts.
 //!
 //! The voters queue the members that wait for a lease, and serve them in FIFO order.
 //!
@@ -20,8 +20,9 @@
 //! 1. The candidate reads its clocks, and sends one request to all live voters. The request proposes a
 //!    [fencing token](Tenure::term), which is normally the wall clock in milliseconds.
 //! 2. A voter grants it if no other process has an unexpired grant, no other candidate is ahead in the queue, and the
-//!    token exceeds all earlier ones. The grant lasts for `T` from the arrival of the request. Otherwise the voter says
-//!    when to ask again, or which token to exceed. Voters never talk to each other.
+//!    token exceeds all earlier ones. A token from the candidate's clock must also be at most `T`/2 ahead of the
+//!    voter's clock. The grant lasts for `T` from the arrival of the request. Otherwise the voter says when to ask
+//!    again, or which token to exceed. Voters never talk to each other.
 //! 3. Once a majority of the seats has granted that one request, the candidate holds the lease, until 0.9 `T` after it
 //!    *sent* the request. Grants for different requests never add up.
 //! 4. The holder renews after `T`/8 to `T`/4, with the same token and regardless of the queue. Each renewal that a
@@ -43,13 +44,19 @@
 //! # Safety assumptions
 //!
 //! - No two processes occupy the same seat, and the voters' seat counts differ by at most one.
-//! - The monotonic clocks of all members run at the same rate, within 10%.
+//! - The rates of any two members' monotonic clocks differ by at most 10%.
 //! - If a monotonic clock stops while its machine sleeps, the wall clock counts that time.
 //! - The holder checks its [`Tenure`] before it acts, and does not pause in between. If it might pause, the protected
 //!   resource must reject any [fencing token](Tenure::term) below the greatest that it has seen.
+//! - Before the voters restart with a shorter `T`, they all stay down for the old one. A voter abstains only for its
+//!   new `T`.
 //! - No member forges a grant.
 //!
 //! Safety does not depend on the failure detector, the network or a disk.
+//!
+//! The three clock tolerances serve different ends. Mutual exclusion needs only the bound on *rates*. For tokens to
+//! increase across voter restarts, the wall clocks' *readings* must also differ by less than 0.9 `T`. The `T`/2 of step
+//! 2 is no assumption: voters enforce it, and a candidate that exceeds it retries with a token that they name.
 //!
 //! # Examples
 //!

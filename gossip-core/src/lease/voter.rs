@@ -1,7 +1,11 @@
 //! The voter's side of the exchange: it answers requests unless it must abstain, and sends offers.
 //!
-//! [`Grants`] makes the decisions. This module declines a request in the two cases in which a decision would be unsafe:
-//! the voter may have forgotten grants that are still valid, or another member's seat allows a disjoint quorum.
+//! [`Grants`] makes the decisions. The voter declines a request if a decision could be unsafe:
+//!
+//! - It may have forgotten grants that are still valid.
+//! - The candidate's lease duration is longer than its own, which [`Grants::decide`] checks.
+//! - Another member's seat allows a disjoint quorum. This is a best-effort check for a misconfiguration, because it
+//!   sees only the seats that live members have announced.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
