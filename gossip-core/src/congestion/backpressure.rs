@@ -226,6 +226,9 @@ impl<P, T: Copy> Sender<P, T> {
     }
 
     /// Returns whether the peers and this sender can take more packets at all.
+    ///
+    /// `overloaded_until` covers both the relays' overload and the [rate limit of an outage](Self::on_published).
+    /// Stopping at a quarter of the capacity leaves the rest for queued packets and relayed copies.
     pub(crate) fn has_capacity(&self) -> bool {
         self.overloaded_until.is_none() && self.in_flight < self.capacity / 4
     }

@@ -1,8 +1,9 @@
 //! Anti-entropy for heads.
 //!
-//! Pings and acks carry the *sum*, a checksum of all heads. A member whose sum differs sends a hash for each bucket,
-//! padded to 160 bytes, and receives up to 64 kB of heads from the buckets that differ. All members therefore converge
-//! on the same heads, and every loss becomes a known hole. A member pulls all of this, so it need not be reachable.
+//! Pings and acks carry the *sum*, the XOR of the hashes of all heads. A member whose sum differs sends a hash for each
+//! bucket, padded to 160 bytes, and receives up to 64 kB of heads from the buckets that differ. All members therefore
+//! converge on the same heads, and every loss becomes a known hole. A member pulls all of this, so it need not be
+//! reachable.
 //!
 //! The sum accompanies every ping and ack for one window after it changes, after a different sum arrives, and after a
 //! member comes up. Otherwise it accompanies one in eight, and a member without any head sends none. A difference that

@@ -292,7 +292,8 @@ impl<'a> MessageCopy<'a> {
         Class::new(self.fragment.is_some(), self.is_batched)
     }
 
-    /// Returns the number up to which the origin had dropped its messages when it published this one.
+    /// Returns the number up to which the origin had dropped its messages when it published this one. It is not the
+    /// receiver's floor, up to which nothing is missing.
     pub(crate) fn floor(&self) -> u64 {
         self.sequence - self.recent - 1
     }

@@ -82,12 +82,14 @@ impl Origin {
         if lost.len() <= missing_fragments.into() {
             return true;
         }
-        // No known payload explains the hole, but one may have started in the previous gap.
+        // No known payload explains the hole, but one may have started in the previous loss. The hole then needs no gap
+        // of its own, because it holds only the rest of that payload.
         if self.author.is_signed() {
             // A forged count must hide nothing, so that gap covers only the numbers that existed when it was reported.
             return self.follows_loss(lost) && lost.last <= self.known_at_gap;
         }
-        // Small messages may lie between the fragments of a lost payload.
+        // Small messages may lie between the fragments of a lost payload, so the previous loss need not be adjacent. It
+        // is enough that no known fragment lies between it and the hole.
         let previous_fragment = before.map_or(0, |part| sequence_of(&part));
         self.follows_loss(lost) || previous_fragment < self.last_lost
     }

@@ -242,11 +242,14 @@ impl Publisher {
         let capacity =
             max_buffered.map_or(CAPACITY, |bytes| (bytes as usize).div_ceil(fragment_size));
         let uses_headroom = pieces == 1 && self.headroom_bytes < offer.headroom;
-        // The test ignores the new message's size, so the last payload may exceed the capacity.
+        // The test ignores the new message's size, so the last payload may exceed the capacity. Messages in the
+        // headroom do not count. `headroom_pieces` does not fall as they leave, so the queue's length bounds it.
         let fits =
             self.pieces < capacity.min(CAPACITY) + self.headroom_pieces.min(self.queue.len());
         let is_burst = !self.is_blocked && self.next_burst <= now;
         let has_room = starts_now || (is_urgent && room.small.is_some()) || (is_burst && fits);
+        // Even without room, another topic may use the current turn while the buffer is short. `admit` charges the
+        // turn, so it is called only if the message could be accepted.
         let is_short = offer.is_buffer_short || self.pieces <= SHORT_PIECES;
         let is_in_turn = (has_room || is_short) && self.turn.admit(topic, payload.len());
         if !has_room && !is_in_turn {

@@ -1,7 +1,8 @@
 //! Fairness between topics: they take turns by bytes.
 //!
 //! Messages leave in the order in which they were accepted, so admission decides each topic's share. After a message,
-//! any other topic may add smaller messages of about as many bytes in total, before the next turn begins.
+//! any other topic may add smaller messages of about as many bytes in total, before the next turn begins. That
+//! allowance is the turn's *credit*, which is unrelated to the credit of flow control.
 
 use crate::journal::topic::Topic;
 

@@ -93,7 +93,8 @@ impl<A: Address> Swarm<A> {
                 repeat = informed.is_none().then_some((sequence, Some(to)));
             }
             if let Some((sequence, informed)) = next.or(repeat) {
-                // An informed peer gets time to spread the message first.
+                // An informed peer gets time to spread the message first. `LEAVES` is always scheduled with
+                // `Some(from)`, so the hub that pushes to a leaf gets that time too.
                 let at = if informed.is_some() { later } else { now };
                 self.schedule_announcement(Delegation { sequence, ..delegation }, informed, at);
             }

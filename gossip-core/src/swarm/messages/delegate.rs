@@ -157,7 +157,7 @@ impl<A: Address> Swarm<A> {
         last: Option<Name>,
     ) -> Option<Name> {
         let peers = self.table.in_subtree(delegation.subtree);
-        // The floor keeps tiny differences between short RTTs from deciding.
+        // The lower bound keeps tiny differences between short RTTs from deciding.
         let nearest = peers.iter().map(Contact::round_trip).min()?.max(MIN_ACK_TIMEOUT / 4);
         let rank = |peer: &&Contact<A>| {
             let cost = self.sender.cost(self.state.now, peer.name).of(is_bulk);

@@ -1,9 +1,9 @@
-//! Flow control: when pieces may leave this node's send buffer.
+//! Flow control: when *pieces* (unfragmented messages and fragments) may leave this node's send buffer.
 //!
 //! Fragments need *credit*: the bytes of unconfirmed fragments must stay within this node's share of a receiver's
-//! window. Receivers do not advertise a window, so the node assumes that theirs equals its own, and divides half of it
-//! among the origins that it sees sending fragments. Each [stability check](super::stability) returns credit. The
-//! payload whose turn it is may exceed the share, or none might complete.
+//! window, which here means `broadcast.window_bytes`. Receivers do not advertise a window, so the node assumes that
+//! theirs equals its own, and divides half of it among the origins that it sees sending fragments. Each [stability
+//! check](super::stability) returns credit. The payload whose turn it is may exceed the share, or none might complete.
 //!
 //! Fragments are also limited by congestion control, but one leaves at least every eighth of `broadcast.window`,
 //! because members drop a payload that has stopped growing. They are limited to `repair.bytes_per_second` if that is
@@ -23,7 +23,8 @@ use crate::signed::Signature;
 use crate::wire::max_body;
 use crate::{Address, Config, Instant};
 
-/// Interval at which flow control is re-evaluated.
+/// Interval at which the credit is recomputed and a non-empty send buffer is retried. With less, the node wakes and
+/// scans all origins more often. With more, it sends on a stale share for longer.
 const TICK: Duration = Duration::from_millis(5);
 
 /// A `repair.bytes_per_second` below this indicates a low-bandwidth link, and then also limits large payloads.
@@ -36,13 +37,16 @@ const MIN_SMALL_CREDIT: usize = 4 << 10;
 const MAX_BUFFERED_WINDOW: usize = 64 << 10;
 
 /// Payload size above which the first fragment is sent ahead of the rest. It tells other bulk publishers to reduce
-/// their share of the window.
+/// their share of the window. The rest waits one timeout, so a lower threshold delays more payloads. With a higher one,
+/// more bytes leave before the others have made room.
 const EARLY_FRAGMENT_THRESHOLD: usize = 64 << 10;
 
-/// How long after its last fragment an origin still counts as a bulk publisher.
+/// How long after its last fragment an origin still counts as a bulk publisher. With less, a short pause costs an
+/// origin its share. With more, an origin that has finished keeps its share for longer.
 const STREAM_IDLE_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Time for which this node yields to another origin that has stopped sending.
+/// Time for which this node yields to another origin that has stopped sending. With less, several origins take the turn
+/// at once. With more, an origin that has crashed holds up the others for longer.
 const STALL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The flow control state for outgoing messages.
@@ -64,10 +68,10 @@ impl Flow {
     /// Relays cannot queue a whole window of small messages, and leave the excess to anti-entropy. On a low-bandwidth
     /// link, that would take longer than the messages are retained, so a publisher holds most of them back.
     pub(super) fn new(config: &Config) -> Self {
-        let window = config.broadcast.window_bytes;
+        let window_bytes = config.broadcast.window_bytes;
         let is_limited =
-            config.repair.bytes_per_second < SLOW_LINK_RATE && window <= MAX_BUFFERED_WINDOW;
-        let small_credit = is_limited.then_some(MIN_SMALL_CREDIT.max(window / 4));
+            config.repair.bytes_per_second < SLOW_LINK_RATE && window_bytes <= MAX_BUFFERED_WINDOW;
+        let small_credit = is_limited.then_some(MIN_SMALL_CREDIT.max(window_bytes / 4));
         Self { small_credit, ..Self::default() }
     }
 }
@@ -158,7 +162,7 @@ impl Broadcast {
             flow.in_flight_limit = 0;
         }
         if let Some(rate) = flow.rate_limit {
-            // Backdating preserves the credit that accrued since the last tick.
+            // Backdating preserves what the rate limit has allowed since the last tick.
             flow.pacer.spend(cx.now.saturating_sub(TICK), fragment_size(cx) as u64, rate.into());
         }
         flow.sent_at = Some(cx.now);
@@ -186,6 +190,7 @@ impl Broadcast {
             return usize::MAX;
         }
         let share = cx.config.broadcast.window_bytes / 2 / streams;
+        // Each fragment's overhead also uses credit, so the payload needs more than its length.
         share + if has_turn { large.len() * 2 } else { 0 }
     }
 }

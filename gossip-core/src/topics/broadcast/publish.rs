@@ -19,6 +19,9 @@ use crate::signed::Statement;
 use crate::{Address, CommandError, Event, Instant};
 
 /// The send buffer's [headroom](Offer::headroom) for each relay that a burst can reach, and the number of those.
+///
+/// The headroom grows with the cluster, from 32 to 384 KiB. With less, a burst that applications rely on gets `Busy`.
+/// With more, a burst delays the publisher's other topics for longer.
 const HEADROOM_PER_RELAY: usize = 32 << 10;
 const MAX_HEADROOM_RELAYS: usize = 12;
 
@@ -66,6 +69,7 @@ impl Broadcast {
             self.publisher.has_queue()
                 && !self.sender.can_send_within(self.publisher.bytes, max_delay)
         };
+        // Only a short burst counts: small messages within the least headroom, while the sender takes packets.
         let is_burst = !self.publisher.has_fragments()
             && self.publisher.bytes < HEADROOM_PER_RELAY
             && self.sender.has_capacity();
