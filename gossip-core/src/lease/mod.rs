@@ -54,9 +54,10 @@
 //!
 //! Safety does not depend on the failure detector, the network or a disk.
 //!
-//! The three clock tolerances serve different ends. Mutual exclusion needs only the bound on *rates*. For tokens to
-//! increase across voter restarts, the wall clocks' *readings* must also differ by less than 0.9 `T`. The `T`/2 of step
-//! 2 is no assumption: voters enforce it, and a candidate that exceeds it retries with a token that they name.
+//! The three clock tolerances serve different ends. The bound on *rates* is the one that mutual exclusion needs. For
+//! tokens to increase across voter restarts, the wall clocks' *readings* must also differ by less than 0.9 `T`. The
+//! bound of `T`/2 is no assumption: voters enforce it, and a candidate that exceeds it retries with a token just above
+//! the one that they report.
 //!
 //! # Examples
 //!

@@ -82,7 +82,7 @@ impl Origin {
         if lost.len() <= missing_fragments.into() {
             return true;
         }
-        // No known payload explains the hole, but one may have started in the previous loss. The hole then needs no gap
+        // No known payload explains the hole, but one may have started in the previous gap. The hole then needs no gap
         // of its own, because it holds only the rest of that payload.
         if self.author.is_signed() {
             // A forged count must hide nothing, so that gap covers only the numbers that existed when it was reported.
