@@ -43,7 +43,9 @@ pub enum Input<A = u32> {
     Datagram { from: A, bytes: Vec<u8> },
     Request { from: A, frame: Vec<u8> },
     Reply { id: RequestId, frame: Vec<u8> },
+    JoinReply { from: A, request: Vec<u8>, frame: Vec<u8> },
     Failed { id: RequestId },
+    Retry { id: RequestId, outcome: ConnectionOutcome },
     Connection { id: RequestId, outcome: ConnectionOutcome },
     Timeout,
     Drain,
@@ -66,7 +68,9 @@ impl<A> Input<A> {
     pub fn received_bytes(&self) -> usize {
         match self {
             Self::Datagram { bytes, .. } => bytes.len(),
-            Self::Request { frame, .. } | Self::Reply { frame, .. } => frame.len(),
+            Self::Request { frame, .. }
+            | Self::Reply { frame, .. }
+            | Self::JoinReply { frame, .. } => frame.len(),
             _ => 0,
         }
     }
@@ -183,6 +187,13 @@ impl<A: Address> Driven<A> {
                 }
                 return result;
             }
+            Input::JoinReply { from, request, frame } => {
+                return node.handle_join_reply(now, from, request, &mut frame.clone());
+            }
+            Input::Retry { id, outcome } => {
+                node.retry_request(now, *id, *outcome);
+                self.in_flight.retain(|known| known != id);
+            }
             Input::Failed { id } => {
                 node.handle_request_failed(now, *id);
                 self.in_flight.retain(|known| known != id);
@@ -297,7 +308,9 @@ impl<A: Address> Driven<A> {
             assert!(node.request_info(request.id).is_some(), "a new request is not in flight");
         }
         match input {
-            Input::Failed { id } => assert!(node.request_info(*id).is_none()),
+            Input::Failed { id } | Input::Retry { id, .. } => {
+                assert!(node.request_info(*id).is_none());
+            }
             Input::Reply { id, .. } if outputs.result.is_ok() => {
                 assert!(node.request_info(*id).is_none());
             }

@@ -52,6 +52,9 @@ pub mod kind {
     pub const ANSWER: u8 = 0xa1;
 }
 
+/// The flag of a copy that marks it as batched.
+pub const BATCHED: u8 = 128;
+
 /// The phases of a member's claim about itself.
 pub const UP: u8 = 0;
 pub const LEFT: u8 = 2;
@@ -75,6 +78,11 @@ impl Forge {
     /// Returns the short id of a node.
     pub fn short(self, id: NodeId) -> u32 {
         self.hash(&id.0) as u32
+    }
+
+    /// Returns one of the slots that a node may use for its sequenced payloads.
+    pub fn slot(self, id: NodeId, number: u32) -> u64 {
+        self.hash(&id.0) & !u64::from(u32::MAX) | u64::from(number)
     }
 
     /// Returns the target tag, which identifies one generation of a member.

@@ -460,6 +460,40 @@ impl Net {
         }
     }
 
+    /// Breaks the connection of a host's oldest request, and lets the node retry.
+    ///
+    /// After [`Closed`](ConnectionOutcome::Closed) the frame has been written, so it still arrives.
+    pub fn break_connection(&mut self, host: usize, outcome: ConnectionOutcome) {
+        let generation = self.hosts[host].generation;
+        let in_flight = &self.hosts[host].driven.in_flight;
+        let is_open = |it: &PendingRequest| {
+            it.host == host && it.generation == generation && in_flight.contains(&it.request.id)
+        };
+        let Some(index) = self.requests.iter().position(is_open) else { return };
+        let id = self.requests[index].request.id;
+        if outcome != ConnectionOutcome::Closed {
+            self.requests.remove(index);
+        }
+        self.apply(host, &Input::Retry { id, outcome });
+    }
+
+    /// Makes a host join through a load balancer, which passes the connection to the address `backend`.
+    pub fn join_through(&mut self, host: usize, balancer: u32, backend: u32) {
+        let from = *self.hosts[host].driven.node.local().address();
+        let Some(request) = self.command(host, |node, _| node.join_frame()) else { return };
+        let Some(receiver) = self.host_at(backend) else { return };
+        if self.is_isolated(from, backend) {
+            return;
+        }
+        let mut frame = request.clone();
+        self.edit(from, &mut frame);
+        let answer = self.apply(receiver, &Input::Request { from: balancer, frame });
+        if let Some(Outputs { result: Ok(()), reply: mut frame, .. }) = answer {
+            self.edit(backend, &mut frame);
+            self.apply(host, &Input::JoinReply { from: balancer, request, frame });
+        }
+    }
+
     /// Returns whether either address is isolated.
     fn is_isolated(&self, from: u32, to: u32) -> bool {
         [from, to].iter().any(|address| self.isolated.contains(address))

@@ -290,6 +290,7 @@ fn stored_snapshot_files_are_intact_or_damaged() {
     assert!(members.clone().any(|address| address.is_ipv4()));
     assert!(members.any(|address| address.is_ipv6()));
     assert!(intact.iter().any(|snapshot| snapshot.epoch > Epoch::MAX));
+    assert!(intact.iter().any(|snapshot| snapshot.was_last));
 }
 
 #[test]
@@ -335,6 +336,11 @@ fn stored_exchanges_use_every_mtu_and_edit_every_kind() {
     assert!(runs.iter().any(|run| run.has_refused_key));
     assert!(runs.iter().any(|run| run.has_presumed_death));
     assert!(runs.iter().any(|run| run.has_backoff));
+    assert!(runs.iter().any(|run| run.has_send_after_break));
+    assert!(runs.iter().any(|run| run.has_refused_dry_run));
+    assert!(runs.iter().any(|run| run.has_referral));
+    assert!(runs.iter().any(|run| run.has_versioned_want));
+    assert!(runs.iter().any(|run| run.has_batched_copy));
 }
 
 #[test]

@@ -9,8 +9,8 @@ use super::bounds;
 use super::recording::{CHOICES, HOSTS, NEWCOMER, Recording, STRANGER};
 use crate::driven::{Driven, Input, Outputs};
 use crate::forge::{
-    Forge, MessageCopy, Point, contents, put_ask, put_have, put_heads, put_received,
-    put_stability_check,
+    BATCHED, Forge, MessageCopy, Point, contents, kind, put_ask, put_bytes, put_have, put_heads,
+    put_message, put_received, put_stability_check,
 };
 use crate::net::{CLUSTER, id};
 
@@ -145,7 +145,8 @@ fn read_packet(
         REQUEST => Input::Request { from, frame },
         REPLY => match host.in_flight.get(sender % host.in_flight.len().max(1)) {
             Some(&id) => Input::Reply { id, frame },
-            None => Input::Timeout,
+            // The reply to a join through a load balancer needs no request in flight.
+            None => Input::JoinReply { from, request: Vec::new(), frame },
         },
         _ => Input::Datagram { from, bytes: frame },
     };
@@ -163,13 +164,15 @@ fn wait(host: &mut Driven, mut now: Instant, count: u8) -> Instant {
 }
 
 /// Returns inputs that reach deep states: the packets that really followed a checkpoint, packets from an unknown
-/// sender, and broadcasts.
+/// sender, broadcasts, retries and referrals.
 pub fn seeds() -> impl Iterator<Item = Vec<u8>> {
     // The strides are odd, so that they reach every recording.
     let genuine = CHOICES.step_by(3).map(genuine);
     genuine
         .chain(CHOICES.step_by(17).map(from_unknown_node))
         .chain(CHOICES.step_by(29).map(published))
+        .chain(CHOICES.step_by(61).map(retried))
+        .chain(CHOICES.step_by(5).take(4).map(referred))
 }
 
 fn genuine(choice: u8) -> Vec<u8> {
@@ -230,6 +233,8 @@ fn published(choice: u8) -> Vec<u8> {
     let first = MessageCopy { origin, sequence: 1, recent: 0, topic: 1, range, payload: b"news" };
     let mut messages = Vec::new();
     first.put(&mut messages);
+    // The flags follow the kind and the length.
+    messages[2] |= BATCHED;
     MessageCopy { sequence: 4, recent: 3, ..first }.put(&mut messages);
     put_have(&mut messages, &[(origin, 9, 9)]);
     put_ask(&mut messages, &[(origin, 1, 9)]);
@@ -243,6 +248,43 @@ fn published(choice: u8) -> Vec<u8> {
     let received = (2..8).map(|from| encode(DATAGRAM, from, 0, &messages));
     let received: Vec<u8> = received.flatten().collect();
     [&[choice], &copies[..], &received, &copies].concat()
+}
+
+/// Returns an input in which a member sends reliable payloads: one, its retry, an outdated one, and the next.
+fn retried(choice: u8) -> Vec<u8> {
+    const MEMBER: u8 = 1;
+    let (recording, checkpoint) = Recording::choose(choice);
+    let forge = Forge::new(CLUSTER);
+    let point = recording.at(checkpoint).0.node.local().incarnation().into();
+    let mut seed = vec![choice];
+    for sequence in [2_u64, 2, 1, 3] {
+        let mut body = forge.slot(id(MEMBER.into()), 7).to_le_bytes().to_vec();
+        body.extend(sequence.to_le_bytes());
+        body.extend(forge.target_tag(id(0), point).to_le_bytes());
+        put_bytes(&mut body, b"hello");
+        let mut messages = Vec::new();
+        put_message(&mut messages, kind::SEQUENCED_PAYLOAD, &body);
+        seed.extend(encode(REQUEST, MEMBER, 0, &messages));
+    }
+    seed
+}
+
+/// Returns an input in which members reply to a join through a load balancer, and each refers to the next.
+fn referred(choice: u8) -> Vec<u8> {
+    const SEARCHING: u8 = 1;
+    const WAITING: u8 = 2;
+    let forge = Forge::new(CLUSTER);
+    let mut seed = vec![choice];
+    for (member, status) in [(1, SEARCHING), (2, WAITING)] {
+        let nonce = [0; 4];
+        let admitted = 1;
+        let referral = forge.short(id(member + 1)).to_le_bytes();
+        let body = [&nonce[..], &id(member).0, &[admitted, status], &referral].concat();
+        let mut messages = Vec::new();
+        put_message(&mut messages, kind::WELCOME, &body);
+        seed.extend(encode(REPLY, member as u8, 0, &messages));
+    }
+    seed
 }
 
 fn encode(mode: u8, from: u8, waits: u8, body: &[u8]) -> Vec<u8> {

@@ -2,25 +2,29 @@
 //! sends. It runs on the LAN and embedded presets, down to the smallest MTU.
 //!
 //! Messages may be edited in transit, which must break none of the invariants that [`Net`] checks. Until the first
-//! edit, payloads must also arrive intact, calls at most once, and the nodes must converge in the end.
+//! edit, payloads must also arrive intact, calls and reliable sends at most once, and the nodes must converge in the
+//! end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossip_core::{
-    Config, ConnectionOutcome, Event, Member, MessageEvent, Order, QueryEvent, QueryId, Scope,
-    Tags, Targets, Topic, TopicEvent,
+    Config, ConnectionOutcome, Event, Member, MessageEvent, Node, NodeId, Order, QueryEvent,
+    QueryId, Scope, Tags, Targets, Topic, TopicEvent,
 };
 
 use super::edits;
 use crate::choices::Choices;
 use crate::driven::Input;
-use crate::forge::kind;
+use crate::forge::{BATCHED, kind, messages};
 use crate::net::{Loss, Net, id};
 
 const HOSTS: usize = 4;
 const ZONES: [&str; HOSTS] = ["east", "west", "west", "west"];
 const MAX_STEPS: u8 = 48;
+
+/// The address of a load balancer, which passes only connections.
+const BALANCER: u32 = HOSTS as u32;
 
 /// The smallest MTUs for membership, encryption and all protocols, and two others.
 pub const MTUS: [usize; 5] = [116, 127, 156, 244, 512];
@@ -68,6 +72,13 @@ pub struct Outcome {
     pub has_refused_key: bool,
     pub has_presumed_death: bool,
     pub has_backoff: bool,
+    /// Set if a reliable send arrived after its sender had reported a broken connection.
+    pub has_send_after_break: bool,
+    pub has_refused_dry_run: bool,
+    /// Which optional fields the datagrams carried.
+    pub has_referral: bool,
+    pub has_versioned_want: bool,
+    pub has_batched_copy: bool,
 }
 
 /// Runs the target. The first bytes choose the configuration, and the rest choose the steps.
@@ -115,6 +126,31 @@ fn check_intact(bytes: &[u8]) {
     );
 }
 
+/// Checks that the reasons for which a node waits agree with its state.
+fn check_waiting(node: &Node<u32>) {
+    let keys = node.keys();
+    if keys.awaited_source().is_some() || keys.joining_seed().is_some() {
+        assert!(!keys.is_caught_up(), "a node has caught up, but still waits for a member");
+    }
+    let seeds = node.awaited_seeds();
+    assert_eq!(BTreeSet::from_iter(&seeds).len(), seeds.len(), "a seed is awaited twice");
+    assert!(node.blocked_member().is_none_or(|id| node.member(&id).is_some()));
+}
+
+/// Returns whether the body of a welcome ends with a referral.
+fn has_referral(welcome: &[u8]) -> bool {
+    /// The lengths of such a body, without and with a clock reading.
+    const LENGTHS: [usize; 2] = [26, 34];
+    LENGTHS.contains(&welcome.len())
+}
+
+/// Returns whether the body of a piece want ends with a sync version.
+fn has_version(want: &[u8]) -> bool {
+    // The key's short id and two varints come first.
+    let mut fields = want[size_of::<u32>()..].split_inclusive(|byte| byte & 0x80 == 0);
+    fields.nth(2).is_some()
+}
+
 fn call_topic() -> Topic {
     Topic::new("calls")
 }
@@ -133,6 +169,10 @@ struct Run {
     calls: BTreeMap<(usize, QueryId), u8>,
     /// The first payload byte of each call that was delivered or refused.
     handled: BTreeSet<u8>,
+    /// Number of reliable sends that have yet to arrive, by their first payload byte.
+    sends: BTreeMap<u8, usize>,
+    /// The members that have reported a broken connection.
+    broken: BTreeSet<NodeId>,
     outcome: Outcome,
 }
 
@@ -141,6 +181,7 @@ impl Run {
         let config = config(choices);
         let mut net = Net::new(&Vec::from_iter((0..HOSTS).map(id)), 1, &config);
         net.keeps_events = true;
+        net.tapped = Some(Vec::new());
         net.unreachable = choices.pick(&[
             None,
             Some(ConnectionOutcome::Refused),
@@ -153,6 +194,8 @@ impl Run {
             are_streams_blocked: false,
             calls: BTreeMap::new(),
             handled: BTreeSet::new(),
+            sends: BTreeMap::new(),
+            broken: BTreeSet::new(),
             outcome: Outcome::default(),
         };
         for host in 0..HOSTS {
@@ -188,11 +231,14 @@ impl Run {
     }
 
     fn step(&mut self, choices: &mut Choices<'_>, number: u8) {
-        match choices.below(8) {
+        match choices.below(11) {
             0..=2 => self.command(choices, number),
             3 | 4 => self.fault(choices),
             5 => self.net.tampers.push(edits::draw(choices, &KINDS)),
-            _ => self.run_for(self.interval() * choices.byte().into() / 32),
+            6 | 7 => self.run_for(self.interval() * choices.byte().into() / 32),
+            8 => self.change_seeds(choices),
+            9 => self.send_and_break(choices, number),
+            _ => self.write_checked(choices, number),
         }
     }
 
@@ -218,7 +264,10 @@ impl Run {
             // A node may refuse any of these.
             self.net.command(host, |node, now| match command {
                 1 => _ = node.query(now, broadcast_topic(), &payload, &Targets::All, timeout),
-                2 => _ = node.send_with_timeout(now, peer, &payload, timeout),
+                2 => {
+                    let sent = node.send_with_timeout(now, peer, &payload, timeout);
+                    *self.sends.entry(number).or_default() += usize::from(sent.is_ok());
+                }
                 3 => _ = node.publish(now, broadcast_topic(), &payload, Order::Fifo),
                 4 => node.enable_request_reserve(),
                 5 => _ = node.forget(now, peer),
@@ -226,6 +275,60 @@ impl Run {
                 _ => _ = node.set_key(now, scope, &key, &payload, None),
             });
         }
+    }
+
+    /// Makes one of the calls with which a driver handles load balancers, saved peers and removed seeds.
+    fn change_seeds(&mut self, choices: &mut Choices<'_>) {
+        let host = choices.below(HOSTS);
+        let address = choices.below(HOSTS + 1) as u32;
+        let is_expected = choices.flag();
+        match choices.below(6) {
+            0 => _ = self.net.apply(host, &Input::Join { seeds: vec![address] }),
+            1 => _ = self.net.command(host, |node, _| node.forget_seed(address)),
+            2 => _ = self.net.command(host, |node, _| node.set_hints([address])),
+            3 => _ = self.net.command(host, |node, _| node.expect_backends(is_expected)),
+            _ => self.net.join_through(host, BALANCER, address),
+        }
+    }
+
+    /// Makes a reliable send, and breaks a few connections of its sender.
+    fn send_and_break(&mut self, choices: &mut Choices<'_>, number: u8) {
+        use ConnectionOutcome::{Closed, Refused, Unanswered};
+
+        let host = choices.below(HOSTS);
+        let peer = id(choices.below(HOSTS));
+        let payload = payload(number, choices.pick(&LENGTHS));
+        let timeout = choices.pick(&TIMEOUTS);
+        let sent =
+            self.net.command(host, |node, now| node.send_reliable(now, peer, &payload, timeout));
+        if let Some(Ok(_)) = sent {
+            self.sends.insert(number, 1);
+        }
+        for _ in 0..choices.below(4) {
+            self.net.break_connection(host, choices.pick(&[Closed, Refused, Unanswered]));
+            self.broken.insert(id(host));
+            self.run_for(Duration::from_millis(choices.byte().into()));
+        }
+    }
+
+    /// Writes a few shared keys, and checks that a dry run predicts the first write that fails.
+    fn write_checked(&mut self, choices: &mut Choices<'_>, number: u8) {
+        let host = choices.below(HOSTS);
+        let writes =
+            [b"a", b"b", b"d"].map(|key| (&key[..], payload(number, choices.pick(&LENGTHS))));
+        let writes = writes.each_ref().map(|(key, value)| (*key, &value[..]));
+        let is_genuine = self.net.edited.is_empty();
+        self.net.command(host, |node, now| {
+            let predicted = node.keys().check_shared(writes).map_err(|it| (it.key, it.error));
+            let actual = writes.iter().try_for_each(|&(key, value)| {
+                node.set_key(now, Scope::Shared, key, value, None).map_err(|error| (key, error))
+            });
+            // A dry run checks only sizes and limits, so it misses a stopped node, and a key that an edit has frozen.
+            if is_genuine && !node.is_stopped() {
+                assert_eq!(predicted, actual);
+            }
+            self.outcome.has_refused_dry_run |= predicted.is_err();
+        });
     }
 
     fn fault(&mut self, choices: &mut Choices<'_>) {
@@ -260,7 +363,9 @@ impl Run {
             }
         }
         self.net.now = end;
+        self.record_optional_fields();
         for node in self.net.nodes() {
+            check_waiting(node);
             self.outcome.has_refused_key |= node.keys().is_refusing();
             self.outcome.has_presumed_death |= node.members().any(Member::is_presumed_dead);
             self.outcome.has_backoff |= node.backoff_level() > 0;
@@ -269,6 +374,22 @@ impl Run {
                 for value in node.keys().iter().filter(|value| value.key.len() == 1) {
                     check_intact(value.value);
                 }
+            }
+        }
+    }
+
+    fn record_optional_fields(&mut self) {
+        let packets = self.net.tapped.replace(Vec::new()).unwrap_or_default();
+        // An edited message may be malformed.
+        if !self.net.edited.is_empty() {
+            return;
+        }
+        for (kind, body) in packets.iter().flat_map(|packet| messages(&packet.bytes)) {
+            match kind {
+                kind::WELCOME => self.outcome.has_referral |= has_referral(body),
+                kind::PIECE_WANT => self.outcome.has_versioned_want |= has_version(body),
+                kind::COPY => self.outcome.has_batched_copy |= body[0] & BATCHED != 0,
+                _ => {}
             }
         }
     }
@@ -291,8 +412,14 @@ impl Run {
 
     fn check_event(&mut self, host: usize, event: &Event<u32>) {
         match event {
-            Event::Message(MessageEvent::Received { payload, .. })
-            | Event::Topic(TopicEvent::Published { payload, .. }) => check_intact(payload),
+            Event::Message(MessageEvent::Received { from, payload }) => {
+                check_intact(payload);
+                let open = self.sends.entry(payload[0]).or_default();
+                assert!(*open > 0, "a reliable send arrived twice");
+                *open -= 1;
+                self.outcome.has_send_after_break |= self.broken.contains(from);
+            }
+            Event::Topic(TopicEvent::Published { payload, .. }) => check_intact(payload),
             Event::Query(QueryEvent::Asked { topic, payload, .. }) => {
                 check_intact(payload);
                 if *topic == call_topic() {
@@ -349,6 +476,7 @@ impl Run {
         if !self.net.hosts[host].up || node.is_stopped() || node.config().keys.max < max_keys {
             self.restart(host, 0, max_keys);
         }
+        self.net.command(host, |node, _| node.expect_backends(false));
         self.net.apply(host, &Input::SetSeeds { seeds: (0..HOSTS as u32).collect() });
     }
 }

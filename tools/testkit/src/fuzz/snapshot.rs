@@ -21,15 +21,24 @@ const RESERVED: usize = 1 << 20;
 const READING: usize = 4 << 10;
 const PER_BYTE: usize = 64;
 
-/// Runs the target. The first byte decides whether a valid checksum is appended to the rest. Returns the snapshot if
-/// the file is intact.
+/// The byte after the checksum that marks the snapshot of a cluster's last member.
+const WAS_LAST: u8 = 2;
+
+/// Runs the target. Returns the snapshot if the file is intact.
+///
+/// The lowest bit of the first byte decides whether a valid checksum is appended to the rest. If the next bit is set,
+/// the upper six follow as one more byte.
 pub fn snapshot(bytes: &[u8]) -> Option<Snapshot> {
     let (&choice, contents) = bytes.split_first()?;
     let mut contents = contents.to_vec();
     if choice & 1 == 0 {
         contents.extend(CHECKSUM.checksum(&contents).to_le_bytes());
     }
+    if choice & 2 != 0 {
+        contents.push(choice >> 2);
+    }
     let snapshot = load(&contents)?;
+    assert!(!snapshot.was_last || contents.ends_with(&[WAS_LAST]), "the file has no such mark");
     assert!(
         snapshot.members.len() <= contents.len() / MIN_ADDRESS_LEN,
         "more members than the file can hold"

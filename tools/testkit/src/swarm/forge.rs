@@ -3,7 +3,7 @@
 use gossip_core::NodeId;
 use sha2::{Digest, Sha256};
 
-use crate::forge::{pack_flags, put_bytes, put_message, put_varint};
+use crate::forge::{BATCHED, pack_flags, put_bytes, put_message, put_varint};
 
 /// The kinds of messages.
 pub mod kind {
@@ -155,6 +155,7 @@ pub struct MessageCopy<'a> {
     pub age: u32,
     pub hops: u8,
     pub is_ordered: bool,
+    pub is_batched: bool,
     /// Distance, index and count.
     pub fragment: Option<[u64; 3]>,
     pub payload: &'a [u8],
@@ -174,6 +175,7 @@ impl<'a> MessageCopy<'a> {
             age: 0,
             hops: 1,
             is_ordered: true,
+            is_batched: false,
             fragment: None,
             payload: b"forged",
             surplus: None,
@@ -199,8 +201,9 @@ impl<'a> MessageCopy<'a> {
     /// Returns the fields and the signature of the copy, with these bytes in place of its payload.
     fn encode_with(&self, payload: &[u8]) -> Vec<u8> {
         let flags = [self.is_ordered, self.fragment.is_some(), self.level.is_some()];
+        let batched = if self.is_batched { BATCHED } else { 0 };
         let body = Body::default()
-            .raw([pack_flags(&flags)])
+            .raw([pack_flags(&flags) | batched])
             .name(self.origin)
             .varints([self.sequence, self.predecessor, self.recent, self.age.into()])
             .raw([self.hops])

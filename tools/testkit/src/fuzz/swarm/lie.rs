@@ -149,6 +149,7 @@ impl Lie<'_, '_> {
             6 => copy.hops = self.choices.byte(),
             7 => copy.is_ordered = false,
             8 => copy.surplus = Some([self.number(), self.number()]),
+            9 => copy.is_batched = true,
             _ => {
                 let distance = self.number() % below;
                 let count = self.choices.pick(&[1, 2, 3, 8, 1 << 16]);
