@@ -225,5 +225,21 @@ mod tests {
             sent.iter().for_each(|(_, datagram)| write_datagram(&mut bytes, datagram));
             prop_assert_eq!(decode(&bytes, step.max(bytes.len() / 2_000)), Ok(sent));
         }
+
+        #[test]
+        fn only_a_leading_keepalive_marks_a_replacement(lengths in vec(0..3_usize, 0..4), step in 1..24_usize) {
+            let mut bytes = Vec::new();
+            write_hello(&mut bytes, "10.0.0.7:443".parse().unwrap());
+            for &len in &lengths {
+                write_datagram(&mut bytes, &vec![0; len]);
+            }
+            let mut decoder = Decoder::default();
+            for read in bytes.chunks(step) {
+                decoder.space()[..read.len()].copy_from_slice(read);
+                decoder.advance(read.len());
+                while decoder.next_datagram()?.is_some() {}
+            }
+            prop_assert_eq!(decoder.is_replacement(), lengths.first() == Some(&0));
+        }
     }
 }
