@@ -98,3 +98,82 @@ fn check_and_write(
     report(ImportProgress::Imported(total));
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::path::PathBuf;
+
+    use gossip_tokio::Config;
+    use proptest::collection::vec;
+    use proptest::option;
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
+    use super::*;
+    use crate::state::leases::Leases;
+    use crate::util::mutations::mutations;
+
+    /// Generates imports around the limits of the test's agent, some with empty or repeated keys.
+    fn imports() -> impl Strategy<Value = String> + Clone {
+        let key = select(vec![&b"old"[..], b"a", b"b", b"c", b"\xff", b"\0", b""]);
+        let value = vec(any::<u8>(), 0..20);
+        let ttl_ms = option::of(select(&[0, 3_600_000_000, u64::MAX]));
+        vec((key, value, ttl_ms), 0..5).prop_map(|entries| {
+            let mut keys = Vec::new();
+            for (key, value, ttl_ms) in entries {
+                keys.push(SharedKey { key: key.into(), value: value[..].into(), ttl_ms });
+            }
+            serde_json::to_string(&keys).unwrap()
+        })
+    }
+
+    fn contents(agent: &Agent) -> BTreeMap<Vec<u8>, Vec<u8>> {
+        agent.gossip.keys().all().into_iter().map(|entry| (entry.key, entry.value)).collect()
+    }
+
+    #[tokio::main(flavor = "current_thread")]
+    async fn check_import(json: Vec<u8>) {
+        let config = Config::lan().with(|config| {
+            config.keys.max = 3;
+            config.keys.max_value = 16;
+        });
+        let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test").config(config);
+        let gossip = builder.start().await.unwrap();
+        gossip.keys().set(Scope::Shared, "old", "value").unwrap();
+        let agent = Agent::new(gossip, "test".into(), PathBuf::new(), None, Leases::default());
+        let mut expected = contents(&agent);
+
+        let reported = Cell::new(None);
+        let result = check_and_write(&agent, json.clone().into(), |progress| {
+            if let ImportProgress::Imported(count) = progress {
+                reported.set(Some(count));
+            }
+        });
+
+        let mut actual = contents(&agent);
+        if result.is_ok() {
+            let keys: Vec<SharedKey> = serde_json::from_slice(&json).unwrap();
+            assert_eq!(reported.get(), Some(keys.len()));
+            for SharedKey { key, value, ttl_ms } in keys {
+                let key = key.decode().unwrap();
+                let value = value.decode().unwrap();
+                // An edit can shorten a TTL so much that the key has expired.
+                if ttl_ms.is_some_and(|ttl| ttl < 60_000) {
+                    actual.insert(key.clone(), value.clone());
+                }
+                expected.insert(key, value);
+            }
+        } else {
+            assert_eq!(reported.get(), None, "{result:?}");
+        }
+        assert_eq!(actual, expected, "{result:?}");
+    }
+
+    proptest! {
+        #[test]
+        fn any_import_writes_all_keys_or_none(json in mutations(imports())) {
+            check_import(json);
+        }
+    }
+}

@@ -196,3 +196,39 @@ impl From<Refusal> for ApiError {
         Self::new(status, refusal)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use gossip_tokio::Scope;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// Lists the leases of an agent that owns a holder key and a seat key.
+    #[tokio::main(flavor = "current_thread")]
+    async fn list(lease: &str, term: &str, seat: &str) -> LeaseList {
+        let gossip = gossip_tokio::bind("127.0.0.1:0").cluster("test").start().await.unwrap();
+        gossip.keys().set(Scope::Own, format!("{HOLDER_PREFIX}{lease}"), term).unwrap();
+        gossip.keys().set(Scope::Own, "gossip/seat", seat).unwrap();
+        let agent = Agent::new(gossip, "test".into(), PathBuf::new(), None, Default::default());
+        list_leases(State(agent)).await.0
+    }
+
+    proptest! {
+        #[test]
+        fn list_skips_malformed_holders_and_seats(
+            lease in ".{1,8}",
+            term in prop_oneof!["[-+ ]?[0-9]{0,21}", ".{0,8}"],
+            seat in prop_oneof!["[0-9]{0,2}/ ?[0-9]{0,2}", ".{0,8}"],
+        ) {
+            let list = list(&lease, &term, &seat);
+            prop_assert_eq!(list.holders.get(&lease).map(|holder| holder.term), term.parse().ok());
+            let seat = seat.parse::<gossip_core::lease::Seat>().ok();
+            prop_assert_eq!(list.voters.len(), usize::from(seat.is_some()));
+            prop_assert_eq!(list.seats, seat.map_or(0, |seat| seat.count()));
+            prop_assert!(list.quorum <= list.seats);
+        }
+    }
+}

@@ -42,3 +42,28 @@ fn wildcard_port(bind: &str) -> Option<u16> {
 fn list(interfaces: &[Interface]) -> String {
     Vec::from_iter(interfaces.iter().map(|it| format!("{} ({})", it.ip(), it.name))).join(", ")
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn any_setting_is_refused_or_selects_a_matching_address(
+            interface in prop_oneof!["lo0?", "127\\.0\\.0\\.[0-2]/[0-9]{1,2}", "::1?/[0-9]{1,3}", ".{0,8}"],
+            bind in prop_oneof!["(0\\.0\\.0\\.[01]|\\[::1?\\])(:[0-9]{0,5})?", ".{0,8}"],
+        ) {
+            let Ok(address) = bind_address(&interface, &bind) else { return Ok(()) };
+            let port = bind.parse().map_or(PORT, |bind: SocketAddr| bind.port());
+            prop_assert_eq!(address.port(), port);
+            let is_match = |it: &Interface| match interface.parse::<IpNet>() {
+                Ok(subnet) => subnet.contains(&it.ip()),
+                Err(_) => it.name == interface,
+            };
+            let host = if_addrs::get_if_addrs()?;
+            prop_assert!(host.iter().any(|it| it.ip() == address.ip() && is_match(it)));
+        }
+    }
+}

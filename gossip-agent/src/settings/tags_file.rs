@@ -105,3 +105,37 @@ impl TagsFile {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::collection::btree_map;
+    use proptest::option;
+    use proptest::prelude::*;
+    use proptest::sample::select;
+
+    use super::*;
+    use crate::util::mutations::mutations;
+
+    fn files() -> impl Strategy<Value = String> + Clone {
+        let text =
+            select(&["name", "role", "web", "zone", "", "a=b", "\0", "two\nlines", "Zürich"]);
+        let changes = btree_map(text.clone(), option::of(text), 0..4);
+        changes.prop_map(|changes| serde_json::json!(changes).to_string())
+    }
+
+    proptest! {
+        #[test]
+        fn any_file_is_refused_or_its_tags_survive_a_restart(bytes in mutations(files())) {
+            let dir = tempfile::tempdir()?;
+            let path = dir.path().join("tags.json");
+            std::fs::write(&path, bytes)?;
+            let configured = BTreeMap::from([("name".into(), "anna".into()), ("role".into(), "web".into())]);
+            let Ok(mut file) = TagsFile::read(path.clone(), configured.clone()) else { return Ok(()) };
+            let tags = file.tags();
+            prop_assert_eq!(&tags["name"], "anna");
+
+            file.save(&Tags::from_iter(&tags)).unwrap();
+            prop_assert_eq!(TagsFile::read(path, configured)?.tags(), tags);
+        }
+    }
+}

@@ -2,6 +2,8 @@
 
 pub(crate) mod env;
 pub(crate) mod file;
+#[cfg(test)]
+pub(crate) mod mutations;
 pub(crate) mod net;
 pub(crate) mod prose;
 pub(crate) mod service;

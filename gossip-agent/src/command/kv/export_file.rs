@@ -47,7 +47,11 @@ pub(super) fn read(input: impl Read) -> io::Result<Vec<SharedKey>> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+    use serde_json::to_value;
+
     use super::*;
+    use crate::util::mutations::mutations;
 
     const STORED: &str = include_str!("../../../tests/stored/keys-export-1.json");
 
@@ -61,6 +65,17 @@ mod tests {
         for len in 0..STORED.trim_end().len() {
             let error = read(&STORED.as_bytes()[..len]).err().expect("an error");
             assert!(error.to_string().starts_with("it is truncated"), "{len}: {error}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn any_file_is_refused_or_survives_a_round_trip(file in mutations(Just(STORED.to_owned()))) {
+            if let Ok(keys) = read(&file[..]) {
+                let expected = to_value(&keys)?;
+                let again = read(write(keys).as_bytes())?;
+                prop_assert_eq!(to_value(again)?, expected);
+            }
         }
     }
 }
