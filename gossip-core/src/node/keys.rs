@@ -125,7 +125,8 @@ impl<'a, A: Address> Keys<'a, A> {
     ///
     /// # Errors
     ///
-    /// Returns the first write that [`Node::set_key`] would refuse, if the store does not change meanwhile.
+    /// Returns the first write that [`Node::set_key`] would refuse for its size or a limit, if the store does not
+    /// change meanwhile. A write can still fail with [`CommandError::Stopped`] or [`CommandError::KeyFrozen`].
     pub fn check_shared<'w>(
         self,
         writes: impl IntoIterator<Item = (&'w [u8], &'w [u8])>,
