@@ -114,6 +114,8 @@ class Terminal:
         self.unread = b""
         self.pid, self.descriptor = pty.fork()
         if self.pid == 0:
+            # A background job inherits an ignored SIGINT, and Ctrl-C would then end no program.
+            signal.signal(signal.SIGINT, signal.SIG_DFL)
             os.chdir(directory)
             prompts = {"PS1": "<status $?>", "PS2": "", "HISTFILE": "", "TERM": "xterm"}
             os.execvpe("bash", ["bash", "--norc", "--noediting", "-i"], environment | prompts)
