@@ -1,1 +1,1 @@
-"""The checks. Each row is a function whose docstring states its target."""
+"""The checks. Each scenario is a function whose docstring states its target."""

@@ -14,7 +14,7 @@ NODES = 5
 MAX_SECONDS = 5
 SERVICE = "_gossip._udp"
 
-# The daemons get their own /run for their sockets, and their own PID namespace, so that both end with the row.
+# The daemons get their own /run for their sockets, and their own PID namespace, so that both end with the scenario.
 AVAHI = """
 mount -t tmpfs none /run
 mkdir /run/dbus

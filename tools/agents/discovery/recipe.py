@@ -1,4 +1,4 @@
-"""Extracts configurations from the DNS recipe, so that the rows test what readers copy."""
+"""Extracts configurations from the DNS recipe, so that the scenarios test what readers copy."""
 
 import re
 

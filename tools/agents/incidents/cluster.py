@@ -8,32 +8,32 @@ from signal import SIGKILL, Signals
 from tempfile import TemporaryDirectory
 from time import sleep
 
-from ..testbed.namespaces import Follower
+from ..testbed.namespaces import PipedProcess
 from ..testbed.network import Host
 from ..testbed.system import Failure
 from .observer import Observer
-from .products import Installer, Product
+from .products import Product, ProductFactory
 from .sites import Sites
 
 SEEDS = 3
 
 
-class Cluster:
-    """One agent per host. `installers` has an entry for each host of the first site, and then of the second."""
+class ObservedCluster:
+    """One agent per host. `factories` has an entry for each host of the first site, and then of the second."""
 
-    def __init__(self, name: str, installers: list[Installer], random: Random, cleanup: ExitStack) -> None:
+    def __init__(self, name: str, factories: list[ProductFactory], random: Random, cleanup: ExitStack) -> None:
         self.name = name
         # /run is in memory, so a busy disk cannot delay the threads that copy the logs.
         folder = Path(cleanup.enter_context(TemporaryDirectory(dir="/run")))
-        self.network = Sites(len(installers), cleanup)
+        self.network = Sites(len(factories), cleanup)
         self.observer = Observer()
         # Shuffled, so that any slice is a random sample.
-        self.members = random.sample(self.network.hosts, len(installers))
+        self.members = random.sample(self.network.hosts, len(factories))
         self._seeds = self.network.hosts[:SEEDS]
         self._products: dict[Host, Product] = {}
-        for host, install in zip(self.network.sites[0] + self.network.sites[1], installers):
-            self._products[host] = install(host, folder, [seed for seed in self._seeds if seed != host])
-        self._followers: dict[Host, Follower] = {}
+        for host, new_product in zip(self.network.sites[0] + self.network.sites[1], factories):
+            self._products[host] = new_product(host, folder, [seed for seed in self._seeds if seed != host])
+        self._processes: dict[Host, PipedProcess] = {}
 
     def start_all(self) -> None:
         """Starts all agents, the seeds first."""
@@ -48,12 +48,13 @@ class Cluster:
         product = self._products[host]
         # The observer goes first, because it ignores the events of agents that are not running.
         self.observer.on_start(host)
-        self._followers[host] = host.follow(*product.command(), log=product.log, on_line=partial(self._on_line, host))
+        on_line = partial(self._on_line, host)
+        self._processes[host] = host.spawn_piped(*product.command(), log=product.log, on_line=on_line)
 
     def send_signal(self, group: list[Host], signal: Signals) -> None:
         """Signals agents without the observer's knowledge."""
         for host in group:
-            self._followers[host].process.send_signal(signal)
+            self._processes[host].process.send_signal(signal)
 
     def stop(self, group: list[Host], signal: Signals = SIGKILL) -> None:
         """Signals agents and waits until they have exited."""
@@ -62,7 +63,7 @@ class Cluster:
             self.observer.on_stop(host)
         self.send_signal(group, signal)
         for host in group:
-            self._followers[host].wait()
+            self._processes[host].wait()
 
     def verify_log(self, host: Host) -> None:
         """Fails unless the list rebuilt from the log is the agent's own. Retries, because it may be changing."""

@@ -27,7 +27,7 @@ from ..testbed.options import UsageError, add_agent, add_selection, program_path
 from ..testbed.system import ABORTS
 from .formats import TEXT_HEADER, json_row, markdown_table, text_row
 from .incidents import CONTROL, INCIDENTS, Incident
-from .measurement import Setup, measure
+from .measurement import Benchmark, measure
 from .results import Comparison
 
 
@@ -64,8 +64,8 @@ def chosen_incidents(options: argparse.Namespace) -> list[Incident]:
 
 
 def measure_all(incidents: list[Incident], options: argparse.Namespace) -> list[Comparison]:
-    """Prints each row as soon as it is measured. Returns the rows in the order of their incidents."""
-    setup = Setup(
+    """Prints each comparison as soon as it is measured. Returns them in the order of their incidents."""
+    benchmark = Benchmark(
         agent=options.agent,
         old_agent=options.old_agent or options.agent,
         old_share=options.old_share or 0,
@@ -74,26 +74,26 @@ def measure_all(incidents: list[Incident], options: argparse.Namespace) -> list[
     progress = sys.stderr if options.markdown else sys.stdout
     if not options.json:
         print(TEXT_HEADER, file=progress)
-    rows = []
+    comparisons = []
     with ThreadPoolExecutor(options.jobs) as pool:
-        jobs = {pool.submit(measure, incident, setup): incident for incident in incidents}
+        jobs = {pool.submit(measure, incident, benchmark): incident for incident in incidents}
         for job in as_completed(jobs):
             try:
-                row = job.result()
+                comparison = job.result()
             except ABORTS as error:
                 print(f"{jobs[job].name}: not measured: {error}", file=sys.stderr)
                 continue
-            print(json_row(row) if options.json else text_row(row), file=progress)
-            rows.append(row)
-    return sorted(rows, key=lambda row: incidents.index(row.incident))
+            print(json_row(comparison) if options.json else text_row(comparison), file=progress)
+            comparisons.append(comparison)
+    return sorted(comparisons, key=lambda comparison: incidents.index(comparison.incident))
 
 
 def run(options: argparse.Namespace) -> int:
     check_options(options)
     incidents = chosen_incidents(options)
-    rows = measure_all(incidents, options)
+    comparisons = measure_all(incidents, options)
     if options.markdown:
-        print(markdown_table(rows))
-    if len(rows) < len(incidents):
+        print(markdown_table(comparisons))
+    if len(comparisons) < len(incidents):
         return 2
-    return 1 if any(row.faults() for row in rows) else 0
+    return 1 if any(comparison.faults() for comparison in comparisons) else 0

@@ -20,10 +20,10 @@ MARKDOWN_HEADER = [
 ]
 
 
-def text_row(row: Comparison) -> str:
-    pairs = [f"{gossip}/{serf}" for gossip, serf in zip(_text_cells(row.gossip), _text_cells(row.serf))]
-    verdict = ", ".join(row.faults()) or "ok"
-    return TEXT_COLUMNS.format(row.incident.name, row.incident.nodes, *pairs, row.lag, verdict)
+def text_row(comparison: Comparison) -> str:
+    pairs = [f"{gossip}/{serf}" for gossip, serf in zip(_text_cells(comparison.gossip), _text_cells(comparison.serf))]
+    verdict = ", ".join(comparison.faults()) or "ok"
+    return TEXT_COLUMNS.format(comparison.incident.name, comparison.incident.nodes, *pairs, comparison.lag, verdict)
 
 
 def _text_cells(result: Result) -> list[object]:
@@ -31,30 +31,30 @@ def _text_cells(result: Result) -> list[object]:
     return [seconds, result.false_deaths, result.other_deaths, result.bytes_sent // 1000]
 
 
-def json_row(row: Comparison) -> str:
+def json_row(comparison: Comparison) -> str:
     fields = {
-        "incident": row.incident.name,
-        "nodes": row.incident.nodes,
-        "seed": row.seed,
-        "gossip": asdict(row.gossip),
-        "serf": asdict(row.serf),
-        "lag": row.lag,
-        "faults": row.faults(),
+        "incident": comparison.incident.name,
+        "nodes": comparison.incident.nodes,
+        "seed": comparison.seed,
+        "gossip": asdict(comparison.gossip),
+        "serf": asdict(comparison.serf),
+        "lag": comparison.lag,
+        "faults": comparison.faults(),
     }
     return json.dumps(fields)
 
 
-def markdown_table(rows: list[Comparison]) -> str:
+def markdown_table(comparisons: list[Comparison]) -> str:
     rule = ["---"] * len(MARKDOWN_HEADER)
-    body = [_markdown_row(row) for row in rows if row.incident.name != CONTROL]
+    body = [_markdown_row(comparison) for comparison in comparisons if comparison.incident.name != CONTROL]
     return "\n".join(f"| {' | '.join(cells)} |" for cells in [MARKDOWN_HEADER, rule, *body])
 
 
-def _markdown_row(row: Comparison) -> list[str]:
-    results = row.gossip, row.serf
+def _markdown_row(comparison: Comparison) -> list[str]:
+    results = comparison.gossip, comparison.serf
     return [
-        row.incident.description,
-        str(row.incident.nodes),
+        comparison.incident.description,
+        str(comparison.incident.nodes),
         *("never" if result.seconds is None else f"{result.seconds} s" for result in results),
         *(f"{result.false_deaths:,}" for result in results),
         *(f"{result.bytes_sent // 1000:,} kB" for result in results),

@@ -11,9 +11,9 @@ from threading import Lock
 from time import monotonic, sleep
 
 from ..testbed.system import Failure, concurrently, wait_until
-from .cluster import Cluster
+from .cluster import ObservedCluster
 from .incidents import CONTROL, Incident
-from .products import Gossip, Installer, Serf
+from .products import Gossip, ProductFactory, Serf
 from .results import Comparison, Result
 
 WARM_UP_SECONDS = 10
@@ -25,7 +25,7 @@ VERIFIED_LOGS = 3
 
 
 @dataclass(frozen=True)
-class Setup:
+class Benchmark:
     """What all incidents of a run share."""
 
     agent: Path
@@ -35,7 +35,7 @@ class Setup:
     # Only one incident creates its clusters at a time, to limit the load on those that are being measured.
     creating: Lock = field(default_factory=Lock)
 
-    def gossip_agents(self, nodes: int) -> list[Installer]:
+    def gossip_agents(self, nodes: int) -> list[ProductFactory]:
         """Returns a cluster's agents, with the old ones evenly spaced, so that both sites get the same share."""
         count = round(nodes * self.old_share)
         old = {number * nodes // count for number in range(count)}
@@ -45,7 +45,7 @@ class Setup:
 class Trial:
     """One cluster during one incident."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: ObservedCluster) -> None:
         self._cluster = cluster
         self._observer = cluster.observer
         self._deadline = monotonic() + LIMIT_SECONDS
@@ -74,22 +74,23 @@ class Trial:
         return max(self._observer.right_since, self._last_step)
 
 
-def measure(incident: Incident, setup: Setup) -> Comparison:
+def measure(incident: Incident, benchmark: Benchmark) -> Comparison:
     # With equal seeds, the incident affects the same members of both clusters.
-    seed = f"{setup.seed} {incident.name}"
+    seed = f"{benchmark.seed} {incident.name}"
     with ExitStack() as cleanup:
-        with setup.creating:
+        with benchmark.creating:
+            gossip_agents = benchmark.gossip_agents(incident.nodes)
             clusters = [
-                Cluster(f"gossip-{incident.name}", setup.gossip_agents(incident.nodes), Random(seed), cleanup),
-                Cluster(f"serf-{incident.name}", [Serf] * incident.nodes, Random(seed), cleanup),
+                ObservedCluster(f"gossip-{incident.name}", gossip_agents, Random(seed), cleanup),
+                ObservedCluster(f"serf-{incident.name}", [Serf] * incident.nodes, Random(seed), cleanup),
             ]
-            concurrently(Cluster.start_all, clusters)
+            concurrently(ObservedCluster.start_all, clusters)
         # The fraction varies where in a probe interval the incident begins.
-        _warm_up(clusters, WARM_UP_SECONDS + Random(setup.seed).random())
+        _warm_up(clusters, WARM_UP_SECONDS + Random(benchmark.seed).random())
         trials = [Trial(cluster) for cluster in clusters]
         lag = _play(trials, incident)
         gossip, serf = concurrently(Trial.result, trials)
-        comparison = Comparison(incident, setup.seed, gossip, serf, round(lag, 2))
+        comparison = Comparison(incident, benchmark.seed, gossip, serf, round(lag, 2))
         _verify(clusters, comparison)
         for cluster in clusters:
             # This also fails if a log was not read to its end.
@@ -97,7 +98,7 @@ def measure(incident: Incident, setup: Setup) -> Comparison:
         return comparison
 
 
-def _warm_up(clusters: list[Cluster], seconds: float) -> None:
+def _warm_up(clusters: list[ObservedCluster], seconds: float) -> None:
     """Waits until all member lists have been right for some time."""
 
     def is_warm() -> bool:
@@ -124,7 +125,7 @@ def _play(trials: list[Trial], incident: Incident) -> float:
     return lag
 
 
-def _verify(clusters: list[Cluster], comparison: Comparison) -> None:
+def _verify(clusters: list[ObservedCluster], comparison: Comparison) -> None:
     """Fails if the figures cannot be trusted, for example because a log format has changed."""
     for cluster in clusters:
         for host in cluster.running()[:VERIFIED_LOGS]:

@@ -75,4 +75,4 @@ class Serf:
 
 Product = Gossip | Serf
 # Creates an agent from its host, the folder for its files, and its seeds.
-Installer = Callable[[Host, Path, list[Host]], Product]
+ProductFactory = Callable[[Host, Path, list[Host]], Product]

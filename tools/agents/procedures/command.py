@@ -1,6 +1,6 @@
 """Takes five busy agents through the manual's procedures, and fails if their clients would notice.
 
-It needs the commands openssl and dig. The logs of failed rows are kept."""
+It needs the commands openssl and dig. The logs of failed scenarios are kept."""
 
 import argparse
 import time
@@ -9,7 +9,7 @@ from functools import partial
 
 from ..testbed.cluster import Setup
 from ..testbed.report import Report
-from ..testbed.rows import add_row_arguments, run_rows
+from ..testbed.scenarios import add_scenario_arguments, run_scenarios
 from .controls import controls
 from .deployment import Deployment, deploy
 from .evidence import timestamp
@@ -44,12 +44,12 @@ def rehearse(deployment: Deployment, procedures: Sequence[Callable[[Deployment],
         report.check(evidence.holds(), f"{invariant.__doc__} {evidence}")
 
 
-ROWS = controls, udp, tls, scaling
+SCENARIOS = controls, udp, tls, scaling
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add_row_arguments(parser, ROWS, release="f33dc80d")
+    add_scenario_arguments(parser, SCENARIOS, release="f33dc80d")
 
 
 def run(options: argparse.Namespace) -> int:
-    return run_rows(ROWS, options.selected, partial(Setup, options.agent, options.released_agent))
+    return run_scenarios(SCENARIOS, options.selected, partial(Setup, options.agent, options.released_agent))

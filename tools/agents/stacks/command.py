@@ -12,10 +12,10 @@ from contextlib import ExitStack
 
 from ..testbed.options import add_agent
 from ..testbed.report import Report
-from ..testbed.rows import row_folder
+from ..testbed.scenarios import scenario_folder
 from ..testbed.system import concurrently
 from .members import Device
-from .trial import Trial
+from .soak import Soak
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -30,11 +30,11 @@ def passes(number: int, options: argparse.Namespace) -> bool:
     report = Report(f"lan{number}")
     report.note(command)
     device = Device()
-    with row_folder(report) as folder, ExitStack() as cleanup:
-        trial = Trial(report.row, options.agent, device, folder, cleanup)
-        trial.run(shlex.split(command), options.seconds)
-        report.check(True, f"{command}: {trial.summary()}")
-        for warning in trial.warnings():
+    with scenario_folder(report) as folder, ExitStack() as cleanup:
+        soak = Soak(report.scenario, options.agent, device, folder, cleanup)
+        soak.run(shlex.split(command), options.seconds)
+        report.check(True, f"{command}: {soak.summary()}")
+        for warning in soak.warnings():
             report.note(f"an agent warned: {warning}")
     if report.misses:
         report.note("\n  ".join([f"the last output of {command}:", *device.last_lines]))

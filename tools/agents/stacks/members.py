@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from ..testbed.agent import PORT, Agent
-from ..testbed.namespaces import Follower, Namespace
+from ..testbed.namespaces import Namespace, PipedProcess
 from ..testbed.network import Host
 from .lan import DEVICE_IP, TAP, gateway
 
@@ -18,7 +18,7 @@ DEVICE_EVENT = re.compile(r" (joined|failed) and is \w+, at ([\d.]+):")
 class Device:
     """An example on the TAP device."""
 
-    follower: Follower
+    piped: PipedProcess
 
     def __init__(self) -> None:
         self.joined_ips: set[str] = set()
@@ -27,7 +27,7 @@ class Device:
 
     def start(self, command: Sequence[str], router: Namespace, key_file: Path, seeds: list[str], log: Path) -> None:
         arguments = [TAP, str(key_file), CLUSTER, f"{DEVICE_IP}/24", gateway(0), *seeds]
-        self.follower = router.follow(*command, *arguments, log=log, on_line=self._on_line)
+        self.piped = router.spawn_piped(*command, *arguments, log=log, on_line=self._on_line)
 
     def _on_line(self, line: str) -> None:
         self.last_lines.append(line)
@@ -51,22 +51,22 @@ class Peer(Agent):
         # The device's latest key and message.
         self.applied: str | None = None
         self.pong: str | None = None
-        self._followers: list[Follower] = []
+        self._processes: list[PipedProcess] = []
 
     def spawn(self) -> None:
-        follower = self.host.follow(*self.command(), log=self.log, on_line=self._on_log)
-        self.process = follower.process
-        self._followers.append(follower)
+        piped = self.host.spawn_piped(*self.command(), log=self.log, on_line=self._on_log)
+        self.process = piped.process
+        self._processes.append(piped)
 
     def watch_echoes(self) -> None:
         watchers = (["kv", "watch", "applied"], self._on_key), (["subscribe", "pong"], self._on_message)
         for arguments, on_line in watchers:
             command = [str(self.program), *arguments, "--json", f"--agent={self.socket}"]
-            self._followers.append(self.host.follow(*command, log=self.folder / "echoes.log", on_line=on_line))
+            self._processes.append(self.host.spawn_piped(*command, log=self.folder / "echoes.log", on_line=on_line))
 
     def is_running(self) -> bool:
         """Returns whether the agent and its watchers are all running."""
-        return all(follower.is_running() for follower in self._followers)
+        return all(piped.is_running() for piped in self._processes)
 
     def _on_log(self, line: str) -> None:
         match json.loads(line):

@@ -1,4 +1,4 @@
-"""The measurements. Each row is a function whose docstring states its target."""
+"""The measurements. Each scenario is a function whose docstring states its target."""
 
 # The default cluster size.
 NODES = 25

@@ -1,13 +1,13 @@
 """Measures gossip over TLS and TCP, and fails if a figure misses its target.
 
-It needs the commands ss, tc, nft, openssl, haproxy and tcpdump. The logs of failed rows are kept."""
+It needs the commands ss, tc, nft, openssl, haproxy and tcpdump. The logs of failed scenarios are kept."""
 
 import argparse
 from pathlib import Path
 
 from ..testbed.cluster import TRANSPORTS
 from ..testbed.options import add_program
-from ..testbed.rows import Row, add_row_arguments, run_rows
+from ..testbed.scenarios import Scenario, add_scenario_arguments, run_scenarios
 from .certificates import certificates
 from .failures import crash, loss, partition
 from .formation import formation
@@ -16,13 +16,24 @@ from .migration import migration
 from .overload import silent, stall
 from .proxy import proxy
 
-# Fastest rows first.
-ROWS: list[Row[LinkSetup]] = [formation, certificates, link, stall, silent, crash, proxy, migration, partition, loss]
+# Fastest scenarios first.
+SCENARIOS: list[Scenario[LinkSetup]] = [
+    formation,
+    certificates,
+    link,
+    stall,
+    silent,
+    crash,
+    proxy,
+    migration,
+    partition,
+    loss,
+]
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add_row_arguments(parser, ROWS, release="5bf2f5d")
-    parser.add_argument("--over", choices=TRANSPORTS, default="tls", help="for rows without a transport of their own")
+    add_scenario_arguments(parser, SCENARIOS, release="5bf2f5d")
+    parser.add_argument("--over", choices=TRANSPORTS, default="tls", help="for scenarios without their own transport")
     add_program(parser, "--reliable", "tools/peers/target/release/reliable", "the program `reliable`, for `link`")
 
 
@@ -30,4 +41,4 @@ def run(options: argparse.Namespace) -> int:
     def new_setup(folder: Path) -> LinkSetup:
         return LinkSetup(options.agent, options.released_agent, folder, options.over, reliable=options.reliable)
 
-    return run_rows(ROWS, options.selected, new_setup)
+    return run_scenarios(SCENARIOS, options.selected, new_setup)

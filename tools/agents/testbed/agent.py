@@ -1,4 +1,4 @@
-"""An agent process, and the operations that rows perform on it."""
+"""An agent process, and the operations that scenarios perform on it."""
 
 import json
 import re

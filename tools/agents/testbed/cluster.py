@@ -16,7 +16,7 @@ TRANSPORTS = ["tls", "tcp", "udp"]
 
 @dataclass(frozen=True)
 class Setup:
-    """The command-line options that apply to all rows, and the folder of the current row."""
+    """The command-line options that apply to all scenarios, and the folder of the current scenario."""
 
     agent: Path
     released_agent: Path

@@ -39,8 +39,8 @@ def isolate() -> None:
     sys.exit(subprocess.call(command, env=os.environ | {ISOLATED: "1"}))
 
 
-class Follower:
-    """Reads the output of a process in a thread, appends it to a log, and passes each line to a function."""
+class PipedProcess:
+    """A process, and a thread that appends its output to a log and passes each line to a function."""
 
     def __init__(self, process: Popen[bytes], log: Path, on_line: Callable[[str], None]) -> None:
         self.process = process
@@ -69,7 +69,7 @@ class Follower:
 
 
 class Namespace:
-    """A network namespace. `cleanup` stops its processes and removes it, so that it cannot affect later rows."""
+    """A network namespace. `cleanup` stops its processes and removes it before the next scenario."""
 
     def __init__(self, cleanup: ExitStack) -> None:
         self.cleanup = cleanup
@@ -96,9 +96,9 @@ class Namespace:
         with log.open("ab") as file:
             return self._start(*command, output=file)
 
-    def follow(self, *command: str | Path, log: Path, on_line: Callable[[str], None]) -> Follower:
+    def spawn_piped(self, *command: str | Path, log: Path, on_line: Callable[[str], None]) -> PipedProcess:
         """Like `spawn`, but also passes each line to a function, which runs in another thread."""
-        return Follower(self._start(*command, output=PIPE), log, on_line)
+        return PipedProcess(self._start(*command, output=PIPE), log, on_line)
 
     def _start(self, *command: str | Path, output: IO[bytes] | int) -> Popen[bytes]:
         process = Popen([*self.enter, *command], stdin=DEVNULL, stdout=output, stderr=STDOUT, env=ENVIRONMENT)

@@ -1,4 +1,4 @@
-"""Hosts in network namespaces, and the LAN that most rows put them on."""
+"""Hosts in network namespaces, and the LAN that most scenarios put them on."""
 
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager

@@ -35,7 +35,7 @@ def add_agent(parser: argparse.ArgumentParser) -> None:
 
 
 def add_selection(parser: argparse.ArgumentParser, noun: str, descriptions: Mapping[str, str | None]) -> None:
-    """Adds the names of the rows or incidents to run, as `selected`, and lists them in the help."""
+    """Adds the names of the scenarios or incidents to run, as `selected`, and lists them in the help."""
 
     # Before Python 3.12, `choices` rejects an empty list.
     def known(name: str) -> str:

@@ -1,11 +1,11 @@
-"""The output of a row: one line per figure, with its result and the machine's load."""
+"""The output of a scenario: one line per figure, with its result and the machine's load."""
 
 import os
 
 
 class Report:
-    def __init__(self, row: str) -> None:
-        self.row = row
+    def __init__(self, scenario: str) -> None:
+        self.scenario = scenario
         self.misses = 0
 
     def note(self, text: str) -> None:
@@ -23,5 +23,5 @@ class Report:
         self.check(not found, f"{label}: {found or 0}")
 
     def _print(self, verdict: str, text: str) -> None:
-        # One write, so that the lines of concurrent rows do not mix.
-        print(f"{verdict:4} {self.row:12} {text}  [load {os.getloadavg()[0]:.1f}]\n", end="", flush=True)
+        # One write, so that the lines of concurrent scenarios do not mix.
+        print(f"{verdict:4} {self.scenario:12} {text}  [load {os.getloadavg()[0]:.1f}]\n", end="", flush=True)

@@ -1,4 +1,4 @@
-"""Commands, threads and waiting, with failures propagated to the row."""
+"""Commands, threads and waiting, with failures propagated to the scenario."""
 
 import os
 import subprocess
@@ -21,10 +21,10 @@ POLL_SECONDS = 0.05
 
 
 class Failure(Exception):
-    """A row or an incident cannot continue."""
+    """A scenario or an incident cannot continue."""
 
 
-# The errors that end only the current row or incident. Any other is a bug in this package.
+# The errors that end only the current scenario or incident. Any other is a bug in this package.
 ABORTS = (Failure, HTTPException, OSError, subprocess.TimeoutExpired)
 
 

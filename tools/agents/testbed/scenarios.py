@@ -1,4 +1,4 @@
-"""Selects and runs rows. A row is a function that reports figures, and whose docstring states their targets."""
+"""Selects and runs scenarios: functions that report figures, and whose docstrings state the targets."""
 
 import argparse
 import shutil
@@ -15,24 +15,24 @@ from .report import Report
 from .system import ABORTS
 
 S = TypeVar("S", bound=Setup)
-Row = Callable[[S, Report], None]
+Scenario = Callable[[S, Report], None]
 
 
-def add_row_arguments(parser: argparse.ArgumentParser, rows: Sequence[Row[S]], release: str) -> None:
-    """Adds the rows to run and the agents to run them with. `release` is the commit of the released agent."""
-    add_selection(parser, "row", {row.__name__: row.__doc__ for row in rows})
+def add_scenario_arguments(parser: argparse.ArgumentParser, scenarios: Sequence[Scenario[S]], release: str) -> None:
+    """Adds the scenarios to run and the agents to run them with. `release` is the commit of the released agent."""
+    add_selection(parser, "scenario", {scenario.__name__: scenario.__doc__ for scenario in scenarios})
     add_agent(parser)
     released_agent = f"target/released/{release}-agent/target/release/gossip"
     add_program(parser, "--released-agent", released_agent, f"the {release} agent")
 
 
-def run_rows(rows: Sequence[Row[S]], selected: list[str], new_setup: Callable[[Path], S]) -> int:
-    """Runs the selected rows, or all of them, each with the setup for a new folder. Returns the exit status."""
-    by_name = {row.__name__: row for row in rows}
+def run_scenarios(scenarios: Sequence[Scenario[S]], selected: list[str], new_setup: Callable[[Path], S]) -> int:
+    """Runs the selected scenarios, or all of them, each with the setup for a new folder. Returns the exit status."""
+    by_name = {scenario.__name__: scenario for scenario in scenarios}
     missed = []
     for name in selected or by_name:
         report = Report(name)
-        with row_folder(report) as folder:
+        with scenario_folder(report) as folder:
             by_name[name](new_setup(folder), report)
         if report.misses:
             missed.append(name)
@@ -43,9 +43,9 @@ def run_rows(rows: Sequence[Row[S]], selected: list[str], new_setup: Callable[[P
 
 
 @contextmanager
-def row_folder(report: Report) -> Iterator[Path]:
-    """Yields a new folder for a row's files. A failure in the block counts as a miss, and a miss keeps the folder."""
-    folder = Path(mkdtemp(prefix=f"gossip-{report.row}-"))
+def scenario_folder(report: Report) -> Iterator[Path]:
+    """Yields a new folder for a scenario. A failure in the block counts as a miss, and a miss keeps the folder."""
+    folder = Path(mkdtemp(prefix=f"gossip-{report.scenario}-"))
     try:
         yield folder
     except ABORTS as error:

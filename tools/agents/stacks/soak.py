@@ -19,7 +19,7 @@ RECOVERY_SECONDS = 90
 BURST_MESSAGES = 40
 
 
-class Trial:
+class Soak:
     def __init__(self, name: str, program: Path, device: Device, folder: Path, cleanup: ExitStack) -> None:
         self._device = device
         self._folder = folder
@@ -119,7 +119,7 @@ class Trial:
                 raise Failure(f"the device marked {agent.host.ip} as dead")
             if not agent.is_running():
                 raise Failure(f"the agent at {agent.host.ip} or a subscription to it has stopped")
-        if not self._device.follower.is_running():
+        if not self._device.piped.is_running():
             raise Failure("the device has stopped")
 
     def summary(self) -> str:
