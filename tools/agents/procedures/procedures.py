@@ -19,7 +19,7 @@ def restart(deployment: Deployment, program: Path | None = None) -> None:
     for machine in deployment.rolling_order():
         machine.program = program or machine.program
         machine.leave()
-        start_and_wait(machine)
+        machine.start_and_wait()
 
 
 def upgrade(deployment: Deployment) -> None:
@@ -35,7 +35,7 @@ def replace_machines(deployment: Deployment) -> None:
         new.write_config(deployment.settings | {"join": seeds})
         if old.seat:
             deployment.retire(old)
-        start_and_wait(new)
+        new.start_and_wait()
         if deployment.has_contender(old):
             deployment.add_contender(new)
         if not old.seat:
@@ -87,11 +87,6 @@ def replace_ca(deployment: Deployment) -> None:
     change_tls_files(deployment, lambda machine: machine.install_certificate(new))
     change_tls_files(deployment, lambda machine: machine.trust(new))
     deployment.authority = new
-
-
-def start_and_wait(machine: Machine) -> None:
-    machine.spawn()
-    machine.cli("wait")
 
 
 def reconfigure(deployment: Deployment, changes: Json) -> None:

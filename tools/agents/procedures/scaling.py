@@ -33,7 +33,9 @@ def scaling(setup: Setup, report: Report) -> None:
                 agent.flags.append(f"--join={agents[0].address}")
                 if stopped:
                     take_over_volume(agent, stopped[index])
-                slowest = max(slowest, start_and_wait(agent))
+                start = time.monotonic()
+                agent.start_and_wait()
+                slowest = max(slowest, time.monotonic() - start)
                 if agent.keys() != keys:
                     incomplete.append(agent.name)
                 keys[f"{cycle}-{index}"] = agent.address
@@ -49,11 +51,3 @@ def scaling(setup: Setup, report: Report) -> None:
 def take_over_volume(agent: Agent, predecessor: Agent) -> None:
     agent.name = predecessor.name
     shutil.move(predecessor.folder / "data", agent.folder / "data")
-
-
-def start_and_wait(agent: Agent) -> float:
-    """Returns the seconds until the agent is ready."""
-    start = time.monotonic()
-    agent.spawn()
-    agent.cli("wait")
-    return time.monotonic() - start

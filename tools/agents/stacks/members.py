@@ -47,7 +47,6 @@ class Peer(Agent):
         self.device_id: str | None = None
         # The membership changes of the device, such as `suspected` and `failed`.
         self.device_changes: list[str] = []
-        self.logged_warnings: list[str] = []
         # The device's latest key and message.
         self.applied: str | None = None
         self.pong: str | None = None
@@ -74,8 +73,6 @@ class Peer(Agent):
                 if address == f"{DEVICE_IP}:{PORT}":
                     self.device_id = member
                     self.device_changes.append(change)
-            case {"level": "WARN" | "ERROR", "fields": {"message": message}}:
-                self.logged_warnings.append(message)
 
     def _on_key(self, line: str) -> None:
         match _watcher_output(line):

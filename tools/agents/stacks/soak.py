@@ -79,13 +79,13 @@ class Soak:
         self._ping_until_echoed("last", RECOVERY_SECONDS)
 
     def _ping_until_echoed(self, value: str, seconds: float) -> None:
-        deadline = monotonic() + seconds
-        while not all(agent.pong == value for agent in self._survivors):
-            self._check()
-            if monotonic() > deadline:
-                raise Failure(f"waited {seconds} s for all agents to get the {value} message")
-            self._survivors[0].cli("publish", "ping", value)
-            sleep(ROUND_SECONDS)
+        def ping_unless_echoed() -> bool:
+            is_echoed = all(agent.pong == value for agent in self._survivors)
+            if not is_echoed:
+                self._survivors[0].cli("publish", "ping", value)
+            return is_echoed
+
+        self._wait(f"all agents to get the {value} message", seconds, ping_unless_echoed, pause=ROUND_SECONDS)
 
     def _echo(self) -> None:
         """Sends a key and a message from the next agent, and waits until all agents have the device's echoes."""
@@ -102,12 +102,12 @@ class Soak:
     def _wait_for_agents(self, what: str, seconds: float, is_done: Callable[[Peer], bool]) -> None:
         self._wait(f"all agents to {what}", seconds, lambda: all(map(is_done, self._survivors)))
 
-    def _wait(self, what: str, seconds: float, is_done: Callable[[], bool]) -> None:
+    def _wait(self, what: str, seconds: float, is_done: Callable[[], bool], pause: float = POLL_SECONDS) -> None:
         def check_and_poll() -> bool:
             self._check()
             return is_done()
 
-        wait_until(what, check_and_poll, seconds, POLL_SECONDS)
+        wait_until(what, check_and_poll, seconds, pause)
 
     def _check(self) -> None:
         """Fails if something has happened that must never happen."""
@@ -128,4 +128,4 @@ class Soak:
         return f"{rounds}; {suspicions} suspicions of the device"
 
     def warnings(self) -> list[str]:
-        return sorted({warning for agent in self._agents for warning in agent.logged_warnings})
+        return sorted({fields["message"] for agent in self._agents for fields in agent.logged("WARN", "ERROR")})

@@ -75,7 +75,8 @@ def expect_warning_of_openssl(cluster: Cluster, options: str, fault: str, reason
 
 def expect_warning(member: Agent, peer: Host, label: str, reason: str, report: Report) -> None:
     def warning(agent: Agent) -> str | None:
-        return next((text for text in agent.warnings() if peer.ip in text and re.search(reason, text)), None)
+        texts = [" ".join(map(str, fields.values())) for fields in agent.logged("WARN")]
+        return next((text for text in texts if peer.ip in text and re.search(reason, text)), None)
 
     silent = stragglers([member], lambda agent: bool(warning(agent)), timeout=3)
     report.check(not silent, f"{label}: warning: {warning(member)}")

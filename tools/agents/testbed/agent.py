@@ -69,6 +69,11 @@ class Agent:
         self.spawn()
         self.attach()
 
+    def start_and_wait(self) -> None:
+        """Starts the process and runs `gossip wait`, as an operator would. Unlike `start`, it records no events."""
+        self.spawn()
+        self.cli("wait")
+
     def leave(self) -> None:
         self.process.terminate()
         self.process.wait(60)
@@ -124,10 +129,9 @@ class Agent:
         """Returns the complete entries of the log, over all restarts."""
         return [json.loads(line) for line in self.log.read_text().splitlines() if line.endswith("}")]
 
-    def warnings(self) -> list[str]:
-        """Returns the fields of each warning in the log, as one string."""
-        entries = self.log_entries()
-        return [" ".join(map(str, entry["fields"].values())) for entry in entries if entry["level"] == "WARN"]
+    def logged(self, *levels: str) -> list[Json]:
+        """Returns the fields of the log entries at these levels, such as `WARN`."""
+        return [entry["fields"] for entry in self.log_entries() if entry["level"] in levels]
 
     def peak_memory(self) -> int:
         """Returns the peak resident set size in bytes."""
