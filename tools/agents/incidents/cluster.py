@@ -2,13 +2,11 @@
 
 from contextlib import ExitStack
 from functools import partial
-from pathlib import Path
 from random import Random
 from signal import SIGKILL, Signals
-from tempfile import TemporaryDirectory
 from time import sleep
 
-from ..testbed.namespaces import PipedProcess
+from ..testbed.namespaces import PipedProcess, memory_folder
 from ..testbed.network import Host
 from ..testbed.system import Failure
 from .observer import Observer
@@ -23,8 +21,7 @@ class ObservedCluster:
 
     def __init__(self, name: str, factories: list[ProductFactory], random: Random, cleanup: ExitStack) -> None:
         self.name = name
-        # /run is in memory, so a busy disk cannot delay the threads that copy the logs.
-        folder = Path(cleanup.enter_context(TemporaryDirectory(dir="/run")))
+        folder = cleanup.enter_context(memory_folder())
         self.network = Sites(len(factories), cleanup)
         self.observer = Observer()
         # Shuffled, so that any slice is a random sample.

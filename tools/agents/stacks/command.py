@@ -8,11 +8,14 @@ It needs the command nft. The logs of failed examples are kept."""
 
 import argparse
 import shlex
+import shutil
 from contextlib import ExitStack
+from pathlib import Path
 
+from ..testbed.namespaces import memory_folder
 from ..testbed.options import add_agent
 from ..testbed.report import Report
-from ..testbed.scenarios import scenario_folder
+from ..testbed.scenarios import disk_folder, reporting_aborts
 from ..testbed.system import concurrently
 from .members import Device
 from .soak import Soak
@@ -30,15 +33,27 @@ def passes(number: int, options: argparse.Namespace) -> bool:
     report = Report(f"lan{number}")
     report.note(command)
     device = Device()
-    with scenario_folder(report) as folder, ExitStack() as cleanup:
-        soak = Soak(report.scenario, options.agent, device, folder, cleanup)
-        soak.run(shlex.split(command), options.seconds)
-        report.check(True, f"{command}: {soak.summary()}")
-        for warning in soak.warnings():
-            report.note(f"an agent warned: {warning}")
-    if report.misses:
-        report.note("\n  ".join([f"the last output of {command}:", *device.last_lines]))
+    with memory_folder() as folder:
+        with reporting_aborts(report), ExitStack() as cleanup:
+            soak = Soak(report.scenario, options.agent, device, folder, cleanup)
+            soak.run(shlex.split(command), options.seconds)
+            report.check(True, f"{command}: {soak.summary()}")
+            for warning in soak.warnings():
+                report.note(f"an agent warned: {warning}")
+        if report.misses:
+            keep_logs(folder, report)
+            report.note("\n  ".join([f"the last output of {command}:", *device.last_lines]))
     return not report.misses
+
+
+def keep_logs(folder: Path, report: Report) -> None:
+    """Copies the logs to disk, because the private /run disappears with this program."""
+    kept = disk_folder(report)
+    for log in folder.rglob("*log"):
+        copy = kept / log.relative_to(folder)
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(log, copy)
+    report.note(f"logs: {kept}")
 
 
 def run(options: argparse.Namespace) -> int:

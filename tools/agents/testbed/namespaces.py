@@ -4,11 +4,12 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
 from itertools import count
 from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
+from tempfile import TemporaryDirectory
 from threading import Thread
 from typing import IO
 
@@ -37,6 +38,13 @@ def isolate() -> None:
     program = [sys.executable, "-u", *sys.orig_argv[1:]]
     command = [*die_with_parent, *unshare, "sh", "-c", INIT, "init", *program]
     sys.exit(subprocess.call(command, env=os.environ | {ISOLATED: "1"}))
+
+
+@contextmanager
+def memory_folder() -> Iterator[Path]:
+    """Yields a temporary folder in the private /run, where a busy disk delays neither agents nor their log readers."""
+    with TemporaryDirectory(dir="/run") as folder:
+        yield Path(folder)
 
 
 class PipedProcess:

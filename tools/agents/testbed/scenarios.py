@@ -32,10 +32,14 @@ def run_scenarios(scenarios: Sequence[Scenario[S]], selected: list[str], new_set
     missed = []
     for name in selected or by_name:
         report = Report(name)
-        with scenario_folder(report) as folder:
+        folder = disk_folder(report)
+        with reporting_aborts(report):
             by_name[name](new_setup(folder), report)
         if report.misses:
+            report.note(f"logs: {folder}")
             missed.append(name)
+        else:
+            shutil.rmtree(folder)
     if missed:
         print(f"missed: {', '.join(missed)}", file=sys.stderr)
         return 1
@@ -43,14 +47,14 @@ def run_scenarios(scenarios: Sequence[Scenario[S]], selected: list[str], new_set
 
 
 @contextmanager
-def scenario_folder(report: Report) -> Iterator[Path]:
-    """Yields a new folder for a scenario. A failure in the block counts as a miss, and a miss keeps the folder."""
-    folder = Path(mkdtemp(prefix=f"gossip-{report.scenario}-"))
+def reporting_aborts(report: Report) -> Iterator[None]:
+    """Counts a failure in the block as a miss."""
     try:
-        yield folder
+        yield
     except ABORTS as error:
         report.check(False, f"aborted: {error}")
-    if report.misses:
-        report.note(f"logs: {folder}")
-    else:
-        shutil.rmtree(folder)
+
+
+def disk_folder(report: Report) -> Path:
+    """Creates a folder for a scenario's files that outlasts this program."""
+    return Path(mkdtemp(prefix=f"gossip-{report.scenario}-"))
