@@ -4,7 +4,7 @@ from contextlib import ExitStack
 from functools import partial
 from random import Random
 from signal import SIGKILL, Signals
-from time import sleep
+from threading import Event
 
 from ..testbed.namespaces import PipedProcess, memory_folder
 from ..testbed.network import Host
@@ -31,12 +31,13 @@ class ObservedCluster:
         for host, new_product in zip(self.network.sites[0] + self.network.sites[1], factories):
             self._products[host] = new_product(host, folder, [seed for seed in self._seeds if seed != host])
         self._processes: dict[Host, PipedProcess] = {}
+        self._aborted = Event()
 
     def start_all(self) -> None:
         """Starts all agents, the seeds first."""
         for host in sorted(self.members, key=lambda host: host not in self._seeds):
             self.start(host)
-            sleep(0.05)
+            self.sleep(0.05)
 
     def running(self) -> list[Host]:
         return [host for host in self.members if host in self.observer.running]
@@ -61,6 +62,16 @@ class ObservedCluster:
         self.send_signal(group, signal)
         for host in group:
             self._processes[host].wait()
+
+    def sleep(self, seconds: float) -> None:
+        """Waits between two steps of a script. Fails as soon as the cluster is aborted."""
+        if self._aborted.wait(seconds):
+            raise Failure(f"{self.name} was aborted")
+
+    def abort(self) -> None:
+        """Ends the script that runs in another thread, whether it sleeps or waits for an agent to exit."""
+        self._aborted.set()
+        self.send_signal(self.members, SIGKILL)
 
     def verify_log(self, host: Host) -> None:
         """Fails unless the list rebuilt from the log is the agent's own. Retries, because it may be changing."""

@@ -75,7 +75,8 @@ def measure_all(incidents: list[Incident], options: argparse.Namespace) -> list[
     if not options.json:
         print(TEXT_HEADER, file=progress)
     comparisons = []
-    with ThreadPoolExecutor(options.jobs) as pool:
+    pool = ThreadPoolExecutor(options.jobs)
+    try:
         jobs = {pool.submit(measure, incident, benchmark): incident for incident in incidents}
         for job in as_completed(jobs):
             try:
@@ -85,6 +86,10 @@ def measure_all(incidents: list[Incident], options: argparse.Namespace) -> list[
                 continue
             print(json_row(comparison) if options.json else text_row(comparison), file=progress)
             comparisons.append(comparison)
+    finally:
+        # After an unexpected error, the remaining incidents would delay its report by minutes.
+        benchmark.aborted.set()
+        pool.shutdown(cancel_futures=True)
     return sorted(comparisons, key=lambda comparison: incidents.index(comparison.incident))
 
 

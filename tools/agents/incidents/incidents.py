@@ -1,10 +1,9 @@
-"""The incidents, and the faults that they consist of."""
+"""The incidents, and the faults that they consist of. They wait with `cluster.sleep`, which an abort interrupts."""
 
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from signal import SIGCONT, SIGINT, SIGKILL, SIGSTOP, Signals
-from time import sleep
 
 from ..testbed.network import Host, at_random
 from ..testbed.system import concurrently
@@ -43,7 +42,7 @@ def control(cluster: ObservedCluster) -> None:
     """Tests the measurement itself: each survivor must report exactly one false death."""
     victim = cluster.members[:1]
     cluster.send_signal(victim, SIGKILL)
-    sleep(30)
+    cluster.sleep(30)
     cluster.stop(victim)
 
 
@@ -137,7 +136,7 @@ def minority_partition(cluster: ObservedCluster) -> None:
 @incident("A host loses power 3 s after a 4 s partition")
 def crash_after_split(cluster: ObservedCluster) -> None:
     cut(cluster, cluster.members[::3], seconds=4)
-    sleep(3)
+    cluster.sleep(3)
     power_off(cluster, cluster.members[1:2])
 
 
@@ -145,7 +144,7 @@ def crash_after_split(cluster: ObservedCluster) -> None:
 def crash_after_flaps(cluster: ObservedCluster) -> None:
     for gap in 2.5, 2.5, 2.5, 2.5, 3:
         cut(cluster, cluster.network.sites[0], seconds=4)
-        sleep(gap)
+        cluster.sleep(gap)
     power_off(cluster, cluster.members[:1])
 
 
@@ -157,7 +156,7 @@ def split_slow_link(cluster: ObservedCluster) -> None:
 
 def drop(cluster: ObservedCluster, *matches: str, seconds: float) -> None:
     cluster.network.drop(*matches)
-    sleep(seconds)
+    cluster.sleep(seconds)
     cluster.network.heal()
 
 
@@ -176,7 +175,7 @@ def power_off(cluster: ObservedCluster, group: list[Host]) -> None:
 def pause(cluster: ObservedCluster, group: list[Host], seconds: float) -> None:
     """Suspends agents, while the kernel still accepts their connections."""
     cluster.send_signal(group, SIGSTOP)
-    sleep(seconds)
+    cluster.sleep(seconds)
     cluster.send_signal(group, SIGCONT)
 
 
@@ -187,11 +186,11 @@ def flap(cluster: ObservedCluster, fault: Fault) -> None:
     for gap in 10, 25, 0:
         cluster.observer.excuse(victim, seconds)
         fault(cluster, victim, seconds)
-        sleep(gap)
+        cluster.sleep(gap)
 
 
 def restart(cluster: ObservedCluster, group: list[Host], signal: Signals) -> None:
-    sleep(2)
+    cluster.sleep(2)
     cluster.stop(group, signal)
     for host in group:
         cluster.start(host)

@@ -1,16 +1,16 @@
 """Takes a gossip cluster and a Serf cluster through one incident at the same time."""
 
 import math
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from random import Random
-from threading import Lock
-from time import monotonic, sleep
+from threading import Event, Lock
+from time import monotonic
 
-from ..testbed.system import Failure, concurrently, wait_until
+from ..testbed.system import Failure, concurrently
 from .cluster import ObservedCluster
 from .incidents import CONTROL, Incident
 from .products import Gossip, ProductFactory, Serf
@@ -34,6 +34,12 @@ class Benchmark:
     seed: int
     # Only one incident creates its clusters at a time, to limit the load on those that are being measured.
     creating: Lock = field(default_factory=Lock)
+    aborted: Event = field(default_factory=Event)
+
+    def pause(self) -> None:
+        """Waits for one polling interval. Fails as soon as the run is aborted."""
+        if self.aborted.wait(POLL_SECONDS):
+            raise Failure("the run was aborted")
 
     def gossip_agents(self, nodes: int) -> list[ProductFactory]:
         """Returns a cluster's agents, with the old ones evenly spaced, so that both sites get the same share."""
@@ -46,16 +52,16 @@ class Trial:
     """One cluster during one incident."""
 
     def __init__(self, cluster: ObservedCluster) -> None:
-        self._cluster = cluster
+        self.cluster = cluster
         self._observer = cluster.observer
         self._deadline = monotonic() + LIMIT_SECONDS
         self._last_step = math.inf
         self._bytes_before = 0
 
     def play(self, incident: Incident) -> None:
-        self._bytes_before = self._cluster.network.bytes_sent()
+        self._bytes_before = self.cluster.network.bytes_sent()
         self._observer.reset_counts()
-        incident.script(self._cluster)
+        incident.script(self.cluster)
         self._last_step = monotonic()
 
     def is_over(self) -> bool:
@@ -67,7 +73,7 @@ class Trial:
             seconds=round(self._recovered_at() - self._last_step, 1) if has_recovered else None,
             false_deaths=self._observer.false_deaths,
             other_deaths=self._observer.other_deaths,
-            bytes_sent=self._cluster.network.bytes_sent() - self._bytes_before,
+            bytes_sent=self.cluster.network.bytes_sent() - self._bytes_before,
         )
 
     def _recovered_at(self) -> float:
@@ -85,10 +91,9 @@ def measure(incident: Incident, benchmark: Benchmark) -> Comparison:
                 ObservedCluster(f"serf-{incident.name}", [Serf] * incident.nodes, Random(seed), cleanup),
             ]
             concurrently(ObservedCluster.start_all, clusters)
-        # The fraction varies where in a probe interval the incident begins.
-        _warm_up(clusters, WARM_UP_SECONDS + Random(benchmark.seed).random())
+        _warm_up(clusters, benchmark)
         trials = [Trial(cluster) for cluster in clusters]
-        lag = _play(trials, incident)
+        lag = _play(trials, incident, benchmark)
         gossip, serf = concurrently(Trial.result, trials)
         comparison = Comparison(incident, benchmark.seed, gossip, serf, round(lag, 2))
         _verify(clusters, comparison)
@@ -98,28 +103,45 @@ def measure(incident: Incident, benchmark: Benchmark) -> Comparison:
         return comparison
 
 
-def _warm_up(clusters: list[ObservedCluster], seconds: float) -> None:
+def _warm_up(clusters: list[ObservedCluster], benchmark: Benchmark) -> None:
     """Waits until all member lists have been right for some time."""
+    # The fraction varies where in a probe interval the incident begins.
+    seconds = WARM_UP_SECONDS + Random(benchmark.seed).random()
+    deadline = monotonic() + LIMIT_SECONDS
+    # Unlike `wait_for`, this polls a warm cluster again, because its lists may go wrong while the other one forms.
+    while late := [cluster.name for cluster in clusters if monotonic() < cluster.observer.right_since + seconds]:
+        if monotonic() > deadline:
+            raise Failure(f"{' and '.join(late)} did not form within {LIMIT_SECONDS} s")
+        benchmark.pause()
 
-    def is_warm() -> bool:
-        return all(monotonic() >= cluster.observer.right_since + seconds for cluster in clusters)
 
-    wait_until(f"{' and '.join(cluster.name for cluster in clusters)} to form", is_warm, LIMIT_SECONDS, POLL_SECONDS)
-
-
-def _play(trials: list[Trial], incident: Incident) -> float:
-    """Plays an incident until all trials are over. Returns the longest scheduling delay."""
-    lag = 0.0
+def _play(trials: list[Trial], incident: Incident, benchmark: Benchmark) -> float:
+    """Plays an incident, with a thread for each cluster's script. Returns the lag."""
     with ThreadPoolExecutor(len(trials)) as pool:
         scripts = [pool.submit(trial.play, incident) for trial in trials]
-        while not all(trial.is_over() for trial in trials):
-            due = monotonic() + POLL_SECONDS
-            sleep(POLL_SECONDS)
-            lag = max(lag, monotonic() - due)
-            if lag > MAX_LAG_SECONDS:
-                raise Failure(f"the machine is overloaded (lag {lag:.1f} s): lower --jobs")
-        if not all(script.done() for script in scripts):
-            raise Failure("the incident's steps did not finish in time")
+        try:
+            return _supervise(trials, scripts, benchmark)
+        except BaseException:
+            # Leaving the pool waits for the scripts, which could take another minute.
+            for trial in trials:
+                trial.cluster.abort()
+            raise
+
+
+def _supervise(trials: list[Trial], scripts: list[Future[None]], benchmark: Benchmark) -> float:
+    """Waits until all trials are over, and fails as soon as a script does. Returns the lag."""
+    lag = 0.0
+    while not all(trial.is_over() for trial in trials):
+        due = monotonic() + POLL_SECONDS
+        benchmark.pause()
+        lag = max(lag, monotonic() - due)
+        if lag > MAX_LAG_SECONDS:
+            raise Failure(f"the machine is overloaded (lag {lag:.1f} s): lower --jobs")
+        for script in scripts:
+            if script.done():
+                script.result()
+    if not all(script.done() for script in scripts):
+        raise Failure("the incident's steps did not finish in time")
     for script in scripts:
         script.result()
     return lag
