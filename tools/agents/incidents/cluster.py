@@ -73,6 +73,10 @@ class ObservedCluster:
         self._aborted.set()
         self.send_signal(self.members, SIGKILL)
 
+    def backlog_seconds(self) -> float:
+        """Returns how far the observer is behind the logs, for example because their threads queue for its lock."""
+        return max(process.backlog_seconds() for process in self._processes.values())
+
     def verify_log(self, host: Host) -> None:
         """Fails unless the list rebuilt from the log is the agent's own. Retries, because it may be changing."""
         for _ in range(10):

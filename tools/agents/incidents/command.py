@@ -9,7 +9,7 @@ columns, as gossip/Serf:
   other    reports of a crash, or of a member that a cut or a 10 s pause separates from the reporter, until 10 s after
            that fault ends
   kB       IP bytes sent, over the same period for both products
-  lag      this program's longest scheduling delay in seconds; above 1, the incident is not measured
+  lag      this program's longest delay in scheduling or log reading, in seconds; above 1, the incident is not measured
 
 Member lists are rebuilt from the logs, and checked against the `members` commands. The incident `control` always runs,
 and checks that false deaths are counted.

@@ -134,7 +134,10 @@ def _supervise(trials: list[Trial], scripts: list[Future[None]], benchmark: Benc
     while not all(trial.is_over() for trial in trials):
         due = monotonic() + POLL_SECONDS
         benchmark.pause()
-        lag = max(lag, monotonic() - due)
+        scheduling_delay = monotonic() - due
+        # The observer times an event when it handles it, so a backlog also distorts the figures.
+        backlog = max(trial.cluster.backlog_seconds() for trial in trials)
+        lag = max(lag, scheduling_delay, backlog)
         if lag > MAX_LAG_SECONDS:
             raise Failure(f"the machine is overloaded (lag {lag:.1f} s): lower --jobs")
         for script in scripts:

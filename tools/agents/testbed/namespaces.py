@@ -11,6 +11,7 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from tempfile import TemporaryDirectory
 from threading import Thread
+from time import monotonic
 from typing import IO
 
 from .system import ENVIRONMENT, Failure, run
@@ -20,6 +21,8 @@ PROGRAMS = "ip", "nsenter", "setpriv", "unshare"
 ISOLATED = "AGENTS_ISOLATED"
 # The first process of the PID namespace. It stays a shell, because a shell reaps the orphans that it inherits.
 INIT = 'mount -t tmpfs -o mode=700 none /run && "$@"; exit'
+# The default capacity of a pipe on Linux.
+PIPE_BYTES = 65_536
 
 _serial = count()
 
@@ -54,16 +57,33 @@ class PipedProcess:
         self.process = process
         self._log = log
         self._has_read_all = False
+        self._busy_since: float | None = None
         self._thread = Thread(target=self._read, args=[log.open("ab", buffering=0), on_line], daemon=True)
         self._thread.start()
 
     def _read(self, log: IO[bytes], on_line: Callable[[str], None]) -> None:
         assert self.process.stdout
+        incomplete = b""
         with log, self.process.stdout as output:
-            for line in output:
-                log.write(line)
-                on_line(line.decode().rstrip())
+            # Each read empties the pipe, so that `backlog_seconds` also covers the time that a line waits for its turn.
+            while batch := os.read(output.fileno(), PIPE_BYTES):
+                self._busy_since = monotonic()
+                log.write(batch)
+                *lines, incomplete = (incomplete + batch).split(b"\n")
+                for line in lines:
+                    on_line(line.decode().rstrip())
+                self._busy_since = None
+        if incomplete:
+            on_line(incomplete.decode().rstrip())
         self._has_read_all = True
+
+    def backlog_seconds(self) -> float:
+        """Returns how long ago the thread read the lines that it is still handling, or 0 if there are none."""
+        busy_since = self._busy_since
+        # A thread that `on_line` has ended is not slow. `wait` reports that failure.
+        if busy_since is None or not self.is_running():
+            return 0
+        return monotonic() - busy_since
 
     def is_running(self) -> bool:
         return self._thread.is_alive()
