@@ -35,7 +35,8 @@ fn succeed(command: &mut Command) {
 ///
 /// A reason why the namespaces, or another tool, are not available here.
 pub(crate) fn namespace() -> Result<Command, String> {
-    const NEEDED: &str = "ip link add name bridge0 type bridge && nft add table bridge tried";
+    const NEEDED: &str = "nsenter --net --target $$ true \
+        && ip link add name bridge0 type bridge && nft add table bridge tried";
     let ways: [&[&str]; 2] = [&["--net"], &["--net", "--map-root-user"]];
     // Some users have no path to the tools of root.
     let path = format!("{}:/usr/sbin:/sbin", env::var("PATH").unwrap_or_default());
