@@ -164,8 +164,8 @@ impl Run {
         let config = conditions.config();
         let sim = conditions.settled_cluster(seed, nodes, &config)?;
         let wire_stats = Arc::new(Mutex::new(WireStats::default()));
+        // The seconds per replacement: 60 / (churn / 100 * nodes).
         let churn_interval =
-            // The seconds per replacement: 60 / (churn / 100 * nodes).
             (churn > 0.0).then(|| Duration::from_secs_f64(6e3 / churn / nodes as f64));
         let random = Random::new(seed, STREAM);
         let next = sim.now() + churn_interval.unwrap_or_default();

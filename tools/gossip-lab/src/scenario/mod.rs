@@ -161,8 +161,7 @@ pub enum Scenario {
     /// or `Busy`. Each earlier message must have been delivered or reported as a gap.
     ///
     /// With `all`, both apply, every call must succeed, and a lease with 2 to 4 candidates must be held if a quorum and
-    /// a
-    /// candidate survive. Two holders fail the run at any time.
+    /// a candidate survive. Two holders fail the run at any time.
     ///
     /// The backlog that extends the deadline is one copy per zone, or one per remote member without zone tags. Each run
     /// prints each workload's recovery time, the gaps per member, and three loads per link: the `budget` that it was
@@ -179,8 +178,7 @@ pub enum Scenario {
     ///
     /// The checks see only what applications see. Each quotes a sentence of docs/guarantees.md, or states a goal that
     /// is not guaranteed yet, and skips the cases that a documented limit excuses. `failures` counts the runs that
-    /// break
-    /// a check or panic, and the coverage shows how often each check applied.
+    /// break a check or panic, and the coverage shows how often each check applied.
     ///
     /// Without --json, the first failure is shrunk to the steps that it needs. To shrink another, keep --of, and pass
     /// its --seed and --check with --runs 1.

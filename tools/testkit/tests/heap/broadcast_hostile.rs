@@ -94,11 +94,11 @@ fn check_delivery(net: &mut Net, from: usize, payload: &[u8]) {
     net.apply(from, &publish);
     net.run_for(Duration::from_secs(10), true);
     for host in &net.hosts[..HONEST] {
-        let logged = host.events.iter().filter(|event| {
+        let deliveries = host.events.iter().filter(|event| {
             matches!(event, Event::Topic(TopicEvent::Published { origin, payload: received, .. })
                 if *origin == id(from) && received == payload)
         });
-        assert_eq!(logged.count(), 1, "{:?}", host.events);
+        assert_eq!(deliveries.count(), 1, "{:?}", host.events);
     }
 }
 

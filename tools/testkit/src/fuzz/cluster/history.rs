@@ -101,9 +101,9 @@ impl History {
             TopicEvent::Published { topic, origin, sequence, ref payload, .. } => {
                 let number = self.number(payload);
                 let message = self.messages[number];
-                let logged = (host_with(origin), number_of(topic), sequence);
+                let reported = (host_with(origin), number_of(topic), sequence);
                 assert_eq!(
-                    logged,
+                    reported,
                     (message.host, message.topic, message.sequence),
                     "message {number}"
                 );
