@@ -102,6 +102,7 @@ fn check_and_write(
 #[cfg(test)]
 mod tests {
     use std::cell::Cell;
+    use std::collections::BTreeSet;
     use std::path::PathBuf;
 
     use gossip_tokio::Config;
@@ -113,6 +114,9 @@ mod tests {
     use super::*;
     use crate::state::leases::Leases;
     use crate::util::mutations::mutations;
+
+    const MAX_KEYS: u32 = 3;
+    const MAX_VALUE: usize = 16;
 
     /// Generates imports around the limits of the test's agent, some with empty or repeated keys.
     fn imports() -> impl Strategy<Value = String> + Clone {
@@ -128,6 +132,20 @@ mod tests {
         })
     }
 
+    /// Returns whether the test's agent, which has the key `old`, must accept an import.
+    fn is_valid(json: &[u8]) -> bool {
+        let Ok(entries) = serde_json::from_slice::<Vec<SharedKey>>(json) else { return false };
+        let mut keys = BTreeSet::new();
+        for SharedKey { key, value, ttl_ms } in entries {
+            let (Ok(key), Ok(value)) = (key.decode(), value.decode()) else { return false };
+            if key.is_empty() || value.len() > MAX_VALUE || ttl_ms == Some(0) || !keys.insert(key) {
+                return false;
+            }
+        }
+        keys.insert(b"old".into());
+        keys.len() <= MAX_KEYS as usize
+    }
+
     fn contents(agent: &Agent) -> BTreeMap<Vec<u8>, Vec<u8>> {
         agent.gossip.keys().all().into_iter().map(|entry| (entry.key, entry.value)).collect()
     }
@@ -135,8 +153,8 @@ mod tests {
     #[tokio::main(flavor = "current_thread")]
     async fn check_import(json: Vec<u8>) {
         let config = Config::lan().with(|config| {
-            config.keys.max = 3;
-            config.keys.max_value = 16;
+            config.keys.max = MAX_KEYS;
+            config.keys.max_value = MAX_VALUE;
         });
         let builder = gossip_tokio::bind("127.0.0.1:0").cluster("test").config(config);
         let gossip = builder.start().await.unwrap();
@@ -151,6 +169,7 @@ mod tests {
             }
         });
 
+        assert_eq!(result.is_ok(), is_valid(&json), "{result:?}");
         let mut actual = contents(&agent);
         if result.is_ok() {
             let keys: Vec<SharedKey> = serde_json::from_slice(&json).unwrap();

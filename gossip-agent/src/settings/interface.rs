@@ -53,17 +53,27 @@ mod tests {
         #[test]
         fn any_setting_is_refused_or_selects_a_matching_address(
             interface in prop_oneof!["lo0?", "127\\.0\\.0\\.[0-2]/[0-9]{1,2}", "::1?/[0-9]{1,3}", ".{0,8}"],
-            bind in prop_oneof!["(0\\.0\\.0\\.[01]|\\[::1?\\])(:[0-9]{0,5})?", ".{0,8}"],
+            bind in prop_oneof![4 => "(0\\.0\\.0\\.[01]|\\[::1?\\])(:[0-9]{0,5})?", 1 => ".{0,8}"],
         ) {
-            let Ok(address) = bind_address(&interface, &bind) else { return Ok(()) };
-            let port = bind.parse().map_or(PORT, |bind: SocketAddr| bind.port());
-            prop_assert_eq!(address.port(), port);
-            let is_match = |it: &Interface| match interface.parse::<IpNet>() {
+            let result = bind_address(&interface, &bind);
+            let (is_wildcard, port) = match bind.parse::<SocketAddr>() {
+                Ok(bind) => (bind.ip().is_unspecified(), bind.port()),
+                Err(_) => (matches!(&*bind, "0.0.0.0" | "::" | "[::]"), PORT),
+            };
+            prop_assert_eq!(matches!(result, Err(SettingsError::InterfaceConflict)), !is_wildcard);
+
+            let mut matching = if_addrs::get_if_addrs()?;
+            matching.retain(|it| match interface.parse::<IpNet>() {
                 Ok(subnet) => subnet.contains(&it.ip()),
                 Err(_) => it.name == interface,
-            };
-            let host = if_addrs::get_if_addrs()?;
-            prop_assert!(host.iter().any(|it| it.ip() == address.ip() && is_match(it)));
+            });
+            if let Ok(address) = result {
+                prop_assert_eq!(address.port(), port);
+                prop_assert!(matching.iter().any(|it| it.ip() == address.ip()));
+            } else if is_wildcard {
+                let ipv4 = matching.iter().filter(|it| it.ip().is_ipv4());
+                prop_assert_ne!(ipv4.count(), 1, "the only IPv4 address was refused");
+            }
         }
     }
 }

@@ -128,13 +128,22 @@ mod tests {
         fn any_file_is_refused_or_its_tags_survive_a_restart(bytes in mutations(files())) {
             let dir = tempfile::tempdir()?;
             let path = dir.path().join("tags.json");
-            std::fs::write(&path, bytes)?;
+            std::fs::write(&path, &bytes)?;
             let configured = BTreeMap::from([("name".into(), "anna".into()), ("role".into(), "web".into())]);
-            let Ok(mut file) = TagsFile::read(path.clone(), configured.clone()) else { return Ok(()) };
+            let changes = serde_json::from_slice::<BTreeMap<String, Option<String>>>(&bytes);
+            let Ok(file) = TagsFile::read(path, configured.clone()) else {
+                prop_assert!(changes.is_err(), "a valid file was refused");
+                return Ok(());
+            };
             let tags = file.tags();
             prop_assert_eq!(&tags["name"], "anna");
+            for (key, value) in changes.iter().flatten().filter(|(key, _)| *key != "name") {
+                prop_assert_eq!(tags.get(key), value.as_ref());
+            }
 
-            file.save(&Tags::from_iter(&tags)).unwrap();
+            // The first file already has these tags, so it cannot show that they are written.
+            let path = dir.path().join("saved.json");
+            TagsFile::read(path.clone(), configured.clone())?.save(&Tags::from_iter(&tags)).unwrap();
             prop_assert_eq!(TagsFile::read(path, configured)?.tags(), tags);
         }
     }

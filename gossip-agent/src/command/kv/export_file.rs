@@ -75,6 +75,8 @@ mod tests {
                 let expected = to_value(&keys)?;
                 let again = read(write(keys).as_bytes())?;
                 prop_assert_eq!(to_value(again)?, expected);
+            } else {
+                prop_assert!(file != STORED.as_bytes(), "a valid file was refused");
             }
         }
     }
