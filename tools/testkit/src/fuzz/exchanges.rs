@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossip_core::{
-    Config, ConnectionOutcome, Event, Member, MessageEvent, Node, NodeId, Order, QueryEvent,
-    QueryId, Scope, Tags, Targets, Topic, TopicEvent,
+    Config, ConnectionOutcome, Event, Member, MessageEvent, Node, Order, QueryEvent, QueryId,
+    RequestId, Scope, Tags, Targets, Topic, TopicEvent,
 };
 
 use super::edits;
@@ -72,8 +72,8 @@ pub struct Outcome {
     pub has_refused_key: bool,
     pub has_presumed_death: bool,
     pub has_backoff: bool,
-    /// Set if a reliable send arrived after its sender had reported a broken connection.
-    pub has_send_after_break: bool,
+    /// Set if a reliable send arrived although a broken connection had lost its first attempt.
+    pub has_retried_send: bool,
     pub has_refused_dry_run: bool,
     /// Which optional fields the datagrams carried.
     pub has_referral: bool,
@@ -171,8 +171,8 @@ struct Run {
     handled: BTreeSet<u8>,
     /// Number of reliable sends that have yet to arrive, by their first payload byte.
     sends: BTreeMap<u8, usize>,
-    /// The members that have reported a broken connection.
-    broken: BTreeSet<NodeId>,
+    /// The first payload byte of each reliable send that only a retry can deliver.
+    lost: BTreeSet<u8>,
     outcome: Outcome,
 }
 
@@ -195,7 +195,7 @@ impl Run {
             calls: BTreeMap::new(),
             handled: BTreeSet::new(),
             sends: BTreeMap::new(),
-            broken: BTreeSet::new(),
+            lost: BTreeSet::new(),
             outcome: Outcome::default(),
         };
         for host in 0..HOSTS {
@@ -299,16 +299,29 @@ impl Run {
         let peer = id(choices.below(HOSTS));
         let payload = payload(number, choices.pick(&LENGTHS));
         let timeout = choices.pick(&TIMEOUTS);
+        let earlier = self.in_flight(host).to_vec();
         let sent =
             self.net.command(host, |node, now| node.send_reliable(now, peer, &payload, timeout));
         if let Some(Ok(_)) = sent {
             self.sends.insert(number, 1);
         }
+        let first_attempt = self.in_flight(host).iter().copied().find(|it| !earlier.contains(it));
+        let is_open =
+            |run: &Self| first_attempt.is_some_and(|it| run.in_flight(host).contains(&it));
         for _ in 0..choices.below(4) {
-            self.net.break_connection(host, choices.pick(&[Closed, Refused, Unanswered]));
-            self.broken.insert(id(host));
+            let outcome = choices.pick(&[Closed, Refused, Unanswered]);
+            let was_open = is_open(self);
+            self.net.break_connection(host, outcome);
+            // The break may hit an older request, and after `Closed` the frame still arrives.
+            if was_open && !is_open(self) && outcome != Closed {
+                self.lost.insert(number);
+            }
             self.run_for(Duration::from_millis(choices.byte().into()));
         }
+    }
+
+    fn in_flight(&self, host: usize) -> &[RequestId] {
+        &self.net.hosts[host].driven.in_flight
     }
 
     /// Writes a few shared keys, and checks that a dry run predicts the first write that fails.
@@ -412,12 +425,12 @@ impl Run {
 
     fn check_event(&mut self, host: usize, event: &Event<u32>) {
         match event {
-            Event::Message(MessageEvent::Received { from, payload }) => {
+            Event::Message(MessageEvent::Received { payload, .. }) => {
                 check_intact(payload);
                 let open = self.sends.entry(payload[0]).or_default();
                 assert!(*open > 0, "a reliable send arrived twice");
                 *open -= 1;
-                self.outcome.has_send_after_break |= self.broken.contains(from);
+                self.outcome.has_retried_send |= self.lost.contains(&payload[0]);
             }
             Event::Topic(TopicEvent::Published { payload, .. }) => check_intact(payload),
             Event::Query(QueryEvent::Asked { topic, payload, .. }) => {
