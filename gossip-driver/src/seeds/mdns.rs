@@ -9,7 +9,8 @@ use gossip_core::NodeId;
 use if_addrs::{IfAddr, Interface};
 use ipnet::IpNet;
 use mdns_sd::{
-    Error, IfKind, IfPredicate, RecvTimeoutError, Result, ServiceDaemon, ServiceEvent, ServiceInfo,
+    Error, IfKind, IfPredicate, RecvTimeoutError, ResolvedService, Result, ServiceDaemon,
+    ServiceEvent, ServiceInfo,
 };
 
 /// The duration of a search. It covers two queries, because a responder multicasts a record at most once per second
@@ -60,41 +61,21 @@ impl Mdns {
     }
 
     /// Searches for [`SEARCH_TIME`], unless it is cancelled. Returns a sample of the nodes that responded.
-    ///
-    /// The sample is random, so that forged answers cannot displace the same members each time, and a large cluster
-    /// shares the joins.
     pub(crate) fn search(&self, is_cancelled: impl Fn() -> bool) -> Result<Vec<SocketAddr>> {
-        let subnets = self.subnets()?;
+        let mut sample = Sample::new(&self.name, self.subnets()?);
         let events = self.daemon.browse(&self.subtype)?;
-        let order = RandomState::new();
-        let mut sample = BTreeMap::new();
         let start = Instant::now();
         while start.elapsed() < SEARCH_TIME && !is_cancelled() {
-            let service = match events.recv_timeout(POLL_INTERVAL) {
-                Ok(ServiceEvent::ServiceResolved(service)) => service,
+            match events.recv_timeout(POLL_INTERVAL) {
+                Ok(ServiceEvent::ServiceResolved(service)) => sample.insert(&service),
                 // The daemon drops a subscriber that lags behind a flood.
                 Err(RecvTimeoutError::Disconnected) => break,
-                _ => continue,
-            };
-            // A forged answer must not direct traffic beyond the LAN. IPv4 sorts first.
-            let ips = service.addresses.iter().map(|ip| ip.to_ip_addr());
-            let ip = ips.filter(|ip| subnets.iter().any(|subnet| subnet.contains(ip))).min();
-            // The node hears itself, at an address that it may not advertise.
-            if let Some(ip) = ip
-                && !service.fullname.starts_with(&self.name)
-            {
-                sample.insert(order.hash_one(&service.fullname), SocketAddr::new(ip, service.port));
-            }
-            if sample.len() > MAX_SEEDS {
-                sample.pop_last();
+                _ => {}
             }
         }
         // This also evicts the answers from the cache, so that the next search sees no stale ones.
         self.daemon.stop_browse(&self.subtype)?;
-        let mut seeds = Vec::from_iter(sample.into_values());
-        seeds.sort();
-        seeds.dedup();
-        Ok(seeds)
+        Ok(sample.into_seeds())
     }
 
     /// Fails if the daemon must be replaced, because its cache has no limit of its own.
@@ -131,6 +112,47 @@ impl Drop for Mdns {
         if let Ok(stopped) = self.daemon.shutdown() {
             let _ = stopped.recv_timeout(COMMAND_TIMEOUT);
         }
+    }
+}
+
+/// Up to [`MAX_SEEDS`] of the answers to one search.
+///
+/// The sample is random, so that forged answers cannot displace the same members each time, and a large cluster
+/// shares the joins.
+struct Sample<'a> {
+    own_name: &'a str,
+    subnets: Vec<IpNet>,
+    order: RandomState,
+    /// The address of each instance, by the hash of its name.
+    seeds: BTreeMap<u64, SocketAddr>,
+}
+
+impl<'a> Sample<'a> {
+    fn new(own_name: &'a str, subnets: Vec<IpNet>) -> Self {
+        Self { own_name, subnets, order: RandomState::new(), seeds: BTreeMap::new() }
+    }
+
+    fn insert(&mut self, service: &ResolvedService) {
+        // A forged answer must not direct traffic beyond the LAN. IPv4 sorts first.
+        let ips = service.addresses.iter().map(|ip| ip.to_ip_addr());
+        let ip = ips.filter(|ip| self.subnets.iter().any(|subnet| subnet.contains(ip))).min();
+        // The node hears itself, at an address that it may not advertise.
+        if let Some(ip) = ip
+            && !service.fullname.starts_with(self.own_name)
+        {
+            let rank = self.order.hash_one(&service.fullname);
+            self.seeds.insert(rank, SocketAddr::new(ip, service.port));
+        }
+        if self.seeds.len() > MAX_SEEDS {
+            self.seeds.pop_last();
+        }
+    }
+
+    fn into_seeds(self) -> Vec<SocketAddr> {
+        let mut seeds = Vec::from_iter(self.seeds.into_values());
+        seeds.sort();
+        seeds.dedup();
+        seeds
     }
 }
 
