@@ -168,3 +168,51 @@ fn is_used(interface: &Interface, bound: SocketAddr) -> bool {
     // The daemon skips tunnels.
     is_bound && interface.is_oper_up() && !interface.is_p2p()
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::sample::subsequence;
+
+    use super::*;
+
+    const OWN_NAME: &str = "0123456789abcdef";
+    const SUBNETS: [&str; 2] = ["10.0.0.1/24", "fd00::1/64"];
+    /// Addresses in the subnets, the preferred one first.
+    const NEAR: &[&str] = &["10.0.0.2", "10.0.0.3", "fd00::2"];
+    const FAR: &[&str] = &["0.0.0.0", "10.0.1.2", "127.0.0.1", "::ffff:10.0.0.2", "fe80::2"];
+
+    proptest! {
+        #[test]
+        fn any_answers_yield_a_bounded_sample_of_peers_on_the_lan(
+            answers in vec((
+                prop_oneof![1 => OWN_NAME, 1 => "[ab]", 4 => "(?s).{0,8}"],
+                subsequence(NEAR, 0..3),
+                subsequence(FAR, 0..3),
+                prop_oneof![Just(7946), any::<u16>()],
+            ), 0..4 * MAX_SEEDS),
+        ) {
+            let mut sample = Sample::new(OWN_NAME, SUBNETS.map(|it| it.parse().unwrap()).into());
+            let mut peers = BTreeMap::new();
+            for (name, near, far, port) in answers {
+                let ips = [&near[..], &far[..]].concat();
+                let service = ServiceInfo::new("_gossip._udp.local.", &name, "host.local.", &ips[..], port, None)?;
+                sample.insert(&service.as_resolved_service());
+                if name != OWN_NAME && !near.is_empty() {
+                    peers.insert(name, SocketAddr::new(near[0].parse()?, port));
+                }
+                prop_assert_eq!(sample.seeds.len(), peers.len().min(MAX_SEEDS));
+            }
+
+            let seeds = sample.into_seeds();
+            let valid = BTreeSet::from_iter(peers.values().copied());
+            prop_assert!(seeds.iter().all(|seed| valid.contains(seed)));
+            if peers.len() <= MAX_SEEDS {
+                prop_assert_eq!(seeds, Vec::from_iter(valid));
+            }
+        }
+    }
+}
