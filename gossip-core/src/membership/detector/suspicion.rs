@@ -10,9 +10,9 @@
 //!
 //! 1. keeps pinging the suspect and delays announcing the suspicion, because most slow members respond in that time.
 //!    The delay is longer if the suspect recently refuted a suspicion from any node;
-//! 2. announces the suspicion, which makes the suspect's other monitors probe it immediately. On slow links it also
-//!    notifies them directly. If no member confirms, it announces again, because after a mass crash the first
-//!    announcement may have reached only dead members;
+//! 2. announces the suspicion, which makes the suspect's other monitors, or all members of a small cluster, probe it
+//!    immediately. On slow links it also notifies the monitors directly. If no member confirms, it announces again,
+//!    because after a mass crash the first announcement may have reached only dead members;
 //! 3. starts a final probe that ends with the suspicion timeout, which lasts at least three probes;
 //! 4. marks the suspect as dead if that probe fails and the evidence suffices (`evaluate`). Otherwise it probes again
 //!    after four probe intervals.
@@ -29,7 +29,7 @@ use core::time::Duration;
 
 use super::FailureDetector;
 use super::probe::Probe;
-use super::rings::notify_monitors;
+use super::rings::{RINGS, notify_monitors};
 use super::target::ProbeTarget;
 use crate::member::{Accusation, Level};
 use crate::membership::context::Context;
@@ -206,8 +206,7 @@ impl FailureDetector {
             // Another node announced first, so confirm without further delay.
             announce_suspicion(cx, id, incarnation);
         }
-        if is_new && target.ring.is_some() {
-            // The other monitors of a suspect give a second opinion.
+        if is_new && gives_second_opinion(cx, target) {
             suspicion.probe = self.probe(cx, target);
         } else if is_new && !trusts_rumor(cx) && !cx.timing.is_congested() {
             // Pinging now saves verifying the verdict, which would delay it at each hop. Under congestion, it would not.
@@ -426,6 +425,15 @@ impl FailureDetector {
         let next = next_check(cx, suspicion.deadline(), suspicion.evidence.is_some());
         self.suspicions.set(suspicion.target.id, next, suspicion);
     }
+}
+
+/// Returns whether this node probes a member that another has accused, as the member's monitors do.
+///
+/// In a small cluster, two or three members may hold all rings of a suspect, which are too few accusers for the minimum
+/// timeout. So all members probe it, unless the network is congested. They are no more than a large cluster's monitors.
+fn gives_second_opinion<A: Address>(cx: &Context<'_, A>, suspect: ProbeTarget) -> bool {
+    let is_small = cx.table.live_count() <= usize::from(RINGS);
+    suspect.ring.is_some() || (is_small && cx.rules.needs_evidence && !cx.timing.is_congested())
 }
 
 /// Returns whether a bystander relies on the rumour to notify a suspect. A ping is safer, because the rumour may be

@@ -493,6 +493,24 @@ fn monitor_probes_accused_member_at_once() {
     );
 }
 
+#[test]
+fn every_member_of_a_small_cluster_probes_accused_member() {
+    let probes = |config, peers, is_congested| {
+        let mut world = World::new(config, peers);
+        if is_congested {
+            world.back_off(1);
+        }
+        // This detector monitors no member.
+        let mut detector = detector(&world);
+        accuse(&mut world, &mut detector, 1, 2);
+        detector.probes.values().any(|probe| probe.is_full_probe)
+    };
+    assert!(probes(Config::lan(), 8, false));
+    assert!(!probes(Config::lan(), 9, false));
+    assert!(!probes(Config::lan(), 8, true));
+    assert!(!probes(lifeguard(), 8, false));
+}
+
 /// Makes all pinged members answer, except `silent`.
 fn all_ack_except(
     world: &mut World,
