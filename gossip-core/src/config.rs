@@ -320,6 +320,8 @@ pub enum DetectorKind {
     /// - *Confirmation*: as soon as a member is suspected, its other monitors probe it too.
     /// - *Decision*: a monitor may mark a suspect as dead once its own probe has failed twice, a second member also
     ///   suspects it, and the monitor has received packets from other members during that time.
+    /// - *Overload*: a suspect from which the monitor still receives datagrams gets as long as a
+    ///   [stalled](DetectorConfig::connection_evidence) one.
     /// - *Flap damping*: a member that refuted a suspicion in the last ten minutes is probed for longer before it is
     ///   suspected again. The extra time is twice `probe_timeout` or a third of the minimum suspicion timeout,
     ///   whichever is longer, and triples after a second refutation. Detecting a real crash of that member takes

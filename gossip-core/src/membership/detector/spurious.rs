@@ -91,6 +91,7 @@ impl FailureDetector {
             debug!(cx, "datagram from {from:.8} shows that its probe timed out spuriously");
             self.signal(cx, from, Signal::Strong);
         }
+        self.on_suspect_heard(cx, from);
     }
 
     /// Checks whether a record change refutes a suspicion or death. A restart does not, because the previous process

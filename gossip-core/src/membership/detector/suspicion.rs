@@ -62,8 +62,10 @@ pub(crate) struct Suspicion {
     pub(super) incarnation: Incarnation,
     /// The end of the suspicion timeout. [`deadline`](Self::deadline) also allows for a stalled process.
     pub(super) expires_at: Instant,
-    /// The earliest end of the timeout while the suspect accepts connections.
+    /// The earliest end of the timeout while the suspect's process evidently exists.
     stall_until: Instant,
+    /// Whether a datagram from the suspect has arrived during this suspicion.
+    has_sent: bool,
     /// The nonce of the latest ping or probe that this suspicion started.
     probe: Option<u32>,
     /// This node's own last probe of the suspect, if it failed: the node is then an accuser.
@@ -98,6 +100,7 @@ impl Suspicion {
             incarnation,
             expires_at: now,
             stall_until: now,
+            has_sent: false,
             probe: None,
             evidence: None,
             private_until: None,
@@ -110,15 +113,14 @@ impl Suspicion {
     /// Returns when the timeout ends, which is later for a stalled process.
     #[cfg_attr(target_os = "none", inline(never))]
     pub(super) fn deadline(&self) -> Instant {
-        if self.accepts_connections() {
-            self.expires_at.max(self.stall_until)
-        } else {
-            self.expires_at
-        }
+        if self.is_stalled() { self.expires_at.max(self.stall_until) } else { self.expires_at }
     }
 
-    fn accepts_connections(&self) -> bool {
-        self.evidence.is_some_and(|it| it.connection == Some(ConnectionOutcome::Accepted))
+    /// Returns whether the suspect ignores this node's probes, although its process exists: its host accepts
+    /// connections, or it still sends, as when only its downlink is overloaded.
+    fn is_stalled(&self) -> bool {
+        self.evidence
+            .is_some_and(|it| self.has_sent || it.connection == Some(ConnectionOutcome::Accepted))
     }
 
     /// Returns whether the suspect has had a chance to refute, so that another node's verdict needs no verification.
@@ -216,6 +218,15 @@ impl FailureDetector {
             self.align_final_probe(cx, &mut suspicion, old_deadline);
         }
         self.reschedule(cx, suspicion);
+    }
+
+    /// Handles a datagram from a member, if it is a suspect. That does not clear it, because it may be unable to receive.
+    #[inline]
+    pub(super) fn on_suspect_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
+        // The first condition saves hashing the id of each datagram's sender.
+        if self.suspicions.len() > 0 && self.suspicions.get(id).is_some_and(|it| !it.has_sent) {
+            self.update_suspicion(cx, id, |suspicion| suspicion.has_sent = true);
+        }
     }
 
     /// Applies a change that may move the deadline of a member's suspicion.

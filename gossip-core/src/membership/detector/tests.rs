@@ -444,6 +444,26 @@ fn accuser_pings_suspect_and_marks_it_dead_after_final_probe() {
 }
 
 #[test]
+fn suspect_that_still_sends_gets_the_stall_timeout() {
+    let seconds_until_dead = |sends| {
+        let mut world = World::new(Config::lan(), 20);
+        let (mut detector, target, _) = monitor(&mut world);
+        let first_ping = world.now;
+        until_accused(&mut world, &mut detector, target, Level::Suspect);
+        for accuser in 77..80 {
+            accuse(&mut world, &mut detector, index_of(target), accuser);
+        }
+        confirm(&mut world, &mut detector, target);
+        if sends {
+            detector.on_datagram(&mut world.cx(), &target);
+        }
+        until_accused(&mut world, &mut detector, target, Level::Dead);
+        world.now.saturating_duration_since(first_ping).as_secs()
+    };
+    assert_eq!([false, true].map(seconds_until_dead), [2, 6]);
+}
+
+#[test]
 fn unconfirmed_accuser_keeps_announcing() {
     // The cluster is large enough that no random probe hits the suspect.
     let mut world = World::new(Config::lan(), 100);

@@ -24,7 +24,7 @@
 //! | The network is congested. | [`backoff`] | The times of [`Timing`] grow up to 16-fold. The probe interval stays. |
 //! | This node is slow. | [`health`] | Its probes and self-checks take up to 9 times as long by default. |
 //! | The member flaps. | [`suspicion::flap_delay`] | Its suspicion timeout starts 1 s or 3 s later. |
-//! | The member accepts TCP. | [`suspicion::stall_timeout`] | It stays suspect until at least 6 s on the timeline. |
+//! | The member sends, or accepts TCP. | [`suspicion::stall_timeout`] | It stays suspect until 6 s on the timeline. |
 //!
 //! Congestion triggers the backoff, local health and the flap delay together, so they must not multiply. A probe is
 //! scaled by at most the greater of its two factors, and the flap delay ignores both.

@@ -74,8 +74,8 @@ pub(crate) fn suspicion_timeout_for<A: Address>(
     suspicion_timeout(cx, if gets_minimum { Accusers::MAX } else { accusers })
 }
 
-/// Returns how long a member that accepts connections may stall, counted from its first unanswered ping. A shorter
-/// probe interval than the presets' asks for faster detection, so it shortens this timeout too.
+/// Returns how long a member that still sends or accepts connections may stall, counted from its first unanswered ping.
+/// A shorter probe interval than the presets' asks for faster detection, so it shortens this timeout too.
 pub(crate) fn stall_timeout<A>(cx: &Context<'_, A>) -> Duration {
     STALL_INTERVALS * cx.config.detector.probe_interval.min(MAX_STALL_INTERVAL)
 }
