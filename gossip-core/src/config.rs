@@ -479,7 +479,7 @@ impl Config {
     ///
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 0.5 to 2 ms:
     ///
-    /// - in a cluster of 5: median 3.2 s, worst 6.1 s;
+    /// - in a cluster of 5: median 3.1 s, worst 4.6 s;
     /// - in a cluster of 20: median 3.0 s, worst 4.4 s.
     ///
     /// With a one-way latency of 20 to 150 ms, detection takes about 5 s. Above 100 members, the time grows
@@ -553,7 +553,7 @@ impl Config {
     ///
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 20 to 150 ms:
     ///
-    /// - in a cluster of 5: median 18.2 s, worst 31.0 s;
+    /// - in a cluster of 5: median 17.4 s, worst 29.1 s;
     /// - in a cluster of 20: median 17.2 s, worst 27.0 s.
     #[must_use]
     pub const fn wan() -> Self {
@@ -578,7 +578,7 @@ impl Config {
     /// Time until all members have detected a crash, over 100 simulated crashes with a one-way latency of 0.02 to
     /// 0.1 ms:
     ///
-    /// - in a cluster of 5: median 2.1 s, worst 4.4 s;
+    /// - in a cluster of 5: median 1.9 s, worst 3.1 s;
     /// - in a cluster of 20: median 2.2 s, worst 3.7 s.
     #[must_use]
     pub const fn local() -> Self {
