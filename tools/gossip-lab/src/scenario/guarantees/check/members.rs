@@ -215,6 +215,10 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
         return Ok(0);
     }
     let rest = run.plan.rest();
+    // So is a newcomer that polls its peers for the keys of a dead member.
+    if run.survivors().any(|it| !run.process(it).is_ready_by(rest)) {
+        return Ok(0);
+    }
     let idle = bytes_per_second(run, FORMED - Duration::from_secs(10), FORMED);
     let last = bytes_per_second(run, rest, rest + Duration::from_secs(30));
     each(idle.zip(last), |(idle, last)| {
