@@ -225,6 +225,9 @@ impl<A: Address> Membership<A> {
         if after == Status::Dead && before != Some(Status::Dead) {
             self.seeds.on_dead(cx.table, &id);
             cx.fail_requests_to(id);
+            if cx.table.live_count() == 0 {
+                self.claim.on_last_peer_dead();
+            }
         }
         if should_spread && let Some(round) = round {
             self.spread(id, round, from);

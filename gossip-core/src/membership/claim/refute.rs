@@ -7,7 +7,8 @@
 //! A node that is repeatedly marked as dead delays its refutation, so that others do not see it flap. The first death
 //! in ten minutes is refuted immediately, and the n-th after 5 s × 2^n, up to five minutes. A death counts if two live
 //! members (or the only peer) accuse the node, and the node knows that it was slow, paused or cut off in the last
-//! minute. A death does not count if the node learns of it while still isolated, as from its first ack.
+//! minute. A death does not count if the node learns of it while still isolated, as from its first ack. A node that has
+//! marked its only peer as dead is not isolated, but was just as cut off, so it forgets its earlier deaths.
 //!
 //! A node is *unreachable* if it learned of an accusation more than eight probe intervals ago and has since received no
 //! ping other than ping-backs. It learns of suspicions from the acks to its own probes and would otherwise refute them
@@ -75,6 +76,11 @@ impl FlapDamping {
 impl<A: Address> OwnClaim<A> {
     pub(crate) fn is_unreachable(&self, state: &State<A>) -> bool {
         self.damping.is_unreachable(state)
+    }
+
+    /// Handles the death of the last live peer. A hold-down would only prolong the next partition between the two.
+    pub(crate) fn on_last_peer_dead(&mut self) {
+        self.damping.deaths.clear();
     }
 
     /// Records a ping other than a ping-back. It ends a hold-down that was due to being unreachable.

@@ -47,6 +47,20 @@ fn stalling_members_cause_no_deaths_of_healthy_ones() {
     assert_eq!(sim.log(), []);
 }
 
+#[test]
+fn repeated_partitions_of_two_members_heal_without_a_hold_down() {
+    let mut sim = Sim::formed_cluster(2, SimConfig::new(88), &Config::lan());
+    for _ in 0..5 {
+        sim.run_for(10 * SECOND);
+        sim.cut(|_, _| true);
+        sim.run_for(10 * SECOND);
+        assert_eq!([sim.listed_by(0), sim.listed_by(1)], [0, 0]);
+        sim.heal();
+        // The shortest hold-down is 20 s.
+        sim.run_until_all_know_all(15 * SECOND);
+    }
+}
+
 /// An address that no node has.
 const NOWHERE: u32 = 999;
 
