@@ -8,7 +8,7 @@
 //! in ten minutes is refuted immediately, and the n-th after 5 s × 2^n, up to five minutes. A death counts if two live
 //! members (or the only peer) accuse the node, and the node knows that it was slow, paused or cut off in the last
 //! minute. A death does not count if the node learns of it while still isolated, as from its first ack. A node that has
-//! marked its only peer as dead is not isolated, but was just as cut off, so it forgets its earlier deaths.
+//! marked its only peer as dead is not isolated, but was just as cut off, so its next death does not count either.
 //!
 //! A node is *unreachable* if it learned of an accusation more than eight probe intervals ago and has since received no
 //! ping other than ping-backs. It learns of suspicions from the acks to its own probes and would otherwise refute them
@@ -16,6 +16,7 @@
 //! because it does not stop the monitors' pings.
 
 use alloc::vec::Vec;
+use core::mem::take;
 use core::time::Duration;
 
 use super::{LocalCondition, OwnClaim, own_incarnation};
@@ -50,6 +51,8 @@ pub(super) struct FlapDamping {
     unpinged_since: Option<Instant>,
     /// Whether this node is held down because it is unreachable, so that a ping ends the hold-down.
     awaits_ping: bool,
+    /// Whether a partition from the last peer can explain the next death.
+    expects_death: bool,
 }
 
 impl FlapDamping {
@@ -78,9 +81,9 @@ impl<A: Address> OwnClaim<A> {
         self.damping.is_unreachable(state)
     }
 
-    /// Handles the death of the last live peer. A hold-down would only prolong the next partition between the two.
+    /// Handles the death of the last live peer. If a partition caused it, that peer has marked this node as dead too.
     pub(crate) fn on_last_peer_dead(&mut self) {
-        self.damping.deaths.clear();
+        self.damping.expects_death = true;
     }
 
     /// Records a ping other than a ping-back. It ends a hold-down that was due to being unreachable.
@@ -164,7 +167,7 @@ impl<A: Address> OwnClaim<A> {
             *last = accused.max(*last);
             return true;
         }
-        if !state.rules.damps_flapping {
+        if !state.rules.damps_flapping || take(&mut self.damping.expects_death) {
             return false;
         }
         let deaths = &mut self.damping.deaths;

@@ -374,3 +374,24 @@ fn healthy_node_never_delays_refutations() {
     }
     assert_eq!(world.stats.local.refutations, 20);
 }
+
+#[test]
+fn death_after_losing_the_last_peer_is_no_flap() {
+    let refutations = |has_lost_its_peer| {
+        let mut world = World::new(Config::lan(), 1);
+        let mut claim = OwnClaim::new(&[1; 32]);
+        if has_lost_its_peer {
+            claim.on_last_peer_dead();
+        }
+        for _ in 0..5 {
+            let death = Accusation::new(own(&world), Level::Dead, world.table.short(&id(1)));
+            claim.on_accusation(
+                &mut world,
+                &death,
+                LocalCondition { is_degraded: true, ..HEALTHY },
+            );
+        }
+        world.stats.local.refutations
+    };
+    assert_eq!([false, true].map(refutations), [1, 2]);
+}
