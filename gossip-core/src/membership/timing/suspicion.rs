@@ -84,7 +84,7 @@ pub(crate) fn stall_timeout<A>(cx: &Context<'_, A>) -> Duration {
 /// no other member should wait for it.
 pub(crate) fn is_overdue<A: Address>(cx: &Context<'_, A>, slot: &Slot<A>) -> bool {
     let accusers = slot.member.accusers();
-    cx.rules.uses_connections
+    cx.rules.needs_evidence
         && slot.status() == Status::Suspect
         && accusers >= ACCUSERS_NEEDED.min(cx.table.live_count())
         && slot.absence(cx.now) + announce_delay(cx) >= suspicion_timeout(cx, accusers)

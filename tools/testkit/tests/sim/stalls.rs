@@ -1,4 +1,4 @@
-//! A probe's TCP connection distinguishes a stalled process from a dead one.
+//! A probe's TCP connection, or a datagram from the suspect, distinguishes a stalled process from a dead one.
 
 use std::time::Duration;
 
@@ -46,6 +46,23 @@ fn survives_pause(mut sim: Sim) -> bool {
     sim.log().is_empty()
 }
 
+/// Returns the fault after which member 1 can only send.
+fn blocked_downlink(nodes: usize) -> Fault {
+    Fault::OneWay { from: (0..nodes).collect(), to: vec![1] }
+}
+
+#[test]
+fn member_that_still_sends_survives_four_seconds_without_a_downlink() {
+    for (seed, nodes) in (0..8).zip([3, 5].into_iter().cycle()) {
+        let mut sim = cluster(nodes, seed, seed < 4);
+        sim.apply(&blocked_downlink(nodes));
+        sim.run_for(4 * SECOND);
+        sim.end_faults();
+        sim.run_for(10 * SECOND);
+        assert_eq!(sim.log(), [], "{nodes} nodes");
+    }
+}
+
 #[test]
 fn failure_evidence_includes_the_connection_outcome() {
     let cases = [
@@ -76,12 +93,12 @@ fn another_process_at_the_address_is_no_stall() {
     assert!(sim.run_until(4 * SECOND, |sim| sim.listed_by(1) == 0).is_some());
 }
 
-/// Returns how long a publisher needs for several retransmit buffers of messages while a subscriber is paused.
-fn publishing_time(mut sim: Sim) -> Duration {
+/// Returns how long a publisher needs for several retransmit buffers of messages while a subscriber has a fault.
+fn publishing_time(mut sim: Sim, fault: &Fault) -> Duration {
     let topic = Topic::new("news");
     (0..sim.len()).for_each(|node| sim.subscribe(node, topic));
     let start = sim.now();
-    sim.pause(1);
+    sim.apply(fault);
     for _ in 0..300 {
         while sim.publish(0, topic, &[0; 1_000], Order::Fifo).is_err() {
             sim.run_for(SECOND / 100);
@@ -93,10 +110,15 @@ fn publishing_time(mut sim: Sim) -> Duration {
 #[test]
 fn stalled_subscriber_holds_up_a_publisher_no_longer_than_a_dead_one() {
     for nodes in [2, 5, 20] {
-        let [stalled, dead] = [true, false].map(|evidence| {
-            let times = [0, 2, 4, 6].map(|seed| publishing_time(cluster(nodes, seed, evidence)));
-            times.iter().sum::<Duration>() / 4
-        });
-        assert!(dead > SECOND && stalled < dead * 11 / 10, "{nodes} nodes: {stalled:?}, {dead:?}");
+        let mean_time = |fault: &Fault, evidence| {
+            let time = |seed| publishing_time(cluster(nodes, seed, evidence), fault);
+            [0, 2, 4, 6].map(time).iter().sum::<Duration>() / 4
+        };
+        let dead = mean_time(&Fault::Pause(1), false);
+        assert!(dead > SECOND, "{nodes} nodes: {dead:?}");
+        for (fault, evidence) in [(Fault::Pause(1), true), (blocked_downlink(nodes), false)] {
+            let stalled = mean_time(&fault, evidence);
+            assert!(stalled < dead * 11 / 10, "{fault:?}, {nodes} nodes: {stalled:?}, {dead:?}");
+        }
     }
 }
