@@ -41,11 +41,11 @@ fn join(sim: &mut Sim) {
     sim.run_until_converged(10 * MINUTE);
 }
 
-/// Returns 16 members with the embedded preset, on a bus of 38,400 baud with 5% loss.
-fn bus(seed: u64) -> Sim {
-    let mut sim = nodes(16, seed, &Config::embedded(244), Protocols::ALL);
+/// Returns members with the embedded preset, on a bus of 38,400 baud with 5% loss.
+fn bus(count: usize, seed: u64) -> Sim {
+    let mut sim = nodes(count, seed, &Config::embedded(244), Protocols::ALL);
     sim.set_network(Network { loss: 0.05, ..Network::lan() });
-    sim.set_shared_link(&SharedLink::bus(0..16), Some(Link::mbit(0.0384).queue(MINUTE / 6)));
+    sim.set_shared_link(&SharedLink::bus(0..count), Some(Link::mbit(0.0384).queue(MINUTE / 6)));
     join(&mut sim);
     sim
 }
@@ -152,10 +152,22 @@ fn preset_limits_open_queries_in_both_directions() {
     assert_eq!(sim.log().len(), 16);
 }
 
+/// Nine members are the most that all probe a suspect at once.
+#[test]
+fn crash_on_a_slow_bus_harms_no_other_member() {
+    for seed in 0..3 {
+        let mut sim = bus(9, seed);
+        assert!(sim.crash_and_watch(4, 2 * MINUTE).last.is_some(), "seed {seed}");
+        sim.run_for(MINUTE);
+        assert_eq!(sim.false_deaths(), 0, "seed {seed}");
+        assert!(sim.present().all(|node| sim.node(node).backoff_level() == 0), "seed {seed}");
+    }
+}
+
 #[test]
 fn bursts_on_a_slow_bus_cause_few_retransmissions() {
     for seed in 0..3 {
-        let mut sim = bus(seed);
+        let mut sim = bus(16, seed);
         for _ in 0..20 {
             for node in 0..16 {
                 sim.publish(node, topic(), &[7; 32], Order::Fifo).unwrap();
@@ -175,7 +187,7 @@ fn bursts_on_a_slow_bus_cause_few_retransmissions() {
 /// Asserts that each of three bursts reaches all members of the bus. `burst` returns the number of its messages.
 fn assert_bursts_arrive(burst: impl Fn(&mut Sim) -> usize) {
     for seed in 0..3 {
-        let mut sim = bus(seed);
+        let mut sim = bus(16, seed);
         sim.record(|logged| matches!(logged.event, Event::Topic(TopicEvent::Published { .. })));
         for _ in 0..3 {
             sim.run_for(5 * MINUTE);
@@ -218,7 +230,7 @@ fn preset_delivers_all_small_messages_that_one_publisher_accepts() {
 
 #[test]
 fn publisher_sleeps_while_it_waits_for_credit() {
-    let mut sim = bus(0);
+    let mut sim = bus(16, 0);
     sim.run_for(5 * MINUTE);
     while sim.publish(0, topic(), &[7], Order::Fifo).is_ok() {}
     let is_polling = |_: &u32| {
