@@ -216,7 +216,7 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
     }
     let rest = run.plan.rest();
     // So is a newcomer that polls its peers for the keys of a dead member.
-    if run.survivors().any(|it| !run.process(it).is_ready_by(rest)) {
+    if run.survivors().any(|it| awaits_dead_member(run, it, rest)) {
         return Ok(0);
     }
     let idle = bytes_per_second(run, FORMED - Duration::from_secs(10), FORMED);
@@ -227,6 +227,13 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
             format!("from {rest:?} on, a node sent {last:.0} B/s, and at first {idle:.0} B/s")
         })
     })
+}
+
+/// Returns whether a process is not ready, and has marked an established member as dead.
+fn awaits_dead_member(run: &Run<'_>, process: usize, at: Duration) -> bool {
+    let mut established = run.processes().filter(|&it| run.process(it).is_ready_by(at));
+    !run.process(process).is_ready_by(at)
+        && established.any(|it| run.deaths(process, it).next().is_some())
 }
 
 /// Returns the mean traffic of the processes that run during this time and have a peer.
