@@ -317,11 +317,12 @@ pub enum DetectorKind {
     /// - *Schedule*: the monitors take turns, so a crashed member is first pinged after half an interval on average,
     ///   and after one interval at most.
     /// - *Escalation*: a probe sends three to five pings, followed by three rounds of indirect probes.
-    /// - *Confirmation*: as soon as a member is suspected, its other monitors probe it too.
+    /// - *Confirmation*: as soon as a member is suspected, its other monitors probe it too. In a cluster of up to nine,
+    ///   all members are a suspect's monitors.
     /// - *Decision*: a monitor may mark a suspect as dead once its own probe has failed twice, a second member also
     ///   suspects it, and the monitor has received packets from other members during that time.
-    /// - *Overload*: a suspect from which the monitor still receives datagrams gets as long as a
-    ///   [stalled](DetectorConfig::connection_evidence) one.
+    /// - *Overload*: a monitor that still receives a suspect's datagrams waits as long as for a
+    ///   [stalled](DetectorConfig::connection_evidence) one, whatever that setting. One that receives none does not.
     /// - *Flap damping*: a member that refuted a suspicion in the last ten minutes is probed for longer before it is
     ///   suspected again. The extra time is twice `probe_timeout` or a third of the minimum suspicion timeout,
     ///   whichever is longer, and triples after a second refutation. Detecting a real crash of that member takes
