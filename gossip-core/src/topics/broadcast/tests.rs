@@ -4,6 +4,7 @@ mod age;
 mod delegate;
 mod heads;
 mod order;
+mod requests;
 mod stability;
 mod window;
 

@@ -4,7 +4,7 @@ use super::*;
 use crate::journal::message::{Ask, Asks};
 
 /// A window of ten messages with payloads of 288 bytes.
-fn small_window() -> Config {
+pub(super) fn small_window() -> Config {
     Config::lan().with(|config| {
         config.broadcast.max_payload = 1_024;
         config.broadcast.window_bytes = 4_096;
@@ -14,7 +14,7 @@ fn small_window() -> Config {
 const PAYLOAD: &[u8] = &[7; 288];
 
 /// Returns a copy of a message without a predecessor.
-fn copy(bench: &Bench, origin: u32, sequence: u64) -> MessageCopy<'static> {
+pub(super) fn copy(bench: &Bench, origin: u32, sequence: u64) -> MessageCopy<'static> {
     let origin = bench.name(origin);
     MessageCopy { origin, predecessor: 0, payload: PAYLOAD, ..bench.copy(sequence) }
 }
