@@ -35,6 +35,8 @@ mod bundles;
 mod cluster;
 mod fairness;
 mod hidden_difference;
+#[cfg(feature = "signed")]
+mod lost_welcome;
 mod payload;
 #[cfg(feature = "signed")]
 mod replays;

@@ -15,6 +15,7 @@ use crate::{
 
 mod certificates;
 mod contents;
+mod deaths;
 mod ended_keys;
 mod random;
 mod random_relay;
