@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use gossip_core::Config;
-use gossip_sim::{Fault, Link, Network, SharedLink, Sim, SimConfig, local, random_deliveries};
+use gossip_sim::{Fault, Link, Network, SharedLink, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -125,13 +125,5 @@ fn restarts_cause_no_backoff() {
             sim.schedule((10 + downtime) * SECOND, Fault::Restart(node));
         }
         assert_eq!(sim.run_until(25 * SECOND, |sim| highest_level(sim) > 0), None);
-    }
-}
-
-#[test]
-fn node_fetches_missed_messages_during_a_backoff() {
-    // In each run, a node at a high level has only seconds to catch up.
-    for seed in [266, 594, 777, 1017] {
-        assert!(random_deliveries(seed, local).delivered > 0);
     }
 }

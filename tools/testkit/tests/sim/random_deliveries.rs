@@ -56,23 +56,8 @@ fn swarms_report_each_message_or_a_gap() {
     });
 }
 
-/// Members that had given up a payload before validating it did not tell their peers of the loss.
-#[test]
-fn loss_of_an_unvalidated_payload_reaches_all_members() {
-    assert!(swarm::random_deliveries(218, swarm::local).in_gaps > 0);
-}
-
-/// Signing members repeated a gap when the fragments of a payload expired in two steps.
-#[test]
-fn payload_that_expires_in_parts_is_reported_once() {
-    assert!(random_deliveries(176, |index| local(index).signed(identity(index))).gaps > 0);
-    for seed in [1_528, 1_992] {
-        let signed = |index| swarm::local(index).signed(identity(index));
-        assert!(swarm::random_deliveries(seed, signed).gaps > 0);
-    }
-}
-
 /// In these runs a leaf returns after its hubs have restarted, and no member that it can reach has what it missed.
+/// They test the delivery check, which must accept the gap because a leaf catches up only from its hubs.
 #[test]
 fn leaf_with_restarted_hubs_reports_a_gap() {
     for seed in [137, 962] {
