@@ -64,7 +64,8 @@ pub(super) const CHECKS: &[Check] = &[
     },
 ];
 
-/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 5 --trials 300` takes up to 6.1 s.
+/// The longest detection time, besides ten RTTs. `gossip-lab crash --nodes 10 --trials 300` takes up to 4.4 s, and the
+/// suspicion of a member with only three distinct monitors lasts 1.9 s longer.
 const DETECTION: Duration = Duration::from_millis(6_500);
 
 /// An allowance for the detector's flap delay, which postpones the suspicion timeout of a member that has refuted.
