@@ -1,4 +1,4 @@
-# Publishes a release for a tag such as `v0.1.3`: packages with their checksums, and a container image.
+# Publishes a release for a tag such as `v0.1.4`: packages with their checksums, and a container image.
 name: release
 
 on:
