@@ -224,7 +224,10 @@ impl FailureDetector {
     #[inline]
     pub(super) fn on_suspect_heard<A: Address>(&mut self, cx: &mut Context<'_, A>, id: &NodeId) {
         // The first condition saves hashing the id of each datagram's sender.
-        if self.suspicions.len() > 0 && self.suspicions.get(id).is_some_and(|it| !it.has_sent) {
+        if self.suspicions.len() > 0
+            && cx.rules.needs_evidence
+            && self.suspicions.get(id).is_some_and(|it| !it.has_sent)
+        {
             self.update_suspicion(cx, id, |suspicion| suspicion.has_sent = true);
         }
     }

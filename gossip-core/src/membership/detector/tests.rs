@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 use super::relay::relay_nonce;
 use super::target::ProbeTarget;
 use super::*;
+use crate::DetectorKind;
 use crate::member::{Accusation, Level};
 use crate::membership::effect::Effect;
 use crate::membership::testing::{World, id};
@@ -461,6 +462,23 @@ fn suspect_that_still_sends_gets_the_stall_timeout() {
         world.now.saturating_duration_since(first_ping).as_secs()
     };
     assert_eq!([false, true].map(seconds_until_dead), [2, 6]);
+}
+
+#[test]
+fn swim_ignores_that_a_suspect_still_sends() {
+    let dead_at = |sends| {
+        let mut config = Config::lan();
+        config.detector.kind = DetectorKind::Swim;
+        let mut world = World::new(config, 1);
+        let mut detector = detector(&world);
+        until_accused(&mut world, &mut detector, id(1), Level::Suspect);
+        if sends {
+            detector.on_datagram(&mut world.cx(), &id(1));
+        }
+        until_accused(&mut world, &mut detector, id(1), Level::Dead);
+        world.now
+    };
+    assert_eq!(dead_at(true), dead_at(false));
 }
 
 #[test]
