@@ -167,7 +167,9 @@ impl<A: Address> OwnClaim<A> {
             *last = accused.max(*last);
             return true;
         }
-        if !state.rules.damps_flapping || take(&mut self.damping.expects_death) {
+        // If the cluster has grown since, the last peer had really crashed.
+        let is_expected = take(&mut self.damping.expects_death) && state.table.live_count() <= 1;
+        if !state.rules.damps_flapping || is_expected {
             return false;
         }
         let deaths = &mut self.damping.deaths;

@@ -377,14 +377,21 @@ fn healthy_node_never_delays_refutations() {
 
 #[test]
 fn death_after_losing_the_last_peer_is_no_flap() {
-    let refutations = |has_lost_its_peer| {
-        let mut world = World::new(Config::lan(), 1);
+    let refutations = |has_lost_its_peer, peers| {
+        let mut world = World::new(Config::lan(), peers);
         let mut claim = OwnClaim::new(&[1; 32]);
         if has_lost_its_peer {
             claim.on_last_peer_dead();
         }
         for _ in 0..5 {
-            let death = Accusation::new(own(&world), Level::Dead, world.table.short(&id(1)));
+            let mut death = Accusation::anonymous(own(&world), Level::Dead);
+            for peer in 1..=peers {
+                death.merge(&Accusation::new(
+                    own(&world),
+                    Level::Dead,
+                    world.table.short(&id(peer)),
+                ));
+            }
             claim.on_accusation(
                 &mut world,
                 &death,
@@ -393,5 +400,7 @@ fn death_after_losing_the_last_peer_is_no_flap() {
         }
         world.stats.local.refutations
     };
-    assert_eq!([false, true].map(refutations), [1, 2]);
+    assert_eq!(refutations(false, 1), 1);
+    assert_eq!(refutations(true, 1), 2);
+    assert_eq!(refutations(true, 2), 1, "the cluster has grown since");
 }

@@ -50,15 +50,19 @@ fn stalling_members_cause_no_deaths_of_healthy_ones() {
 #[test]
 fn repeated_partitions_of_two_members_heal_without_a_hold_down() {
     let mut sim = Sim::formed_cluster(2, SimConfig::new(88), &Config::lan());
-    for _ in 0..5 {
-        sim.run_for(10 * SECOND);
+    let listed = |sim: &Sim| sim.listed_by(0) + sim.listed_by(1);
+    // The number of partitions that end with no, one and two verdicts.
+    let mut partitions = [0; 3];
+    for millis in (3_000..7_000).step_by(50) {
         sim.cut(|_, _| true);
-        sim.run_for(10 * SECOND);
-        assert_eq!([sim.listed_by(0), sim.listed_by(1)], [0, 0]);
+        sim.run_for(Duration::from_millis(millis));
+        partitions[2 - listed(&sim)] += 1;
         sim.heal();
         // The shortest hold-down is 20 s.
-        sim.run_until_all_know_all(15 * SECOND);
+        sim.run_for(15 * SECOND);
+        assert_eq!(listed(&sim), 2, "after a partition of {millis} ms");
     }
+    assert!(partitions.iter().all(|&count| count >= 4), "{partitions:?}");
 }
 
 /// An address that no node has.
