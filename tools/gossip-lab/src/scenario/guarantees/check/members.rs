@@ -230,11 +230,12 @@ fn traffic_recovers(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Returns whether a process is not ready, and has marked an established member as dead.
+/// Returns whether a process is not ready, and lists an established member as dead.
 fn awaits_dead_member(run: &Run<'_>, process: usize, at: Duration) -> bool {
     let mut established = run.processes().filter(|&it| run.process(it).is_ready_by(at));
-    !run.process(process).is_ready_by(at)
-        && established.any(|it| run.deaths(process, it).next().is_some())
+    let is_dead =
+        |it| run.deaths(process, it).next().is_some() && !run.lists_as_live(process, it, at);
+    !run.process(process).is_ready_by(at) && established.any(is_dead)
 }
 
 /// Returns the mean traffic of the processes that run during this time and have a peer.
