@@ -318,7 +318,7 @@ pub enum DetectorKind {
     ///   and after one interval at most.
     /// - *Escalation*: a probe sends three to five pings, followed by three rounds of indirect probes.
     /// - *Confirmation*: as soon as a member is suspected, its other monitors probe it too. In a cluster of up to nine,
-    ///   all members are a suspect's monitors.
+    ///   all members are a suspect's monitors, unless the network is congested.
     /// - *Decision*: a monitor may mark a suspect as dead once its own probe has failed twice, a second member also
     ///   suspects it, and the monitor has received packets from other members during that time.
     /// - *Overload*: a monitor that still receives a suspect's datagrams waits as long as for a
