@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use gossip_core::{
-    Config, ConnectionOutcome, Event, Member, MessageEvent, Node, Order, QueryEvent, QueryId,
-    RequestId, Scope, Tags, Targets, Topic, TopicEvent,
+    CommandError, Config, ConnectionOutcome, Event, Member, MessageEvent, Node, Order, QueryEvent,
+    QueryId, RequestId, Scope, Tags, Targets, Topic, TopicEvent,
 };
 
 use super::edits;
@@ -336,8 +336,8 @@ impl Run {
             let actual = writes.iter().try_for_each(|&(key, value)| {
                 node.set_key(now, Scope::Shared, key, value, None).map_err(|error| (key, error))
             });
-            // A dry run checks only sizes and limits, so it misses a stopped node, and a key that an edit has frozen.
-            if is_genuine && !node.is_stopped() {
+            // A dry run checks only sizes and limits, so it misses a leaving node, and a key that an edit has frozen.
+            if is_genuine && !matches!(actual, Err((_, CommandError::Stopped))) {
                 assert_eq!(predicted, actual);
             }
             self.outcome.has_refused_dry_run |= predicted.is_err();
