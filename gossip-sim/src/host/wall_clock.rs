@@ -2,16 +2,11 @@
 
 use gossip_core::{Instant, Node};
 
-use crate::random::Random;
-
 /// The wall clock at the origin of virtual time, in milliseconds since 1970: in January 2027.
 const ORIGIN: u64 = 1_800_000_000_000;
 
 /// The drift from the monotonic clock, in milliseconds, above which the node is given the wall clock again.
 const MAX_DRIFT: u64 = 50;
-
-/// The step, in milliseconds, above which a change counts as a jump.
-const MIN_JUMP: u64 = 1_000;
 
 /// The wall clock of a host.
 #[derive(Clone, Copy, Debug, Default)]
@@ -33,29 +28,23 @@ impl WallClock {
         self.synced = None;
     }
 
-    /// Gives a node the wall clock, unless it is in sync. Returns whether the clock has jumped.
+    /// Gives a node the wall clock, unless it is in sync. Returns the step in milliseconds, if it had the clock before.
     ///
-    /// `now` is the node's own clock at the virtual `time`. A jump can mean that the machine has slept or was restored
-    /// from an image, so the node also gets new entropy.
+    /// `now` is the node's own clock at the virtual `time`.
     pub(crate) fn sync(
         &mut self,
         node: &mut Node<u32>,
         now: Instant,
         time: Instant,
-        entropy: &mut Random,
-    ) -> bool {
+    ) -> Option<u64> {
         let wall = self.read(time);
         let origin = wall.saturating_sub(now.as_micros() / 1_000);
-        let synced = self.synced;
-        if synced.is_some_and(|synced| synced.abs_diff(origin) <= MAX_DRIFT) {
-            return false;
+        let step = self.synced.map(|synced| synced.abs_diff(origin));
+        if step.is_some_and(|step| step <= MAX_DRIFT) {
+            return None;
         }
         self.synced = Some(origin);
         node.set_wall_clock(now, wall);
-        let has_jumped = synced.is_some_and(|synced| synced.abs_diff(origin) > MIN_JUMP);
-        if has_jumped {
-            node.reseed(&entropy.bytes());
-        }
-        has_jumped
+        step
     }
 }

@@ -3,6 +3,9 @@
 use super::Sim;
 use crate::host::leases::HostedLeases;
 
+/// The step, in milliseconds, above which a change counts as a jump.
+const MIN_JUMP: u64 = 1_000;
+
 impl Sim {
     /// Sets the offset of a host's wall clock, in seconds.
     pub(super) fn set_wall_clock(&mut self, index: usize, ahead: i64) {
@@ -30,10 +33,14 @@ impl Sim {
         }
         let host = &mut self.hosts[index];
         let Some(node) = &mut host.node else { return };
-        let has_jumped =
-            host.wall_clock.sync(node, host.clock.read(self.now), self.now, &mut self.entropy);
-        if has_jumped {
+        let now = host.clock.read(self.now);
+        let Some(step) = host.wall_clock.sync(node, now, self.now) else { return };
+        // A jump can mean that the machine has slept or was restored from an image, so it gets new entropy.
+        if step > MIN_JUMP {
+            node.reseed(&self.entropy.bytes());
             host.with_leases(self.now, HostedLeases::reseed);
         }
+        // A step can make the node ask for its peers' clocks. If those datagrams waited, it would count as blocked.
+        self.drain(index);
     }
 }

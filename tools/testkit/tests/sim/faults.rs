@@ -254,3 +254,17 @@ fn corrected_clock_is_no_longer_reported_as_skewed() {
             && sim.log().iter().any(|logged| logged.node != 2)
     );
 }
+
+#[test]
+fn a_host_sends_at_once_what_a_clock_step_queues() {
+    let mut sim = cluster(82);
+    sim.apply(&Fault::WallClock { node: 2, ahead: 300 });
+    sim.run_for(120 * SECOND);
+    assert!(sim.node(2).is_clock_wrong());
+    sim.apply(&Fault::Pause(2));
+    sim.apply(&Fault::WallClock { node: 2, ahead: 0 });
+    let before = sim.traffic(2);
+    // The step makes the node ask for the clocks that differed. No timer is due that would flush those requests.
+    sim.apply(&Fault::Resume(2));
+    assert_ne!(sim.traffic(2), before);
+}
