@@ -28,9 +28,10 @@ impl WallClock {
         self.synced = None;
     }
 
-    /// Gives a node the wall clock, unless it is in sync. Returns the step in milliseconds, if it had the clock before.
+    /// Gives a node the wall clock, unless it is in sync.
     ///
-    /// `now` is the node's own clock at the virtual `time`.
+    /// Returns the step in milliseconds, or `None` if the node is in sync or had no wall clock yet. `now` is the node's
+    /// own clock at the virtual `time`.
     pub(crate) fn sync(
         &mut self,
         node: &mut Node<u32>,

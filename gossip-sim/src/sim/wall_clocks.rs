@@ -40,7 +40,8 @@ impl Sim {
             node.reseed(&self.entropy.bytes());
             host.with_leases(self.now, HostedLeases::reseed);
         }
-        // A step can make the node ask for its peers' clocks. If those datagrams waited, it would count as blocked.
+        // A step can make the node ask for its peers' clocks. If those datagrams waited, the node would treat its
+        // driver as blocked.
         self.drain(index);
     }
 }

@@ -255,16 +255,33 @@ fn corrected_clock_is_no_longer_reported_as_skewed() {
     );
 }
 
-#[test]
-fn a_host_sends_at_once_what_a_clock_step_queues() {
+/// Returns a cluster in which the wall clock of node 2 has just been corrected. Once that node learns of the step, it
+/// asks for its peers' clocks.
+fn cluster_with_corrected_clock() -> Sim {
     let mut sim = cluster(82);
     sim.apply(&Fault::WallClock { node: 2, ahead: 300 });
     sim.run_for(120 * SECOND);
     assert!(sim.node(2).is_clock_wrong());
-    sim.apply(&Fault::Pause(2));
     sim.apply(&Fault::WallClock { node: 2, ahead: 0 });
+    sim
+}
+
+#[test]
+fn datagrams_after_a_clock_step_leave_when_the_host_resumes() {
+    let mut sim = cluster_with_corrected_clock();
     let before = sim.traffic(2);
-    // The step makes the node ask for the clocks that differed. No timer is due that would flush those requests.
+    // No input arrives during the pause, so nothing else drains the node.
+    sim.apply(&Fault::Pause(2));
     sim.apply(&Fault::Resume(2));
+    assert_ne!(sim.traffic(2), before);
+}
+
+#[test]
+fn datagrams_after_a_clock_step_leave_when_the_host_wakes() {
+    let mut sim = cluster_with_corrected_clock();
+    let before = sim.traffic(2);
+    // The host wakes to save its file, although no timer of the node is due.
+    sim.keep_keys_files();
+    sim.run_for(Duration::from_micros(1));
     assert_ne!(sim.traffic(2), before);
 }
