@@ -6,6 +6,7 @@ The argument is a bare-metal target, for which the copy of the core must also bu
 import json
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -86,7 +87,8 @@ def follow_page(scratch: Path, bare_metal: str) -> None:
     for name in projects:
         check_licenses(scratch / name, shell(list_licenses, scratch / name))
         shell("cargo build --quiet --frozen", scratch / name)
-    shell(f"cargo build --quiet --frozen --target {bare_metal}", scratch / "core-alone")
+    cross = shlex.quote(str(ROOT / "tools/firmware/cross"))
+    shell(f"{cross} {bare_metal} build --quiet --frozen", scratch / "core-alone")
 
 
 def main() -> None:

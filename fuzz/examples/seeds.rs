@@ -3,8 +3,8 @@
 //!
 //! ```sh
 //! cargo run --example seeds target/corpus
-//! cargo +nightly fuzz run --sanitizer none datagram target/corpus -- -max_total_time=600
-//! cargo +nightly fuzz run --sanitizer none datagram ../tools/testkit/corpus/datagram \
+//! cargo fuzz run --sanitizer none datagram target/corpus -- -max_total_time=600
+//! cargo fuzz run --sanitizer none datagram ../tools/testkit/corpus/datagram \
 //!     target/corpus -- -set_cover_merge=1 -use_counters=0
 //! ```
 //!
