@@ -61,6 +61,10 @@ jobs:
         if: matrix.steps == 'tests page walkthroughs'
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends qemu-system-arm
         if: matrix.steps == 'bare_metal firmware'
+      - uses: actions/setup-node@v6
+        if: matrix.steps == 'bare_metal firmware'
+        with:
+          node-version: 26
       - run: .ci/run ${{ matrix.steps }}
 
   figures-long:

@@ -327,7 +327,7 @@ impl ShortId {
 }
 
 /// A list of short ids. A few of them, the usual case, need no heap.
-pub(crate) type ShortIds = SmallVec<[ShortId; 4]>;
+pub(crate) type ShortIds = SmallVec<ShortId, 4>;
 
 /// The id of an encryption key ([`SealKey`](crate::SealKey)).
 ///

@@ -33,8 +33,8 @@ impl Randomness {
     pub(crate) fn draw(&mut self) -> io::Result<[u8; 32]> {
         let Some(seed) = self.seed else { return entropy() };
         let mut bytes = [0; 32];
-        for word in bytes.chunks_exact_mut(8) {
-            word.copy_from_slice(&repeatable_hash((seed, self.words_drawn)).to_le_bytes());
+        for word in bytes.as_chunks_mut().0 {
+            *word = repeatable_hash((seed, self.words_drawn)).to_le_bytes();
             self.words_drawn += 1;
         }
         Ok(bytes)

@@ -20,7 +20,7 @@ const ACCEPTS_PER_TURN: u64 = 16;
 pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
     let mut serving = Tasks::default();
     let mut backoff = Backoff::new();
-    for count in 1_u64.. {
+    for count in 1..=u64::MAX {
         serving.run_while(engine.accepting(Timer::at)).await;
         match serving.run_while(next_connection(&listener)).await {
             Ok((stream, from)) => {

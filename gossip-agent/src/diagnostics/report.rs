@@ -105,10 +105,10 @@ fn write_links(links: &[(NodeId, Link)]) -> Vec<u8> {
 
 /// Reads a report. It skips states that a later version has added.
 pub(super) fn read_links(answer: &[u8]) -> impl Iterator<Item = (Digest, Link)> {
-    answer.chunks_exact(size_of::<Digest>() + 1).filter_map(|entry| {
-        let (state, digest) = entry.split_last()?;
-        Some((digest.try_into().ok()?, *STATES.get(usize::from(*state))?))
-    })
+    let (entries, _) = answer.as_chunks::<{ size_of::<Digest>() + 1 }>();
+    entries
+        .iter()
+        .filter_map(|&[digest @ .., state]| Some((digest, *STATES.get(usize::from(state))?)))
 }
 
 #[cfg(test)]

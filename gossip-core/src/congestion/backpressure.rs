@@ -240,7 +240,7 @@ impl<P, T: Copy> Sender<P, T> {
             .iter()
             .filter(|(_, it)| micros_between(it.window.acked_at, now) < LOAD_LIFETIME);
         // When each peer's overload ends, latest first. More than half are overloaded until the middle one.
-        let mut ends: SmallVec<[Instant; MAX_SAMPLED_PEERS]> = SmallVec::new();
+        let mut ends: SmallVec<Instant, MAX_SAMPLED_PEERS> = SmallVec::new();
         let mut backlogged = 0;
         for (_, path) in recent.take(MAX_SAMPLED_PEERS) {
             backlogged += usize::from(path.load.backlog(now) > 0);

@@ -119,7 +119,7 @@ mod tests {
         let key = Box::from(&b"service/web"[..]);
         let changed = KeyEvent::Changed { owner: Some(owner), key };
         assert_eq!(changed.to_string(), "key service/web of 00000007 changed");
-        let removed = KeyEvent::Removed { owner: None, key: [b'\n'].into() };
+        let removed = KeyEvent::Removed { owner: None, key: Box::new(*b"\n") };
         assert_eq!(removed.to_string(), r"shared key \n was removed");
         assert_eq!(KeyEvent::Voided { owner }.to_string(), "dropped all keys owned by 00000007");
         assert_eq!(

@@ -117,7 +117,7 @@ pub(super) fn credentials(fields: &mut Fields<'_>, author: AuthorRef<'_>) {
 }
 
 pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeOrigin) {
-    let MessageCopy { sequence, predecessor, recent, age, hops, order: _, .. } = copy;
+    let MessageCopy { sequence, predecessor, recent, age, hops, .. } = copy;
     fields.flags(&[
         "first in, first out",
         "fragment",

@@ -149,8 +149,7 @@ impl KeptMessage {
         let Some(signature) = self.signature.as_deref() else { return Vec::new() };
         let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
         let copy = MessageCopy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
-        postcard::to_extend(&(copy, Rest(signature), self.continuation_count), Vec::new())
-            .unwrap_or_default()
+        postcard::to_vec(&(copy, Rest(signature), self.continuation_count)).unwrap_or_default()
     }
 
     pub(crate) fn age(&self, now: Instant) -> u32 {

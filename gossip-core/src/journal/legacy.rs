@@ -87,7 +87,7 @@ impl<P: Copy + Eq> Journal<P> {
     /// Writes a node's summary: first the most recently active origins, then others from a random offset.
     pub(crate) fn write_haves(&mut self, host: &impl Host, writer: &mut Writer<'_>) {
         let Some(start) = self.random_origin_index() else { return };
-        let mut haves = SmallVec::<[Have; MAX_HAVES]>::new();
+        let mut haves = SmallVec::<Have, MAX_HAVES>::new();
         // Returns whether the limit is reached, which stops `any`.
         let mut add_have = |origin: &Origin, limit: usize| {
             if haves.iter().all(|have| have.origin != origin.name) {
@@ -100,7 +100,7 @@ impl<P: Copy + Eq> Journal<P> {
         recent.any(|origin| add_have(origin, MAX_HAVES / 2));
         let (before, after) = self.window.origins().split_at(start);
         after.iter().chain(before).any(|origin| add_have(origin, MAX_HAVES));
-        let items: SmallVec<[_; MAX_HAVES]> =
+        let items: SmallVec<_, MAX_HAVES> =
             small_vec::collect(haves.into_iter().map(Have::to_bytes));
         write_items(writer, HAVE, &items);
     }
@@ -130,7 +130,7 @@ impl<P: Copy + Eq> Journal<P> {
         supports_heads: &mut Option<bool>,
         Summary { max_age, salt, bits }: Summary<'_>,
         max: usize,
-    ) -> SmallVec<[Have; MAX_HAVES]> {
+    ) -> SmallVec<Have, MAX_HAVES> {
         if *supports_heads.get_or_insert(false) {
             // The peer has not seen this member's sum yet.
             self.expect_differences(host.now());

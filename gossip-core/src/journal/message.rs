@@ -344,7 +344,7 @@ pub(crate) struct CopyAck {
 }
 
 /// Acks for one member.
-pub(crate) type CopyAcks = SmallVec<[CopyAck; 2]>;
+pub(crate) type CopyAcks = SmallVec<CopyAck, 2>;
 
 impl CopyAck {
     pub(crate) const SIZE: usize = 8;

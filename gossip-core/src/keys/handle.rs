@@ -3,7 +3,6 @@
 //! Records from rumours, anti-entropy, sweeps and downloads all enter through `on_signed_key`. Every new version, local
 //! or remote, then passes through `on_key_change`.
 
-use alloc::vec::Vec;
 use core::time::Duration;
 
 use super::ReplicatedKeys;
@@ -245,7 +244,7 @@ impl ReplicatedKeys {
         let Some(proofs) = &base.state.table.proofs else { return };
         let record = KeyRecord { round: NOT_A_RUMOR, ..*record };
         let signed = (record, Rest(proofs.last_signature()), record.extra_ttl);
-        if let Ok(bytes) = postcard::to_extend(&signed, Vec::new()) {
+        if let Ok(bytes) = postcard::to_vec(&signed) {
             base.cx().send(owner, KeysDraft::Expired(bytes));
         }
     }

@@ -120,7 +120,7 @@ impl ReplicatedKeys {
         restored: Option<Restored>,
     ) {
         let now = base.state.now;
-        let value = restored.and_then(|value| postcard::to_extend(&value, Vec::new()).ok());
+        let value = restored.and_then(|value| postcard::to_vec(&value).ok());
         let written = match value {
             Some(value) => self.store.set(now, Scope::Own, RESTORED, &value, None),
             None => self.store.unset(now, Scope::Own, RESTORED),

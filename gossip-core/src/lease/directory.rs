@@ -104,7 +104,7 @@ pub(super) fn lease_of(key: &[u8]) -> Option<&str> {
     str::from_utf8(key.strip_prefix(HOLDER_PREFIX)?).ok()
 }
 
-fn holder_key(name: &str) -> SmallVec<[u8; 128]> {
+fn holder_key(name: &str) -> SmallVec<u8, 128> {
     HOLDER_PREFIX.iter().copied().chain(name.bytes()).collect()
 }
 

@@ -111,8 +111,8 @@ pub(super) fn batches<'a>(items: &'a [Item], config: &Config) -> Chunks<'a, Item
 }
 
 pub(super) fn encode<T: Serialize>(header: &impl Serialize, items: &[T]) -> Vec<u8> {
-    let append = |bytes, item| postcard::to_extend(item, bytes);
-    let header = postcard::to_extend(header, Vec::new());
+    let append = |bytes, item| postcard::serialize_with_flavor(item, bytes);
+    let header = postcard::to_vec(header);
     // Writing to a vector cannot fail.
     header.and_then(|header| items.iter().try_fold(header, append)).unwrap_or_default()
 }

@@ -96,8 +96,8 @@ impl Accusers {
 impl Serialize for Accusers {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut bytes = [0; 4 * Self::MAX];
-        for (chunk, id) in bytes.chunks_exact_mut(4).zip(self.as_slice()) {
-            chunk.copy_from_slice(&id.0.to_le_bytes());
+        for (chunk, id) in bytes.as_chunks_mut().0.iter_mut().zip(self.as_slice()) {
+            *chunk = id.0.to_le_bytes();
         }
         serializer.serialize_bytes(&bytes[..4 * usize::from(self.len)])
     }

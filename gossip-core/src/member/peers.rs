@@ -10,7 +10,7 @@ use crate::util::rng::Rng;
 use crate::{Address, NodeId, Status};
 
 /// A few members. It holds the widest round of adverts of any preset without an allocation.
-pub(crate) type Sample = SmallVec<[NodeId; 16]>;
+pub(crate) type Sample = SmallVec<NodeId, 16>;
 
 /// Maximum length of a list that sampling shuffles.
 const MAX_SHUFFLED: usize = 64;

@@ -20,7 +20,7 @@ use super::{Changes, Group, tags};
 use crate::{Epoch, Incarnation, NodeId};
 
 /// Stored metadata. The usual short metadata needs no heap.
-pub(crate) type Meta = SmallVec<[u8; 16]>;
+pub(crate) type Meta = SmallVec<u8, 16>;
 
 /// The lowest and highest minor wire version that this build understands.
 ///
@@ -163,7 +163,7 @@ impl<A: Clone> Claim<A, Meta> {
         self.versions = other.versions;
         self.address = other.address.clone();
         self.meta.clear();
-        self.meta.extend_from_slice(other.meta.as_ref());
+        self.meta.extend_from_slice_copy(other.meta.as_ref());
     }
 }
 

@@ -42,7 +42,7 @@ impl<A: Address> Replica for Table<A> {
         self.records.advert(slot)
     }
 
-    fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
+    fn slots_of(&self, short: ShortId) -> SmallVec<u32, 2> {
         let mut slots = self.records.sorted_slots(short, |slot| slot.member.id);
         if slots.is_empty() {
             // Fall back to the tombstone, for a peer that missed the departure.

@@ -67,7 +67,7 @@ mod tests {
 
     fn member(meta: &[u8]) -> Member<u32> {
         let mut claim = claim(7, 3);
-        claim.meta = Meta::from_slice(meta);
+        claim.meta = Meta::from(meta);
         Member::new(NodeId::from_u128(0x2f02_fd80 << 96), claim)
     }
 

@@ -36,7 +36,7 @@ const CANDIDATE_TIMEOUTS: u32 = 3;
 const MEMBER_TIMEOUTS: u32 = 30;
 
 /// Returns the members that import a group's data into this node's zone, in the order in which they try.
-pub(crate) fn candidates<A: Address>(table: &Table<A>, group: Group) -> SmallVec<[NodeId; 4]> {
+pub(crate) fn candidates<A: Address>(table: &Table<A>, group: Group) -> SmallVec<NodeId, 4> {
     let gateways = table.gateways(table.own_zone(), group);
     let capable = gateways.filter(|member| member.claim.supports_parts());
     small_vec::collect(capable.take(CANDIDATES).map(|member| member.id))
@@ -63,7 +63,7 @@ struct Wait {
     zone: Zone,
     began: Instant,
     next_poll: Instant,
-    candidates: SmallVec<[NodeId; 4]>,
+    candidates: SmallVec<NodeId, 4>,
     /// The index of the first candidate that has answered.
     responsive: Option<usize>,
     /// The index of the current candidate.

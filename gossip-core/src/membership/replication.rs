@@ -163,7 +163,7 @@ impl Replication {
             && self.reconciler.begin_exchange(cx, view, with)
         {
             unexplained.truncate(reply.take_items(unexplained.len()));
-            records.extend_from_slice(&unexplained);
+            records.extend_from_slice_copy(&unexplained);
             wants.append(&mut unexplained);
         }
         if !prefixes.is_empty() {
@@ -236,7 +236,7 @@ pub(crate) fn on_want<A: Address>(
     source: &Source<'_, A>,
     reply: &mut Reply,
 ) {
-    let items: SmallVec<_> = small_vec::collect(want.iter().take(reply.items));
+    let items: SmallVec<_, _> = small_vec::collect(want.iter().take(reply.items));
     reply.take_items(items.len());
     cx.respond(source, reply, RumorDraft::Records(set, items).into());
 }

@@ -163,7 +163,7 @@ mod tests {
                 world.back_off(1);
             }
             let source = source(&world, Via::Reply);
-            let draft = RumorDraft::Records(set, ShortIds::from_slice(&[source.sender]));
+            let draft = RumorDraft::Records(set, ShortIds::inline([source.sender]));
             world.cx().respond(&source, &mut Reply::default(), draft.into());
             assert_eq!(world.transport.requests.kinds().count(), requests);
         }

@@ -17,7 +17,7 @@ pub(crate) struct Prefix {
 }
 
 /// A list of prefixes. Nearly equal sets differ in one or two subtrees, which needs no allocation.
-pub(crate) type Prefixes = SmallVec<[Prefix; 2]>;
+pub(crate) type Prefixes = SmallVec<Prefix, 2>;
 
 impl Prefix {
     /// The prefix of every short id.

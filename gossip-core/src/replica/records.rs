@@ -159,8 +159,8 @@ impl<E: Entry> Records<E> {
         &self,
         short: ShortId,
         key: impl Fn(&E) -> K,
-    ) -> SmallVec<[u32; 2]> {
-        let mut slots = SmallVec::<[u32; 2]>::new();
+    ) -> SmallVec<u32, 2> {
+        let mut slots = SmallVec::<u32, 2>::new();
         // An insertion sort, because `sort` would cost firmware kilobytes of code and stack.
         for slot in self.slots_by_short(short) {
             let index =

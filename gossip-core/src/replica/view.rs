@@ -37,7 +37,7 @@ pub(crate) trait Replica {
     fn advert(&self, slot: u32) -> Option<Advert>;
 
     /// Returns the slots of the visible records with a short id, usually one, in an order that all nodes share.
-    fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]>;
+    fn slots_of(&self, short: ShortId) -> SmallVec<u32, 2>;
 
     /// Returns an upper bound for the encoded size of the record in a slot.
     fn max_len(&self, _slot: u32) -> usize {

@@ -409,5 +409,5 @@ fn signed_bytes(
     digest: &[u8; 32],
 ) -> Vec<u8> {
     let start = [&b"gossip"[..], &[statement as u8], &cluster, digest].concat();
-    postcard::to_extend(fields, start).expect("fields of the wire can be written")
+    postcard::serialize_with_flavor(fields, start).expect("fields of the wire can be written")
 }

@@ -18,9 +18,9 @@ pub(crate) struct Rng {
 impl Rng {
     pub(crate) fn new(entropy: &[u8; 32], stream: &str) -> Self {
         let mut seed = [0; 32];
-        for (lane, chunk) in (2..).zip(seed.chunks_exact_mut(8)) {
+        for (lane, chunk) in (2..).zip(seed.as_chunks_mut().0) {
             let key = HashKey::new(HashKey::new(lane, 0).hash(stream.as_bytes()), lane);
-            chunk.copy_from_slice(&key.hash(entropy).to_le_bytes());
+            *chunk = key.hash(entropy).to_le_bytes();
         }
         let secret = HashKey::of_bytes(&[stream.as_bytes(), entropy].concat());
         Self { inner: Xoshiro256PlusPlus::from_seed(seed), secret }

@@ -1,8 +1,10 @@
 //! Writing of datagrams and frames.
 
 use alloc::vec::Vec;
+use core::convert::Infallible;
 
-use postcard::ser_flavors::{Flavor, Slice};
+use postcard::ser_flavors::Slice;
+use postcard::{BufferFull, SerializerError};
 use serde::ser::SerializeTuple;
 use serde::{Serialize, Serializer};
 use smallvec::SmallVec;
@@ -12,7 +14,7 @@ use super::{Envelope, capacity};
 use crate::id::ShortId;
 
 /// The kinds written, each with the number of its messages.
-pub(crate) type Sent = SmallVec<[(u8, u32); 8]>;
+pub(crate) type Sent = SmallVec<(u8, u32), 8>;
 
 /// A position to which a writer can roll back.
 pub(crate) struct Checkpoint {
@@ -209,15 +211,17 @@ impl<'b> Writer<'b> {
 }
 
 /// Serializes a body, which fails if it does not fit.
-type Body<'a> = &'a dyn Fn(&mut postcard::Serializer<Slice<'_>>) -> postcard::Result<()>;
+type Body<'a> = &'a dyn Fn(
+    &mut postcard::Serializer<Slice<'_>>,
+) -> Result<(), SerializerError<BufferFull, Infallible>>;
 
 /// Writes kind, length and body, and returns the number of bytes. The body is written in place if
 /// its length takes one byte, and moved if it takes more.
 fn encode(space: &mut [u8], kind: u8, body: Body<'_>) -> Option<usize> {
     let start = 2;
-    let mut serializer = postcard::Serializer { output: Slice::new(space.get_mut(start..)?) };
+    let mut serializer = postcard::Serializer::from_flavor(Slice::new(space.get_mut(start..)?));
     body(&mut serializer).ok()?;
-    let len = serializer.output.finalize().ok()?.len();
+    let len = serializer.finalize().ok()?.len();
     if len < 0x80 {
         space[0] = kind;
         space[1] = len as u8;

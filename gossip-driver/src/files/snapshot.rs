@@ -73,8 +73,8 @@ impl Snapshot {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             bytes => bytes.map_err(|source| failed(path, "read", source))?,
         };
-        match postcard::take_from_bytes_crc32::<(u8, Self)>(&bytes, CHECKSUM.digest()) {
-            Ok(((VERSION, mut snapshot), rest)) if bytes.len() as u64 <= Self::MAX_SIZE => {
+        match decode(&bytes) {
+            Some((mut snapshot, rest)) if bytes.len() as u64 <= Self::MAX_SIZE => {
                 snapshot.was_last = rest == [VERSION_OF_LAST];
                 snapshot.members.truncate(Self::MAX_MEMBERS);
                 Ok(Some(snapshot))
@@ -92,9 +92,7 @@ impl Snapshot {
     /// Returns an error if the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), SnapshotError> {
         let members = &self.members[..self.members.len().min(Self::MAX_MEMBERS)];
-        let content = (VERSION, (self.id, self.epoch, members));
-        let bytes = postcard::to_allocvec_crc32(&content, CHECKSUM.digest());
-        let mut bytes = bytes.expect("memory is all it takes");
+        let mut bytes = encode(self.id, self.epoch, members);
         bytes.extend(self.was_last.then_some(VERSION_OF_LAST));
         replace(path, &[&bytes]).map_err(|source| failed(path, "write", source))
     }
@@ -145,6 +143,21 @@ fn add(members: &mut Vec<SocketAddr>, addresses: impl IntoIterator<Item = Socket
     if room > 0 {
         members.extend(new.iter().step_by(new.len().div_ceil(room).max(1)));
     }
+}
+
+/// Returns the version byte, the fields and their checksum.
+fn encode(id: NodeId, epoch: Epoch, members: &[SocketAddr]) -> Vec<u8> {
+    let mut bytes = postcard::to_vec(&(VERSION, id, epoch, members)).expect("a vector has room");
+    bytes.extend(CHECKSUM.checksum(&bytes).to_le_bytes());
+    bytes
+}
+
+/// Returns the snapshot and the bytes after its checksum, or `None` if the file is damaged.
+fn decode(bytes: &[u8]) -> Option<(Snapshot, &[u8])> {
+    let ((version, snapshot), rest) = postcard::take_from_bytes::<(u8, _)>(bytes).ok()?;
+    let checksum = CHECKSUM.checksum(&bytes[..bytes.len() - rest.len()]);
+    let rest = rest.strip_prefix(&checksum.to_le_bytes())?;
+    (version == VERSION).then_some((snapshot, rest))
 }
 
 fn failed(path: &Path, action: &'static str, source: io::Error) -> SnapshotError {
@@ -207,10 +220,7 @@ mod tests {
         crowded.members.truncate(Snapshot::MAX_MEMBERS);
         assert_eq!(Snapshot::load(&file).unwrap().as_ref(), Some(&crowded));
 
-        let write = |members: &[SocketAddr]| {
-            let content = (VERSION, (crowded.id, crowded.epoch, members));
-            fs::write(&file, postcard::to_allocvec_crc32(&content, CHECKSUM.digest()).unwrap())
-        };
+        let write = |members: &[_]| fs::write(&file, encode(crowded.id, crowded.epoch, members));
         write(&all()).unwrap();
         assert_eq!(Snapshot::load(&file).unwrap().as_ref(), Some(&crowded), "by another program");
         write(&vec![address(1); 100_000]).unwrap();

@@ -1,10 +1,12 @@
 //! Topics that carry serde values.
 
+use std::convert::Infallible;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
 use gossip_core::CommandError;
+use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -12,9 +14,8 @@ use crate::{Pending, Subscription, TopicHandle};
 
 /// A topic that carries serde values, returned by [`TopicHandle::typed`].
 ///
-/// Values are encoded with [postcard](https://postcard.jamesmunns.com) version 1, which is not self-describing, so all
-/// members must use the same type for a topic. To change the type, use a new topic, or an enum with one variant per
-/// version.
+/// Values are encoded with [postcard](https://postcard.jamesmunns.com), which is not self-describing, so all members
+/// must use the same type for a topic. To change the type, use a new topic, or an enum with one variant per version.
 ///
 /// Avoid recursive types and collections of zero-sized values, such as `Vec<()>`, because the sender controls their
 /// depth and length.
@@ -140,7 +141,7 @@ pub enum PublishError {
 /// An error from serialising a value.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(transparent)]
-pub struct EncodeError(postcard::Error);
+pub struct EncodeError(SerializerError<Infallible, Infallible>);
 
 /// An error from decoding a payload, which means that the publisher uses another type or is malicious.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -149,11 +150,11 @@ pub struct DecodeError {
     /// The length of the payload.
     len: usize,
     /// The decoding error, or `None` if the payload has trailing bytes.
-    source: Option<postcard::Error>,
+    source: Option<DeserializerError<UnexpectedEnd, Infallible>>,
 }
 
 fn encode(value: &impl Serialize) -> Result<Vec<u8>, PublishError> {
-    postcard::to_allocvec(value).map_err(|error| PublishError::Encode(EncodeError(error)))
+    postcard::to_vec(value).map_err(|error| PublishError::Encode(EncodeError(error)))
 }
 
 fn decode<T: DeserializeOwned>(payload: Arc<[u8]>) -> Result<T, DecodeError> {

@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 pub(crate) struct Notifier(Arc<Mutex<Waiters>>);
 
 /// The notifiers to call once the state is unlocked.
-pub(crate) type Notifiers = SmallVec<[Notifier; 4]>;
+pub(crate) type Notifiers = SmallVec<Notifier, 4>;
 
 #[derive(Debug, Default)]
 struct Waiters {

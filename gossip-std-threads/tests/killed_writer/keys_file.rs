@@ -33,7 +33,7 @@ fn start(id: u128, path: &Path) -> Gossip {
 fn write_until_killed(path: &Path) {
     let node = gossip_std_threads::bind("127.0.0.1:0").config(Config::local()).start().unwrap();
     let written_at = file(path).load().unwrap().unwrap().written_at;
-    for round in 0_u64.. {
+    for round in 0..=u64::MAX {
         let value = vec![round as u8; 1 + (round % 7) as usize * 300];
         for key in 0..KEYS {
             node.keys().set(Scope::Shared, key.to_le_bytes(), &value).unwrap();

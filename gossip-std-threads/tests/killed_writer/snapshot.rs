@@ -14,7 +14,7 @@ fn write_until_killed(file: &Path) {
     let before = Snapshot::load(file).unwrap().unwrap();
     let port = before.members[0].port();
     println!("\n{WRITING}");
-    for number in 1_u16.. {
+    for number in 1..=u16::MAX {
         // The live member comes first. The others no longer exist.
         let gone = (0..number % 60).map(|host| SocketAddr::from(([127, 0, 1, host as u8], port)));
         let members = before.members.iter().copied().take(1).chain(gone).collect();

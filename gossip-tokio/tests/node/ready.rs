@@ -20,7 +20,7 @@ async fn ready_node_has_all_keys_despite_busy_writers() {
     nodes.push(net.node(4).seeds([nodes[0].local_addr()]).start().await.unwrap());
     let joiner = nodes[3].clone();
     tokio::spawn(async move {
-        for step in 0_u64.. {
+        for step in 0..=u64::MAX {
             for node in &nodes {
                 node.keys().set(Scope::Own, "load", step.to_le_bytes()).unwrap();
             }

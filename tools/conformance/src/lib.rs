@@ -47,13 +47,11 @@ pub use suite::Suite;
 pub type Scenario = fn(Adapter);
 
 /// Runs the [node scenarios](Suite::nodes) on one adapter.
-#[must_use]
 pub fn run(adapter: Adapter) -> ExitCode {
     Suite::new().nodes("", adapter).run()
 }
 
 /// Runs the [fault scenarios](Suite::faults) on one adapter.
-#[must_use]
 pub fn run_faults(adapter: Adapter) -> ExitCode {
     Suite::new().faults("", adapter).run()
 }

@@ -85,7 +85,6 @@ impl Suite {
     }
 
     /// Runs the scenarios that the command line selects, by default all of them.
-    #[must_use]
     pub fn run(self) -> ExitCode {
         if self.adapters.into_iter().any(signals::run_other) {
             return ExitCode::SUCCESS;

@@ -1,7 +1,7 @@
 //! The view: a function of the state.
 
 use console::{measure_text_width, truncate_str};
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use ratatui::buffer::Buffer;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style, Stylize};
@@ -192,7 +192,7 @@ fn draw_events(state: &State, area: Rect, buffer: &mut Buffer) {
     let block = Block::bordered().title(" Events, newest first ");
     let inner = block.inner(area);
     block.render(area, buffer);
-    let now = Zoned::now();
+    let now = ZonedDateTime::now();
     let shown = || state.events.iter().take(inner.height.into());
     let has_dates = shown().any(|event| !is_today(event.time, &now));
     let line = |event: &Event| {
@@ -210,17 +210,17 @@ fn draw_events(state: &State, area: Rect, buffer: &mut Buffer) {
 }
 
 /// Converts Unix milliseconds to the time zone of `now`.
-fn local(time: u64, now: &Zoned) -> Zoned {
+fn local(time: u64, now: &ZonedDateTime) -> ZonedDateTime {
     let time = Timestamp::from_millisecond(time as i64).unwrap_or_default();
-    time.to_zoned(now.time_zone().clone())
+    time.to_zoned_datetime(now.time_zone().clone())
 }
 
-fn is_today(time: u64, now: &Zoned) -> bool {
+fn is_today(time: u64, now: &ZonedDateTime) -> bool {
     local(time, now).date() == now.date()
 }
 
 /// Formats an event's time in the local time zone.
-fn clock(time: u64, has_date: bool, now: &Zoned) -> String {
+fn clock(time: u64, has_date: bool, now: &ZonedDateTime) -> String {
     let form = if has_date { "%b %d %H:%M:%S" } else { "%H:%M:%S" };
     local(time, now).strftime(form).to_string()
 }

@@ -46,7 +46,7 @@ impl Origin {
         &mut self,
         base: u64,
         is_accepted: bool,
-    ) -> Option<SmallVec<[u64; 2]>> {
+    ) -> Option<SmallVec<u64, 2>> {
         let position =
             self.complete_queue_index(base).filter(|&position| self.queue[position].is_held)?;
         let entry = &mut self.queue[position];

@@ -45,7 +45,7 @@ impl Replica for Store {
         (share != 0).then_some(Advert { short: stored.short(), version: (share >> 48) as u16 })
     }
 
-    fn slots_of(&self, short: ShortId) -> SmallVec<[u32; 2]> {
+    fn slots_of(&self, short: ShortId) -> SmallVec<u32, 2> {
         self.records.sorted_slots(short, Entry::fingerprint_share)
     }
 

@@ -69,7 +69,7 @@ impl ReplicatedKeys {
             return;
         }
         if !is_importing && let Some(key) = import.key {
-            let offer = RumorDraft::Records(Set::Keys, ShortIds::from_slice(&[key]));
+            let offer = RumorDraft::Records(Set::Keys, ShortIds::inline([key]));
             cx.respond(source, reply, offer.into());
         }
         // Rate-limited, because all members of the zone may poll at once.

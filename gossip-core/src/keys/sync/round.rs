@@ -52,7 +52,7 @@ const SPARE_PEERS: usize = 2;
 /// Number of random draws to find a member of this zone that can replace a remote peer.
 const MAX_DRAWS: usize = 8;
 
-type Peers = SmallVec<[NodeId; 4]>;
+type Peers = SmallVec<NodeId, 4>;
 
 /// A round in progress.
 #[derive(Clone, Debug)]

@@ -313,8 +313,8 @@ impl Sweep {
     ) -> Option<Difference> {
         let records = &cx.store.records;
         let theirs = list.iter().filter(|item| item.0 == short).map(|item| item.1);
-        let theirs: SmallVec<[u32; 2]> = small_vec::collect(theirs);
-        let ours: SmallVec<[u32; 2]> = small_vec::collect(records.slots_by_short(short));
+        let theirs: SmallVec<u32, 2> = small_vec::collect(theirs);
+        let ours: SmallVec<u32, 2> = small_vec::collect(records.slots_by_short(short));
         let is_equal = |&slot: &u32| theirs.contains(&records.slot(slot).version());
         if ours.len() == theirs.len() && ours.iter().all(is_equal) {
             return None;

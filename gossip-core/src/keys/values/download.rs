@@ -373,7 +373,7 @@ impl Downloads {
         // Started values come first, and then the oldest.
         let Some(next) = possible.min_by_key(|wanted| !wanted.is_started()) else { return };
         let mut request = Request {
-            keys: ShortIds::from_slice(&[next.key]),
+            keys: ShortIds::inline([next.key]),
             offset: next.partial.prefix.len(),
             len: next.offers[0].len,
             sent_at: cx.now,

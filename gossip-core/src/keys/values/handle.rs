@@ -57,7 +57,7 @@ impl ReplicatedKeys {
         let draft = if is_admitted {
             KeysDraft::Pieces { next: want.at, end, version, left: MAX_PIECES }
         } else {
-            KeysDraft::Offers(ShortIds::from_slice(&[want.at.of]))
+            KeysDraft::Offers(ShortIds::inline([want.at.of]))
         };
         if end as usize >= len {
             self.uploads.release(member);

@@ -48,7 +48,7 @@ impl Uploads {
 /// keys, which it needs whole to refute them.
 pub(crate) fn take_large(store: &Store, page: &mut ShortIds, receiver: NodeId) -> ShortIds {
     let mut large = ShortIds::new();
-    page.retain(|&mut key| {
+    page.retain(|&key| {
         let Some(slot) = slot_of_longest(store, key) else { return true };
         let stored = store.records.slot(slot);
         let is_large = stored.value().len() > FIRST_PART

@@ -244,7 +244,7 @@ impl FailureDetector {
         let is_up = |slot: &Slot<A>| slot.member.id != target && slot.status() == Status::Up;
         if cx.rules.detects_isolation {
             let reachable = cx.table.live().filter(|slot| is_up(slot) && is_reachable(cx, slot));
-            let mut candidates: SmallVec<[_; MAX_RELAY_CANDIDATES]> =
+            let mut candidates: SmallVec<_, MAX_RELAY_CANDIDATES> =
                 small_vec::collect(reachable.take(MAX_RELAY_CANDIDATES));
             if candidates.len() >= count {
                 let mut draw = || candidates.swap_remove(self.rng.below(candidates.len()));

@@ -31,7 +31,7 @@ const MAX_DEFERRED_PROBES: usize = 32;
 #[derive(Clone, Debug, Default)]
 pub(super) struct SelfChecks {
     /// The members whose probes have failed since the last ack from any member.
-    silent: SmallVec<[NodeId; SILENT_THRESHOLD]>,
+    silent: SmallVec<NodeId, SILENT_THRESHOLD>,
     running: Option<SelfCheck>,
 }
 

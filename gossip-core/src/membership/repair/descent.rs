@@ -84,7 +84,7 @@ impl Difference {
         let left_out = prefixes.len().saturating_sub(max);
         prefixes.truncate(max);
         let found = prefixes.len();
-        self.prefixes.extend_from_slice(&prefixes);
+        self.prefixes.extend_from_slice_copy(&prefixes);
         (found, left_out)
     }
 }

@@ -83,7 +83,7 @@ pub(crate) struct Reconciler {
     /// The earliest time of the next repair.
     next_repair: Instant,
     /// The distinct members whose digests have matched since the last mismatch or local change.
-    agreed: SmallVec<[NodeId; AGREEMENTS_NEEDED]>,
+    agreed: SmallVec<NodeId, AGREEMENTS_NEEDED>,
     /// Number of further matches with those members since the last one was added.
     repeated_agreements: u8,
     /// The bitmap of subtrees that differed in the last comparison.

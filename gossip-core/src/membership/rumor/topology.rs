@@ -27,7 +27,7 @@ pub(super) enum Tier {
 }
 
 /// The members of a small tier.
-pub(super) type Peers<'a, A> = SmallVec<[&'a Member<A>; MAX_SMALL]>;
+pub(super) type Peers<'a, A> = SmallVec<&'a Member<A>, MAX_SMALL>;
 
 /// The peers that replicate a set, by tier.
 pub(super) struct Topology<'a, A> {

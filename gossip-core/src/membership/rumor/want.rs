@@ -22,7 +22,7 @@ pub(super) struct Request {
     /// When this node asks a fallback.
     pub(super) retry_at: Instant,
     /// Members that advertised the record, and that each get one retry.
-    fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
+    fallbacks: SmallVec<NodeId, MAX_FALLBACKS>,
 }
 
 impl Rumors {
@@ -75,7 +75,7 @@ impl Rumors {
         &mut self,
         cx: &Context<'_, A>,
         advert: Advert,
-        fallbacks: SmallVec<[NodeId; MAX_FALLBACKS]>,
+        fallbacks: SmallVec<NodeId, MAX_FALLBACKS>,
     ) {
         let rto = cx.paths.rtt().timeout().unwrap_or_default();
         let retry_at = cx.now + rto.max(cx.timing.rumor_interval() / 4);

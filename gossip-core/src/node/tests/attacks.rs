@@ -98,7 +98,7 @@ const ON_TRAFFIC: [Attack; 6] = [
     }),
     ("claims with equal versions that differ", |cluster| {
         for (to, meta) in [VICTIM, WITNESS].into_iter().zip(colliding_metas(9)) {
-            let claim = Claim { meta: Meta::from_slice(&meta.to_be_bytes()), ..claim(9, 0) };
+            let claim = Claim { meta: Meta::inline(meta.to_be_bytes()), ..claim(9, 0) };
             cluster.lie(to, RECORD, &(0u8, 0u32, id(9), claim, None::<Accusation>));
         }
     }),

@@ -11,7 +11,7 @@ use crate::replica::Entry;
 /// Teaches the node the claim of a member with this metadata.
 fn teach(node: &mut Node<u32>, member: u32, meta: u32) {
     let mut told = claim(member, 0);
-    told.meta = Meta::from_slice(&meta.to_be_bytes());
+    told.meta = Meta::inline(meta.to_be_bytes());
     node.membership.state.table.merge(at(1), id(member), &told, None, Duration::ZERO);
 }
 

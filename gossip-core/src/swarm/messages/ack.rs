@@ -56,7 +56,7 @@ impl<A: Address> Swarm<A> {
         // The ack of an earlier delegate counts as well.
         sequences.clone().for_each(|sequence| self.mark_acked(origin, sequence));
         let ids = sequences.map(|sequence| packet_id(origin, sequence, level));
-        let mut done = SmallVec::<[Delegation; 1 + RecentAcks::<Name>::REPEATED]>::new();
+        let mut done = SmallVec::<Delegation, { 1 + RecentAcks::<Name>::REPEATED }>::new();
         self.sender.on_acks(self.state.now, from, feedback.load, ids, Some(rtt), |packet| {
             done.extend(packet.is_delegated.then_some(packet.route.delegation));
         });

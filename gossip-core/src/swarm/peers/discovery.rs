@@ -162,7 +162,7 @@ impl<A: Address> Swarm<A> {
         let (before, after) =
             self.discovery.seeds.split_at(self.rng.below(self.discovery.seeds.len()));
         let seeds = after.iter().chain(before).filter(|seed| !except.contains(seed));
-        for seed in seeds.take(count).cloned().collect::<SmallVec<[A; CONCURRENT_SEEDS]>>() {
+        for seed in seeds.take(count).cloned().collect::<SmallVec<A, CONCURRENT_SEEDS>>() {
             self.walk_from(seed);
         }
     }

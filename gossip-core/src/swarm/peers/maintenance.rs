@@ -271,7 +271,7 @@ impl<A: Address> Swarm<A> {
     fn update_ack_timeout(&mut self) {
         const SAMPLE: usize = 16;
         let sample = self.table.all().iter().step_by(self.table.all().len() / SAMPLE + 1);
-        let mut timeouts: SmallVec<[Duration; SAMPLE]> = sample.map(Contact::ack_timeout).collect();
+        let mut timeouts: SmallVec<Duration, SAMPLE> = sample.map(Contact::ack_timeout).collect();
         timeouts.sort_unstable();
         if let Some(median) = timeouts.get(timeouts.len() / 2) {
             self.state.ack_timeout = *median;

@@ -163,7 +163,7 @@ impl<A: Address> Swarm<A> {
     pub(super) fn reachability(&self) -> Option<bool> {
         let observers = if self.table.is_leaf { self.table.all() } else { self.table.tree() };
         let fresh = observers.iter().filter(|peer| !peer.is_stale);
-        let mut addresses: SmallVec<[u16; 256]> =
+        let mut addresses: SmallVec<u16, 256> =
             fresh.filter_map(|peer| Some(peer.nat?.observed.0)).collect();
         addresses.sort_unstable();
         let groups = || addresses.chunk_by(u16::eq);

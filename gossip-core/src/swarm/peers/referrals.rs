@@ -49,7 +49,7 @@ impl<A: Address> Swarm<A> {
         }
         let neighbors = self.table.below(subtree.level()).iter().map(|peer| peer.name);
         let others = neighbors.filter(|neighbor| *neighbor != name).take(MAX_INTRODUCTIONS);
-        for neighbor in others.collect::<SmallVec<[Name; MAX_INTRODUCTIONS]>>() {
+        for neighbor in others.collect::<SmallVec<Name, MAX_INTRODUCTIONS>>() {
             self.send(neighbor, Draft::Referral(name));
         }
     }
@@ -70,8 +70,7 @@ impl<A: Address> Swarm<A> {
     /// referred to other leaves: two that reach each other belong in the tree.
     fn refer_to_hubs(&mut self, writer: &mut Writer<'_>, to: Name, is_walk: bool) {
         let is_eligible = |peer: &&Contact<A>| peer.name != to && peer.missed_acks() == 0;
-        let mut closest: SmallVec<[_; 128]> =
-            self.table.tree().iter().filter(is_eligible).collect();
+        let mut closest: SmallVec<_, 128> = self.table.tree().iter().filter(is_eligible).collect();
         closest.sort_unstable_by_key(|peer| to.distance(peer.name));
         let closest_of = |are_hubs| {
             let is_match = move |it: &&Contact<A>| it.nat.is_some_and(|nat| nat.is_hub == are_hubs);
@@ -92,7 +91,7 @@ impl<A: Address> Swarm<A> {
             if is_walk { others().min_by_key(|peer| to.distance(peer.name)) } else { None };
         let missing = others()
             .filter(|peer| to.subtree_of(peer.name).bit() & filled == 0 && Some(*peer) != closest);
-        let mut ranked: SmallVec<[_; 128]> =
+        let mut ranked: SmallVec<_, 128> =
             missing.map(|peer| (0, Reverse(to.subtree_of(peer.name)), peer)).collect();
         // Shuffle each subtree's peers, and rank them by their new order.
         for group in ranked.chunk_by_mut(|one, other| one.1 == other.1) {

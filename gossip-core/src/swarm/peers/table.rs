@@ -307,7 +307,7 @@ fn count_competing<'a, A: Address + 'a>(
     wanted: usize,
 ) -> usize {
     // The subnets of the peers that count as independent.
-    let mut subnets = SmallVec::<[Option<u64>; 16]>::new();
+    let mut subnets = SmallVec::<Option<u64>, 16>::new();
     let mut all = 0;
     let has_room = |subnets: &[_], subnet: Option<u64>| {
         subnet.is_none()

@@ -209,7 +209,7 @@ fn ack_feedback_omits_trailing_zeros() {
     for (feedback, bytes) in cases {
         let copy_ack =
             CopyAck { echo: TOKEN, level: 2, origin: name(bob().to_ref()), sequence: 9, feedback };
-        let body = postcard::to_extend(&copy_ack, alloc::vec::Vec::new()).unwrap();
+        let body = postcard::to_vec(&copy_ack).unwrap();
         assert_eq!(body[8 + 1 + 8 + 1..], *bytes);
         assert_eq!(CopyAck::read(&body), Some(copy_ack));
     }
@@ -260,7 +260,7 @@ fn vector_hashes() {
         alice.subtree_of(bob).0,
         ((byte as u16).to_le_bytes(), bit),
     );
-    let computed = postcard::to_extend(&computed, Vec::new()).unwrap();
+    let computed = postcard::to_vec(&computed).unwrap();
     assert_eq!(hex(&computed), hex(&parse(vector!("hashes"))));
 }
 

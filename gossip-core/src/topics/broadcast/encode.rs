@@ -49,7 +49,7 @@ impl Broadcast {
                 copy_acks
                     .extend(to.and_then(|to| self.copy_acks.take(to, room)).unwrap_or_default());
                 let fitting = copy_acks.drain(..count.min(copy_acks.len()));
-                let items: SmallVec<[_; 16]> = small_vec::collect(fitting.map(CopyAck::to_bytes));
+                let items: SmallVec<_, 16> = small_vec::collect(fitting.map(CopyAck::to_bytes));
                 let load = self.sender.load(self.journal.lag.is_lagging(cx.now));
                 let tail = if load == Load::NONE { &[][..] } else { &[load.0] };
                 if !items.is_empty() {

@@ -77,7 +77,7 @@ pub(super) struct Check {
     parent: Option<NodeId>,
     /// When the check times out or, once it is over, when its result is discarded.
     deadline: Instant,
-    branches: SmallVec<[Branch; FANOUT]>,
+    branches: SmallVec<Branch, FANOUT>,
     /// The members that this check does not wait for.
     exempt: ShortIds,
     /// The members that still lacked messages when their timeout expired.
@@ -413,7 +413,7 @@ impl Broadcast {
 }
 
 /// Encodes as many short ids as fit after the other fields of a stability check or answer.
-fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<[u8; 16]> {
+fn id_bytes(ids: &ShortIds, writer: &Writer<'_>) -> SmallVec<u8, 16> {
     const OVERHEAD: usize = 48;
     let fitting = ids.iter().take(writer.room().saturating_sub(OVERHEAD) / 4);
     small_vec::collect(fitting.flat_map(|id| id.0.to_le_bytes()))

@@ -1,7 +1,5 @@
 //! Incoming queries and responses, and the queries that are broadcast.
 
-use alloc::vec::Vec;
-
 use super::message::{QueryMessage, Question};
 use crate::member::Group;
 use crate::membership::Membership;
@@ -27,7 +25,7 @@ impl Topics {
     fn publish_query<A: Address>(&mut self, base: &mut Membership<A>, id: u32) {
         let question = self.queries.question(base.state.now, id);
         let is_over = question.timeout == 0;
-        let Ok(question) = postcard::to_extend(&question, Vec::new()) else { return };
+        let Ok(question) = postcard::to_vec(&question) else { return };
         let cx = &mut base.cx();
         let published = self.broadcast.publish(cx, Topic::QUERIES, &question, Order::None);
         // If the send buffer refuses a query, retries reach the members by unicast. A cancellation has no retries, so

@@ -37,7 +37,7 @@ pub(crate) enum Draft {
 impl Draft {
     /// Returns a draft of one record.
     pub(crate) fn record(short: ShortId) -> Self {
-        Self::Rumor(RumorDraft::Records(Set::Members, SmallVec::from_slice(&[short])))
+        Self::Rumor(RumorDraft::Records(Set::Members, SmallVec::inline([short])))
     }
 
     /// Returns how much of the amplification limit this message reserves, or `None` for all of it.

@@ -32,7 +32,7 @@ pub(crate) enum RumorDraft {
 impl RumorDraft {
     /// Returns a request for one record.
     pub(crate) fn want(set: Set, short: ShortId) -> Self {
-        Self::Want { set, items: SmallVec::from_slice(&[short]), padded: true }
+        Self::Want { set, items: SmallVec::inline([short]), padded: true }
     }
 
     /// Returns the set that the message is about.

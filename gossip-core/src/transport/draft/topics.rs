@@ -42,7 +42,7 @@ impl BroadcastDraft {
             (Self::Received(copy_acks), Self::Received(more))
                 if copy_acks.len() < MAX_COPY_ACKS =>
             {
-                copy_acks.extend_from_slice(more);
+                copy_acks.extend_from_slice_copy(more);
                 true
             }
             _ => false,

@@ -85,7 +85,7 @@ impl Offload {
             len += 1;
         }
         let info = from.map(PacketInfo::new);
-        let mut control = SmallVec::<[_; 2]>::new();
+        let mut control = SmallVec::<_, 2>::new();
         control.extend(info.as_ref().map(PacketInfo::message));
         control.extend(size.as_ref().map(ControlMessage::UdpGsoSegments));
         let sent = HEADERS.with_borrow_mut(|[plain, v4, v6]| {

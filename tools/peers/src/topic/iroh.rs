@@ -139,7 +139,7 @@ impl Node {
             OutEvent::SendMessage(to, message) => {
                 let frames = self.frames(to).await?;
                 frames.extend((message.size().map_err(io::Error::other)? as u32).to_be_bytes());
-                postcard::to_io(&message, frames).map_err(io::Error::other)?;
+                postcard::to_extend(&message, frames).map_err(io::Error::other)?;
             }
             OutEvent::EmitEvent(_, Event::Received(message)) => {
                 drop(self.application.send(message.content));

@@ -132,8 +132,8 @@ impl Recording {
         run_for(net, 2);
 
         net.cut.extend([(0, 8), (0, 9), (0, 10)]);
-        for dead in 5..8 {
-            net.hosts[dead].up = false;
+        for dead in &mut net.hosts[5..8] {
+            dead.up = false;
         }
         net.apply(0, &send(5, Delivery::Request));
         for _ in 0..15 {

@@ -162,7 +162,7 @@ fn everything_fits_at_both_sizes() {
             "1m",
             "1.00 ms",
             "zone=eu-west-1a",
-            &*format!("{} node-003 is dead", clock(FAILURE, true, &Zoned::now())),
+            &*format!("{} node-003 is dead", clock(FAILURE, true, &ZonedDateTime::now())),
             "q quit",
         ] {
             assert!(text.contains(part), "{part} at {size:?} with {members}:\n{text}");
@@ -277,7 +277,7 @@ fn unreachable_agent_is_reported_in_the_footer() {
 #[test]
 fn times_use_the_local_time_zone() {
     let zone = TimeZone::fixed(jiff::tz::offset(2));
-    let now = date(2023, 11, 15).at(3, 0, 0, 0).to_zoned(zone).unwrap();
+    let now = date(2023, 11, 15).at(3, 0, 0, 0).to_zoned_datetime(zone).unwrap();
     assert!(is_today(FAILURE, &now) && !is_today(FAILURE - 3_600_000, &now));
     assert_eq!(clock(FAILURE, false, &now), "00:13:20");
     assert_eq!(clock(FAILURE, true, &now), "Nov 15 00:13:20");

@@ -21,7 +21,7 @@ fn signed_record(cluster: &Cluster, key: &[u8]) -> Vec<u8> {
     let slot = store.find(WriterId::Owner(cluster.id(VICTIM)), key).unwrap();
     let record = KeyRecord { age: 0, ..store.record(slot, NOT_A_RUMOR, cluster.now).unwrap() };
     let signature = Rest(store.records.slot(slot).signature());
-    postcard::to_extend(&(record, signature), Vec::new()).unwrap()
+    postcard::to_vec(&(record, signature)).unwrap()
 }
 
 /// Asserts that the witness does not show the key again.

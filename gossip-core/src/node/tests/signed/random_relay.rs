@@ -55,7 +55,7 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             rest.byte()?;
             rest.varint32()?;
             let record = (rng.next_u32() as u8, age(rng), Rest(rest.0));
-            postcard::to_extend(&record, Vec::new()).ok()
+            postcard::to_vec(&record).ok()
         }
         COPY => {
             let copy = MessageCopy::take(&mut rest)?;
@@ -63,7 +63,7 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             let part =
                 [copy.part, copy.part, Part::Leaf, Part::Span(Span::All(range))][rng.below(4)];
             let copy = MessageCopy { age: age(rng), hops: rng.next_u32() as u8, part, ..copy };
-            postcard::to_extend(&(copy, Rest(rest.0)), Vec::new()).ok()
+            postcard::to_vec(&(copy, Rest(rest.0))).ok()
         }
         HEADS => {
             let Ok(HeadsMessage::Head(head)) = HeadsMessage::read(body) else { return None };
@@ -71,7 +71,7 @@ fn changed(kind: u8, body: &[u8], rng: &mut Rng) -> Option<Vec<u8>> {
             let sequence = rng.next_u64() % (last.sequence + 1);
             let old = AgedSequence { sequence, continuation_count: 0, age: age(rng).into() };
             let head = Head { last, old, is_dropped: true, ..head };
-            postcard::to_extend(&HeadsMessage::Head(head), Vec::new()).ok()
+            postcard::to_vec(&HeadsMessage::Head(head)).ok()
         }
         _ => None,
     }

@@ -31,7 +31,7 @@ fn tamper(cluster: &mut Cluster, change: impl Fn(KeyRecord<'_>) -> KeyRecord<'_>
     let slot = store.find(WriterId::Owner(cluster.id(VICTIM)), LEASE).unwrap();
     let record = change(store.record(slot, NOT_A_RUMOR, cluster.now).unwrap());
     let signature = Rest(store.records.slot(slot).signature());
-    let body = postcard::to_extend(&(record, signature, record.extra_ttl), Vec::new()).unwrap();
+    let body = postcard::to_vec(&(record, signature, record.extra_ttl)).unwrap();
     cluster.lie(WITNESS, KEY, &Rest(&body));
 }
 
