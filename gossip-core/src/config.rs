@@ -8,7 +8,7 @@ const MILLI: Duration = Duration::from_millis(1);
 const CENTI: Duration = Duration::from_millis(10);
 const SECOND: Duration = Duration::from_secs(1);
 const MINUTE: Duration = Duration::from_secs(60);
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 /// The configuration of a node.
 ///
@@ -616,14 +616,14 @@ impl Config {
     pub const fn embedded(mtu: usize) -> Self {
         let mut config = Self::wan();
         config.datagram_budget = mtu;
-        config.leave_timeout = Duration::from_secs(120);
+        config.leave_timeout = Duration::from_mins(2);
         config.members.max = 16;
         config.keys.max = 64;
         config.keys.max_bytes = 4 << 10;
         config.keys.max_per_member = 4;
         config.keys.max_bytes_per_member = 1 << 10;
         config.keys.max_value = 1 << 10;
-        config.keys.grace = Duration::from_secs(600);
+        config.keys.grace = Duration::from_mins(10);
         config.broadcast = BroadcastConfig {
             max_payload: 1 << 10,
             window: Duration::from_secs(170),
@@ -644,7 +644,7 @@ impl Config {
             coalesce_delay: Duration::from_secs(5),
         };
         config.repair = RepairConfig { interval: Duration::from_secs(20), bytes_per_second: 256 };
-        config.join = JoinConfig { timeout: Duration::from_secs(120), reconnect_interval: MINUTE };
+        config.join = JoinConfig { timeout: Duration::from_mins(2), reconnect_interval: MINUTE };
         config.requests.enabled = false;
         config.requests.max_frame = 4 << 10;
         config.requests.max_in_flight = 1;

@@ -37,7 +37,7 @@
 //!
 //! sim.schedule(Duration::from_secs(10), Fault::Crash(3));
 //! sim.schedule(Duration::from_secs(60), Fault::Restart(3));
-//! sim.run_for(Duration::from_secs(120));
+//! sim.run_for(Duration::from_mins(2));
 //! ```
 //!
 //! Faults are plain data, so [proptest](https://docs.rs/proptest) can generate a sequence of them and shrink it to a

@@ -19,9 +19,9 @@ async fn an_hour_passes_without_a_suspicion() {
     let mut events = nodes[0].events();
     let before = nodes[0].now();
 
-    sleep(Duration::from_secs(3_600)).await;
+    sleep(Duration::from_hours(1)).await;
 
-    assert!(nodes[0].now() >= before + Duration::from_secs(3_600));
+    assert!(nodes[0].now() >= before + Duration::from_hours(1));
     let suspected = |update| {
         matches!(
             update,

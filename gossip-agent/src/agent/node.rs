@@ -1,6 +1,6 @@
 //! Node startup.
 
-use std::fs::{DirBuilder, File};
+use std::fs::{DirBuilder, File, TryLockError};
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt;
@@ -9,8 +9,6 @@ use std::path::Path;
 use gossip_tokio::config::ConfigError;
 use gossip_tokio::lease::LeaseError;
 use gossip_tokio::{Builder, Error, Gossip, Options, Starting, Tags, Tcp, UdpMode};
-use rustix::fs::{FlockOperation, flock};
-use rustix::io::Errno;
 use tokio::runtime::Handle;
 
 use super::error::AgentError;
@@ -155,12 +153,12 @@ pub(super) fn lock(path: &Path) -> io::Result<Vec<File>> {
 }
 
 fn lock_exclusively(file: File) -> io::Result<File> {
-    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+    match file.try_lock() {
         Ok(()) => Ok(file),
-        Err(Errno::WOULDBLOCK) => {
+        Err(TryLockError::WouldBlock) => {
             let text = "another agent is using it: choose another --data-dir";
             Err(io::Error::new(ErrorKind::ResourceBusy, text))
         }
-        Err(error) => Err(error.into()),
+        Err(TryLockError::Error(error)) => Err(error),
     }
 }

@@ -51,7 +51,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Input<T> {
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let Payload(bytes) = Payload::from_request(request, state).await?;
         // Some editors and shells write a byte-order mark before a text.
-        let input = serde_json::from_slice(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(&bytes));
+        let input = serde_json::from_slice(bytes.trim_prefix(b"\xef\xbb\xbf"));
         input
             .map(Self)
             .map_err(|error| ApiError::bad_request(format!("invalid request body: {error}")))

@@ -275,7 +275,7 @@ mod tests {
         let gossip = gossip_tokio::bind("127.0.0.1:0").start().await.unwrap();
         let agent = Agent::new(gossip, "test".into(), PathBuf::new(), None, Leases::default());
         let keys = agent.gossip.keys();
-        keys.set_for(Scope::Shared, "a", "1", Duration::from_secs(3_600)).unwrap();
+        keys.set_for(Scope::Shared, "a", "1", Duration::from_hours(1)).unwrap();
         let change = KeyChange::Set(keys.get_shared("a").unwrap());
         keys.remove(Scope::Shared, "a").unwrap();
         assert!(describe_change(&agent, change).is_none());

@@ -20,7 +20,7 @@ const RENAMED: [(&str, &str); 5] = [
 ];
 
 /// Maximum query timeout.
-const MAX_QUERY_TIMEOUT: Duration = Duration::from_secs(600);
+const MAX_QUERY_TIMEOUT: Duration = Duration::from_mins(10);
 
 impl Cli {
     /// Parses this process's command line, and exits if it is invalid.

@@ -13,7 +13,7 @@ use super::read_duration;
 const MAX_CHECKS: usize = 64;
 
 /// The range of the interval and the timeout.
-const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_secs(3_600);
+const TIMES: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_hours(1);
 
 /// The health checks of an agent.
 #[derive(Debug, PartialEq, Eq)]

@@ -36,11 +36,10 @@ use crate::util::env::expand_tilde;
 use crate::util::socket_path;
 
 /// The range of `max-pause`.
-const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3_600);
+const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(1);
 
 /// The range of `isolation-timeout`.
-const ISOLATION_TIMEOUT: RangeInclusive<Duration> =
-    Duration::ZERO..=Duration::from_secs(30 * 86_400);
+const ISOLATION_TIMEOUT: RangeInclusive<Duration> = Duration::ZERO..=Duration::from_hours(30 * 24);
 
 /// All settings of an agent, with their defaults.
 #[derive(Debug, PartialEq)]

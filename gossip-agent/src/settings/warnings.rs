@@ -22,7 +22,7 @@ const READABLE: u32 = 0o004;
 const LEASE_PER_PAUSE: u32 = 8;
 
 /// The longest `lease-duration`.
-const MAX_LEASE: Duration = Duration::from_secs(3_600);
+const MAX_LEASE: Duration = Duration::from_hours(1);
 
 impl Settings {
     /// Returns a line for each setting with consequences that an operator may not expect.

@@ -69,7 +69,7 @@ mod tests {
     #[test]
     fn deadline_passes_by_either_clock() {
         let now = Moment::now();
-        let later = now.after(Duration::from_secs(3_600));
+        let later = now.after(Duration::from_hours(1));
         assert!(!later.has_passed());
         assert!(Moment { wall: now.wall, ..later }.has_passed(), "the machine slept");
         assert!(Moment { monotonic: now.monotonic, ..later }.has_passed(), "the clock went back");

@@ -96,7 +96,7 @@ fn congestion_is_a_problem_until_the_queue_drains() {
     a.until_problem("congested", "backoff level");
     network.set_latency(Duration::ZERO);
     // Slow acks can hold the backoff for two minutes, and its four levels take another to decay.
-    a.until_healthy_within(Duration::from_secs(180));
+    a.until_healthy_within(Duration::from_mins(3));
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn skewed_clock_is_a_problem_until_its_member_leaves() {
     let agent = Agent::start("first", &[]);
     let runtime = Runtime::new().unwrap();
     let builder = gossip_tokio::bind(format!("{}:0", host())).cluster(cluster()).name("early");
-    let builder = builder.wall_clock(SystemTime::now() + Duration::from_secs(600));
+    let builder = builder.wall_clock(SystemTime::now() + Duration::from_mins(10));
     let node = runtime.block_on(builder.seeds([agent.address()]).start()).unwrap();
     agent.until_problem("clock-skew", "s ahead");
     runtime.block_on(node.leave());

@@ -48,8 +48,7 @@ impl<T> SentPackets<T> {
 
     pub(super) fn remove(&mut self, Slot(slot): Slot) -> Option<Sent<T>> {
         let sent = self.sent.get_mut(slot.wrapping_sub(self.first) as usize)?.take();
-        while self.sent.front().is_some_and(Option::is_none) {
-            self.sent.pop_front();
+        while self.sent.pop_front_if(|packet| packet.is_none()).is_some() {
             self.first = self.first.wrapping_add(1);
         }
         sent

@@ -191,7 +191,7 @@ impl Leases {
         duration: Duration,
         entropy: &[u8; 32],
     ) -> Result<Self, LeaseError> {
-        if !(Duration::from_millis(100)..=Duration::from_secs(3_600)).contains(&duration) {
+        if !(Duration::from_millis(100)..=Duration::from_hours(1)).contains(&duration) {
             return Err(LeaseError::Duration);
         }
         // The wire carries milliseconds.

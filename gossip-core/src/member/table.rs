@@ -22,7 +22,7 @@ pub(super) const LOCAL: u32 = 0;
 
 /// How long a table with room keeps a tombstone after the retention. Until then, a node that was offline learns of the
 /// departure instead of resurrecting the member.
-const TOMBSTONE_TTL: Duration = Duration::from_secs(24 * 3_600);
+const TOMBSTONE_TTL: Duration = Duration::from_hours(24);
 
 /// All members that this node knows, including itself.
 #[derive(Clone, Debug)]

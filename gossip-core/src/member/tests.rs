@@ -166,7 +166,7 @@ fn departed_member_is_forgotten_after_retention() {
     assert!(table.visible(&id).is_none());
 
     // A day later the table forgets the member, and refuses records of its old departure.
-    let later = end + Duration::from_secs(24 * 3_600);
+    let later = end + Duration::from_hours(24);
     assert_eq!(table.expire(later.saturating_sub(Duration::from_micros(1))), None);
     assert!(table.get(&id).is_some());
     assert_eq!(table.expire(later), None);
@@ -239,7 +239,7 @@ fn crowded_table_evicts_tombstones_and_shortens_their_ttl() {
         learn(&mut table, &(id, claim(1, 0, Phase::Left, 1), None));
     }
     while table.expire(end).is_some() {}
-    assert_eq!(after(&table), Duration::from_secs(24 * 3_600));
+    assert_eq!(after(&table), Duration::from_hours(24));
 
     for id in 4..11 {
         learn(&mut table, &(id, claim(1, 0, Phase::Left, 1), None));

@@ -524,7 +524,7 @@ fn pause_is_noticed_once() {
 fn application_request_times_out() {
     let mut config =
         Config::lan().with(|config| config.requests.timeout = Duration::from_millis(10));
-    config.detector.probe_interval = Duration::from_secs(3_600);
+    config.detector.probe_interval = Duration::from_hours(1);
     let mut node = taught(1, config);
     let id = node.send(at(2), id(1), b"hello", Delivery::Request).unwrap();
     assert_eq!(node.poll_timeout(), Some(at(12)));

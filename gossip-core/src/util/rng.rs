@@ -70,7 +70,7 @@ mod tests {
     #[test]
     fn times_are_not_truncated_to_32_bits() {
         let mut rng = Rng::new(&[1; 32], "test");
-        let day = Duration::from_secs(86_400);
+        let day = Duration::from_hours(24);
         assert!((0..20).any(|_| rng.jitter(day) > day / 2));
         assert!((0..20).any(|_| rng.within(day) > day / 2));
     }

@@ -244,7 +244,7 @@ mod tests {
 
     use super::*;
 
-    const HOUR: Duration = Duration::from_secs(3_600);
+    const HOUR: Duration = Duration::from_hours(1);
 
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
 
@@ -336,7 +336,7 @@ mod tests {
             Clock::new(|| Instant::now() + Duration::from_secs(AHEAD.load(Ordering::Relaxed)));
         AHEAD.store(3_660, Ordering::Relaxed);
         let (wall, now) = (clock.wall().unwrap(), clock.now());
-        assert!(now >= gossip_core::Instant::ORIGIN + Duration::from_secs(3_600));
+        assert!(now >= gossip_core::Instant::ORIGIN + Duration::from_hours(1));
         assert!(wall.abs_diff(wall_clock().get()) >= 3_600_000, "it moves as well");
         assert!(clock.is_simulated());
         AHEAD.store(0, Ordering::Relaxed);

@@ -35,7 +35,7 @@ const KEPT_HEADROOM: usize = 4;
 const IDLE_TIMEOUT: Duration = pool::IDLE_TIMEOUT.saturating_mul(2);
 
 /// Age at which a connection is no longer kept alive, so that TLS checks the certificates again.
-const MAX_AGE: Duration = Duration::from_secs(600);
+const MAX_AGE: Duration = Duration::from_mins(10);
 
 /// Bytes of requests and replies at which a member's requests wait, unless two frames are larger.
 const MEMBER_BUDGET: usize = 2 << 20;

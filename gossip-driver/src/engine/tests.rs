@@ -161,7 +161,7 @@ fn finds_late_seed(
 }
 
 const DELAYS: [Duration; 3] =
-    [Duration::from_secs(30), Duration::from_secs(300), Duration::from_secs(3_600)];
+    [Duration::from_secs(30), Duration::from_mins(5), Duration::from_hours(1)];
 
 #[test]
 fn batch_of_the_largest_datagrams_fits_the_queue_of_a_stream() {
@@ -248,7 +248,7 @@ fn timestamps_follow_a_wall_clock_step() {
     let clock = &node.guard.engine().link.clock;
     let before = clock.wall().unwrap();
     assert!(stamped(node, "before").abs_diff(before) < 60_000);
-    let hour = Duration::from_secs(3_600);
+    let hour = Duration::from_hours(1);
     clock.advance_wall_clock(hour);
     assert!(stamped(node, "after") >= before + hour.as_millis() as u64);
 }

@@ -42,7 +42,7 @@ pub(crate) fn with_default_port(text: &str, default_port: u16) -> Result<String,
 }
 
 fn parse_bare_host(text: &str, default_port: u16) -> Option<String> {
-    let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let bare = text.strip_circumfix('[', ']').unwrap_or(text);
     if let Ok(ip) = bare.parse::<IpAddr>() {
         // `fd00::1:7946` is an address, but most likely meant as one with a port.
         let is_clear = bare != text || !text.ends_with(&format!(":{DEFAULT_PORT}"));

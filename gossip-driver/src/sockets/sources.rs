@@ -21,7 +21,7 @@ const MAX_PEERS: usize = 12_000;
 const MAX_ARRIVALS: usize = 256;
 
 /// Time between two sweeps. Each removes the peers that have been silent since the last, as their NATs have by then.
-const SWEEP_INTERVAL: Duration = Duration::from_secs(120);
+const SWEEP_INTERVAL: Duration = Duration::from_mins(2);
 
 /// Number of misses after which a guess falls back to the default source. A peer that was given another address of the
 /// node causes a few.

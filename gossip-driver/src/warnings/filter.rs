@@ -14,7 +14,7 @@ use crate::{DropReason, Warning};
 const MAX_TRACKED: usize = 64;
 
 /// Time for which a node gives no second warning about a source of foreign datagrams or refused connections.
-const FOREIGN_WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
+const FOREIGN_WARNING_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Time without a suspicion of this node after which the next one is logged as a warning again.
 const ACCUSATION_WINDOW: Duration = Duration::from_secs(60);

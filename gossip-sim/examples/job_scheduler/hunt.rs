@@ -87,7 +87,7 @@ fn run(follow: Follow, faults: Faults) {
     for (after, fault) in faults {
         sim.schedule(after, fault);
     }
-    sim.run_for(Duration::from_secs(180));
+    sim.run_for(Duration::from_mins(3));
 }
 
 /// Checks that each job has an owner, and only one among nodes that can reach each other. An isolated node marks no

@@ -17,10 +17,7 @@ pub(super) struct SendBuffer {
 impl SendBuffer {
     /// Returns the bytes that are still held.
     pub(super) fn occupied(&mut self, now: u64) -> usize {
-        while let Some(&(expiry, size)) = self.held.front()
-            && expiry <= now
-        {
-            self.held.pop_front();
+        while let Some((_, size)) = self.held.pop_front_if(|(expiry, _)| *expiry <= now) {
             self.bytes -= size;
         }
         self.bytes

@@ -52,10 +52,7 @@ impl TcpFlow {
     /// Runs the flow up to `end`. Returns the bytes that the queue accepted.
     pub(super) fn run_to(&mut self, end: u64, queue: &mut Queue) -> u64 {
         let mut accepted = self.fill_window(queue);
-        while let Some(&packet) = self.in_flight.front()
-            && packet.due <= end
-        {
-            self.in_flight.pop_front();
+        while let Some(packet) = self.in_flight.pop_front_if(|packet| packet.due <= end) {
             self.now = self.now.max(packet.due);
             self.adjust_window(packet);
             accepted += self.fill_window(queue);

@@ -44,7 +44,7 @@ pub fn random_faults(seed: u64) {
         scenario.sim.run_for(Duration::from_millis(pause));
     }
     scenario.sim.end_faults();
-    scenario.sim.run_until_all_know_all(Duration::from_secs(120));
+    scenario.sim.run_until_all_know_all(Duration::from_mins(2));
     scenario.sim.run_until_converged(Duration::from_secs(60));
     if scenario.mix.is_mixed() {
         scenario.check_no_unsupported_messages();
@@ -66,7 +66,7 @@ impl Scenario {
         let mut random = Random::new(seed, STREAM);
         let mut config = Config::lan();
         config.requests.enabled = random.below(2) == 0;
-        config.members.retention = Duration::from_secs(300);
+        config.members.retention = Duration::from_mins(5);
         let mut mix = Mix::new(seed);
         let mut sim = formed_cluster((0..NODES).map(|_| mix.draw()), SimConfig::new(seed), &config);
         for index in 0..NODES {

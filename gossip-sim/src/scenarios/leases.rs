@@ -260,7 +260,7 @@ impl Scenario {
         for node in self.stale_seats() {
             self.sim.restart(node);
         }
-        self.sim.run_until_all_know_all(Duration::from_secs(120));
+        self.sim.run_until_all_know_all(Duration::from_mins(2));
         self.sim.run_until_converged(Duration::from_secs(60));
         for node in 0..NODES {
             self.sim.call(node, Candidate::acquire_all);

@@ -77,7 +77,7 @@ impl Load {
         let config = if is_wan { Config::wan() } else { Config::lan() };
         let config = config.with(|config| {
             // A leaving node needs time to deliver its messages, however busy the cluster is.
-            config.leave_timeout = Duration::from_secs(120);
+            config.leave_timeout = Duration::from_mins(2);
             config.broadcast.max_payload = max_payload;
             config.broadcast.window_bytes = window_bytes;
         });

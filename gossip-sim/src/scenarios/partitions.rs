@@ -49,7 +49,7 @@ pub fn random_partitions(seed: u64, describe: fn(usize) -> Local<u32>) {
         sim.run_for(Duration::from_millis(random.below(30_000)));
         episode(&mut sim, random, edge);
     }
-    sim.run_until_converged(Duration::from_secs(120));
+    sim.run_until_converged(Duration::from_mins(2));
 }
 
 /// Applies faults to the sites on either side of `edge`, and ends them.

@@ -22,7 +22,7 @@ const RETRANSMISSION_LIMIT: Duration = Duration::from_secs(1);
 /// The retransmission timeouts (RTO), and the retransmissions after which TCP gives up, as on Linux.
 const SYN_RTO: Duration = Duration::from_secs(1);
 const MIN_RTO: Duration = Duration::from_millis(200);
-const MAX_RTO: Duration = Duration::from_secs(120);
+const MAX_RTO: Duration = Duration::from_mins(2);
 const MAX_SYN_RETRANSMISSIONS: usize = 6;
 const MAX_RETRANSMISSIONS: usize = 15;
 

@@ -20,7 +20,7 @@ use super::switch::Switch;
 use crate::Builder;
 
 /// 1 January 2030, as Unix time.
-const INITIAL_WALL_CLOCK: Duration = Duration::from_secs(1_893_456_000);
+const INITIAL_WALL_CLOCK: Duration = Duration::from_hours(21915 * 24);
 
 /// An in-memory network with latency, loss, rate limits and faults. Clones share the same network.
 ///

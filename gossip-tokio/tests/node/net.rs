@@ -80,7 +80,7 @@ pub(crate) fn base_config() -> Config {
 
 /// Returns a configuration without probes, and so without suspicions.
 pub(crate) fn probeless_config() -> Config {
-    base_config().with(|config| config.detector.probe_interval = Duration::from_secs(3_600))
+    base_config().with(|config| config.detector.probe_interval = Duration::from_hours(1))
 }
 
 pub(crate) fn id(number: u128) -> NodeId {

@@ -53,7 +53,7 @@ async fn large_member_list_is_transferred_in_pages() {
     // These datagrams go to members that do not run.
     config.rumors.interval = Duration::from_secs(1);
     // The learner asks by request. On its own, the teacher would run anti-entropy over datagrams.
-    config.repair.interval = Duration::from_secs(3_600);
+    config.repair.interval = Duration::from_hours(1);
     let teacher = net.node(1).config(config.clone()).start().await.unwrap();
     join_forged_members(&teacher, MEMBERS, &net, &config).await;
 

@@ -6,7 +6,7 @@ use gossip_core::{NodeId, Status};
 use gossip_driver::{Event, Events, Gossip, MessageEvent, Node, Update, Warning};
 
 /// Time limit of a wait, in virtual time.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Waits for an operation and returns its result.
 pub(crate) async fn done<F: Future>(operation: F) -> F::Output {

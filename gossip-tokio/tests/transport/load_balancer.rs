@@ -138,7 +138,7 @@ async fn only_backend_founds_the_cluster_at_once_and_finds_later_ones() {
     assert!(began.elapsed() < Duration::from_millis(200), "{:?}", began.elapsed());
 
     let other = node(&network, 1).start().await.unwrap();
-    sleep(Duration::from_secs(600)).await;
+    sleep(Duration::from_mins(10)).await;
     backends.switch_to(1);
     converge(&[founder, other]).await;
 }

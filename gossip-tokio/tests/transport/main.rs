@@ -29,7 +29,7 @@ use std::time::Duration;
 use gossip_tokio::{Event, Events, Gossip, MemberEvent, Update, Warning};
 
 /// Limit for anything that a test waits for.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_mins(2);
 
 async fn done<T>(future: impl Future<Output = T>) -> T {
     tokio::time::timeout(TIMEOUT, future).await.expect("it takes too long")

@@ -116,7 +116,7 @@ pub(crate) fn short_join_config() -> Config {
 /// Returns a configuration without probes, and so without suspicions.
 pub(crate) fn probeless_config() -> Config {
     let mut config = tolerant_config();
-    config.detector.probe_interval = Duration::from_secs(3_600);
+    config.detector.probe_interval = Duration::from_hours(1);
     config
 }
 

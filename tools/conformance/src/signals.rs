@@ -61,7 +61,7 @@ pub(crate) fn run_other(adapter: Adapter) -> bool {
 /// Returns a configuration with which leaving takes an hour unless a member acknowledges it.
 fn slow_leave_config() -> Config {
     let mut config = probeless_config();
-    config.leave_timeout = Duration::from_secs(3_600);
+    config.leave_timeout = Duration::from_hours(1);
     config
 }
 

@@ -8,7 +8,7 @@ use gossip_driver::{
 };
 
 /// Timeout of a wait, far longer than a busy machine needs.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Waits for an operation and returns its result.
 #[track_caller]

@@ -14,7 +14,7 @@ const CURRENT: Release = current::node;
 
 #[test]
 fn all_versions_accept_each_others_signatures() {
-    let ttls = [None, Some(Duration::from_secs(8)), Some(Duration::from_secs(60 * 86_400))];
+    let ttls = [None, Some(Duration::from_secs(8)), Some(Duration::from_hours(60 * 24))];
     for old in RELEASES {
         let mut cluster = Cluster::of(&[old, CURRENT, old, CURRENT]);
         let keys = |ttl: usize| (0..4).map(move |node| format!("{node} {ttl}"));
@@ -195,7 +195,7 @@ fn releases_verify_and_relay_batched_messages() {
 #[test]
 fn large_values_replicate_between_releases() {
     let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
-    let ttl = Some(Duration::from_secs(60 * 86_400));
+    let ttl = Some(Duration::from_hours(60 * 24));
     // Release 0.1.0 has no fallback to datagrams.
     let setups = RELEASES.map(|old| (old, Streams::Open)).into_iter();
     for (old, streams) in setups.chain(RELEASES[1..].iter().map(|&old| (old, Streams::Rejected))) {

@@ -8,10 +8,10 @@ use rustls::pki_types::UnixTime;
 const YEAR_10000: u64 = 253_402_300_800;
 
 /// Longest time from the first warning to the expiry.
-const MAX_NOTICE: Duration = Duration::from_secs(30 * 86_400);
+const MAX_NOTICE: Duration = Duration::from_hours(30 * 24);
 
 /// Time between repeated warnings.
-const WARNING_INTERVAL: Duration = Duration::from_secs(86_400);
+const WARNING_INTERVAL: Duration = Duration::from_hours(24);
 
 /// The expiry of a certificate or one of its intermediates, whichever is first.
 pub(super) struct Expiry {

@@ -349,7 +349,7 @@ impl AgentOptions {
     pub(crate) fn has_setting(text: &str) -> bool {
         let text = text.to_lowercase().replace('_', "-");
         let text = text.trim_start_matches('-');
-        let name = text.strip_prefix("gossip-").unwrap_or(text);
+        let name = text.trim_prefix("gossip-");
         // The field names are those of the config file.
         let is_name = |option: &Arg| {
             option.get_long() == Some(name) || option.get_id().as_str().replace('_', "-") == name

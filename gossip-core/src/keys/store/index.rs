@@ -165,7 +165,7 @@ mod tests {
                     }
                     let pages = &index.pages;
                     prop_assert!(pages.iter().all(|page| (1..PAGE).contains(&page.slots.len())));
-                    prop_assert!(pages.windows(2).all(|it| it[0].slots.len() + it[1].slots.len() > PAGE / 2));
+                    prop_assert!(pages.array_windows().all(|[a, b]| a.slots.len() + b.slots.len() > PAGE / 2));
                 }
                 for from in [0, first, 1_500] {
                     let slots = index.slots_from(search(&index, from));

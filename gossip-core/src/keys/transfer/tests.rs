@@ -89,7 +89,7 @@ fn successor_takes_over_after_a_turn_and_ends_the_pass() {
     assert_eq!(running.page().source, id(2));
     let pages = running.finish();
     assert_eq!(pages[0].0, 2 * FIRST_WIDTH as u32);
-    assert!(pages.windows(2).all(|pair| pair[0].1.wrapping_add(1) == pair[1].0));
+    assert!(pages.array_windows().all(|[page, next]| page.1.wrapping_add(1) == next.0));
     assert_eq!(pages.last().unwrap().1, u32::MAX);
 }
 

@@ -25,7 +25,7 @@ use crate::{Address, Event, Incarnation, Instant, LocalEvent, OnConflict, time};
 const MAX_PINGS: u8 = 4;
 
 /// Longest gap between two rounds that count as consecutive.
-const ROUND_WINDOW: Duration = Duration::from_secs(600);
+const ROUND_WINDOW: Duration = Duration::from_mins(10);
 
 /// Base delay before superseding a duplicate. It doubles with each consecutive round.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ const MAX_CONFIRMED_DOUBLINGS: u32 = 6;
 const ROUNDS_TO_CONFIRM: u32 = 4;
 
 /// Time between two reports of a conflict.
-const REPORT_INTERVAL: Duration = Duration::from_secs(3_600);
+const REPORT_INTERVAL: Duration = Duration::from_hours(1);
 
 /// Number of former addresses that a node recognises as its own.
 const FORMER_ADDRESSES: usize = 4;

@@ -28,14 +28,14 @@ use crate::util::log::debug;
 use crate::{Address, Event, Incarnation, Instant, LocalEvent};
 
 /// Time for which a death counts as a flap.
-const FLAP_WINDOW: Duration = Duration::from_secs(600);
+const FLAP_WINDOW: Duration = Duration::from_mins(10);
 
 /// Maximum number of deaths that a node remembers.
 const MAX_DEATHS: usize = 8;
 
 /// From the second death on, the hold-down is `BASE_HOLD_DOWN` × 2^deaths.
 const BASE_HOLD_DOWN: Duration = Duration::from_secs(5);
-const MAX_HOLD_DOWN: Duration = Duration::from_secs(300);
+const MAX_HOLD_DOWN: Duration = Duration::from_mins(5);
 
 /// Number of probe intervals after an accusation within which a reachable node is pinged.
 const UNPINGED_INTERVALS: u32 = 8;

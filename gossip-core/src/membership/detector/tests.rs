@@ -37,7 +37,7 @@ fn detector(world: &World) -> FailureDetector {
 fn next(world: &mut World, detector: &mut FailureDetector) -> Vec<Effect<u32>> {
     loop {
         world.now = detector.next_timeout(world).unwrap();
-        assert!(world.now < Instant::ORIGIN + Duration::from_secs(7_200), "no effect in two hours");
+        assert!(world.now < Instant::ORIGIN + Duration::from_hours(2), "no effect in two hours");
         detector.on_timeout(world);
         let effects = world.effects();
         if !effects.is_empty() {

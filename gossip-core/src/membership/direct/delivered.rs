@@ -8,7 +8,7 @@ use crate::wire::SendSequence;
 use crate::{Config, Instant};
 
 /// The longest time for which any configuration retries a send.
-const TTL: Duration = Duration::from_secs(3_600);
+const TTL: Duration = Duration::from_hours(1);
 
 /// As many as a member usually has sends in flight to one receiver.
 const SLOTS_PER_MEMBER: usize = 16;

@@ -245,7 +245,7 @@ fn time_until_tried(run: u8) -> u64 {
         world.accuse(index, crate::member::Level::Dead, 9);
         seeds.on_dead(&world.table, &id(index));
     }
-    let moment = seeds.rng.within(Duration::from_secs(600));
+    let moment = seeds.rng.within(Duration::from_mins(10));
     let begin = world.now + moment;
     loop {
         world.now = seeds.next_timeout(&world).unwrap();

@@ -86,8 +86,8 @@ impl Rumors {
 
     /// Requests missing records from their fallbacks.
     pub(super) fn retry<A: Address>(&mut self, cx: &mut Context<'_, A>, view: View<'_>) {
-        while self.requests.front().is_some_and(|request| request.retry_at <= cx.now)
-            && let Some(Request { advert, mut fallbacks, .. }) = self.requests.pop_front()
+        while let Some(Request { advert, mut fallbacks, .. }) =
+            self.requests.pop_front_if(|request| request.retry_at <= cx.now)
         {
             // Without fallbacks, this node requests the record from the next member that advertises it.
             if lacks(view, advert)

@@ -47,7 +47,7 @@ fn late_driver_does_not_extend_application_timeouts() {
 #[test]
 fn leaving_finishes_queries_and_later_joins() {
     let mut node = taught(1, Config::lan());
-    let limit = Duration::from_secs(3_600);
+    let limit = Duration::from_hours(1);
     node.query(at(2), Topic::new("disk"), b"free?", &Targets::Random(1), limit).unwrap();
     node.leave(at(2));
     let told = throttled(&mut node, at(2));

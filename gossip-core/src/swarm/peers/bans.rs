@@ -22,7 +22,7 @@ const MAX_STRIKES: usize = 3;
 const MAX_ENTRIES: usize = 64;
 
 /// The TTL of a strike or a ban.
-const BAN_DURATION: Duration = Duration::from_secs(600);
+const BAN_DURATION: Duration = Duration::from_mins(10);
 
 /// Addresses with the times at which their entries expire, the latest first.
 #[derive(Clone, Debug, Default)]

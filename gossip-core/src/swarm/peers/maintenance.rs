@@ -49,7 +49,7 @@ const EAGER_RECONNECT_ROUNDS: u32 = 4;
 /// Number of lost peers that a member retries, and for how long. Each retry picks one, so more of them dilute the
 /// retries. After the timeout, only seeds can heal a partition.
 const MAX_LOST: usize = 8;
-const RECONNECT_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
+const RECONNECT_TIMEOUT: Duration = Duration::from_hours(24);
 
 /// Number of messages for which the outbox of an idle member has space. More cost idle memory, and with fewer, its
 /// pings and acks would allocate.

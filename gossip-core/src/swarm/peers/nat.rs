@@ -43,7 +43,7 @@ const MAX_DIAL_BACKS: u8 = 3;
 
 /// Time for which a member does not count as public after two peers could not reach it. Its evidence may have been a
 /// mapping of an earlier process, or of another swarm on the same socket. It sends keep-alives in that time.
-const PUBLIC_HOLD_DOWN: Duration = Duration::from_secs(1_800);
+const PUBLIC_HOLD_DOWN: Duration = Duration::from_mins(30);
 
 #[derive(Clone, Debug)]
 pub(crate) struct Nat {

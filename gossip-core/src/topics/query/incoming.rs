@@ -30,7 +30,7 @@ const MAX_CALL_BYTES: usize = 16 << 20;
 const RESERVED_BYTES: usize = 4 << 20;
 
 /// Time after which a response counts as delivered, and may be evicted to free space.
-const RESPONSE_RETENTION: Duration = Duration::from_secs(300);
+const RESPONSE_RETENTION: Duration = Duration::from_mins(5);
 
 /// How long a query is remembered after its deadline, so that a delayed or retransmitted copy does not count as new.
 const QUERY_RETENTION: Duration = Duration::from_secs(60);

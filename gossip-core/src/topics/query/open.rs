@@ -25,7 +25,7 @@ const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 const MAX_BACKOFF: Backoff = Backoff::new(31);
 
 /// How long a member of minor version 0 is sure to remember a query. A later retry could be delivered twice.
-const LEGACY_RETENTION: Duration = Duration::from_secs(240);
+const LEGACY_RETENTION: Duration = Duration::from_mins(4);
 
 /// The content and the parameters of a query.
 #[derive(Clone, Debug)]

@@ -71,7 +71,7 @@ fn silent_members_are_retried_while_they_remember_the_query() {
         queries.on_timeout(&mut world.cx());
     }
     assert!(new.len() < 100, "{}", new.len());
-    assert!(new.windows(2).all(|times| times[1] - times[0] <= 60 * SECOND));
+    assert!(new.array_windows().all(|&[earlier, later]| later - earlier <= 60 * SECOND));
     assert!(limit - new[new.len() - 1] < SECOND);
     assert!(old.len() > 10 && old[old.len() - 1] < 300 * SECOND);
 }

@@ -29,11 +29,11 @@ pub const QUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_STREAMS: usize = 512;
 
 /// Time without a datagram after which a node closes a stream that it has dialed.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
+const IDLE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Age at which a node closes a stream that it has dialed, at the latest. The next handshake checks the certificates
 /// again.
-const MAX_AGE: Duration = Duration::from_secs(3_600);
+const MAX_AGE: Duration = Duration::from_hours(1);
 
 /// The streams of a node. No other lock is taken while a pool is locked.
 #[derive(Default)]

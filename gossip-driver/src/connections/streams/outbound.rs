@@ -20,7 +20,7 @@ const DIAL_INTERVAL: Duration = Duration::from_secs(1);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time by which a stream may end before [`MAX_AGE`], so that the streams of a cluster do not end together.
-const AGE_JITTER: Duration = Duration::from_secs(600);
+const AGE_JITTER: Duration = Duration::from_mins(10);
 
 /// An entry of the pool. A later entry for the same address has another number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

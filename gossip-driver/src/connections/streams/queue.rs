@@ -56,10 +56,9 @@ impl Queue {
     /// Moves the oldest datagrams to the end of `chunk`.
     pub(crate) fn take(&mut self, chunk: &mut Vec<u8>) {
         let mut taken = 0;
-        while let Some(&(_, len)) = self.datagrams.front()
-            && (taken == 0 || taken + len <= CHUNK)
+        while let Some((_, len)) =
+            self.datagrams.pop_front_if(|(_, len)| taken == 0 || taken + *len <= CHUNK)
         {
-            self.datagrams.pop_front();
             taken += len;
         }
         let (front, back) = self.bytes.as_slices();

@@ -96,7 +96,7 @@ fn query_goes_to_the_selected_members() {
 #[test]
 fn query_ends_when_silent_member_is_dead() {
     let mut nodes = cluster(5, &Config::lan());
-    let hour = Duration::from_secs(3_600);
+    let hour = Duration::from_hours(1);
     let mut answers = query(&nodes).within(hour).ask().unwrap();
     let (_, killed) = nodes.pop().unwrap();
     run(&nodes, SECOND);

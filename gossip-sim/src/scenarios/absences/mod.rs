@@ -368,7 +368,7 @@ impl Scenario {
                 self.restart(node, Protocols::ALL);
             }
         }
-        self.sim.run_until_all_know_all(Duration::from_secs(120));
+        self.sim.run_until_all_know_all(Duration::from_mins(2));
         self.sim.run_until_converged(Duration::from_secs(60));
         for _ in 0..2 * GRACE {
             self.run();

@@ -22,7 +22,7 @@ const MIN_RETENTION: Duration = Duration::from_secs(25);
 
 /// The longest time that members may take to find each other after the last fault. A node that was unreachable may
 /// stay marked as dead for minutes.
-const RECONNECT_TIMEOUT: Duration = Duration::from_secs(900);
+const RECONNECT_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// The time from then until all messages and gaps must have been reported.
 const QUIET_PERIOD: Duration = Duration::from_secs(90);

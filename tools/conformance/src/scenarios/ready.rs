@@ -29,7 +29,7 @@ pub(super) fn ready_times_out_without_a_member(adapter: Adapter) {
     let (_socket, nobody) = silent();
     let config = probeless_config().with(|config| {
         config.join.timeout = Duration::from_millis(100);
-        config.join.reconnect_interval = Duration::from_secs(3_600);
+        config.join.reconnect_interval = Duration::from_hours(1);
     });
     let node = adapter.node(1).config(config).cluster("a").seeds([nobody]).start().unwrap();
     until(&node, |node| node.is_settled());

@@ -117,7 +117,7 @@ pub fn hint_moves_a_member(start: Start) {
     let lazy = Config::default().with(|config| {
         config.ping_interval = Duration::from_secs(60);
         (config.keep_alive, config.reconnect_interval) =
-            (Duration::from_secs(600), Duration::from_secs(600));
+            (Duration::from_mins(10), Duration::from_mins(10));
     });
     let seed = member(start).config(lazy.clone()).start().unwrap();
     let mappings = [Mapping::to(seed.local_addr())];

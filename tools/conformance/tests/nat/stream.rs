@@ -21,7 +21,7 @@ const STALL: Duration = Duration::from_secs(10);
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Timeout of the stream, which takes about 30 s at the default rate limit.
-const STREAM_TIMEOUT: Duration = Duration::from_secs(120);
+const STREAM_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A change of a member's address.
 struct Move {

@@ -32,7 +32,7 @@ const CONFIG: Config = Config {
     num_indirect_probes: NonZero::new(2).unwrap(),
     max_transmissions: NonZero::new(4).unwrap(),
     suspect_to_down_after: Duration::from_secs(72),
-    remove_down_after: Some(Duration::from_secs(24 * 60 * 60)),
+    remove_down_after: Some(Duration::from_hours(24)),
     max_packet_size: NonZero::new(FRAME).unwrap(),
     notify_down_members: true,
     periodic_announce: Some(periodic(Duration::from_secs(60), 2)),

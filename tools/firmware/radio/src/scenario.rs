@@ -14,7 +14,7 @@ const READING: &[u8] = b"reading";
 /// Number of keys with owners in the trace.
 const KEYS: u8 = 64;
 
-const STAGE_TIMEOUT: Duration = Duration::from_secs(600);
+const STAGE_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// The result of the scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

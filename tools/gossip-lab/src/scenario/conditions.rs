@@ -81,7 +81,7 @@ impl Conditions {
     pub(super) fn settle(&self, mut sim: Sim) -> Result<Sim, Error> {
         sim.join_all(Duration::ZERO);
         seconds_or_timeout(
-            sim.run_until(Duration::from_secs(300), Sim::all_know_all),
+            sim.run_until(Duration::from_mins(5), Sim::all_know_all),
             "all know all",
         )?;
         sim.run_for(Duration::from_secs(10));

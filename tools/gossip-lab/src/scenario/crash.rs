@@ -37,7 +37,7 @@ impl Crash {
         let begin = super::seconds(&sim);
         let id = sim.id(victim);
         sim.record(move |logged| logged.failed().is_some_and(|member| member.id() == id));
-        let notices = sim.crash_and_watch(victim, Duration::from_secs(300));
+        let notices = sim.crash_and_watch(victim, Duration::from_mins(5));
         let figures = Figures {
             nodes,
             first_notice_s: seconds_or_timeout(notices.first, "the first notice")?,

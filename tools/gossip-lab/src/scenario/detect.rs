@@ -37,7 +37,7 @@ pub struct Detect {
 const SETTLE: Duration = Duration::from_secs(10);
 
 /// Time within which every node must detect a crash.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_mins(5);
 
 /// The names of the samples. Pings are measured in probe intervals, and the rest in seconds.
 const PINGS: &str = "the first ping";

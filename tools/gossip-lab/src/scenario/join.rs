@@ -46,7 +46,7 @@ impl Join {
             sim.add(local(node).key_ring(keyring.clone()), conditions.config());
         }
         sim.join_all(Duration::ZERO);
-        let limit = Duration::from_secs(300);
+        let limit = Duration::from_mins(5);
         let label = "pairs that know each other, %";
         let (took, curve) = run_and_sample(&mut sim, limit, label, known_share, Sim::all_know_all);
         let all = sim.total_traffic();

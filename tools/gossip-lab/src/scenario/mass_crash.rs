@@ -21,7 +21,7 @@ pub struct MassCrash {
 }
 
 /// Time after which the survivors should list exactly each other.
-const LIMIT: Duration = Duration::from_secs(3_600);
+const LIMIT: Duration = Duration::from_hours(1);
 
 #[derive(Serialize)]
 struct Figures {

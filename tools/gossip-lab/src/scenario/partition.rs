@@ -46,7 +46,7 @@ impl Partition {
         sim.heal();
         let begin = super::seconds(&sim);
         let before = sim.total_traffic();
-        let limit = Duration::from_secs(600);
+        let limit = Duration::from_mins(10);
         let label = "pairs that know each other, %";
         let (took, curve) = run_and_sample(&mut sim, limit, label, known_share, Sim::all_know_all);
         let all_know_s = seconds_or_timeout(took, "all know all")?;

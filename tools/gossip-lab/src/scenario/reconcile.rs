@@ -125,7 +125,7 @@ impl Reconcile {
         let begin = sim.now();
         let syncs = |sim: &Sim| sim.node(0).stats().repair.syncs + sim.node(1).stats().repair.syncs;
         let before = syncs(&sim);
-        let limit = Duration::from_secs(600);
+        let limit = Duration::from_mins(10);
         let noticed = sim.run_until(limit, |sim| equal(sim) || syncs(sim) > before);
         let took = sim.run_until(limit, equal);
         let noticed = seconds_or_timeout(noticed, "noticing")?;

@@ -45,7 +45,7 @@ impl Scale {
         let sim_config = SimConfig { checks: false, ..conditions.sim(seed, nodes) };
         let mut sim = Sim::cluster(nodes, sim_config, &conditions.config());
         sim.join_all(Duration::from_secs(1));
-        sim.run_until(Duration::from_secs(300), Sim::all_know_all)
+        sim.run_until(Duration::from_mins(5), Sim::all_know_all)
             .ok_or("all know all: timed out")?;
         sim.run_for(Duration::from_secs(15));
 

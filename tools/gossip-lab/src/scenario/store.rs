@@ -106,7 +106,7 @@ fn join(sim: &mut Sim, config: Config) -> Result<(f64, f64, Curve), Error> {
     sim.join(joiner, [0]);
     let mut longest = 0.0;
     let mut last = Clock::now();
-    let limit = Duration::from_secs(600);
+    let limit = Duration::from_mins(10);
     let label = "keys of the joiner";
     let held = |sim: &Sim| sim.node(joiner).stats().keys.learned as f64;
     let (took, curve) = run_and_sample(sim, limit, label, held, |sim| {

@@ -13,7 +13,7 @@ use crate::simulated::Nodes;
 const PAYLOAD: usize = 64;
 
 /// Time in which the nodes join and converge.
-const CONVERGENCE: Duration = Duration::from_secs(600);
+const CONVERGENCE: Duration = Duration::from_mins(10);
 
 /// The period of foca's announcements. gossip's pings advertise a message for as long.
 const PERIOD: Duration = Duration::from_secs(30);

@@ -39,7 +39,7 @@ impl ChitchatCluster {
                 listen_addr: address,
                 seed_nodes: vec![addresses[0].to_string()],
                 failure_detector_config: FailureDetectorConfig::default(),
-                marked_for_deletion_grace_period: Duration::from_secs(3_600),
+                marked_for_deletion_grace_period: Duration::from_hours(1),
                 catchup_callback: None,
                 extra_liveness_predicate: None,
                 // The one with short digests.

@@ -10,7 +10,7 @@ use super::readers::Readers;
 use crate::Error;
 
 /// Timeout for all nodes to read all keys.
-const LIMIT: Duration = Duration::from_secs(120);
+const LIMIT: Duration = Duration::from_mins(2);
 
 /// Time before the idle window begins.
 const WARM_UP: Duration = Duration::from_secs(5);

@@ -14,7 +14,7 @@ use crate::broadcast::{Report, payload};
 const JOINING: Duration = Duration::from_secs(60);
 
 /// Time from the last join to the measurement.
-const CONVERGENCE: Duration = Duration::from_secs(180);
+const CONVERGENCE: Duration = Duration::from_mins(3);
 
 /// How many of the other live members a message reached, and when. A time is infinite if it never arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]

@@ -14,7 +14,7 @@ use crate::runtime::tokio;
 const WARM_UP: Duration = Duration::from_secs(1);
 
 /// Timeout of a round.
-const LIMIT: Duration = Duration::from_secs(300);
+const LIMIT: Duration = Duration::from_mins(5);
 
 /// The parameters of a round.
 #[derive(Clone, Copy, Debug)]

@@ -30,7 +30,7 @@ pub fn keys_file(input: &[u8]) -> Outcome {
         config.keys.max = choices.pick(&[64, 1, 0]);
         config.keys.max_bytes = choices.pick(&[4_096, 8, 0]);
     });
-    let away = choices.pick(&[Duration::ZERO, Duration::from_secs(3_600), Duration::MAX]);
+    let away = choices.pick(&[Duration::ZERO, Duration::from_hours(1), Duration::MAX]);
     let mut bytes = choices.0.to_vec();
     if adds_checksum {
         bytes.extend(CHECKSUM.checksum(&[CLUSTER.as_bytes(), &bytes].concat()).to_le_bytes());

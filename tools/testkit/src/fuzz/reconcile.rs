@@ -44,7 +44,7 @@ const MAX_PAUSES: u8 = 64;
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Maximum time until the member lists converge once loss has stopped.
-const MAX_TIME: Duration = Duration::from_secs(300);
+const MAX_TIME: Duration = Duration::from_mins(5);
 
 /// Maximum number of syncs in that time.
 const MAX_SYNCS: u64 = 64;
@@ -122,7 +122,7 @@ pub fn reconcile(plan: &Plan) -> Run {
 /// dead.
 fn config(setup: Setup) -> Config {
     let mut config = Config::lan();
-    let hour = Duration::from_secs(3_600);
+    let hour = Duration::from_hours(1);
     config.requests.enabled = setup.requests;
     config.datagram_budget = BUDGETS[setup.budget.0];
     config.requests.max_frame = FRAMES[setup.frame.0];

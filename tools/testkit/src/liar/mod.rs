@@ -17,7 +17,7 @@ use lie::{LIARS, Truth};
 const MAX_REMEMBERED: usize = 32;
 
 /// Time after the last forged packet within which the honest nodes must converge.
-const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(1_200);
+const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// An input length that is enough for every run.
 pub const ENOUGH: usize = 1 << 15;

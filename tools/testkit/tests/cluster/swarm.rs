@@ -111,7 +111,7 @@ fn restarted_member_replaces_its_previous_generation() {
 fn suspended_member_loses_no_peer() {
     let mut net = Net::pair(&Config::default());
     net.members[0].1.handle_timeout(net.now + Duration::from_secs(1));
-    net.now = net.now + Duration::from_secs(3_600);
+    net.now = net.now + Duration::from_hours(1);
     net.run_for(10);
     assert_eq!(net.events(0), []);
 }

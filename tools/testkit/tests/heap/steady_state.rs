@@ -113,8 +113,9 @@ impl Cluster {
         let timeouts = self.nodes.iter().filter_map(Node::poll_timeout);
         let next = timeouts.chain(self.packets.front().map(|packet| packet.0)).min();
         self.now = self.now.max(next.expect("a running node has a deadline"));
-        while self.packets.front().is_some_and(|packet| packet.0 <= self.now) {
-            let (_, from, to, mut bytes) = self.packets.pop_front().unwrap();
+        while let Some((_, from, to, mut bytes)) =
+            self.packets.pop_front_if(|packet| packet.0 <= self.now)
+        {
             if !(self.is_lossy && self.delivered.is_multiple_of(40)) {
                 self.nodes[to].handle_datagram(self.now, &(from as u32), &mut bytes).unwrap();
                 self.drain(to);

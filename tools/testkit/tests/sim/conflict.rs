@@ -80,7 +80,7 @@ fn conflicting_processes_raise_their_epochs_with_backoff() {
             sim.cut(move |from, to| (from == 4 && to == twin) || (from == twin && to == 4));
         }
         sim.join(twin, [0]);
-        sim.run_for(Duration::from_secs(600));
+        sim.run_for(Duration::from_mins(10));
         assert!(!sim.node(4).is_stopped() && !sim.node(twin).is_stopped());
         let reporters: Vec<_> = sim.log().iter().map(|logged| logged.node).collect();
         assert!(reporters == [4, twin] || reporters == [twin, 4], "{reporters:?}");

@@ -77,7 +77,7 @@ fn crash_detection_is_unaffected_by_timestamp_wraparound() {
         let by = soon - Duration::from_micros(sim.clock(node).as_micros());
         sim.apply(&Fault::ClockJump { node, by });
     }
-    sim.run_for(Duration::from_secs(180));
+    sim.run_for(Duration::from_mins(3));
     let detected = sim.crash_and_watch(9, Duration::from_secs(60)).last.expect("detected by all");
     assert!(detected < Duration::from_secs(10), "{detected:?}");
 }

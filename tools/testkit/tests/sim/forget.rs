@@ -22,7 +22,7 @@ fn live_member_cannot_be_forgotten_but_a_dead_one_can() {
     for index in (0..10).filter(|&index| index != 4) {
         sim.command(index, |node, now| node.forget(now, id)).unwrap();
     }
-    sim.run_for(Duration::from_secs(120));
+    sim.run_for(Duration::from_mins(2));
     for index in sim.present() {
         assert!(sim.node(index).member(&id).is_none(), "node {index}");
     }
@@ -50,9 +50,9 @@ fn forgotten_member_stays_forgotten_everywhere() {
     sim.crash_and_watch(4, Duration::from_secs(60)).last.expect("detected");
     sim.cut(|from, to| from == 9 || to == 9);
     sim.command(0, |node, now| node.forget(now, id)).unwrap();
-    sim.run_for(Duration::from_secs(180));
+    sim.run_for(Duration::from_mins(3));
     sim.heal();
-    sim.run_for(Duration::from_secs(120));
+    sim.run_for(Duration::from_mins(2));
     for index in sim.present() {
         assert!(sim.node(index).member(&id).is_none(), "node {index}");
     }

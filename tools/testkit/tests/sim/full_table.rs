@@ -70,5 +70,5 @@ fn anti_entropy_continues_with_a_full_member_list() {
     sim.heal();
     let repaired = |sim: &Sim| sim.node(1).member(&sim.id(0)).unwrap().meta() == b"new";
     assert!(!repaired(&sim));
-    sim.run_until(Duration::from_secs(300), repaired).expect("repaired");
+    sim.run_until(Duration::from_mins(5), repaired).expect("repaired");
 }

@@ -9,7 +9,7 @@ use gossip_sim::{Network, Sim, SimConfig};
 #[test]
 fn dead_and_left_members_are_forgotten_after_the_retention() {
     let mut config = Config::lan();
-    config.members.retention = Duration::from_secs(120);
+    config.members.retention = Duration::from_mins(2);
     let setup = SimConfig::new(27).network(Network::lan().loss(0.05));
     let mut sim = Sim::formed_cluster(20, setup, &config);
     sim.run_for(Duration::from_secs(5));
@@ -26,7 +26,7 @@ fn dead_and_left_members_are_forgotten_after_the_retention() {
         Event::Member(MemberEvent::Forgotten { id }) => *id == dead || *id == left,
         _ => false,
     });
-    sim.run_for(Duration::from_secs(600));
+    sim.run_for(Duration::from_mins(10));
     for index in sim.present() {
         assert!(sim.node(index).member(&dead).is_none() && sim.node(index).member(&left).is_none());
     }

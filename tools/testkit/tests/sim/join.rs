@@ -29,7 +29,7 @@ fn join_fails_for_absent_and_foreign_seeds_and_succeeds_for_the_own_address() {
 fn seed_that_starts_late_is_found() {
     let mut sim = Sim::cluster(1, SimConfig::new(41), &Config::lan());
     sim.command(0, |node, now| node.join(now, [1]));
-    sim.run_for(Duration::from_secs(300));
+    sim.run_for(Duration::from_mins(5));
     sim.add(local(1), Config::lan());
     sim.run_until_all_know_all(Config::lan().detector.probe_interval * 2);
 }

@@ -6,7 +6,7 @@ use gossip_core::{Config, Event, KeyEvent, Scope};
 use gossip_sim::{Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);
-const GRACE: Duration = Duration::from_secs(180);
+const GRACE: Duration = Duration::from_mins(3);
 const NODES: usize = 6;
 const WRITER: usize = 0;
 const LAST: usize = NODES - 1;

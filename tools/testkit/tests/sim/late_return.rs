@@ -8,7 +8,7 @@ use gossip_sim::{Fault, Sim, SimConfig};
 /// Partitions a node for its retention plus `longer`, and then joins it. Returns whether each seed admitted it.
 fn outcomes(seed: u64, longer: Duration) -> Vec<bool> {
     let mut config = Config::lan();
-    config.members.retention = Duration::from_secs(120);
+    config.members.retention = Duration::from_mins(2);
     let mut sim = Sim::formed_cluster(8, SimConfig::new(seed), &config);
     sim.run_for(Duration::from_secs(5));
     sim.cut(|from, to| (from == 7) != (to == 7));
@@ -47,7 +47,7 @@ enum Absence {
 /// has returned, each with the node that reported it.
 fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize, String)> {
     const GONE: usize = 3;
-    let config = Config::lan().with(|config| config.members.retention = Duration::from_secs(120));
+    let config = Config::lan().with(|config| config.members.retention = Duration::from_mins(2));
     let mut sim = Sim::formed_cluster(8, SimConfig::new(seed), &config);
     sim.run_for(Duration::from_secs(5));
     match absence {
@@ -59,7 +59,7 @@ fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize
         Absence::CutOff => sim.cut(|from, to| (from == 7) != (to == 7)),
     }
     ends(&mut sim);
-    sim.run_for(Duration::from_secs(1_200));
+    sim.run_for(Duration::from_mins(20));
     let gone = sim.id(GONE);
     assert!(sim.present().all(|index| index == 7 || sim.node(index).member(&gone).is_none()));
     sim.record(move |logged| match &logged.event {
@@ -72,7 +72,7 @@ fn reporters(seed: u64, absence: Absence, ends: impl Fn(&mut Sim)) -> Vec<(usize
     sim.apply(&Fault::ClockRate { node: 7, rate: 1_000_000 });
     sim.apply(&Fault::Resume(7));
     sim.set_seeds(7, [0, 1]);
-    sim.run_for(Duration::from_secs(300));
+    sim.run_for(Duration::from_mins(5));
     assert!(sim.all_know_all(), "seed {seed}, {absence:?}");
     sim.log().iter().map(|logged| (logged.node, logged.event.to_string())).collect()
 }

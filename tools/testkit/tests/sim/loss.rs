@@ -11,7 +11,7 @@ fn cluster_converges_after_ten_minutes_of_loss() {
     config.requests.enabled = false;
     let setup = SimConfig::new(4).network(Network::lan().loss(0.1));
     let mut sim = Sim::formed_cluster(50, setup, &config);
-    sim.run_for(Duration::from_secs(600));
+    sim.run_for(Duration::from_mins(10));
     // Any member that was falsely declared dead has refuted by now.
     sim.set_network(Network::lan());
     sim.run_until_all_know_all(Duration::from_secs(30));
@@ -49,7 +49,7 @@ fn cluster_tolerates_duplication_and_reordering() {
         let setup = SimConfig::new(10).network(network);
         let mut sim = Sim::formed_cluster(50, setup, &config);
         sim.command(0, |node, now| node.set_meta(now, b"new")).unwrap();
-        sim.run_for(Duration::from_secs(120));
+        sim.run_for(Duration::from_mins(2));
         sim.assert_converged();
         assert_eq!(sim.false_deaths(), 0);
 

@@ -13,13 +13,13 @@ fn ten_minute_partition_heals_within_a_minute() {
         let mut sim = Sim::formed_cluster(40, SimConfig::new(6), &config);
         sim.run_for(Duration::from_secs(5));
         sim.cut(|from, to| (from < 20) != (to < 20));
-        sim.run_for(Duration::from_secs(600));
+        sim.run_for(Duration::from_mins(10));
         for index in 0..40 {
             assert_eq!(sim.node(index).live_peer_count(), 19, "node {index} lists its half");
         }
 
         sim.heal();
-        let took = sim.run_until_all_know_all(Duration::from_secs(120));
+        let took = sim.run_until_all_know_all(Duration::from_mins(2));
         assert!(took <= Duration::from_secs(60), "requests {requests}: {took:?}");
         sim.run_until_converged(Duration::from_secs(20));
     }
@@ -31,7 +31,7 @@ fn cut_off_for_a_while(seed: u64, is_cut: fn(usize, usize) -> bool) {
     sim.record(|logged| logged.failed().is_some());
     sim.run_for(Duration::from_secs(5));
     sim.cut(is_cut);
-    sim.run_for(Duration::from_secs(120));
+    sim.run_for(Duration::from_mins(2));
     assert_eq!(sim.listed_by(3), 0, "all have marked it as dead");
     let id = sim.id(3);
     for logged in sim.take_log() {
@@ -58,7 +58,7 @@ fn node_that_cannot_receive_harms_no_other_and_rejoins() {
 fn one_way_failure_of_a_single_link_causes_no_false_death() {
     let mut sim = Sim::formed_cluster(20, SimConfig::new(8), &Config::lan());
     sim.cut(|from, to| (from, to) == (3, 4));
-    sim.run_for(Duration::from_secs(300));
+    sim.run_for(Duration::from_mins(5));
     assert_eq!(sim.false_deaths(), 0);
     assert!(sim.all_know_all());
 }

@@ -41,7 +41,7 @@ fn pause_of_all_nodes_causes_no_death() {
     sim.run_for(Duration::from_secs(5));
     sim.record(|logged| matches!(logged.event, Event::Member(MemberEvent::Failed { .. })));
     (0..20).for_each(|index| sim.pause(index));
-    sim.run_for(Duration::from_secs(600));
+    sim.run_for(Duration::from_mins(10));
     (0..20).for_each(|index| sim.resume(index));
     sim.run_for(Duration::from_secs(60));
     assert!(sim.log().is_empty(), "{:?}", sim.log());

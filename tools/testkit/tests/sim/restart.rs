@@ -56,7 +56,7 @@ fn mass_restart_converges_and_no_old_generation_returns_within_an_hour() {
     assert!(took <= Duration::from_secs(10), "{took:?}");
     sim.assert_converged();
 
-    sim.run_for(Duration::from_secs(3_600));
+    sim.run_for(Duration::from_hours(1));
     sim.assert_converged();
     assert_eq!(sim.false_deaths(), 0);
     for index in 50..100 {

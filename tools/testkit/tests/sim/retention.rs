@@ -5,7 +5,7 @@ use std::time::Duration;
 use gossip_core::{Config, Event, MemberEvent, Scope};
 use gossip_sim::{Sim, SimConfig};
 
-const RETENTION: Duration = Duration::from_secs(360);
+const RETENTION: Duration = Duration::from_mins(6);
 
 /// The member that departs.
 const GONE: usize = 7;

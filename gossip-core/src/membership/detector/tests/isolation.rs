@@ -21,7 +21,7 @@ fn isolated_node_probes_unmonitored_members() {
             }
         }
         assert!(
-            world.now < Instant::ORIGIN + Duration::from_secs(120),
+            world.now < Instant::ORIGIN + Duration::from_mins(2),
             "only {others} unmonitored members"
         );
     }
@@ -158,7 +158,7 @@ fn survivors_of_mass_failure_declare_others_dead() {
     for (peers, alive, at_least) in [(40, 4, 36), (200, 20, 100)] {
         let mut world = World::new(Config::lan(), peers);
         let (mut detector, ..) = monitor(&mut world);
-        let end = world.now + Duration::from_secs(600);
+        let end = world.now + Duration::from_mins(10);
         while world.now < end {
             for effect in next(&mut world, &mut detector) {
                 match effect {

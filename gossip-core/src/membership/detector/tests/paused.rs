@@ -8,7 +8,7 @@ fn pause_postpones_verdicts() {
     let mut detector = detector(&world);
     accuse(&mut world, &mut detector, 7, 1);
     let verdict = detector.suspicions.next().unwrap();
-    let pause = Duration::from_secs(600);
+    let pause = Duration::from_mins(10);
     detector.postpone(&mut world, pause);
     assert_eq!(detector.suspicions.next(), Some(verdict + pause));
     world.now = world.now + pause;
@@ -24,7 +24,7 @@ fn pause_postpones_suspicion_that_is_confirmed_later() {
     let mut world = World::new(lifeguard(), 99);
     let mut detector = detector(&world);
     accuse(&mut world, &mut detector, 7, 1);
-    let pause = Duration::from_secs(600);
+    let pause = Duration::from_mins(10);
     detector.postpone(&mut world, pause);
     world.now = world.now + pause;
     accuse(&mut world, &mut detector, 7, 2);

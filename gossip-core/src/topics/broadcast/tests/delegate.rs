@@ -74,7 +74,7 @@ fn each_message_counts_as_unsent_once_across_generations() {
     publish(&mut bench, &[7; 100_000]);
     let now = bench.world.now;
     bench.world.table.claim(now, |claim| claim.incarnation.nonce += 1);
-    bench.advance(Duration::from_secs(120));
+    bench.advance(Duration::from_mins(2));
     bench.broadcast.stop(&mut bench.world.cx());
     assert_eq!(bench.world.stats.broadcast.unsent, 2);
 }

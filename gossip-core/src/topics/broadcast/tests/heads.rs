@@ -15,7 +15,7 @@ const STAMP: ClusterMark = ClusterMark { tag: [0; 4], key: HashKey::new(1, 2) };
 /// Returns a node that has run for ten minutes.
 fn long_running(config: Config) -> Bench {
     let mut bench = Bench::with(config, 9);
-    bench.advance(Duration::from_secs(600));
+    bench.advance(Duration::from_mins(10));
     bench
 }
 

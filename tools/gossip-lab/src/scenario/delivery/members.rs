@@ -45,7 +45,7 @@ impl Members {
             sim.run_for(Duration::from_millis(10));
         }
         seconds_or_timeout(
-            sim.run_until(Duration::from_secs(120), |sim| sim.blind_spots() == 0),
+            sim.run_until(Duration::from_mins(2), |sim| sim.blind_spots() == 0),
             "forming",
         )?;
         sim.set_network(network);

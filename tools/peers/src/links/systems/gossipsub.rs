@@ -23,7 +23,7 @@ use crate::links::{PAYLOAD, PUBLISHER};
 const PUBLISHER_QUEUE: usize = 1;
 
 /// Time after which a queued message is dropped, and a seen one forgotten. The defaults are too short for slow links.
-const QUEUE_TIMEOUT: Duration = Duration::from_secs(3_600);
+const QUEUE_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Time between two attempts to publish. No event reports that a queue has room.
 const RETRY: Duration = Duration::from_millis(10);

@@ -24,7 +24,7 @@ const SUBSCRIBED: usize = 2;
 
 /// Maximum number of steps in a plan, and their maximum total time.
 const MAX_STEPS: usize = 64;
-const MAX_TIME: Duration = Duration::from_secs(120);
+const MAX_TIME: Duration = Duration::from_mins(2);
 
 /// Maximum number of datagrams that the network delays.
 const MAX_HELD: usize = 64;

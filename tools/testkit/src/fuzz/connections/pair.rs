@@ -34,7 +34,7 @@ impl Pair {
         let mut config = Config::lan();
         config.requests.max_frame = 32 << 10;
         // A probe would dial too.
-        config.detector.probe_interval = Duration::from_secs(3_600);
+        config.detector.probe_interval = Duration::from_hours(1);
         let prepare =
             |options: Options| options.time(|| *START + ELAPSED.get()).prepare_streams().wait();
         let driver = Builder::unbound(DRIVER, prepare)
@@ -42,7 +42,7 @@ impl Pair {
             .cluster(CLUSTER)
             .config(config.clone())
             .rng_seed(1)
-            .wall_clock(SystemTime::UNIX_EPOCH + Duration::from_secs(1_800_000_000))
+            .wall_clock(SystemTime::UNIX_EPOCH + Duration::from_hours(500000))
             .start()
             .unwrap();
         let local = Local::new(id(1), Epoch::default(), PEER).cluster(CLUSTER);

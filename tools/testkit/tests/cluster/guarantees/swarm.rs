@@ -12,7 +12,7 @@ use testkit::swarm::{FakePeer, Net};
 
 use super::{MIB, SECOND};
 
-const HOUR: Duration = Duration::from_secs(3_600);
+const HOUR: Duration = Duration::from_hours(1);
 
 fn swarm(members: usize, config: Config) -> SwarmSim {
     let mut sim = SwarmSim::new(1, Network::lan(), config);

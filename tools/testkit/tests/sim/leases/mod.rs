@@ -197,7 +197,7 @@ fn renewal_and_failover_work_at_rtts_of_up_to_an_eighth_of_the_duration() {
     let network = Network { latency, ..Network::lan().loss(0.01) };
     for seed in 6..11 {
         let mut sim = contend(cluster_in(SimConfig::new(seed).network(network), &Config::wan(), 3));
-        sim.run_for(Duration::from_secs(300));
+        sim.run_for(Duration::from_mins(5));
         assert!(matches!(events(&sim, 3), [LeaseEvent::Acquired { .. }]), "seed {seed}");
         sim.crash(3);
         run_until_held_by(&mut sim, 4, T + Duration::from_secs(1));
