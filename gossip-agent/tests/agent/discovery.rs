@@ -4,8 +4,10 @@ mod lan;
 mod stranger;
 
 use std::net::{SocketAddrV4, UdpSocket};
+use std::ops::Range;
 use std::time::{Duration, Instant};
 
+use procfs::process::Process;
 use rustix::process::Signal;
 use tokio::runtime::Runtime;
 
@@ -146,17 +148,25 @@ fn answer_from_beyond_the_subnet_is_ignored() {
 }
 
 #[test]
-fn flooded_daemon_is_replaced() {
+fn flood_takes_bounded_memory_and_does_not_end_discovery() {
     let Some(lan) = Lan::new(0) else { return };
     let hosts = [lan.host(1), lan.host(2), lan.host(3)];
     let stranger = Stranger::new(&hosts[2], "eth0");
     let first = hosts[0].agent(&[]);
-    let mut round = 0;
-    wait_for("the warning", || {
-        round += 1;
-        stranger.flood(round);
-        first.log().contains("mDNS discovery is interrupted: too many answers").then_some(())
-    });
+    until_ready(&first);
+    let process = Process::new(first.pid().as_raw_pid()).unwrap();
+    let is_drained = || process.udp().unwrap().iter().all(|socket| socket.rx_queue == 0);
+    let flood_and_measure_kib = |rounds: Range<u32>| {
+        for round in rounds {
+            stranger.flood(round);
+            wait_for("an empty receive buffer", || is_drained().then_some(()));
+        }
+        process.status().unwrap().vmrss.unwrap()
+    };
+    // The cache is full after 50 rounds.
+    let with_full_cache = flood_and_measure_kib(0..120);
+    let growth = flood_and_measure_kib(120..360).saturating_sub(with_full_cache);
+    assert!(growth < 8_192, "{growth} KiB");
     let _second = hosts[1].agent(&[]);
     first.until("up", 2);
 }

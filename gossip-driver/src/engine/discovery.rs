@@ -9,8 +9,8 @@ use super::Engine;
 use crate::seeds::mdns::Mdns;
 use crate::seeds::without_members;
 
-/// Time between two checks of the daemon's cache, and before a failed daemon is first replaced.
-const INTERVAL: Duration = Duration::from_secs(2);
+/// Shortest backoff before a failed daemon is replaced.
+const MIN_BACKOFF: Duration = Duration::from_secs(2);
 
 /// Longest backoff before a failed daemon is replaced.
 const MAX_BACKOFF: Duration = Duration::from_secs(32);
@@ -29,7 +29,7 @@ impl Engine {
         })
     }
 
-    /// Replaces the daemon after each failure, such as a flood or an interface that is not up yet.
+    /// Replaces the daemon after each failure, such as an interface that is not up yet.
     fn supervise_mdns(&self, cluster: &str) {
         let mut last_error = None;
         let mut backoff = Duration::ZERO;
@@ -43,9 +43,9 @@ impl Engine {
             last_error = Some(error);
             // A failure ends a step at once, so that the backoff neither delays readiness nor keeps forged seeds in use.
             self.set_discovered(Vec::new());
-            // A flood fails all members at once, and each new daemon adds its searches to the traffic.
+            // An outage of the LAN fails all members at once, and each new daemon adds its searches to the traffic.
             backoff = next_backoff(backoff, start.elapsed());
-            park_unless(backoff, || self.is_ending());
+            self.pause(backoff);
         }
     }
 
@@ -58,24 +58,19 @@ impl Engine {
         mdns.announce()?;
         while !self.is_ending() {
             self.set_discovered(search()?);
-            self.pause(&mdns, self.config.join.timeout)?;
+            self.pause(self.config.join.timeout);
             self.warn_if_alone();
             self.set_discovered(Vec::new());
             // Later searches only heal partitions. All members respond to each, so they share one search per interval.
             let peers = self.read(|node| node.live_peer_count()) as u32;
-            self.pause(&mdns, self.config.join.reconnect_interval * peers)?;
+            self.pause(self.config.join.reconnect_interval * peers);
         }
         Ok(())
     }
 
     /// Waits for `duration`, or until the node stops.
-    fn pause(&self, mdns: &Mdns, duration: Duration) -> mdns_sd::Result<()> {
-        let start = Instant::now();
-        while !self.is_ending() && start.elapsed() < duration {
-            mdns.check_cache()?;
-            park_unless(INTERVAL, || self.is_ending());
-        }
-        Ok(())
+    fn pause(&self, duration: Duration) {
+        park_unless(duration, || self.is_ending());
     }
 
     /// Warns if none of the discovered seeds has become a peer, usually because their encryption keys differ.
@@ -108,7 +103,7 @@ impl Engine {
 
 /// Returns how long to wait before replacing a daemon that has failed after `uptime`.
 fn next_backoff(previous: Duration, uptime: Duration) -> Duration {
-    if uptime > MAX_BACKOFF { INTERVAL } else { (previous * 2).clamp(INTERVAL, MAX_BACKOFF) }
+    if uptime > MAX_BACKOFF { MIN_BACKOFF } else { (previous * 2).clamp(MIN_BACKOFF, MAX_BACKOFF) }
 }
 
 /// Waits for `duration`, unless it is cancelled. The daemon's channels also park this thread, so they may have consumed

@@ -20,14 +20,11 @@ const SEARCH_TIME: Duration = Duration::from_millis(1_250);
 /// Time between two checks whether a search is cancelled.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Timeout for the daemon's response to a command.
-const COMMAND_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long to wait for the daemon to stop.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Maximum number of seeds from one search.
 const MAX_SEEDS: usize = 16;
-
-/// Number of timers at which the daemon counts as flooded. It sets two for each record that it caches.
-const MAX_TIMERS: i64 = 20_000;
 
 /// A running mDNS daemon for one node.
 pub(crate) struct Mdns {
@@ -78,15 +75,6 @@ impl Mdns {
         Ok(sample.into_seeds())
     }
 
-    /// Fails if the daemon must be replaced, because its cache has no limit of its own.
-    pub(crate) fn check_cache(&self) -> Result<()> {
-        match self.daemon.get_metrics()?.recv_timeout(COMMAND_TIMEOUT) {
-            Ok(metrics) if metrics.get("timer") <= Some(&MAX_TIMERS) => Ok(()),
-            // A flood can also keep the daemon from responding.
-            _ => Err(Error::Msg("too many answers".into())),
-        }
-    }
-
     /// Returns the subnets of the interfaces in use, or fails if there are none.
     fn subnets(&self) -> Result<Vec<IpNet>> {
         let mut subnets = Vec::new();
@@ -110,7 +98,7 @@ impl Drop for Mdns {
     /// Waits until the daemon has sent its goodbye (RFC 6762, section 10.1), because the process may be about to exit.
     fn drop(&mut self) {
         if let Ok(stopped) = self.daemon.shutdown() {
-            let _ = stopped.recv_timeout(COMMAND_TIMEOUT);
+            let _ = stopped.recv_timeout(SHUTDOWN_TIMEOUT);
         }
     }
 }

@@ -73,7 +73,7 @@ impl Stranger {
         self.0.send_to(message.as_slice(), GROUP).unwrap();
     }
 
-    /// Sends address records that nobody has asked for.
+    /// Sends 200 address records that nobody has asked for.
     pub(super) fn flood(&self, round: u32) {
         let mut message = MessageBuilder::new_vec().answer();
         message.header_mut().set_qr(true);
