@@ -1,12 +1,11 @@
 //! Topics that carry serde values.
 
-use std::convert::Infallible;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
 
 use gossip_core::CommandError;
-use postcard::{DeserializerError, SerializerError, UnexpectedEnd};
+use postcard::{DeserializerError, SerializerError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -141,7 +140,7 @@ pub enum PublishError {
 /// An error from serialising a value.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(transparent)]
-pub struct EncodeError(SerializerError<Infallible, Infallible>);
+pub struct EncodeError(Cause);
 
 /// An error from decoding a payload, which means that the publisher uses another type or is malicious.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -150,11 +149,22 @@ pub struct DecodeError {
     /// The length of the payload.
     len: usize,
     /// The decoding error, or `None` if the payload has trailing bytes.
-    source: Option<DeserializerError<UnexpectedEnd, Infallible>>,
+    source: Option<Cause>,
 }
 
+/// An error of postcard in words. Its own messages are only the names of variants.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+struct Cause(&'static str);
+
 fn encode(value: &impl Serialize) -> Result<Vec<u8>, PublishError> {
-    postcard::to_vec(value).map_err(|error| PublishError::Encode(EncodeError(error)))
+    postcard::to_vec(value).map_err(|error| {
+        let cause = match error {
+            SerializerError::SeqLengthUnknown => "the length of a sequence or map must be known",
+            _ => "its `Serialize` implementation failed",
+        };
+        PublishError::Encode(EncodeError(Cause(cause)))
+    })
 }
 
 fn decode<T: DeserializeOwned>(payload: Arc<[u8]>) -> Result<T, DecodeError> {
@@ -162,7 +172,20 @@ fn decode<T: DeserializeOwned>(payload: Arc<[u8]>) -> Result<T, DecodeError> {
     match postcard::take_from_bytes(&payload) {
         Ok((value, [])) => Ok(value),
         Ok(_) => Err(DecodeError { len, source: None }),
-        Err(error) => Err(DecodeError { len, source: Some(error) }),
+        Err(error) => {
+            let cause = match error {
+                DeserializerError::Decode(postcard::DecodeError::Pop(_)) => {
+                    "the payload ends too early"
+                }
+                DeserializerError::UnsupportedDeserAny
+                | DeserializerError::UnsupportedDeserIdent
+                | DeserializerError::UnsupportedDeserIgnoredAny => {
+                    "the type needs a self-describing format"
+                }
+                _ => "a value is invalid for its type",
+            };
+            Err(DecodeError { len, source: Some(Cause(cause)) })
+        }
     }
 }
 
@@ -190,8 +213,11 @@ mod tests {
             let text =
                 format!("cannot decode a payload of {} bytes as this topic's type", bytes.len());
             assert_eq!(error.to_string(), text);
-            assert_eq!(error.source().is_some(), bytes.len() < 3);
         }
+        let cause = |bytes| decoded(bytes).unwrap_err().source().map(ToString::to_string);
+        assert_eq!(cause(&[7]).unwrap(), "the payload ends too early");
+        assert_eq!(cause(&[7, 2]).unwrap(), "a value is invalid for its type");
+        assert_eq!(cause(&[7, 1, 0]), None);
     }
 
     #[test]
@@ -204,7 +230,10 @@ mod tests {
         }
         let error = encode(&Endless).unwrap_err();
         assert_eq!(error.to_string(), "the value cannot be encoded");
-        assert!(error.source().is_some());
+        assert_eq!(
+            error.source().unwrap().to_string(),
+            "the length of a sequence or map must be known"
+        );
     }
 
     proptest! {
