@@ -71,6 +71,13 @@ def check_licenses(project: Path, listing: str) -> None:
             sys.exit(f"{directory} has no licence file")
 
 
+def vendor_standard_library(project: Path) -> None:
+    """Adds the dependencies of the standard library, which cargo needs if it builds `core` from source."""
+    sysroot = Path(shell("rustc --print sysroot", project).strip())
+    for crate in sysroot.glob("lib/rustlib/src/rust/library/vendor/*"):
+        shutil.copytree(crate, project / "vendor" / f"std-{crate.name}")
+
+
 def follow_page(scratch: Path, bare_metal: str) -> None:
     vendor, patch, copy, list_licenses = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.DOTALL)
     projects = {
@@ -87,6 +94,7 @@ def follow_page(scratch: Path, bare_metal: str) -> None:
     for name in projects:
         check_licenses(scratch / name, shell(list_licenses, scratch / name))
         shell("cargo build --quiet --frozen", scratch / name)
+    vendor_standard_library(scratch / "core-alone")
     cross = shlex.quote(str(ROOT / "tools/firmware/cross"))
     shell(f"{cross} {bare_metal} build --quiet --frozen", scratch / "core-alone")
 

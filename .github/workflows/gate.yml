@@ -50,6 +50,8 @@ jobs:
         with:
           # These steps need the released commits, hence the full history. `mutants` needs the parent commit.
           fetch-depth: ${{ matrix.steps == 'public_interfaces mixed_versions' && '0' || '2' }}
+      # The runner's compiler may be older than the minimum.
+      - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2
         with:
           key: ${{ matrix.steps }}
@@ -74,6 +76,7 @@ jobs:
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v6
+      - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run figures-long
 
@@ -90,6 +93,7 @@ jobs:
         shell: bash
     steps:
       - uses: actions/checkout@v6
+      - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run adapters
 

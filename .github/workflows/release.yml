@@ -41,6 +41,7 @@ jobs:
             sh -s -- -y --profile minimal --no-modify-path
           echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
       - uses: actions/checkout@v6
+      - run: rustup update stable --no-self-update
       - name: The tag is the version of the program
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p gossip-agent | sed 's/.*[#@]//')"
       - run: cargo install cargo-deb --locked --debug

@@ -163,9 +163,9 @@ fn flood_takes_bounded_memory_and_does_not_end_discovery() {
         }
         process.status().unwrap().vmrss.unwrap()
     };
-    // The cache is full after 50 rounds.
-    let with_full_cache = flood_and_measure_kib(0..120);
-    let growth = flood_and_measure_kib(120..360).saturating_sub(with_full_cache);
+    // The cache reaches its limit every 50 rounds, and then evicts these records.
+    let at_limit = flood_and_measure_kib(0..120);
+    let growth = flood_and_measure_kib(120..360).saturating_sub(at_limit);
     assert!(growth < 8_192, "{growth} KiB");
     let _second = hosts[1].agent(&[]);
     first.until("up", 2);

@@ -160,7 +160,7 @@ impl Survey {
             for to in &self.destinations {
                 let micros = to.median().or_else(|| read(published, to.region));
                 let Some(micros) = micros else { continue };
-                // Not as one tuple: Rust 1.95 can miscompile that for x86-64, and add part of a pointer to `micros`.
+                // Not as one tuple, which Rust 1.95 miscompiled for x86-64. Later versions may still have that bug.
                 value.extend_from_slice(&to.region.to_le_bytes());
                 value.extend_from_slice(
                     postcard::to_slice(&micros, &mut [0; 5]).unwrap_or_default(),
