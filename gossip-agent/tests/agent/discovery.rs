@@ -3,7 +3,7 @@
 mod lan;
 mod stranger;
 
-use std::net::{SocketAddrV4, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -32,6 +32,12 @@ fn victim(host: &Host, address: SocketAddrV4) -> UdpSocket {
     let socket = host.enter(|| UdpSocket::bind(address).unwrap());
     socket.set_nonblocking(true).unwrap();
     socket
+}
+
+/// Waits until the agent has read every datagram, so that a flood does not overflow its receive buffer.
+fn until_drained(process: &Process) {
+    let is_drained = || process.udp().unwrap().iter().all(|socket| socket.rx_queue == 0);
+    wait_for("an empty receive buffer", || is_drained().then_some(()));
 }
 
 #[test]
@@ -155,11 +161,10 @@ fn flood_takes_bounded_memory_and_does_not_end_discovery() {
     let first = hosts[0].agent(&[]);
     until_ready(&first);
     let process = Process::new(first.pid().as_raw_pid()).unwrap();
-    let is_drained = || process.udp().unwrap().iter().all(|socket| socket.rx_queue == 0);
     let flood_and_measure_kib = |rounds: Range<u32>| {
         for round in rounds {
             stranger.flood(round);
-            wait_for("an empty receive buffer", || is_drained().then_some(()));
+            until_drained(&process);
         }
         process.status().unwrap().vmrss.unwrap()
     };
@@ -169,6 +174,31 @@ fn flood_takes_bounded_memory_and_does_not_end_discovery() {
     assert!(growth < 8_192, "{growth} KiB");
     let _second = hosts[1].agent(&[]);
     first.until("up", 2);
+}
+
+#[test]
+fn answers_that_fill_the_cache_do_not_outlast_their_search() {
+    let Some(lan) = Lan::new(0) else { return };
+    let [host, other] = [lan.host(1), lan.host(2)];
+    let stranger = Stranger::new(&other, "eth0");
+    let address = "10.0.0.2:1".parse().unwrap();
+    let member = victim(&other, address);
+    let agent = host.agent(&[]);
+    let process = Process::new(agent.pid().as_raw_pid()).unwrap();
+    // The cache cannot evict the records of a service during a search for it. These 11,000 exceed its limit.
+    let beyond_the_subnet = Vec::from_iter((1..=20).map(|last| Ipv4Addr::new(192, 0, 2, last)));
+    let query = stranger.next_query();
+    for instance in 1..=500 {
+        stranger.answer_with(&query, instance, 1, &beyond_the_subnet);
+        // Waiting after each answer would take longer than the search.
+        if instance % 50 == 0 {
+            until_drained(&process);
+        }
+    }
+    wait_for("a join", || {
+        stranger.answer(&stranger.next_query(), 0, address);
+        member.peek(&mut [0]).ok()
+    });
 }
 
 #[test]

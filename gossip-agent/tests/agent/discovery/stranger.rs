@@ -62,14 +62,21 @@ impl Stranger {
 
     /// Claims that an instance of the queried service is at `address`.
     pub(super) fn answer(&self, query: &str, instance: u32, address: SocketAddrV4) {
+        self.answer_with(query, instance, address.port(), &[*address.ip()]);
+    }
+
+    /// Claims that an instance of the queried service listens on `port` at each of `ips`.
+    pub(super) fn answer_with(&self, query: &str, instance: u32, port: u16, ips: &[Ipv4Addr]) {
         let name = |text: &str| Name::vec_from_str(text).unwrap();
         let service = name(&format!("x{instance}._gossip._udp.local"));
         let host = name(&format!("x{instance}.local"));
         let mut message = MessageBuilder::new_vec().answer();
         message.header_mut().set_qr(true);
         message.push((name(query), TTL, Ptr::new(&service))).unwrap();
-        message.push((&service, TTL, Srv::new(0, 0, address.port(), &host))).unwrap();
-        message.push((&host, TTL, A::new(*address.ip()))).unwrap();
+        message.push((&service, TTL, Srv::new(0, 0, port, &host))).unwrap();
+        for ip in ips {
+            message.push((&host, TTL, A::new(*ip))).unwrap();
+        }
         self.0.send_to(message.as_slice(), GROUP).unwrap();
     }
 
