@@ -36,6 +36,7 @@ struct Slot {
 /// GSO segments: consecutive datagrams for one address. All have the same size, but the last may be shorter. The kernel
 /// carries them as one packet, and splits that as late as possible.
 #[derive(Clone, Copy)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only Linux has GSO"))]
 pub(crate) struct Segments<'b> {
     /// The source address, unless the system chooses it.
     pub(crate) from: Option<Source>,
