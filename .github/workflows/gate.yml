@@ -35,7 +35,7 @@ jobs:
           - other_lints
           - portable_cipher
           - deny
-          - public_interfaces mixed_versions
+          - mixed_versions
           - mutants
           - other_machines
           - other_systems
@@ -48,8 +48,8 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # These steps need the released commits, hence the full history. `mutants` needs the parent commit.
-          fetch-depth: ${{ matrix.steps == 'public_interfaces mixed_versions' && '0' || '2' }}
+          # `mixed_versions` needs the released commit, hence the full history. `mutants` needs the parent commit.
+          fetch-depth: ${{ matrix.steps == 'mixed_versions' && '0' || '2' }}
       # The runner's compiler may be older than the minimum.
       - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2

@@ -19,7 +19,7 @@ SCENARIOS = openapi, mdns, prometheus, haproxy, idle
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add_scenario_arguments(parser, SCENARIOS, release="5bf2f5d")
+    add_scenario_arguments(parser, SCENARIOS)
 
 
 def run(options: argparse.Namespace) -> int:

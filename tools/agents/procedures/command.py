@@ -48,7 +48,7 @@ SCENARIOS = controls, udp, tls, scaling
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add_scenario_arguments(parser, SCENARIOS, release="f33dc80d")
+    add_scenario_arguments(parser, SCENARIOS)
 
 
 def run(options: argparse.Namespace) -> int:

@@ -32,7 +32,7 @@ SCENARIOS: list[Scenario[LinkSetup]] = [
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    add_scenario_arguments(parser, SCENARIOS, release="5bf2f5d")
+    add_scenario_arguments(parser, SCENARIOS)
     parser.add_argument("--over", choices=TRANSPORTS, default="tls", help="for scenarios without their own transport")
     add_program(parser, "--reliable", "tools/peers/target/release/reliable", "the program `reliable`, for `link`")
 

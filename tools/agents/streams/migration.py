@@ -14,7 +14,7 @@ MARKER = "plaintext-marker"
 
 
 def migration(setup: Setup, report: Report) -> None:
-    """Three rolling restarts from 0.1.1 to TLS lose no member or key, and leave no UDP socket or plaintext."""
+    """Three rolling restarts from UDP to TLS lose no member or key, and leave no UDP socket or plaintext."""
     with new_cluster(setup, NODES, transport="udp") as cluster:
         agents = cluster.agents
         capture = Capture(cluster.network, cluster.folder)

@@ -18,12 +18,12 @@ S = TypeVar("S", bound=Setup)
 Scenario = Callable[[S, Report], None]
 
 
-def add_scenario_arguments(parser: argparse.ArgumentParser, scenarios: Sequence[Scenario[S]], release: str) -> None:
-    """Adds the scenarios to run and the agents to run them with. `release` is the commit of the released agent."""
+def add_scenario_arguments(parser: argparse.ArgumentParser, scenarios: Sequence[Scenario[S]]) -> None:
+    """Adds the scenarios to run and the agents to run them with."""
     add_selection(parser, "scenario", {scenario.__name__: scenario.__doc__ for scenario in scenarios})
     add_agent(parser)
-    released_agent = f"target/released/{release}-agent/target/release/gossip"
-    add_program(parser, "--released-agent", released_agent, f"the {release} agent")
+    released_agent = "target/released/target/release/gossip"
+    add_program(parser, "--released-agent", released_agent, "the agent of the last release")
 
 
 def run_scenarios(scenarios: Sequence[Scenario[S]], selected: list[str], new_setup: Callable[[Path], S]) -> int:

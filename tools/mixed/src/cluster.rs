@@ -1,4 +1,4 @@
-//! Signed and encrypted nodes of several releases, on a network that delivers datagrams after a millisecond.
+//! Signed and encrypted nodes of two versions, on a network that delivers datagrams after a millisecond.
 
 use std::any::Any;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 /// The encryption key of the cluster.
 const ENCRYPTION_KEY: [u8; 32] = [9; 32];
 
-/// A node of any release. Times are in milliseconds, and a node's address is its index.
+/// A node of either version. Times are in milliseconds, and a node's address is its index.
 pub trait Member: Any {
     /// Sets a key, or removes it.
     fn write(
@@ -70,7 +70,7 @@ pub struct Events {
 /// Creates a node with an index at a time, which joins through node 0.
 pub type Release = fn(u8, u64, Streams) -> Box<dyn Member>;
 
-/// Makes a module for one version of the core. Releases are named after their minor protocol version.
+/// Makes a module for one version of the core.
 macro_rules! release {
     ($module:ident, $core:ident) => {
         pub mod $module {
@@ -207,10 +207,7 @@ macro_rules! release {
     };
 }
 
-release!(v0, first);
-release!(v1, second);
-release!(v2, third);
-release!(v3, fourth);
+release!(old, released);
 release!(current, present);
 
 /// Creates a node of the current version without keys and topics.

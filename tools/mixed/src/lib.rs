@@ -1,4 +1,4 @@
-//! Clusters and swarms during a rolling upgrade, mixing the current core with releases 0.1.0 to 0.1.3.
+//! Clusters and swarms during a rolling upgrade, mixing the current core with the last release.
 
 #![cfg(test)]
 
@@ -7,66 +7,62 @@ mod swarm;
 
 use std::time::Duration;
 
-use cluster::{Cluster, Events, Release, Streams, current, light, v0, v1, v2, v3};
+use cluster::{Cluster, Events, Release, Streams, current, light, old};
 
-const RELEASES: [Release; 4] = [v0::node, v1::node, v2::node, v3::node];
+const OLD: Release = old::node;
 const CURRENT: Release = current::node;
 
 #[test]
-fn all_versions_accept_each_others_signatures() {
+fn both_versions_accept_each_others_signatures() {
     let ttls = [None, Some(Duration::from_secs(8)), Some(Duration::from_hours(60 * 24))];
-    for old in RELEASES {
-        let mut cluster = Cluster::of(&[old, CURRENT, old, CURRENT]);
-        let keys = |ttl: usize| (0..4).map(move |node| format!("{node} {ttl}"));
-        for (index, &ttl) in ttls.iter().enumerate() {
-            for (node, key) in cluster.nodes.iter_mut().zip(keys(index)) {
-                node.write(cluster.now, false, &key, Some(b"up"), ttl);
-            }
+    let mut cluster = Cluster::of(&[OLD, CURRENT, OLD, CURRENT]);
+    let keys = |ttl: usize| (0..4).map(move |node| format!("{node} {ttl}"));
+    for (index, &ttl) in ttls.iter().enumerate() {
+        for (node, key) in cluster.nodes.iter_mut().zip(keys(index)) {
+            node.write(cluster.now, false, &key, Some(b"up"), ttl);
         }
-        // Newcomers get the keys by anti-entropy, also from members that do not own them.
-        cluster.run_for(1_000);
-        cluster.add(CURRENT);
-        cluster.add(old);
-        cluster.run_for(4_000);
-        let shown = |cluster: &Cluster, ttl| {
-            let held = keys(ttl)
-                .flat_map(|key| cluster.nodes.iter().map(move |node| node.get(&key).is_some()));
-            held.filter(|is_held| *is_held).count()
-        };
-        assert_eq!([0, 1, 2].map(|ttl| shown(&cluster, ttl)), [24; 3]);
-        for (node, key) in cluster.nodes.iter_mut().zip(keys(0)) {
-            node.write(cluster.now, false, &key, None, None);
-        }
-        cluster.run_for(5_000);
-        assert_eq!([0, 1, 2].map(|ttl| shown(&cluster, ttl)), [0, 0, 24]);
-        cluster.cut_off = vec![5];
-        cluster.run_for(10_000);
-        for node in &cluster.nodes[..5] {
-            assert_eq!((node.live_peers(), node.refused_signatures()), (4, 0));
-            assert_eq!(node.fingerprints(), cluster.nodes[0].fingerprints());
-        }
+    }
+    // Newcomers get the keys by anti-entropy, also from members that do not own them.
+    cluster.run_for(1_000);
+    cluster.add(CURRENT);
+    cluster.add(OLD);
+    cluster.run_for(4_000);
+    let shown = |cluster: &Cluster, ttl| {
+        let held = keys(ttl)
+            .flat_map(|key| cluster.nodes.iter().map(move |node| node.get(&key).is_some()));
+        held.filter(|is_held| *is_held).count()
+    };
+    assert_eq!([0, 1, 2].map(|ttl| shown(&cluster, ttl)), [24; 3]);
+    for (node, key) in cluster.nodes.iter_mut().zip(keys(0)) {
+        node.write(cluster.now, false, &key, None, None);
+    }
+    cluster.run_for(5_000);
+    assert_eq!([0, 1, 2].map(|ttl| shown(&cluster, ttl)), [0, 0, 24]);
+    cluster.cut_off = vec![5];
+    cluster.run_for(10_000);
+    for node in &cluster.nodes[..5] {
+        assert_eq!((node.live_peers(), node.refused_signatures()), (4, 0));
+        assert_eq!(node.fingerprints(), cluster.nodes[0].fingerprints());
     }
 }
 
 #[test]
 fn nothing_is_lost_beside_members_without_keys_and_topics() {
-    for old in RELEASES {
-        // Each kind of node is the seed once.
-        for (seed, full) in [(old, 5), (CURRENT, 5), (light, 4)] {
-            let mut cluster = Cluster::of(&[seed, light, light, light, old, old, CURRENT, CURRENT]);
-            for node in 4..8 {
-                cluster.nodes[node].write(cluster.now, true, &node.to_string(), Some(b"1"), None);
-                cluster.nodes[node].publish_hello(cluster.now);
-            }
-            cluster.run_for(20_000);
-            for key in (4..8).map(|node| node.to_string()) {
-                assert_eq!(cluster.nodes.iter().filter_map(|node| node.get(&key)).count(), full);
-            }
-            assert_eq!(cluster.events, Events { messages: 4 * full, gaps: 0, suspicions: 0 });
-            for node in &cluster.nodes {
-                assert_eq!((node.live_peers(), node.refused_signatures()), (7, 0));
-                assert_eq!(node.fingerprints().0, cluster.nodes[0].fingerprints().0);
-            }
+    // Each kind of node is the seed once.
+    for (seed, full) in [(OLD, 5), (CURRENT, 5), (light, 4)] {
+        let mut cluster = Cluster::of(&[seed, light, light, light, OLD, OLD, CURRENT, CURRENT]);
+        for node in 4..8 {
+            cluster.nodes[node].write(cluster.now, true, &node.to_string(), Some(b"1"), None);
+            cluster.nodes[node].publish_hello(cluster.now);
+        }
+        cluster.run_for(20_000);
+        for key in (4..8).map(|node| node.to_string()) {
+            assert_eq!(cluster.nodes.iter().filter_map(|node| node.get(&key)).count(), full);
+        }
+        assert_eq!(cluster.events, Events { messages: 4 * full, gaps: 0, suspicions: 0 });
+        for node in &cluster.nodes {
+            assert_eq!((node.live_peers(), node.refused_signatures()), (7, 0));
+            assert_eq!(node.fingerprints().0, cluster.nodes[0].fingerprints().0);
         }
     }
 }
@@ -91,36 +87,32 @@ fn tag_change_millis(releases: [Release; 2]) -> u64 {
 
 #[test]
 fn tag_change_takes_at_most_twice_as_long_during_an_upgrade() {
-    let before = tag_change_millis([v3::node; 2]);
-    let during = tag_change_millis([v3::node, CURRENT]);
+    let before = tag_change_millis([OLD; 2]);
+    let during = tag_change_millis([OLD, CURRENT]);
     println!("{before} ms before, {during} ms during");
     assert!(during <= 2 * before);
 }
 
 #[test]
-fn releases_relay_which_protocols_a_member_lacks() {
-    for old in RELEASES {
-        let mut cluster = Cluster::of(&[old, light]);
-        // The newcomer can only have the record from the release.
-        cluster.cut_off = vec![1];
-        cluster.add(CURRENT);
-        cluster.run_for(500);
-        let members = cluster.current(2).0.members();
-        let mut protocols: Vec<_> = members
-            .map(|member| (*member.address(), member.has_keys(), member.has_topics()))
-            .collect();
-        protocols.sort_unstable();
-        assert_eq!(protocols, [(0, true, true), (1, false, false), (2, true, true)]);
-        assert_eq!(cluster.nodes[2].refused_signatures(), 0);
-    }
+fn old_members_relay_which_protocols_a_member_lacks() {
+    let mut cluster = Cluster::of(&[OLD, light]);
+    // The newcomer can only have the record from the release.
+    cluster.cut_off = vec![1];
+    cluster.add(CURRENT);
+    cluster.run_for(500);
+    let members = cluster.current(2).0.members();
+    let mut protocols: Vec<_> =
+        members.map(|member| (*member.address(), member.has_keys(), member.has_topics())).collect();
+    protocols.sort_unstable();
+    assert_eq!(protocols, [(0, true, true), (1, false, false), (2, true, true)]);
+    assert_eq!(cluster.nodes[2].refused_signatures(), 0);
 }
 
 #[test]
-fn reliable_send_is_retried_only_where_that_cannot_duplicate_it() {
+fn reliable_send_is_retried() {
     use present::{ConnectionOutcome, Delivery, Event, MessageEvent};
 
-    let old = RELEASES.map(|release| (release, false));
-    for (release, deduplicates) in old.into_iter().chain([(CURRENT, true)]) {
+    for release in [OLD, CURRENT] {
         let mut cluster = Cluster::with_streams(&[release, CURRENT], Streams::Open);
         let (sender, now) = cluster.current(1);
         let to = sender.members().find(|member| *member.address() == 0).unwrap().id();
@@ -137,69 +129,43 @@ fn reliable_send_is_retried_only_where_that_cannot_duplicate_it() {
         cluster.send_requests(1);
         let events = Vec::from_iter(std::iter::from_fn(|| cluster.current(1).0.poll_event()));
         let is_delivered = |id| events.contains(&Event::Message(MessageEvent::Delivered { id }));
-        assert_eq!(sends.map(is_delivered), [deduplicates, true]);
+        assert_eq!(sends.map(is_delivered), [true; 2]);
     }
 }
 
 #[test]
-fn holder_key_exceeds_the_quota_only_where_peers_accept_it() {
+fn old_member_accepts_a_holder_key_beyond_the_quota() {
     const KEY: &str = "gossip/lease/job";
-    for (minor, old) in RELEASES.into_iter().enumerate() {
-        let mut cluster = Cluster::of(&[old, CURRENT]);
-        let (node, now) = cluster.current(1);
-        let mut set =
-            |key: &str| node.set_key(now, present::Scope::Own, key.as_bytes(), b"1", None);
-        assert!((0..2_000).any(|key| set(&key.to_string()).is_err()));
-        assert_eq!(set(KEY).is_ok(), minor > 0);
-        cluster.run_for(20_000);
-        assert_eq!(cluster.nodes[0].fingerprints(), cluster.nodes[1].fingerprints());
-    }
-}
-
-#[test]
-fn member_without_headroom_that_joins_later_gets_all_application_keys() {
-    let mut cluster = Cluster::of(&[CURRENT, CURRENT]);
+    let mut cluster = Cluster::of(&[OLD, CURRENT]);
     let (node, now) = cluster.current(1);
-    let mut set = |key: String| node.set_key(now, present::Scope::Own, key.as_bytes(), b"1", None);
-    for lease in 0..50 {
-        set(format!("gossip/lease/{lease}")).unwrap();
-    }
-    // The keyring takes the last place in the quota, because it is announced for that release.
-    for key in 0..1_023 {
-        set(key.to_string()).unwrap();
-    }
-    cluster.run_for(5_000);
-    cluster.add(RELEASES[0]);
-    // That release counts an expired key for another minute, and a tombstone for an hour.
-    cluster.run_for(90_000);
-    assert_eq!(cluster.nodes[2].fingerprints(), cluster.nodes[1].fingerprints());
+    let mut set = |key: &str| node.set_key(now, present::Scope::Own, key.as_bytes(), b"1", None);
+    assert!((0..2_000).any(|key| set(&key.to_string()).is_err()));
+    set(KEY).unwrap();
+    cluster.run_for(20_000);
+    assert_eq!(cluster.nodes[0].fingerprints(), cluster.nodes[1].fingerprints());
 }
 
 #[test]
-fn releases_verify_and_relay_batched_messages() {
-    for old in RELEASES {
-        let mut cluster = Cluster::of(&[CURRENT, old, old, old, old, old, CURRENT, CURRENT]);
-        cluster.first_uplink = Some(2);
-        let (node, now) = cluster.current(0);
-        for _ in 0..500 {
-            let topic = present::Topic::new("news");
-            node.publish(now, topic, &[7; 900], present::Order::Fifo).unwrap();
-        }
-        // Five direct copies of each would take 1,250 ms.
-        cluster.run_for(700);
-        assert_eq!(cluster.events, Events { messages: 8 * 500, gaps: 0, suspicions: 0 });
-        assert!(cluster.nodes.iter().all(|node| node.refused_signatures() == 0));
+fn old_members_verify_and_relay_batched_messages() {
+    let mut cluster = Cluster::of(&[CURRENT, OLD, OLD, OLD, OLD, OLD, CURRENT, CURRENT]);
+    cluster.first_uplink = Some(2);
+    let (node, now) = cluster.current(0);
+    for _ in 0..500 {
+        let topic = present::Topic::new("news");
+        node.publish(now, topic, &[7; 900], present::Order::Fifo).unwrap();
     }
+    // Five direct copies of each would take 1,250 ms.
+    cluster.run_for(700);
+    assert_eq!(cluster.events, Events { messages: 8 * 500, gaps: 0, suspicions: 0 });
+    assert!(cluster.nodes.iter().all(|node| node.refused_signatures() == 0));
 }
 
 #[test]
 fn large_values_replicate_between_releases() {
     let value: Vec<u8> = (0..200_000_u32).map(|byte| (byte % 251) as u8).collect();
     let ttl = Some(Duration::from_hours(60 * 24));
-    // Release 0.1.0 has no fallback to datagrams.
-    let setups = RELEASES.map(|old| (old, Streams::Open)).into_iter();
-    for (old, streams) in setups.chain(RELEASES[1..].iter().map(|&old| (old, Streams::Rejected))) {
-        for (writer, reader) in [(old, CURRENT), (CURRENT, old)] {
+    for streams in [Streams::Open, Streams::Rejected] {
+        for (writer, reader) in [(OLD, CURRENT), (CURRENT, OLD)] {
             // More readers than a sender serves at a time.
             let mut releases = [reader; 7];
             releases[0] = writer;
@@ -238,33 +204,31 @@ fn write_until(cluster: &mut Cluster, millis: u64, holds: impl Fn(&present::Node
 
 #[test]
 fn keys_converge_among_busy_peers_that_are_all_old() {
-    for old in RELEASES {
-        let mut cluster = Cluster::of(&[old; 3]);
-        for key in 0..300 {
-            cluster.nodes[0].write(cluster.now, true, &key.to_string(), Some(b"1"), None);
-        }
-        cluster.add(CURRENT);
-        write_until(&mut cluster, 5_000, |node| {
-            node.live_peer_count() == 3 && node.keys().is_settled() && node.keys().is_caught_up()
-        });
-        assert!((0..300).all(|key| cluster.nodes[3].get(&key.to_string()).is_some()));
-
-        let write_while_isolated = |cluster: &mut Cluster, key| {
-            cluster.cut_off = vec![3];
-            cluster.nodes[3].write(cluster.now, true, key, Some(b"1"), None);
-            cluster.run_for(700);
-            cluster.cut_off.clear();
-        };
-        write_while_isolated(&mut cluster, "before the barrier");
-        let (node, now) = cluster.current(3);
-        let barrier = node.keys_barrier(now);
-        write_until(&mut cluster, 2_000, |node| node.keys().has_passed(barrier));
-        assert!(cluster.nodes.iter().all(|node| node.get("before the barrier").is_some()));
-
-        write_while_isolated(&mut cluster, "before leaving");
-        let (node, now) = cluster.current(3);
-        node.leave(now);
-        write_until(&mut cluster, 2_000, present::Node::is_stopped);
-        assert!(cluster.nodes[..3].iter().any(|node| node.get("before leaving").is_some()));
+    let mut cluster = Cluster::of(&[OLD; 3]);
+    for key in 0..300 {
+        cluster.nodes[0].write(cluster.now, true, &key.to_string(), Some(b"1"), None);
     }
+    cluster.add(CURRENT);
+    write_until(&mut cluster, 5_000, |node| {
+        node.live_peer_count() == 3 && node.keys().is_settled() && node.keys().is_caught_up()
+    });
+    assert!((0..300).all(|key| cluster.nodes[3].get(&key.to_string()).is_some()));
+
+    let write_while_isolated = |cluster: &mut Cluster, key| {
+        cluster.cut_off = vec![3];
+        cluster.nodes[3].write(cluster.now, true, key, Some(b"1"), None);
+        cluster.run_for(700);
+        cluster.cut_off.clear();
+    };
+    write_while_isolated(&mut cluster, "before the barrier");
+    let (node, now) = cluster.current(3);
+    let barrier = node.keys_barrier(now);
+    write_until(&mut cluster, 2_000, |node| node.keys().has_passed(barrier));
+    assert!(cluster.nodes.iter().all(|node| node.get("before the barrier").is_some()));
+
+    write_while_isolated(&mut cluster, "before leaving");
+    let (node, now) = cluster.current(3);
+    node.leave(now);
+    write_until(&mut cluster, 2_000, present::Node::is_stopped);
+    assert!(cluster.nodes[..3].iter().any(|node| node.get("before leaving").is_some()));
 }

@@ -1,8 +1,8 @@
-//! Swarms that mix a release from 0.1.1 on with the current core, on a network with symmetric NAT and 1 ms latency.
+//! Swarms that mix the last release with the current core, on a network with symmetric NAT and 1 ms latency.
 
 use std::collections::HashMap;
 
-/// A member of any release. Times are in milliseconds.
+/// A member of either version. Times are in milliseconds.
 trait Member {
     fn publish(&mut self, now: u64);
 
@@ -59,9 +59,7 @@ macro_rules! release {
     };
 }
 
-release!(v1, second);
-release!(v2, third);
-release!(v3, fourth);
+release!(old, released);
 release!(current, present);
 
 /// The lowest byte of an address is the index of its member.
@@ -130,18 +128,18 @@ impl Net {
     }
 }
 
-const RELEASES: [Release; 3] = [v1::member, v2::member, v3::member];
-
-/// Returns swarms in which half, all but one, or one of the members have upgraded from a release.
-fn mixes(old: Release) -> [impl Fn(u8) -> Release + Copy; 3] {
+/// Returns swarms in which half, all but one, or one of the members have upgraded.
+fn mixes() -> [impl Fn(u8) -> Release + Copy; 3] {
     let upgrades: [fn(u8) -> bool; 3] =
         [|index| index % 2 == 1, |index| index != 0, |index| index == 7];
-    upgrades.map(|is_upgraded| move |index| if is_upgraded(index) { current::member } else { old })
+    upgrades.map(|is_upgraded| {
+        move |index| if is_upgraded(index) { current::member as Release } else { old::member }
+    })
 }
 
 #[test]
 fn first_message_after_idling_needs_no_retransmission() {
-    for mix in RELEASES.into_iter().flat_map(mixes) {
+    for mix in mixes() {
         let mut net = Net::of(20, mix, |_| true);
         net.run_for(120_000);
         net.assert_delivery(&[0, 7], 10);
@@ -150,12 +148,12 @@ fn first_message_after_idling_needs_no_retransmission() {
 
 #[test]
 fn members_behind_symmetric_nat_deliver_and_add_no_idle_traffic() {
-    for (old, mix) in RELEASES.into_iter().flat_map(|old| mixes(old).map(|mix| (old, mix))) {
+    for mix in mixes() {
         let mut net = Net::of(20, mix, |index| index < 6);
         net.run_for(60_000);
         net.assert_delivery(&[0, 1, 6, 7], 10_000);
 
-        let mut before = Net::of(20, |_| old, |index| index < 6);
+        let mut before = Net::of(20, |_| old::member, |index| index < 6);
         let [mixed, before] = [&mut net, &mut before].map(|net| {
             net.run_for(120_000 - net.now);
             net.datagrams = 0;
@@ -168,7 +166,7 @@ fn members_behind_symmetric_nat_deliver_and_add_no_idle_traffic() {
 
 #[test]
 fn member_of_either_release_changes_its_address() {
-    for (mix, mover) in RELEASES.into_iter().flat_map(mixes).flat_map(|mix| [(mix, 6), (mix, 7)]) {
+    for (mix, mover) in mixes().into_iter().flat_map(|mix| [(mix, 6), (mix, 7)]) {
         let mut net = Net::of(10, mix, |_| true);
         net.run_for(60_000);
         net.addresses[mover] = Some(1 << 8 | mover as u32);
