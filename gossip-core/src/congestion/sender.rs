@@ -373,12 +373,6 @@ impl<P: Copy + Ord + Hash, T: Copy> Sender<P, T> {
             && self.push(now, peer, Packet { is_repair: true, ..packet }, estimate)
     }
 
-    /// Charges requested `bytes` to a peer's `rate`. Returns whether they may be sent.
-    pub(crate) fn admit_answer(&mut self, now: Instant, peer: P, bytes: u64, rate: u32) -> bool {
-        let index = self.path_or_insert(now, peer);
-        self.paths[index].1.admit_response(now, bytes, rate)
-    }
-
     #[cfg(test)]
     pub(crate) fn len(&self) -> usize {
         self.outstanding.len()

@@ -64,9 +64,7 @@ pub(super) fn asks(fields: &mut Fields<'_>, asks: Asks<'_>, origin: TakeOrigin) 
         fields.fixed("first sequence number", 8, first);
         fields.fixed("messages", 2, count);
     });
-    if let Some(max_age) = asks.max_age {
-        fields.varint("maximum age in ms", max_age);
-    }
+    fields.varint("maximum age in ms", asks.max_age);
 }
 
 pub(super) fn heads(fields: &mut Fields<'_>, message: HeadsMessage<'_>, origin: TakeOrigin) {

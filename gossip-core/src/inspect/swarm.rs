@@ -1,12 +1,10 @@
 //! Message and field names of swarms.
 
-use alloc::format;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use super::broadcast::{asks, copy, credentials, have, heads};
 use super::fields::Fields;
-use crate::journal::legacy::Summary;
 use crate::journal::message::OriginName;
 use crate::swarm::wire;
 use crate::swarm::wire::{
@@ -26,7 +24,6 @@ pub(super) fn name(kind: u8) -> Option<&'static str> {
         wire::HAVE => "swarm have",
         wire::ASK => "swarm ask",
         wire::HELP => "swarm help",
-        wire::SUMMARY => "swarm summary",
         wire::HEADS => "swarm heads",
         _ => return None,
     })
@@ -36,15 +33,11 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
     match message {
         Message::Ping(it, nat) => {
             ping(fields, it);
-            if let Some(nat) = nat {
-                nat_info(fields, nat);
-            }
+            nat_info(fields, nat);
         }
         Message::Ack(it, nat) => {
             ack(fields, it);
-            if let Some(nat) = nat {
-                nat_info(fields, nat);
-            }
+            nat_info(fields, nat);
         }
         Message::Bye { has_left } => fields.flag("left", has_left),
         Message::Referral(PeerInfo { name, address })
@@ -74,12 +67,6 @@ pub(super) fn describe(fields: &mut Fields<'_>, message: Message<'_, SocketAddr>
             fields.fixed("subtree", 1, subtree);
             origin(fields, name);
             fields.varint("sequence number", sequence);
-        }
-        Message::Summary(Summary { max_age, salt, bits }) => {
-            fields.varint("maximum age in ms", max_age);
-            fields.fixed("salt", 1, salt);
-            let set: u32 = bits.iter().map(|byte| byte.count_ones()).sum();
-            fields.long("filter", bits, format!("{set} of {} bits set", 8 * bits.len()));
         }
     }
 }

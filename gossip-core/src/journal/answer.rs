@@ -40,18 +40,16 @@ impl<P: Copy + Eq> Journal<P> {
         let first_ask = asks.iter().next()?;
         let name = first_ask.origin;
         let origin = self.window.get(&name)?;
-        let supports_heads = asks.max_age.is_some();
         // The requester would retain an expired message for another whole window.
-        let max_age =
-            asks.max_age.unwrap_or(u32::MAX).min(self.window.retention.as_millis() as u32);
+        let max_age = asks.max_age.min(self.window.retention.as_millis() as u32);
         let mut spans = Vec::<Span>::new();
         let mut next = 0;
         let mut is_first_served = false;
         // Start after the messages that are too old.
         let mut from = origin.last_of_age(now, max_age).map_or(0, |kept| kept.sequence + 1);
         'asks: for (index, ask) in asks.iter().enumerate().filter(|(_, it)| it.origin == name) {
-            let is_open = ask.is_open() && supports_heads;
-            let end = if is_open { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
+            let end =
+                if ask.is_open() { u64::MAX } else { ask.first.saturating_add(ask.count.into()) };
             from = from.max(ask.first);
             for kept in origin.kept.range(from..end) {
                 let sequence = kept.sequence;
@@ -85,8 +83,7 @@ impl<P: Copy + Eq> Journal<P> {
         *budget = budget.saturating_sub(overhead);
         spans.reverse();
         // The head tells the requester whether its first missing message is too old, or whether to ask another peer.
-        let head = (supports_heads && !is_first_served).then_some(max_age);
-        let next = if supports_heads { next } else { 0 };
+        let head = (!is_first_served).then_some(max_age);
         let is_empty = spans.is_empty() && head.is_none() && next == 0;
         (!is_empty).then_some(JournalDraft::Answer { origin: name, spans, head, next })
     }

@@ -52,7 +52,7 @@ impl<'a> BroadcastMessage<'a> {
                 Ok(Self::Received(items, Load(reader.byte().unwrap_or(0))))
             }
             HAVE => take(body).map(Self::Have),
-            ASK => Asks::read(body).map(Self::Ask),
+            ASK => take(body).map(Self::Ask),
             STABILITY_CHECK => take(body).map(Self::StabilityCheck),
             STABILITY_ANSWER => take(body).map(Self::StabilityAnswer),
             HEADS => heads::HeadsMessage::read(body).map(Self::Heads),
@@ -183,8 +183,7 @@ pub(crate) struct ContinuationCount {
 }
 
 impl ContinuationCount {
-    /// Reads the bytes after a copy's payload, skipping any signature. The count is absent if it is zero, or if a
-    /// legacy member relayed the copy.
+    /// Reads the bytes after a copy's payload, skipping any signature. The count is absent if it is zero.
     fn read(trailer: &[u8]) -> Self {
         let mut reader = Reader(trailer.get(size_of::<Signature>()..).unwrap_or(trailer));
         let mut count = || reader.varint().unwrap_or(0);
@@ -440,19 +439,15 @@ impl Ask {
 }
 
 /// The request for some holes of one origin, the lowest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Asks<'a> {
+    #[serde(borrow)]
     pub(crate) items: Items<'a, { Ask::SIZE }>,
-    /// The sender needs only messages younger than this, in milliseconds. `None` if it does not support heads.
-    pub(crate) max_age: Option<u32>,
+    /// The sender needs only messages younger than this, in milliseconds.
+    pub(crate) max_age: u32,
 }
 
-impl<'a> Asks<'a> {
-    pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
-        let mut reader = Reader(body);
-        Ok(Self { items: reader.value().ok_or(ReadError::Malformed)?, max_age: reader.varint32() })
-    }
-
+impl Asks<'_> {
     pub(crate) fn iter(self) -> impl Iterator<Item = Ask> {
         self.items.iter().map(Ask::from_bytes)
     }

@@ -91,10 +91,6 @@ impl<A, M> Claim<A, M> {
         self.versions[1]
     }
 
-    pub(crate) fn answers_stability_checks(&self) -> bool {
-        self.minor_version() >= 1
-    }
-
     /// Returns whether the member remembers which key versions it has seen. Older members also reject timestamps from
     /// clocks that are ahead.
     pub(crate) fn supports_histories(&self) -> bool {
@@ -111,11 +107,6 @@ impl<A, M> Claim<A, M> {
         self.minor_version() >= 2
     }
 
-    /// Returns whether the member compares each publisher's latest sequence number.
-    pub(crate) fn supports_heads(&self) -> bool {
-        self.minor_version() >= 2
-    }
-
     /// Returns whether the member transfers large values in parts, acts as a gateway and reports its join status.
     pub(crate) fn supports_parts(&self) -> bool {
         self.minor_version() >= 3
@@ -129,12 +120,6 @@ impl<A, M> Claim<A, M> {
     /// Returns whether the member, as a voter, queues the waiters for a lease.
     pub(crate) fn queues_waiters(&self) -> bool {
         self.minor_version() >= 3
-    }
-
-    /// Returns whether the member remembers a query until its deadline. Older members forget it after five minutes, and
-    /// would deliver a retry again.
-    pub(crate) fn remembers_queries(&self) -> bool {
-        self.minor_version() >= 1
     }
 
     /// Returns whether the member routes messages by zone, and hides the key that holds the zone RTTs.

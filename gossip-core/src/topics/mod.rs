@@ -196,9 +196,11 @@ impl<A: Address> Protocol<A> for Topics {
         writer: &mut Writer<'_>,
     ) {
         if !self.broadcast.is_idle()
-            && let Some(to) = to
+            && to.is_some_and(|to| {
+                base.state.table.get(&to).is_some_and(|it| it.member.has_topics())
+            })
         {
-            self.broadcast.write_summary(&base.cx(), &to, writer);
+            self.broadcast.journal.write_sum(base.state.now, false, writer);
         }
     }
 

@@ -342,7 +342,7 @@ pub fn put_heads(
     }
 }
 
-/// Appends retransmission requests, each with an origin, the first sequence number and a count.
+/// Appends retransmission requests, each with an origin, the first sequence number and a count. Any age will do.
 pub fn put_ask(messages: &mut Vec<u8>, asks: &[((u32, u32), u64, u16)]) {
     let mut body = Vec::new();
     for &(origin, first, count) in asks {
@@ -350,7 +350,10 @@ pub fn put_ask(messages: &mut Vec<u8>, asks: &[((u32, u32), u64, u16)]) {
         body.extend(first.to_le_bytes());
         body.extend(count.to_le_bytes());
     }
-    put_items(messages, kind::ASK, &body);
+    let mut message = Vec::new();
+    put_bytes(&mut message, &body);
+    put_varint(&mut message, u32::MAX.into());
+    put_message(messages, kind::ASK, &message);
 }
 
 /// Appends an origin's stability check for all members, and the response to it.

@@ -42,8 +42,8 @@ use crate::Instant;
 use crate::congestion::{Class, HEADER_BYTES};
 use crate::util::queue;
 
-/// Number of pieces at which the buffer is full. Applications rely on a burst of 512 fragments and 256 small messages.
-/// With more, a burst delays the publisher's other topics for longer.
+/// Number of pieces at which the buffer is full. The guarantees promise a burst of this size. With more, a burst
+/// delays the publisher's other topics for longer.
 const CAPACITY: usize = 768;
 
 /// Maximum number of buffered urgent messages, which are accepted beyond the capacity.
@@ -69,11 +69,9 @@ pub(crate) struct Offer<'a> {
     pub(crate) order: Order,
     pub(crate) payload: &'a [u8],
     pub(crate) fragment_size: usize,
-    /// Whether all members forward the [continuation count](Numbering::continuation_count).
-    pub(crate) counts_continuations: bool,
     /// A lower capacity of the buffer in bytes, if a rate limit would drain it too slowly.
     pub(crate) max_buffered: Option<u32>,
-    /// Bytes of small messages that a burst may have beyond the capacity. Applications rely on bursts of that size.
+    /// Bytes of small messages that a burst may have beyond the capacity.
     pub(crate) headroom: usize,
     /// Whether the buffer drains so soon that another payload would hardly delay the small messages after it.
     pub(crate) is_buffer_short: bool,
@@ -113,8 +111,6 @@ struct Buffered {
     payload: Shared,
     fragment_size: usize,
     pieces: u32,
-    number: u64,
-    counts_continuations: bool,
     /// Whether this is a small message that is blocked only by large payloads on other topics.
     is_urgent: bool,
 }
@@ -264,11 +260,7 @@ impl Publisher {
             self.headroom_pieces += 1;
             self.headroom_bytes += payload.len() + HEADER_BYTES;
         }
-        let number = if starts_now { self.numbering.next_message() } else { self.next_number() };
-        let was_counting = self
-            .queue
-            .back()
-            .map_or(self.numbering.counts_continuations, |it| it.counts_continuations);
+        let number = self.numbering.next_message() + self.queue.len() as u64;
         self.pieces += pieces;
         self.bytes += payload.len();
         if !starts_now {
@@ -281,8 +273,6 @@ impl Publisher {
             payload: payload.into(),
             fragment_size,
             pieces: pieces as u32,
-            number,
-            counts_continuations: was_counting || (pieces > 1 && offer.counts_continuations),
             is_urgent,
         });
         Some(number)
@@ -309,25 +299,12 @@ impl Publisher {
             && payloads.all(|message| message.topic != topic)
     }
 
-    /// Returns the message number that follows the buffered messages. While continuations are not counted, each
-    /// fragment uses up a number.
-    fn next_number(&self) -> u64 {
-        match self.queue.back() {
-            Some(last) if last.counts_continuations => last.number + 1,
-            Some(last) => last.number + u64::from(last.pieces),
-            None if self.numbering.counts_continuations => self.numbering.next_message(),
-            None => self.numbering.next_message() + self.pieces as u64,
-        }
-    }
-
     /// Returns the next piece for which there is room.
     pub(crate) fn poll(&mut self, now: Instant, room: Room) -> Option<Piece> {
-        let may_start = self.queue.front().is_some_and(|next| {
-            // While continuations are not counted, the number that a message was promised lies after all fragments.
-            let is_number_due =
-                self.large.is_none() || next.number <= self.numbering.next_message();
-            is_number_due && self.may_start(next.topic, next.pieces as usize, room)
-        });
+        let may_start = self
+            .queue
+            .front()
+            .is_some_and(|next| self.may_start(next.topic, next.pieces as usize, room));
         let piece = if may_start {
             self.start_next(now, room.small == Some(Class::Batched))?
         } else if room.next_fragment {
@@ -359,7 +336,6 @@ impl Publisher {
             return Some(Piece { topic, order, predecessor, fragment: None, is_batched, payload });
         }
         debug_assert!(self.large.is_none(), "one payload is fragmented at a time");
-        self.numbering.counts_continuations |= message.counts_continuations;
         let base = self.numbering.last + 1;
         self.large =
             Some(Box::new(LargePayload { message, predecessor, base, sent: 0, sent_at: now }));
@@ -384,13 +360,10 @@ impl Publisher {
         self.next_burst = now + BURST_INTERVAL;
     }
 
-    /// Jumps to a higher sequence number, and renumbers the buffered messages accordingly.
+    /// Jumps to a higher sequence number, which renumbers the buffered messages.
     pub(crate) fn skip_to(&mut self, sequence: u64) {
         debug_assert!(sequence > self.numbering.last, "sequence numbers only increase");
-        let skipped = sequence - core::mem::replace(&mut self.numbering.last, sequence);
-        for message in &mut self.queue {
-            message.number += skipped;
-        }
+        self.numbering.last = sequence;
     }
 
     /// Restarts numbering at 1 for a new generation. Buffered messages are renumbered, and sent from their start.
@@ -399,10 +372,9 @@ impl Publisher {
         let waiting = core::mem::take(&mut self.queue);
         *self = Self { is_blocked: self.is_blocked, urgent: self.urgent, ..Self::default() };
         for message in begun.into_iter().chain(waiting) {
-            let number = self.next_number();
             self.pieces += message.pieces as usize;
             self.bytes += message.payload.len();
-            self.queue.push_back(Buffered { number, ..message });
+            self.queue.push_back(message);
         }
     }
 }

@@ -21,8 +21,6 @@ pub(crate) struct Numbering {
     pub(crate) last: u64,
     /// The number of continuations up to `last`.
     pub(crate) continuation_count: u64,
-    /// Whether continuations are counted. That starts with the first payload for which all members forward the count.
-    pub(super) counts_continuations: bool,
     /// The last sequence number on each topic, in ascending order.
     topics: Vec<(Topic, u64)>,
     /// The highest sequence number on any topic that was evicted from `topics`.
@@ -48,7 +46,7 @@ impl Numbering {
         origin.last_active = now;
         let continues = fragment.is_some_and(Fragment::continues);
         self.last += 1;
-        self.continuation_count += u64::from(self.counts_continuations && continues);
+        self.continuation_count += u64::from(continues);
         self.record_last_on(topic);
         let sequence = self.last;
         let total = self.continuation_count;

@@ -22,7 +22,6 @@ fn offer<'a>(topic: &str, payload: &'a [u8]) -> Offer<'a> {
         order: Order::Fifo,
         payload,
         fragment_size: 10,
-        counts_continuations: true,
         max_buffered: None,
         headroom: 0,
         is_buffer_short: true,
@@ -59,7 +58,6 @@ fn messages_are_sent_intact_with_the_numbers_that_push_returned() {
             };
             let payload = vec![step as u8; [0, 1, 10, 11, 45][usize::from(len % 5)]];
             let offer = offer(["a", "b"][usize::from(topic % 2)], &payload);
-            let offer = Offer { counts_continuations: step > seed % 60 && max > 99, ..offer };
             accepted.push((publisher.push(NOW, offer, room, true).unwrap(), payload));
             sent.extend(send(&mut publisher, room, 1 + usize::from(max % 6)));
         }

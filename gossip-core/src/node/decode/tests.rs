@@ -427,11 +427,8 @@ fn vector_have() {
 fn vector_ask() {
     let vector = include_str!("../../../tests/vectors/ask.hex");
     let items = Ask { origin: copy().origin, first: 298, count: 2 }.to_bytes();
-    let ask =
-        |max_age| Message::Broadcast(BroadcastMessage::Ask(Asks { items: Items(&items), max_age }));
-    check_put(vector, ASK, &&items[..], ask(None));
-    let vector = include_str!("../../../tests/vectors/ask_with_age.hex");
-    check_put(vector, ASK, &(&items[..], 30_000_u32), ask(Some(30_000)));
+    let asks = Asks { items: Items(&items), max_age: 30_000 };
+    check_put(vector, ASK, &asks, Message::Broadcast(BroadcastMessage::Ask(asks)));
 }
 
 #[test]
@@ -643,10 +640,7 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
             writer.put(RECEIVED, &(body, load))
         }
         Message::Broadcast(BroadcastMessage::Have(body)) => writer.put(HAVE, body),
-        Message::Broadcast(BroadcastMessage::Ask(Asks { items, max_age })) => match max_age {
-            Some(max_age) => writer.put(ASK, &(items, max_age)),
-            None => writer.put(ASK, items),
-        },
+        Message::Broadcast(BroadcastMessage::Ask(body)) => writer.put(ASK, body),
         Message::Broadcast(BroadcastMessage::Heads(body)) => writer.put(HEADS, body),
         Message::Broadcast(BroadcastMessage::StabilityCheck(body)) => {
             writer.put(STABILITY_CHECK, body)
@@ -820,10 +814,7 @@ fn every_message<'a>(
         Message::Broadcast(BroadcastMessage::Copy(MessageCopy { part: Part::Answer, ..whole })),
         Message::Broadcast(BroadcastMessage::Received(Items(bytes), Load(nonce as u8))),
         Message::Broadcast(BroadcastMessage::Have(Items(bytes))),
-        Message::Broadcast(BroadcastMessage::Ask(Asks {
-            items: Items(bytes),
-            max_age: flag.then_some(digest),
-        })),
+        Message::Broadcast(BroadcastMessage::Ask(Asks { items: Items(bytes), max_age: digest })),
         Message::Broadcast(BroadcastMessage::Heads(HeadsMessage::Head(Head {
             author: Author { id, epoch: sequence, nonce, credentials: &[] },
             last: AgedSequence {

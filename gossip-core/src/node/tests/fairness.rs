@@ -113,7 +113,8 @@ fn responses_per_datagram_are_limited() {
     let of_another_life = Ping { target_tag: target_tag + 1, ..ping };
     assert_eq!(answers_to(&mut node, PING, &of_another_life), 1);
     let of = in_order(&node.store().records).next().unwrap().short();
-    let pieces = answers_to(&mut node, PIECE_WANT, &ValuePosition { of, first: 0 });
+    let want = (ValuePosition { of, first: 0 }, 50_000_u32);
+    let pieces = answers_to(&mut node, PIECE_WANT, &want);
     assert_eq!(pieces, 4 * 16);
     assert!(node.stats().traffic.replies_limited > 10_000);
 }
@@ -136,7 +137,8 @@ fn datagram_full_of_requests_gets_64_kb() {
     }
     let before = node.stats().sent.broadcast.copy;
     let asks = [Ask { origin, first: 1, count: 300 }.to_bytes(); 3].concat();
-    let mut datagram = forge(&node, 1, |writer| assert!(writer.put(ASK, &Bytes(&asks))));
+    let mut datagram =
+        forge(&node, 1, |writer| assert!(writer.put(ASK, &(Bytes(&asks), u32::MAX))));
     node.handle_datagram(at(3), &1, &mut datagram).unwrap();
     drain(&mut node, at(3));
     assert!(node.stats().sent.broadcast.copy - before < 32, "more than the initial window");

@@ -3,7 +3,7 @@
 use core::time::Duration;
 
 use crate::swarm::subtree::Name;
-use crate::swarm::wire::{Fingerprint, NatInfo, PeerInfo};
+use crate::swarm::wire::{NatInfo, PeerInfo};
 use crate::util::rtt::PackedRtt;
 
 /// Bounds of the ack timeout. A lower minimum retransmits after shorter pauses of a nearby peer, and a higher maximum
@@ -32,14 +32,6 @@ pub(crate) enum Role {
     Standby,
 }
 
-/// What a member keeps of the [`NatInfo`] of a peer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct NatState {
-    pub(super) is_hub: bool,
-    pub(super) observed: Fingerprint,
-    pub(super) cookie: [u8; 4],
-}
-
 /// A peer: a member with which this member exchanges datagrams directly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Contact<A> {
@@ -52,16 +44,14 @@ pub struct Contact<A> {
     pub(super) unanswered_pings: u8,
     pub(crate) missed_copies: u8,
     pub(crate) role: Role,
-    /// The peer's latest NAT info. Older releases send none.
-    pub(super) nat: Option<NatState>,
+    /// The peer's latest NAT info, with the cookie of its latest ack.
+    pub(super) nat: NatInfo,
     /// Whether the peer has yet to answer since this member's address may have changed.
     pub(super) is_stale: bool,
-    /// `None` until the peer's first sum or summary arrives.
-    pub(crate) supports_heads: Option<bool>,
 }
 
 impl<A: Clone> Contact<A> {
-    pub(super) fn new(PeerInfo { name, address }: PeerInfo<A>, role: Role) -> Self {
+    pub(super) fn new(PeerInfo { name, address }: PeerInfo<A>, role: Role, nat: NatInfo) -> Self {
         Self {
             name,
             address,
@@ -70,9 +60,8 @@ impl<A: Clone> Contact<A> {
             unanswered_pings: 0,
             missed_copies: 0,
             role,
-            nat: None,
+            nat,
             is_stale: false,
-            supports_heads: None,
         }
     }
 
@@ -96,11 +85,6 @@ impl<A: Clone> Contact<A> {
         matches!(self.role, Role::Leaf | Role::Standby)
     }
 
-    /// Returns whether the peer claims to be public and to have room for leaves.
-    pub(super) fn is_hub(&self) -> bool {
-        self.nat.is_some_and(|nat| nat.is_hub)
-    }
-
     pub(crate) fn info(&self) -> PeerInfo<A> {
         PeerInfo { name: self.name, address: self.address.clone() }
     }
@@ -121,8 +105,8 @@ impl<A: Clone> Contact<A> {
     }
 
     /// Returns whether a ping or ack carries this peer's migration cookie.
-    pub(super) fn matches_cookie(&self, nat: Option<NatInfo>) -> bool {
-        self.nat.zip(nat).is_some_and(|(known, shown)| known.cookie == shown.cookie)
+    pub(super) fn matches_cookie(&self, nat: NatInfo) -> bool {
+        self.nat.cookie == nat.cookie
     }
 
     /// Records an RTT sample. A sample far below the mean resets the estimate, which a pause must have inflated.

@@ -30,7 +30,7 @@ impl<A: Address> Swarm<A> {
         &mut self,
         peer: PeerInfo<A>,
         ping: Ping,
-        nat: Option<NatInfo>,
+        nat: NatInfo,
         reply_budget: Option<usize>,
     ) {
         // A list of seeds may include this member.
@@ -44,7 +44,7 @@ impl<A: Address> Swarm<A> {
         } else if let Some(known) = self.table.get_mut(peer.name) {
             // It may have moved, so the next round pings its old address.
             known.unanswered_pings = known.unanswered_pings.max(1);
-        } else if let Some(nat) = nat {
+        } else {
             self.nat.on_unsolicited_ping(self.state.now, &peer.address, nat);
         }
         let name = peer.name;
@@ -54,7 +54,7 @@ impl<A: Address> Swarm<A> {
             is_walk: ping.is_walk,
             has_token: !is_peer && interest != Interest::Refuses,
             filled: ping.filled,
-            is_for_leaf: nat.is_some_and(|nat| nat.is_leaf),
+            is_for_leaf: nat.is_leaf,
             reply_budget: reply_budget.map(|bytes| bytes.try_into().unwrap_or(u16::MAX)),
         };
         self.send_to(peer, Draft::Ack(ack));
@@ -68,7 +68,7 @@ impl<A: Address> Swarm<A> {
         &mut self,
         peer: PeerInfo<A>,
         ack: Ack,
-        nat: Option<NatInfo>,
+        nat: NatInfo,
         rtt: Duration,
     ) -> bool {
         let name = peer.name;
@@ -88,8 +88,7 @@ impl<A: Address> Swarm<A> {
         let is_step = ack.is_walk && !self.table.is_leaf;
         self.end_attempt(&peer, ack.is_walk, is_peer || is_step);
         let is_alone = !is_peer && self.table.is_empty();
-        // An older release sends no NAT info, and refuses for other reasons.
-        let is_full = is_alone && self.table.is_leaf && nat.is_some();
+        let is_full = is_alone && self.table.is_leaf;
         if is_full {
             self.discovery.is_refused = true;
             self.state.emit(Event::Contact(ContactEvent::Full { address: peer.address.clone() }));
@@ -113,7 +112,7 @@ impl<A: Address> Swarm<A> {
         if was_peer {
             self.update_role(name, role);
         } else if let Some(role) = role {
-            self.add_peer(Contact::new(peer, role));
+            self.add_peer(Contact::new(peer, role, nat));
         }
         if is_peer {
             self.record_rtt(name, rtt);
@@ -136,14 +135,14 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Returns this member's interest in `peer` if both sides agree to be peers, and `Refuses` otherwise.
-    fn negotiate(&self, peer: &PeerInfo<A>, theirs: Interest, nat: Option<NatInfo>) -> Interest {
+    fn negotiate(&self, peer: &PeerInfo<A>, theirs: Interest, nat: NatInfo) -> Interest {
         // Anybody can claim a name, so a member that has moved without its cookie must wait until its old address times
         // out.
         let is_name_taken = self
             .table
             .get(peer.name)
             .is_some_and(|known| *known.address() != peer.address && !known.matches_cookie(nat));
-        let ours = self.table.interest(peer, nat.is_some_and(|nat| nat.is_leaf));
+        let ours = self.table.interest(peer, nat.is_leaf);
         let is_agreed = ours.agrees_with(theirs) && peer.name != self.name && !is_name_taken;
         if is_agreed { ours } else { Interest::Refuses }
     }
@@ -187,7 +186,7 @@ impl<A: Address> Swarm<A> {
         self.maintenance.activity.on_difference();
         self.peer_rates.remove(&name);
         let address = peer.address().clone();
-        // Older releases refuse a member that has moved, until they find its old address silent.
+        // A peer refuses a member that has moved without its cookie, until it finds the old address silent.
         if why == Parting::Silent || (why == Parting::Spare && self.table.is_empty()) {
             self.maintenance.on_lost(self.state.now, address.clone());
         }
@@ -229,8 +228,8 @@ impl<A: Address> Swarm<A> {
         self.nat.on_pinged(nat.observed);
         let ping = Ping { from: self.name, token, interest, is_walk, filled };
         let fits = writer.put(PING, &(ping, nat));
-        if let Some(to) = peer {
-            self.write_summary(to.name, true, writer);
+        if peer.is_some() {
+            self.write_sum(true, writer);
         } else if is_walk {
             writer.pad(PADDED_WALK_BYTES);
         }
@@ -253,7 +252,7 @@ impl<A: Address> Swarm<A> {
         // A member with few peers pings them so often that they never ping it, yet it may hold the only copy of a
         // message.
         if reply_budget.is_none() && interest != Interest::Refuses {
-            self.write_summary(to.name, false, writer);
+            self.write_sum(false, writer);
         }
         self.write_referrals(writer, to.name, ack);
         fits
@@ -261,8 +260,8 @@ impl<A: Address> Swarm<A> {
 }
 
 /// Returns the role that follows from both interests, or `None` if the two are not to be peers.
-fn agreed_role(ours: Interest, theirs: Interest, nat: Option<NatInfo>) -> Option<Role> {
-    Some(match (ours, nat.is_some_and(|nat| nat.is_leaf)) {
+fn agreed_role(ours: Interest, theirs: Interest, nat: NatInfo) -> Option<Role> {
+    Some(match (ours, nat.is_leaf) {
         (Interest::Refuses, _) => return None,
         (_, true) if theirs == Interest::Needs => Role::Leaf,
         (_, true) => Role::Standby,

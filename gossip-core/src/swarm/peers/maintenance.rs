@@ -194,7 +194,7 @@ impl<A: Address> Swarm<A> {
         let Config { ping_interval, keep_alive, .. } = self.state.config;
         let Some((index, longest_idle)) = self.longest_idle(|_| true) else { return };
         let now = self.state.now;
-        let is_hub = longest_idle.is_hub();
+        let is_hub = longest_idle.nat.is_hub;
         let hears_nothing = self.maintenance.last_heard + ping_interval / 2 < now;
         let should_compare = self.is_active() && !self.may_skip_round(hears_nothing);
         let is_idle_ping_due =
@@ -209,7 +209,7 @@ impl<A: Address> Swarm<A> {
         if should_compare
             && hears_nothing
             && !is_hub
-            && let Some((index, _)) = self.longest_idle(Contact::is_hub)
+            && let Some((index, _)) = self.longest_idle(|peer| peer.nat.is_hub)
         {
             self.ping(index, PingKind::Probe);
         }

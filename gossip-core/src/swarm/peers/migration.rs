@@ -8,7 +8,6 @@
 //! member sees its own fingerprint change, or finds that it was dropped or suspended, it pings all peers in the tree.
 //! It then asks for referrals to those that stay silent, which leads to hole punching.
 
-use super::contact::NatState;
 use super::maintenance::MAX_UNANSWERED_PINGS;
 use crate::id::ShortId;
 use crate::swarm::Swarm;
@@ -57,7 +56,7 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Records the NAT info from a peer's ping or valid ack.
-    pub(super) fn on_nat_info(&mut self, name: Name, nat: Option<NatInfo>, is_ack: bool) {
+    pub(super) fn on_nat_info(&mut self, name: Name, nat: NatInfo, is_ack: bool) {
         let Some(peer) = self.table.get_mut(name) else { return };
         let known = peer.nat;
         let was_stale = core::mem::take(&mut peer.is_stale);
@@ -65,20 +64,18 @@ impl<A: Address> Swarm<A> {
         let could_drop = peer.idle_rounds >= MAX_UNANSWERED_PINGS.into();
         let is_leaf = peer.is_leaf();
         peer.on_exchange();
-        if let Some(nat @ NatInfo { is_hub, observed, .. }) = nat {
-            // Anybody can forge the source of a ping.
-            let cookie = if is_ack { Some(nat.cookie) } else { known.map(|known| known.cookie) };
-            peer.nat = cookie.map(|cookie| NatState { is_hub, observed, cookie });
-            let has_moved = known.is_some_and(|known| known.observed != observed);
-            if has_moved {
-                self.sender.on_new_route(name);
-            }
-            // If the peer's ping arrives, this member is reachable, and was dropped for another reason.
-            let is_dropped = is_ack && could_drop && !nat.is_peer;
-            // Anybody can pose as a leaf, so its reports trigger nothing.
-            if (has_moved || is_dropped) && !is_leaf {
-                self.on_dropped_or_moved(name, was_stale, has_moved);
-            }
+        // Anybody can forge the source of a ping.
+        let cookie = if is_ack { nat.cookie } else { known.cookie };
+        peer.nat = NatInfo { cookie, ..nat };
+        let has_moved = known.observed != nat.observed;
+        if has_moved {
+            self.sender.on_new_route(name);
+        }
+        // If the peer's ping arrives, this member is reachable, and was dropped for another reason.
+        let is_dropped = is_ack && could_drop && !nat.is_peer;
+        // Anybody can pose as a leaf, so its reports trigger nothing.
+        if (has_moved || is_dropped) && !is_leaf {
+            self.on_dropped_or_moved(name, was_stale, has_moved);
         }
         self.update_leaf_status(false);
     }
@@ -96,7 +93,7 @@ impl<A: Address> Swarm<A> {
     }
 
     /// Moves a peer to the source address of a valid ack, if the ack carries the peer's cookie.
-    pub(super) fn migrate(&mut self, peer: &PeerInfo<A>, nat: Option<NatInfo>) {
+    pub(super) fn migrate(&mut self, peer: &PeerInfo<A>, nat: NatInfo) {
         let Some(known) = self.table.get_mut(peer.name).filter(|it| it.matches_cookie(nat)) else {
             return;
         };
@@ -111,12 +108,11 @@ impl<A: Address> Swarm<A> {
     /// Pings an unknown address that has sent anything but a ping under a peer's short id, if the reply budget allows.
     /// The peer may not know that it has moved.
     ///
-    /// A peer without NAT info has no cookie to move with. The ping counts as unanswered, which allows one at a time.
+    /// The ping counts as unanswered, which allows one at a time.
     pub(crate) fn challenge_address(&mut self, short: ShortId, address: A, reply_budget: usize) {
         if reply_budget >= MAX_CHALLENGE_BYTES
             && self.is_allowed_address(&address)
             && let Some(peer) = self.table.find_sender(short, None)
-            && peer.nat.is_some()
             && peer.unanswered_pings == 0
         {
             peer.unanswered_pings = 1;

@@ -7,7 +7,7 @@
 //! - A member is *reachable* by hole punching if three peers in the tree report the same fingerprint, or if there are
 //!   at most half as many fingerprints as peers.
 //! - Otherwise it becomes a *leaf* after three different fingerprints, or after a failed connection attempt unless it
-//!   is public. It does not become a leaf while any peer sends no NAT info.
+//!   is public.
 //!
 //! Hole punching fails behind a symmetric NAT, so such a member would cut off every subtree that was delegated to
 //! it. A leaf therefore stays outside the tree and keeps three *hubs*, one of which pushes all messages to it. It
@@ -111,7 +111,7 @@ impl Nat {
     }
 
     pub(super) fn is_public_to<A>(&self, peer: &Contact<A>) -> bool {
-        peer.nat.is_some_and(|nat| self.public_address == Some(nat.observed))
+        self.public_address == Some(peer.nat.observed)
     }
 
     /// Records that this member was unreachable, although it considered itself public.
@@ -163,8 +163,7 @@ impl<A: Address> Swarm<A> {
     pub(super) fn reachability(&self) -> Option<bool> {
         let observers = if self.table.is_leaf { self.table.all() } else { self.table.tree() };
         let fresh = observers.iter().filter(|peer| !peer.is_stale);
-        let mut addresses: SmallVec<u16, 256> =
-            fresh.filter_map(|peer| Some(peer.nat?.observed.0)).collect();
+        let mut addresses: SmallVec<u16, 256> = fresh.map(|peer| peer.nat.observed.0).collect();
         addresses.sort_unstable();
         let groups = || addresses.chunk_by(u16::eq);
         let distinct = groups().count();
@@ -196,8 +195,7 @@ impl<A: Address> Swarm<A> {
 
     /// Enters or leaves the tree, after a report of a peer or after an attempt that `has_failed`.
     ///
-    /// A member leaves only once all peers have reported. Older releases serve no leaves, so a member with such a peer
-    /// stays in the tree.
+    /// A member leaves only once all peers have reported.
     pub(super) fn update_leaf_status(&mut self, has_failed: bool) {
         let was_leaf = self.table.is_leaf;
         let tree = self.table.tree();
@@ -208,7 +206,7 @@ impl<A: Address> Swarm<A> {
         };
         self.table.is_leaf = is_unreachable
             && self.nat.leaf_hold_down_rounds == 0
-            && tree.iter().all(|peer| peer.nat.is_some() && (was_leaf || !peer.is_stale));
+            && (was_leaf || tree.iter().all(|peer| !peer.is_stale));
         match (was_leaf, self.table.is_leaf) {
             (false, true) => self.table.hub_selection_rounds = HUB_SELECTION_ROUNDS,
             (true, false) => self.nat.leaf_hold_down_rounds = MAX_UNANSWERED_PINGS,

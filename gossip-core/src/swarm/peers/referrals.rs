@@ -73,7 +73,7 @@ impl<A: Address> Swarm<A> {
         let mut closest: SmallVec<_, 128> = self.table.tree().iter().filter(is_eligible).collect();
         closest.sort_unstable_by_key(|peer| to.distance(peer.name));
         let closest_of = |are_hubs| {
-            let is_match = move |it: &&Contact<A>| it.nat.is_some_and(|nat| nat.is_hub == are_hubs);
+            let is_match = move |it: &&Contact<A>| it.nat.is_hub == are_hubs;
             closest.iter().copied().filter(is_match).take(MAX_REFERRALS / 2)
         };
         let leaves = if is_walk { &[] } else { self.table.leaves() };

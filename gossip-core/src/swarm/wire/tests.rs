@@ -16,7 +16,6 @@ use crate::{Instant, NodeId, Order};
 const SWARM: &str = "vectors";
 const GENERATION: u32 = 0xa4a3_a2a1;
 const TOKEN: Token = Token(0x8877_6655_4433_2211);
-const SALT: u8 = 0x2a;
 const COOKIE: [u8; 4] = [0xb1, 0xb2, 0xb3, 0xb4];
 
 macro_rules! vector {
@@ -55,7 +54,6 @@ fn vector_ping() {
     let from = name(alice().to_ref());
     let interest = Interest::Wants;
     let ping = Ping { from, token: TOKEN, interest, is_walk: true, filled: 0b1000_0111 };
-    check(vector!("ping"), PING, &ping, Message::Ping(ping, None));
     let nat = NatInfo {
         is_leaf: true,
         is_hub: false,
@@ -63,7 +61,7 @@ fn vector_ping() {
         observed: observed_bob(),
         cookie: COOKIE,
     };
-    check(vector!("ping_nat"), PING, &(ping, nat), Message::Ping(ping, Some(nat)));
+    check(vector!("ping"), PING, &(ping, nat), Message::Ping(ping, nat));
 }
 
 #[test]
@@ -71,7 +69,6 @@ fn vector_ack() {
     let from = name(alice().to_ref());
     let token = Some(Token(TOKEN.0.swap_bytes()));
     let ack = Ack { from, echo: TOKEN, interest: Interest::Accepts, is_walk: true, token };
-    check(vector!("ack"), ACK, &ack, Message::Ack(ack, None));
     let nat = NatInfo {
         is_leaf: false,
         is_hub: true,
@@ -79,7 +76,7 @@ fn vector_ack() {
         observed: observed_bob(),
         cookie: COOKIE,
     };
-    check(vector!("ack_nat"), ACK, &(ack, nat), Message::Ack(ack, Some(nat)));
+    check(vector!("ack"), ACK, &(ack, nat), Message::Ack(ack, nat));
 }
 
 #[test]
@@ -225,12 +222,8 @@ fn vector_have() {
 #[test]
 fn vector_ask() {
     let item = Ask { origin: name(bob().to_ref()), first: 298, count: 2 }.to_bytes();
-    check(
-        vector!("ask"),
-        ASK,
-        &item.as_slice(),
-        Message::Ask(Asks { items: Items(&item), max_age: None }),
-    );
+    let asks = Asks { items: Items(&item), max_age: 30_000 };
+    check(vector!("ask"), ASK, &asks, Message::Ask(asks));
 }
 
 #[test]
@@ -240,25 +233,14 @@ fn vector_help() {
 }
 
 #[test]
-fn vector_summary() {
-    let mut bits = [0; 2];
-    let (byte, bit) = Summary::filter_bit(name(bob().to_ref()), 300, SALT, bits.len()).unwrap();
-    bits[byte] = bit;
-    let summary = Summary { max_age: 30_000, salt: SALT, bits: &bits };
-    check(vector!("summary"), SUMMARY, &summary, Message::Summary(summary));
-}
-
-#[test]
 fn vector_hashes() {
     let keys = [false, true].map(|is_signed| HashKey::of_swarm(SWARM, is_signed));
     let names @ [alice, bob] = [name(alice().to_ref()), name(bob().to_ref())];
-    let (byte, bit) = Summary::filter_bit(bob, 300, SALT, 500).unwrap();
     let computed = (
         keys.map(|key| (key.to_bytes(), key.tag())),
         names,
         names.map(|it| it.position().to_le_bytes()),
         alice.subtree_of(bob).0,
-        ((byte as u16).to_le_bytes(), bit),
     );
     let computed = postcard::to_vec(&computed).unwrap();
     assert_eq!(hex(&computed), hex(&parse(vector!("hashes"))));

@@ -7,7 +7,7 @@
 //!
 //! Fragments are also limited by congestion control, but one leaves at least every eighth of `broadcast.window`,
 //! because members drop a payload that has stopped growing. They are limited to `repair.bytes_per_second` if that is
-//! below 1 MiB/s, or if a member of minor version 0 is live.
+//! below 1 MiB/s.
 //!
 //! Small messages are limited by congestion control, and with a small window on a low-bandwidth link also by flow
 //! control.
@@ -82,10 +82,10 @@ pub(super) fn fragment_size<A>(cx: &Context<'_, A>) -> usize {
     max_body(cx.config.datagram_budget) - MessageCopy::OVERHEAD - signature
 }
 
-/// Returns the rate limit for fragments in bytes per second. Only slow links and legacy members need one.
-pub(super) fn rate_limit<A>(cx: &Context<'_, A>, has_legacy_member: bool) -> Option<u32> {
+/// Returns the rate limit for fragments in bytes per second. Only slow links need one.
+pub(super) fn rate_limit<A>(cx: &Context<'_, A>) -> Option<u32> {
     let rate = cx.config.repair.bytes_per_second;
-    (rate < SLOW_LINK_RATE || has_legacy_member).then_some(rate)
+    (rate < SLOW_LINK_RATE).then_some(rate)
 }
 
 /// Returns the maximum payload size. Receivers limit both the number of fragments and the time that they may take.

@@ -62,7 +62,6 @@ mod delegate;
 mod encode;
 mod flow;
 mod handle;
-mod legacy;
 mod publish;
 mod recheck;
 mod repair;
@@ -78,7 +77,6 @@ use core::time::Duration;
 
 use delegate::Route;
 use flow::Flow;
-use legacy::has_member_without_heads;
 use recheck::Recheck;
 use retention::Retention;
 use stability::Checks;
@@ -193,8 +191,6 @@ impl Broadcast {
         let packet = delegate::packet(cx.now, id, name, &kept, copy.part);
         self.sender.on_received(&packet);
         self.journal.keep(cx, name, kept, from);
-        let table = cx.table;
-        self.journal.skip_dropped(cx, name, || has_member_without_heads(table));
         if !self.journal.window.has(&name, copy.sequence) {
             // The window was full, and evicted the message immediately.
             return Outcome::Refused;

@@ -4,7 +4,6 @@ use alloc::boxed::Box;
 use core::time::Duration;
 
 use super::flow::{fragment_size, max_payload, rate_limit};
-use super::legacy::has_member_without_checks;
 use super::{Broadcast, Outcome, delegate, ring};
 use crate::congestion::Class;
 use crate::events::topic::TopicEvent;
@@ -20,8 +19,8 @@ use crate::{Address, CommandError, Event, Instant};
 
 /// The send buffer's [headroom](Offer::headroom) for each relay that a burst can reach, and the number of those.
 ///
-/// The headroom grows with the cluster, from 32 to 384 KiB. With less, a burst that applications rely on gets `Busy`.
-/// With more, a burst delays the publisher's other topics for longer.
+/// The headroom grows with the cluster, from 32 to 384 KiB, as the guarantees promise. With more, a burst delays
+/// the publisher's other topics for longer.
 const HEADROOM_PER_RELAY: usize = 32 << 10;
 const MAX_HEADROOM_RELAYS: usize = 12;
 
@@ -38,8 +37,7 @@ impl Broadcast {
         order: Order,
     ) -> Result<u64, CommandError> {
         let is_large = payload.len() > fragment_size(cx);
-        let has_legacy_member = is_large && has_member_without_checks(cx.table);
-        let rate_limit = if is_large { rate_limit(cx, has_legacy_member) } else { None };
+        let rate_limit = if is_large { rate_limit(cx) } else { None };
         let limit = max_payload(cx, rate_limit);
         if payload.len() > limit {
             return Err(CommandError::TooLarge { limit });
@@ -51,7 +49,6 @@ impl Broadcast {
             order,
             payload,
             fragment_size: fragment_size(cx),
-            counts_continuations: !has_legacy_member,
             // Without credit, a burst of large payloads gets no buffer. With a rate limit, it gets one second's worth.
             max_buffered: if is_large && self.exceeds_credit(cx) { Some(0) } else { rate_limit },
             headroom: HEADROOM_PER_RELAY * (peers / 3).clamp(1, MAX_HEADROOM_RELAYS),

@@ -15,28 +15,12 @@ use crate::member::{Group, Table};
 use crate::membership::context::Context;
 use crate::signed::Signature;
 use crate::transport::draft::BroadcastDraft;
-use crate::wire::Writer;
 use crate::{Address, NodeId};
 
 /// Typical size of a copy, excluding its payload and signature.
 const COPY_BYTES: usize = 24;
 
 impl Broadcast {
-    /// Piggybacks the sum of heads on a ping or ack, or haves if the receiver is a legacy member.
-    pub(crate) fn write_summary<A: Address>(
-        &mut self,
-        cx: &Context<'_, A>,
-        to: &NodeId,
-        writer: &mut Writer<'_>,
-    ) {
-        let Some(slot) = cx.table.get(to).filter(|slot| slot.member.has_topics()) else { return };
-        if slot.member.claim.supports_heads() {
-            self.journal.write_sum(cx.now, false, writer);
-        } else if slot.is_verified() {
-            self.journal.write_haves(cx, writer);
-        }
-    }
-
     /// Handles a member's announcement of a message. Also returns any request to send to that member.
     pub(crate) fn on_have<A: Address>(
         &mut self,
@@ -106,8 +90,8 @@ impl Broadcast {
     /// Returns the response to a request, and charges it to `budget`.
     ///
     /// If the requester is verified (`from`), its copies are sent under congestion control instead of inline. If its
-    /// acks do not arrive, the copies are inline and the first is also queued, because older versions send no acks to a
-    /// node behind a NAT.
+    /// acks do not arrive, congestion control would hold the copies back, so they are inline. The first is also
+    /// queued, because an ack for it reopens the path.
     pub(crate) fn on_ask<A: Address>(
         &mut self,
         cx: &mut Context<'_, A>,

@@ -10,11 +10,10 @@
 use alloc::vec::Vec;
 
 use super::Broadcast;
-use super::legacy::has_member_without_heads;
 use crate::id::ShortIds;
 use crate::journal::kept::{KEPT_OVERHEAD, KeptMessage};
 use crate::membership::context::Context;
-use crate::{Address, Instant, NodeId, time};
+use crate::{Address, Instant, NodeId};
 
 /// Maximum number of unconfirmed own messages. A `Have` can count at most 65,535.
 const MAX_UNCONFIRMED: usize = 60_000;
@@ -35,8 +34,6 @@ pub(super) struct Retention {
     pub(super) exempt_until: Instant,
     /// The members that ignored a stability check of this node, and have not responded since.
     pub(super) silent: Vec<NodeId>,
-    /// The number up to which messages have been considered for the stability check that legacy members need.
-    legacy_checked: u64,
     /// The end of the last message that was accepted while this node had peers.
     pub(super) owed_through: u64,
     /// Whether this node is about to leave.
@@ -102,11 +99,8 @@ impl Broadcast {
 
     /// Returns this node's unconfirmed messages.
     fn pending(&self) -> impl DoubleEndedIterator<Item = &KeptMessage> {
-        self.own_above(self.retention.confirmed)
-    }
-
-    fn own_above(&self, number: u64) -> impl DoubleEndedIterator<Item = &KeptMessage> {
-        self.journal.window.own().into_iter().flat_map(move |own| own.kept.tail(number + 1))
+        let first = self.retention.confirmed + 1;
+        self.journal.window.own().into_iter().flat_map(move |own| own.kept.tail(first))
     }
 
     /// Handles the end of a stability check for the messages up to `high`. They count as confirmed even if it timed
@@ -160,28 +154,15 @@ impl Broadcast {
         (high > self.retention.confirmed).then_some(high)
     }
 
-    /// Returns whether a stability check is due: this node is leaving, needs the space, or has old messages whose loss
-    /// a legacy member would not notice.
-    pub(super) fn needs_stability_check<A: Address>(&mut self, cx: &Context<'_, A>) -> bool {
+    /// Returns whether a stability check is due, because this node is leaving or needs the space.
+    pub(super) fn needs_stability_check<A>(&self, cx: &Context<'_, A>) -> bool {
         let Retention { unconfirmed_bytes, is_leaving, .. } = self.retention;
         let in_flight = self.publisher.large().map_or(usize::MAX, |_| self.flow.in_flight_limit);
         let room = cx.config.broadcast.window_bytes.min(in_flight);
-        let is_old = self.stability_check_at().is_some_and(|at| at <= cx.now);
-        if is_old {
-            self.retention.legacy_checked = self.publisher.numbering.last;
-        }
         // A check starts when an eighth of a limit is used, so that it can end before the publisher has to wait.
         is_leaving
             || unconfirmed_bytes > room / 8
             || self.retention.unconfirmed > MAX_UNCONFIRMED / 8
-            || (is_old && has_member_without_heads(cx.table))
-    }
-
-    /// Returns when the oldest unchecked message will be half a window old.
-    fn stability_check_at(&self) -> Option<Instant> {
-        let first =
-            self.own_above(self.retention.legacy_checked.max(self.retention.confirmed)).next()?;
-        Some(first.received + self.journal.window.retention / 2)
     }
 
     /// Returns whether this node's own stability check is in progress.
@@ -189,18 +170,12 @@ impl Broadcast {
         self.checks.get(&self.journal.window.own).is_some_and(|check| check.is_open)
     }
 
-    /// Returns when own messages next expire or need a stability check.
+    /// Returns when own messages next expire.
     pub(super) fn own_timeout(&self) -> Option<Instant> {
         let first = self.journal.window.own()?.kept.front()?;
-        let mut high = self.retention.confirmed;
-        let mut check_at = None;
-        if !self.has_open_check() {
-            high = self.last_unconfirmed().unwrap_or(high);
-            check_at = self.stability_check_at();
-        }
-        let expires_at =
-            (first.sequence <= high).then_some(first.received + self.journal.window.retention);
-        time::earliest([expires_at, check_at])
+        let unchecked = if self.has_open_check() { None } else { self.last_unconfirmed() };
+        let high = unchecked.unwrap_or(self.retention.confirmed);
+        (first.sequence <= high).then_some(first.received + self.journal.window.retention)
     }
 
     /// Starts a stability check immediately, because this node is about to leave.

@@ -432,11 +432,7 @@ fn delegate<A: Address>(
     is_eligible: impl Fn(&NodeId) -> bool,
 ) -> Option<NodeId> {
     let table = cx.table;
-    let can_answer = |id: &NodeId| {
-        table.get(id).is_some_and(|slot| {
-            slot.member.claim.answers_stability_checks() && !is_overdue(cx, slot)
-        })
-    };
+    let can_answer = |id: &NodeId| table.get(id).is_some_and(|slot| !is_overdue(cx, slot));
     part.nearest(table, position, &|id| can_answer(id) && is_eligible(id))
         .or_else(|| part.nearest(table, position, &can_answer))
 }

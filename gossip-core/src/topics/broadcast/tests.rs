@@ -150,13 +150,6 @@ impl Bench {
         self.broadcast.publisher.numbering.last
     }
 
-    /// Downgrades a member to minor version 1.
-    fn downgrade(&mut self, member: u32) {
-        let claim = crate::member::Claim { versions: [0, 1], ..claim(member, 1) };
-        let now = self.world.now;
-        self.world.table.merge(now, id(member), &claim, None, Duration::ZERO);
-    }
-
     /// Drains the sent messages.
     fn sent(&mut self) -> Vec<(NodeId, BroadcastDraft)> {
         let sent = |effect| match effect {

@@ -37,7 +37,7 @@ pub(crate) struct Question<'a> {
     pub(crate) timeout: u32,
     #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) payload: &'a [u8],
-    /// Omitted unless this is a call. Older nodes ignore the field, and treat a call as a plain query.
+    /// Omitted unless this is a call.
     #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub(crate) call: Option<Call>,
 }
@@ -89,7 +89,7 @@ impl Answer<'_> {
     /// Maximum encoded size, excluding the payload.
     pub(crate) const OVERHEAD: usize = 4 + 1 + 3;
 
-    /// Returns the payload that marks a declined answer as a refusal. Older nodes ignore it.
+    /// Returns the payload that marks a declined answer as a refusal.
     pub(super) fn refusal_payload(history: u32) -> [u8; 5] {
         let [a, b, c, d] = history.to_le_bytes();
         [1, a, b, c, d]

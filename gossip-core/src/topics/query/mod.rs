@@ -341,7 +341,7 @@ impl Queries {
             self.adjust_window(cx.now, cx.config, &open);
             if let Some(call) = open.call()
                 && open.has_responses()
-                && cx.table.get(&call.to).is_some_and(open::remembers_queries)
+                && cx.table.get(&call.to).is_some()
                 && call.to != cx.table.local().member.id
             {
                 let due = cx.now + cx.timeout();

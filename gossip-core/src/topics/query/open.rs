@@ -9,7 +9,6 @@ use super::message::{Call, Question};
 use super::{MAX_UNICAST_TARGETS, max_query_payload};
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::topic::Topic;
-use crate::member::Slot;
 use crate::membership::context::Context;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
@@ -23,9 +22,6 @@ const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 
 /// High enough that only [`MAX_RETRY_INTERVAL`] limits the retry interval.
 const MAX_BACKOFF: Backoff = Backoff::new(31);
-
-/// How long a member of minor version 0 is sure to remember a query. A later retry could be delivered twice.
-const LEGACY_RETENTION: Duration = Duration::from_mins(4);
 
 /// The content and the parameters of a query.
 #[derive(Clone, Debug)]
@@ -158,32 +154,26 @@ impl OpenQuery {
     /// Sends the query by unicast, or returns its id if the caller must broadcast it.
     pub(super) fn ask<A: Address>(&self, cx: &mut Context<'_, A>) -> Option<u32> {
         if !self.plan.is_broadcast {
-            self.unicast(cx, |_| true);
+            self.unicast(cx);
         }
         self.plan.is_broadcast.then_some(self.id)
     }
 
     /// Sends a cancellation to the pending targets, or returns the query's id if the caller must broadcast it.
-    ///
-    /// Members of minor version 0 are skipped, because they would treat it as a query and all respond at once.
     pub(super) fn send_cancellation<A: Address>(mut self, cx: &mut Context<'_, A>) -> Option<u32> {
         self.plan.payload = Box::default();
-        let is_broadcast = self.plan.is_broadcast
-            && self.pending > MAX_UNICAST_TARGETS
-            && cx.table.live().all(remembers_queries);
+        let is_broadcast = self.plan.is_broadcast && self.pending > MAX_UNICAST_TARGETS;
         if !is_broadcast {
-            self.unicast(cx, remembers_queries);
+            self.unicast(cx);
         }
         is_broadcast.then_some(self.id)
     }
 
-    /// Sends the query to each pending remote member for which `is_target` holds.
-    fn unicast<A: Address>(&self, cx: &mut Context<'_, A>, is_target: impl Fn(&Slot<A>) -> bool) {
-        let table = cx.table;
+    /// Sends the query to each pending remote member.
+    fn unicast<A: Address>(&self, cx: &mut Context<'_, A>) {
         let own = cx.table.local().member.id;
         for &(to, progress) in &self.members {
-            if progress == Progress::Pending && to != own && table.get(&to).is_some_and(&is_target)
-            {
+            if progress == Progress::Pending && to != own && cx.table.get(&to).is_some() {
                 if self.plan.payload.len() > max_query_payload(cx.config) {
                     let usage = Usage::new(to, Traffic::Call, self.plan.payload.len());
                     cx.request_once(usage, RequestKind::Question(self.id), self.deadline());
@@ -207,8 +197,7 @@ impl OpenQuery {
         self.backoff.increase(MAX_BACKOFF);
         let interval = self.backoff.delay(self.plan.response_timeout).min(MAX_RETRY_INTERVAL);
         self.schedule_retry(cx.now, interval);
-        let is_young = cx.now < self.started + LEGACY_RETENTION;
-        self.unicast(cx, |slot| is_young || remembers_queries(slot));
+        self.unicast(cx);
     }
 
     /// Schedules the next retry, early enough for its responses to arrive before the deadline.
@@ -258,8 +247,4 @@ impl OpenQuery {
         let silent = silent.map(|(member, _)| *member).collect();
         QueryEvent::Finished { id: QueryId(id), answered, declined, silent }
     }
-}
-
-pub(super) fn remembers_queries<A>(slot: &Slot<A>) -> bool {
-    slot.member.claim.remembers_queries()
 }

@@ -3,9 +3,9 @@
 use super::message::Call;
 use super::*;
 use crate::events::query::QuestionId;
-use crate::member::{Claim, Phase};
+use crate::member::Phase;
 use crate::membership::effect::Effect;
-use crate::membership::testing::{World, claim, id};
+use crate::membership::testing::{World, id};
 use crate::transport::draft::Draft;
 use crate::transport::draft::QueryDraft;
 
@@ -46,34 +46,25 @@ fn delivered_queries(world: &mut World) -> usize {
 }
 
 #[test]
-fn silent_members_are_retried_while_they_remember_the_query() {
+fn silent_member_is_retried_until_the_deadline() {
     let mut world = World::new(Config::lan(), 2);
-    let old = Claim { versions: [0, 0], ..claim(3, 0) };
     let now = world.now;
-    world.table.merge(now, id(3), &old, None, Duration::ZERO);
     let mut queries = queries();
-    let targets = Targets::Members([id(2), id(3)].into());
+    let targets = Targets::Members([id(2)].into());
     let limit = 3_600 * SECOND;
     queries.ask(&mut world.cx(), topic(), b"?", &targets, limit, SECOND / 100).unwrap();
-    let mut new = Vec::new();
-    let mut old = Vec::new();
+    let mut sent = Vec::new();
     while queries.next_timeout().is_some() {
         for effect in world.effects() {
-            let Effect::Send { to, .. } = effect else { panic!("{effect:?}") };
-            let since = world.now.saturating_duration_since(now);
-            if to == id(3) {
-                old.push(since);
-            } else {
-                new.push(since);
-            }
+            assert!(matches!(effect, Effect::Send { .. }), "{effect:?}");
+            sent.push(world.now.saturating_duration_since(now));
         }
         world.now = queries.next_timeout().unwrap();
         queries.on_timeout(&mut world.cx());
     }
-    assert!(new.len() < 100, "{}", new.len());
-    assert!(new.array_windows().all(|&[earlier, later]| later - earlier <= 60 * SECOND));
-    assert!(limit - new[new.len() - 1] < SECOND);
-    assert!(old.len() > 10 && old[old.len() - 1] < 300 * SECOND);
+    assert!(sent.len() < 100, "{}", sent.len());
+    assert!(sent.array_windows().all(|&[earlier, later]| later - earlier <= 60 * SECOND));
+    assert!(limit - sent[sent.len() - 1] < SECOND);
 }
 
 #[test]
@@ -160,30 +151,15 @@ fn query_ends_when_its_requester_dies() {
 }
 
 #[test]
-fn cancellation_is_not_sent_to_legacy_members() {
-    for has_old in [false, true] {
-        let mut world = World::new(Config::lan(), 70);
-        let mut queries = queries();
-        if has_old {
-            let old = Claim { versions: [0, 0], ..claim(71, 0) };
-            let now = world.now;
-            world.table.merge(now, id(71), &old, None, Duration::ZERO);
-        }
-        let query = queries
-            .ask(&mut world.cx(), topic(), b"?", &Targets::All, SECOND, SECOND / 100)
-            .unwrap();
-        world.effects();
-        assert_eq!(core::mem::take(&mut queries.unpublished), [query.0]);
-        queries.cancel(&mut world.cx(), query);
-        let effects = world.effects();
-        if has_old {
-            let draft = Draft::Query(QueryDraft::Question { id: query.0 });
-            let told = |to| Effect::Send { to, draft: draft.clone() };
-            let is_delivered = |member| effects.contains(&told(id(member)));
-            assert!((1..=70).all(is_delivered) && !is_delivered(71));
-        }
-        assert_eq!(queries.unpublished == [query.0], !has_old);
-    }
+fn cancellation_of_a_broadcast_query_is_broadcast() {
+    let mut world = World::new(Config::lan(), 70);
+    let mut queries = queries();
+    let query =
+        queries.ask(&mut world.cx(), topic(), b"?", &Targets::All, SECOND, SECOND / 100).unwrap();
+    world.effects();
+    assert_eq!(core::mem::take(&mut queries.unpublished), [query.0]);
+    queries.cancel(&mut world.cx(), query);
+    assert_eq!(queries.unpublished, [query.0]);
 }
 
 /// Receives a call in a slot, and returns its id.

@@ -18,7 +18,6 @@ pub mod kind {
     pub const HAVE: u8 = 0xd8;
     pub const ASK: u8 = 0xd9;
     pub const HELP: u8 = 0xda;
-    pub const SUMMARY: u8 = 0xdb;
     pub const HEADS: u8 = 0xdc;
 }
 
@@ -34,6 +33,10 @@ pub const NO_FORWARDING: u8 = 32;
 const TOPIC: [u8; 4] = [1, 0, 0, 0];
 
 pub type Token = [u8; 8];
+pub type NatInfo = [u8; 7];
+
+/// The NAT info of a sender that is neither a leaf nor a hub.
+pub const PLAIN: NatInfo = nat_info(0, 0);
 
 /// The body of a message, field by field.
 #[derive(Default)]
@@ -68,25 +71,27 @@ impl Body {
     }
 }
 
-pub fn ping(from: u64, interest: u8, is_walk: bool, filled: u64) -> Vec<u8> {
+pub fn ping(from: u64, interest: u8, is_walk: bool, filled: u64, nat: NatInfo) -> Vec<u8> {
     let body = Body::default().name(from).raw(Token::default()).raw([interest, is_walk.into()]);
-    body.varints([filled]).message(kind::PING)
+    body.varints([filled]).raw(nat).message(kind::PING)
 }
 
-pub fn ack(from: u64, echo: Token, interest: u8, is_walk: bool, asks: bool) -> Vec<u8> {
+pub fn ack(
+    from: u64,
+    echo: Token,
+    interest: u8,
+    is_walk: bool,
+    asks: bool,
+    nat: NatInfo,
+) -> Vec<u8> {
     let body = Body::default().name(from).raw(echo).raw([interest, is_walk.into(), asks.into()]);
     let body = if asks { body.raw(Token::default()) } else { body };
-    body.message(kind::ACK)
+    body.raw(nat).message(kind::ACK)
 }
 
 /// Returns the NAT info at the end of a ping or an ack. Its cookie doubles as its fingerprint.
-pub fn nat_info(flags: u8, cookie: u8) -> [u8; 7] {
+pub const fn nat_info(flags: u8, cookie: u8) -> NatInfo {
     [flags, cookie, 0, cookie, 0, 0, 0]
-}
-
-/// Returns a message with more bytes at the end of its body.
-pub fn with_tail(message: &[u8], tail: &[u8]) -> Vec<u8> {
-    Body::default().raw(&message[2..]).raw(tail).message(message[0])
 }
 
 /// Returns a referral or a punch.
@@ -105,7 +110,7 @@ pub fn have(level: u8, origin: u64, high: u64, count: u16, age: u32) -> Vec<u8> 
 
 pub fn ask(origin: u64, first: u64, count: u16) -> Vec<u8> {
     let item = Body::default().name(origin).raw(first.to_le_bytes()).raw(count.to_le_bytes());
-    Body::default().bytes(&item.0).message(kind::ASK)
+    Body::default().bytes(&item.0).varints([u32::MAX.into()]).message(kind::ASK)
 }
 
 /// Returns the token that a member's message expects to be echoed.

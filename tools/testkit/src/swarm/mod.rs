@@ -6,7 +6,7 @@ pub mod security;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use forge::{NEEDS, ack, ping, token, with_tail};
+use forge::{NEEDS, NatInfo, PLAIN, ack, ping, token};
 use gossip_core::swarm::{Config, Event, Swarm};
 use gossip_core::{Instant, Reject};
 use security::Security;
@@ -178,18 +178,18 @@ impl Net {
 
     /// Performs the handshake. Returns whether the member has accepted the fake peer.
     pub fn handshake(&mut self, fake_peer: FakePeer, member: usize) -> bool {
-        self.handshake_with(fake_peer, member, &[])
+        self.handshake_with(fake_peer, member, PLAIN)
     }
 
-    /// Like [`handshake`](Self::handshake), but appends `tail` to the ping and the ack.
-    pub fn handshake_with(&mut self, fake_peer: FakePeer, member: usize, tail: &[u8]) -> bool {
+    /// Like [`handshake`](Self::handshake), with this NAT info in the ping and the ack.
+    pub fn handshake_with(&mut self, fake_peer: FakePeer, member: usize, nat: NatInfo) -> bool {
         let before = self.outside.len();
-        let request = with_tail(&ping(fake_peer.name, NEEDS, false, u64::MAX), tail);
+        let request = ping(fake_peer.name, NEEDS, false, u64::MAX, nat);
         let _ = self.inject(fake_peer, member, &request);
         let answer =
             self.outside.get(before).map(|packet| self.security.unseal(packet.bytes.clone()));
         if let Some(echo) = answer.and_then(|answer| messages(&answer).find_map(token)) {
-            let response = with_tail(&ack(fake_peer.name, echo, NEEDS, false, false), tail);
+            let response = ack(fake_peer.name, echo, NEEDS, false, false, nat);
             let _ = self.inject(fake_peer, member, &response);
         }
         self.members[member].contacts().any(|contact| *contact.address() == fake_peer.address)

@@ -7,7 +7,7 @@ use gossip_core::Order;
 use gossip_core::swarm::{Config, Event, Stats, Swarm};
 use stats_alloc::Region;
 use testkit::swarm::forge::{
-    Author, LEAF, MessageCopy, NEEDS, ack, ask, have, kind, nat_info, peer, ping, with_tail,
+    Author, LEAF, MessageCopy, NEEDS, PLAIN, ack, ask, have, kind, nat_info, peer, ping,
 };
 use testkit::swarm::security::Security;
 use testkit::swarm::{FakePeer, Net, PER_SUBTREE};
@@ -87,8 +87,8 @@ fn unknown_senders_use_no_memory_and_obey_the_amplification_limit() {
     for number in 0..3_000 {
         let sender = fake_peer(number);
         let message = match number % 6 {
-            0 => ping(sender.name, NEEDS, true, 0),
-            1 => ack(sender.name, number.to_le_bytes(), NEEDS, true, true),
+            0 => ping(sender.name, NEEDS, true, 0, PLAIN),
+            1 => ack(sender.name, number.to_le_bytes(), NEEDS, true, true, PLAIN),
             2 => peer(kind::REFERRAL, number, sender.address),
             3 => have(0, number, 1, 1, 0),
             4 => ask(number, 1, 100),
@@ -124,7 +124,7 @@ fn hub_accepts_at_most_max_leaves() {
     let _guard = lock_heap();
     let mut net = net_of(Security::default(), &config().with(|config| config.max_leaves = 200));
     let taken =
-        (0..1_000).filter(|number| net.handshake_with(fake_peer(*number), 0, &nat_info(LEAF, 0)));
+        (0..1_000).filter(|number| net.handshake_with(fake_peer(*number), 0, nat_info(LEAF, 0)));
     assert_eq!(taken.count(), 200);
     check(net, IDLE + (8 << 10));
 }
@@ -135,11 +135,11 @@ fn peer_changes_its_address_only_with_its_cookie() {
     let _guard = lock_heap();
     let mut net = net();
     let [here, there] = [1, 2].map(|it| FakePeer { name: 9, ..fake_peer(it) });
-    assert!(net.handshake_with(here, 0, &nat_info(0, 7)));
+    assert!(net.handshake_with(here, 0, nat_info(0, 7)));
     // Anybody can forge a ping from its address.
-    net.inject(here, 0, &with_tail(&ping(here.name, NEEDS, false, 0), &nat_info(0, 8))).unwrap();
-    assert!(!net.handshake(there, 0) && !net.handshake_with(there, 0, &nat_info(0, 8)));
-    assert!(net.handshake_with(there, 0, &nat_info(0, 7)));
+    net.inject(here, 0, &ping(here.name, NEEDS, false, 0, nat_info(0, 8))).unwrap();
+    assert!(!net.handshake(there, 0) && !net.handshake_with(there, 0, nat_info(0, 8)));
+    assert!(net.handshake_with(there, 0, nat_info(0, 7)));
     assert_eq!(check(net, IDLE).contacts.moved, 1);
 }
 
@@ -151,12 +151,12 @@ fn forged_nat_info_does_not_turn_a_member_into_a_leaf() {
     let honest = |net: &Net| net.members[0].contacts().filter(|it| *it.address() < 5).count();
     for number in 0..60 {
         let liar = FakePeer { name: own ^ 1 << number, ..fake_peer(number) };
-        let tail = |seen| nat_info(LEAF * (number % 2) as u8, seen);
-        assert!(net.handshake_with(liar, 0, &tail(number as u8)));
+        let nat = |seen| nat_info(LEAF * (number % 2) as u8, seen);
+        assert!(net.handshake_with(liar, 0, nat(number as u8)));
         // A connection attempt fails just after the liar has made the member recheck all its peers.
         let _ = net.inject(liar, 0, &peer(kind::REFERRAL, !own ^ number, 5_000 + number as u32));
         net.run_for(Duration::from_millis(50));
-        net.inject(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &tail(200))).unwrap();
+        net.inject(liar, 0, &ping(liar.name, NEEDS, false, 0, nat(200))).unwrap();
         net.now = net.now + Duration::from_millis(20);
         net.wake(0);
         assert!(!net.members[0].is_leaf() && honest(&net) == 4, "after liar {number}");
@@ -168,10 +168,9 @@ fn forged_address_changes_do_not_keep_a_dead_peer_alive() {
     let _guard = lock_heap();
     let mut net = net();
     let liar = fake_peer(1);
-    assert!(net.handshake_with(liar, 0, &nat_info(0, 0)));
+    assert!(net.handshake_with(liar, 0, nat_info(0, 0)));
     for seen in 1..20 {
-        net.inject(liar, 0, &with_tail(&ping(liar.name, NEEDS, false, 0), &nat_info(0, seen)))
-            .unwrap();
+        net.inject(liar, 0, &ping(liar.name, NEEDS, false, 0, nat_info(0, seen))).unwrap();
         net.call(0, Swarm::network_changed);
         net.run_for(Duration::from_secs(1));
     }
@@ -182,7 +181,8 @@ fn forged_address_changes_do_not_keep_a_dead_peer_alive() {
 fn copy_after_a_peering_refusal_in_the_same_datagram_is_ignored() {
     let _guard = lock_heap();
     let mut net = net();
-    let messages = [ping(LIAR.name, 0, false, u64::MAX), MessageCopy::new(&author(0), 1).message()];
+    let messages =
+        [ping(LIAR.name, 0, false, u64::MAX, PLAIN), MessageCopy::new(&author(0), 1).message()];
     net.inject(LIAR, 0, &messages.concat()).unwrap();
     assert_eq!(check(net, IDLE).broadcast.learned, 0);
 }
@@ -195,7 +195,7 @@ fn new_hubs_do_not_displace_the_hubs_of_a_leaf() {
     let hubs = [1, 2, 3].map(fake_peer);
     for _ in 0..40 {
         for (hub, seen) in hubs.into_iter().zip(1..) {
-            net.handshake_with(hub, 0, &nat_info(0, seen));
+            net.handshake_with(hub, 0, nat_info(0, seen));
         }
         net.run_for(Duration::from_secs(1));
     }
@@ -203,7 +203,7 @@ fn new_hubs_do_not_displace_the_hubs_of_a_leaf() {
     for number in 4..10 {
         let close = FakePeer { name: own ^ number, ..fake_peer(number) };
         assert!(
-            !net.handshake_with(close, 0, &nat_info(0, number as u8)) && !net.handshake(close, 0)
+            !net.handshake_with(close, 0, nat_info(0, number as u8)) && !net.handshake(close, 0)
         );
     }
     assert!(net.members[0].is_leaf() && net.members[0].contacts().len() == hubs.len());

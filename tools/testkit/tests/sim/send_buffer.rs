@@ -8,7 +8,7 @@ use gossip_sim::{Access, Link, Network, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The numbers and sizes of messages that earlier releases accepted in a row.
+/// The numbers and sizes of messages that the send buffer accepts in a row.
 const BURSTS: [(usize, usize); 5] =
     [(1_616, 0), (1_043, 100), (807, 1_000), (129, 4_000), (27, 20_000)];
 const SWARM_BURSTS: [(usize, usize); 4] = [(205, 0), (43, 1_000), (11, 4_000), (3, 20_000)];

@@ -33,7 +33,7 @@ fn answer(bench: &mut Bench, holes: &[(u64, u16)], max_age: u32) -> (Vec<(u64, u
     let origin = bench.name(1);
     let items = holes.iter().flat_map(|&(first, count)| Ask { origin, first, count }.to_bytes());
     let items: Vec<u8> = items.collect();
-    let asks = Asks { items: Items(&items), max_age: Some(max_age) };
+    let asks = Asks { items: Items(&items), max_age };
     let answer = bench.broadcast.on_ask(&mut bench.world.cx(), asks, None, &mut (64 << 10));
     let Some(JournalDraft::Answer { spans, head, next, .. }) = answer else { panic!("{answer:?}") };
     (spans.iter().rev().map(|span| (span.first, span.last)).collect(), head.is_some(), next)
@@ -127,14 +127,9 @@ fn requests_cycle_through_holes_that_do_not_fit_in_one() {
 }
 
 #[test]
-fn history_before_the_first_copy_is_skipped_only_with_legacy_members() {
-    for (has_legacy_member, reports) in [(false, vec![]), (true, vec![delivered(5)])] {
-        let mut bench = long_running(Config::lan());
-        if has_legacy_member {
-            bench.downgrade(7);
-        }
-        assert_eq!(bench.reports([MessageCopy { recent: 0, ..bench.copy(5) }]), reports);
-    }
+fn history_before_the_first_copy_is_not_skipped_without_a_head() {
+    let mut bench = long_running(Config::lan());
+    assert_eq!(bench.reports([MessageCopy { recent: 0, ..bench.copy(5) }]), []);
 }
 
 #[test]

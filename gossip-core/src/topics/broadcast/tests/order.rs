@@ -13,7 +13,10 @@ fn fragment<'a>(copy: MessageCopy<'a>, distance: u64, index: u32, count: u32) ->
 }
 
 /// Sets the continuation count of a copy.
-fn with_continuations(copy: MessageCopy<'_>, continuation_count: u64) -> MessageCopy<'_> {
+pub(super) fn with_continuations(
+    copy: MessageCopy<'_>,
+    continuation_count: u64,
+) -> MessageCopy<'_> {
     let recent = continuation_count;
     MessageCopy {
         continuation_count: ContinuationCount { total: continuation_count, recent },
@@ -197,9 +200,9 @@ fn gap_counts_messages() {
 }
 
 #[test]
-fn missing_continuation_count_is_taken_from_the_preceding_message() {
+fn false_continuation_count_is_taken_from_the_preceding_message() {
     let mut bench = Bench::new(3);
-    // A payload took the numbers 1 to 3. An old member has forwarded number 5.
+    // A payload took the numbers 1 to 3. A relay has stripped the count from number 5.
     let payload = [0, 1, 2].map(|index| {
         with_continuations(fragment(bench.copy(1 + index), index, index as u32, 3), index)
     });
@@ -246,15 +249,16 @@ fn false_continuation_count_does_not_hide_a_gap() {
 fn complete_payload_between_two_holes_is_reported() {
     let mut bench = Bench::new(3);
     let first = MessageCopy { predecessor: 1, ..fragment(bench.copy(2), 0, 0, 2) };
-    let last = MessageCopy { predecessor: 2, ..fragment(bench.copy(3), 1, 1, 2) };
+    let [three, five] = [3, 5].map(|number| with_continuations(bench.copy(number), 1));
+    let last = MessageCopy { predecessor: 2, ..fragment(three, 1, 1, 2) };
     // The origin has dropped everything up to number 4.
-    let five = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(5) };
+    let five = MessageCopy { recent: 0, predecessor: 1, ..five };
     assert_eq!(bench.reports([first, last]), []);
     assert_eq!(bench.reports([five]), [], "the first hole may be older than this node");
     bench.receive_head(2, (5, 0), (4, 0));
     assert_eq!(
         bench.take_reports(),
-        [Gap(1, 1), Delivered(2, b"23".to_vec()), Gap(4, 4), delivered(5)]
+        [Gap(1, 1), Delivered(2, b"23".to_vec()), Gap(3, 3), Delivered(4, b"5".to_vec())]
     );
 }
 
@@ -262,11 +266,11 @@ fn complete_payload_between_two_holes_is_reported() {
 fn payload_that_began_before_subscription_is_not_reported() {
     let mut bench = Bench::new(3);
     let [first, last] = [0, 1].map(|index| fragment(bench.copy(1 + index), index, index as u32, 2));
-    let three = MessageCopy { predecessor: 1, ..bench.copy(3) };
+    let three = MessageCopy { predecessor: 1, ..with_continuations(bench.copy(3), 1) };
     bench.broadcast.journal.unsubscribe(TOPIC);
     assert_eq!(bench.reports([first]), []);
     bench.broadcast.journal.subscribe(TOPIC);
-    assert_eq!(bench.reports([last, three]), [delivered(3)]);
+    assert_eq!(bench.reports([last, three]), [Delivered(2, b"3".to_vec())]);
 }
 
 #[test]
@@ -274,10 +278,10 @@ fn payload_that_began_before_the_start_does_not_block_delivery() {
     let mut bench = Bench::new(3);
     // The first fragment is older than this node.
     let last = MessageCopy { recent: 0, ..fragment(bench.copy(2), 1, 1, 2) };
-    let three = MessageCopy { recent: 0, predecessor: 1, ..bench.copy(3) };
+    let three = MessageCopy { recent: 0, predecessor: 1, ..with_continuations(bench.copy(3), 1) };
     assert_eq!(bench.reports([last, three]), []);
     bench.receive_head(2, (3, 0), (1, 5_000));
-    assert_eq!(bench.take_reports(), [delivered(3)]);
+    assert_eq!(bench.take_reports(), [Delivered(2, b"3".to_vec())]);
 }
 
 #[test]

@@ -66,16 +66,11 @@ fn origin_keeps_messages_until_all_parts_have_answered() {
 }
 
 #[test]
-fn old_messages_are_checked_only_for_members_without_heads() {
+fn age_alone_starts_no_check() {
     let mut bench = Bench::new(30);
-    let check = |bench: &mut Bench| {
-        publish(bench);
-        bench.advance(bench.world.config.broadcast.window / 2);
-        sent_checks(bench).len()
-    };
-    assert_eq!(check(&mut bench), 0);
-    bench.downgrade(7);
-    assert_eq!(check(&mut bench), 5);
+    publish(&mut bench);
+    bench.advance(bench.world.config.broadcast.window / 2);
+    assert_eq!(sent_checks(&mut bench).len(), 0);
 }
 
 #[test]

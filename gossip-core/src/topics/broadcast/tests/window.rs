@@ -1,5 +1,6 @@
 //! Eviction and expiry of retained messages.
 
+use super::order::with_continuations;
 use super::*;
 use crate::journal::message::{Ask, Asks};
 
@@ -22,7 +23,7 @@ pub(super) fn copy(bench: &Bench, origin: u32, sequence: u64) -> MessageCopy<'st
 /// Returns the sequence numbers that the node still serves for an origin.
 fn kept(bench: &mut Bench, origin: u32) -> Vec<u64> {
     let items = Ask { origin: bench.name(origin), first: 1, count: 1_000 }.to_bytes();
-    let asks = Asks { items: crate::wire::Items(&items), max_age: None };
+    let asks = Asks { items: crate::wire::Items(&items), max_age: u32::MAX };
     match bench.broadcast.on_ask(&mut bench.world.cx(), asks, None, &mut (1 << 20)) {
         Some(JournalDraft::Answer { spans, .. }) => {
             spans.iter().rev().flat_map(|span| span.first..=span.last).collect()
@@ -91,7 +92,11 @@ fn expiry_empties_the_window_and_stops_the_timers() {
 /// Returns a copy from member 1 that is a fragment of its first payload, which has three.
 fn fragment(bench: &Bench, sequence: u64, index: u32) -> MessageCopy<'static> {
     let fragment = Some(Fragment { distance: sequence - 1, index, count: 3 });
-    MessageCopy { fragment, predecessor: 0, ..bench.copy(sequence) }
+    MessageCopy {
+        fragment,
+        predecessor: 0,
+        ..with_continuations(bench.copy(sequence), index.into())
+    }
 }
 
 #[test]
@@ -99,10 +104,11 @@ fn slow_payload_waits_for_a_lost_fragment_though_the_next_message_has_arrived() 
     let mut bench = Bench::with(Config::lan(), 3);
     assert_eq!(bench.reports([fragment(&bench, 1, 0)]), []);
     bench.advance(Duration::from_secs(29));
-    assert_eq!(bench.reports([fragment(&bench, 3, 2), bench.copy(4)]), []);
+    let next = with_continuations(bench.copy(4), 2);
+    assert_eq!(bench.reports([fragment(&bench, 3, 2), next]), []);
     bench.advance(Duration::from_secs(2));
     let reports = bench.reports([fragment(&bench, 2, 1)]);
-    assert_eq!(reports, [Delivered(1, b"123".to_vec()), delivered(4)]);
+    assert_eq!(reports, [Delivered(1, b"123".to_vec()), Delivered(2, b"4".to_vec())]);
 }
 
 #[test]

@@ -108,10 +108,10 @@ impl Liar {
             7 | 8 => self.replay(choices),
             15 => {
                 // A fake peer takes another fake peer's name, whose cookie it may have.
-                let tail = lie.nat_info();
+                let nat = lie.nat_info();
                 let name = lie.choices.pick(&self.names);
                 self.names[index] = name;
-                net.handshake_with(FakePeer { name, ..fake_peer }, member, &tail);
+                net.handshake_with(FakePeer { name, ..fake_peer }, member, nat);
                 return;
             }
             _ => lie.messages(),

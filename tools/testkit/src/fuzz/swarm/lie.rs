@@ -4,7 +4,6 @@ use crate::choices::Choices;
 use crate::swarm::Net;
 use crate::swarm::forge::{
     Author, Body, MessageCopy, Token, ack, ask, have, kind, nat_info, peer, ping, punch_request,
-    with_tail,
 };
 
 /// The first address of the liar, and its number as an author.
@@ -12,8 +11,8 @@ pub(super) const FIRST_FAKE_PEER: u32 = 8;
 const AUTHOR: u8 = 100;
 
 /// Choices beyond the kinds of messages.
-const PING_WITH_NAT: u8 = kind::PING + 18;
-const ACK_WITH_NAT: u8 = kind::PING + 19;
+const EXTRA_PING: u8 = kind::PING + 18;
+const EXTRA_ACK: u8 = kind::PING + 19;
 
 pub(super) struct Lie<'a, 'b> {
     pub(super) net: &'a Net,
@@ -33,9 +32,8 @@ impl Lie<'_, '_> {
         let kind = kind::PING + self.choices.below(20) as u8;
         let body = Body::default();
         match kind {
-            kind::PING | kind::ACK => self.ping_or_ack(kind),
-            PING_WITH_NAT => with_tail(&self.ping_or_ack(kind::PING), &self.nat_info()),
-            ACK_WITH_NAT => with_tail(&self.ping_or_ack(kind::ACK), &self.nat_info()),
+            kind::PING | EXTRA_PING => self.ping_or_ack(kind::PING),
+            kind::ACK | EXTRA_ACK => self.ping_or_ack(kind::ACK),
             kind::BYE => body.raw([self.choices.below(3) as u8]).message(kind),
             kind::REFERRAL | kind::PUNCH => self.peers(kind),
             kind::PUNCH_REQUEST => punch_request(self.name(), self.name()),
@@ -52,13 +50,6 @@ impl Lie<'_, '_> {
                 let body = body.raw([self.choices.below(97) as u8]).name(self.origin());
                 body.varints([self.number()]).message(kind)
             }
-            kind::SUMMARY => {
-                let bits = vec![self.choices.byte(); self.choices.pick(&[0, 1, 3, 600])];
-                body.varints([self.age().into()])
-                    .raw([self.choices.byte()])
-                    .bytes(&bits)
-                    .message(kind)
-            }
             kind::HEADS => self.heads(),
             _ => self.copies(),
         }
@@ -70,8 +61,8 @@ impl Lie<'_, '_> {
         let interest = self.interest();
         let is_walk = self.choices.flag();
         match kind {
-            kind::PING => ping(name, interest, is_walk, self.number()),
-            _ => ack(name, self.echo, interest, is_walk, self.choices.flag()),
+            kind::PING => ping(name, interest, is_walk, self.number(), self.nat_info()),
+            _ => ack(name, self.echo, interest, is_walk, self.choices.flag(), self.nat_info()),
         }
     }
 
