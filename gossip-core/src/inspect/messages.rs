@@ -277,9 +277,7 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
         }
         KeysMessage::PieceWant(PieceWant { at, len, version }) => {
             place_in_value(fields, at);
-            if let Some(len) = len {
-                fields.varint("bytes", len);
-            }
+            fields.varint("bytes", len);
             if let Some(version) = version {
                 fields.hash("sync version", u32::from_le_bytes(version));
             }
@@ -287,7 +285,7 @@ fn of_store(fields: &mut Fields<'_>, message: KeysMessage<'_>) {
         KeysMessage::Piece(store::Piece { at, bytes, record, signature: _, version }) => {
             place_in_value(fields, at);
             fields.bytes("piece", bytes);
-            key(fields, record, version);
+            key(fields, record, Some(version));
         }
         KeysMessage::Import(Import { source, key }) => {
             fields.id("source", &source);

@@ -5,7 +5,7 @@ use core::time::Duration;
 
 use super::ReplicatedKeys;
 use super::message::KeyRecord;
-use super::store::reserved::{HOLDER_PREFIX, is_reserved};
+use super::store::reserved::is_reserved;
 use super::store::saved::with_added_age;
 use super::store::{KeyChange, KeyMerge, Limit, Refusal, Saved, WriterId, read_saved};
 use crate::id::ShortId;
@@ -31,10 +31,6 @@ impl ReplicatedKeys {
         base.ensure_running()?;
         ensure_writable(base, key, value)?;
         let ttl = ttl.map(|ttl| u64::try_from(ttl.as_millis()).unwrap_or(u64::MAX).max(1));
-        if key.starts_with(HOLDER_PREFIX) {
-            self.store.peers_have_headroom =
-                base.state.table.live().all(|slot| slot.member.claim.has_key_headroom());
-        }
         let written = self.store.set(base.state.now, scope, key, value, ttl);
         self.finish_write(base, written)?;
         Ok(())
@@ -50,21 +46,6 @@ impl ReplicatedKeys {
         ensure_key(key)?;
         let written = self.store.unset(base.state.now, scope, key);
         self.finish_write(base, written)
-    }
-
-    /// Lets the holder keys expire if they exceed the quota of a member without headroom, which would refuse arbitrary
-    /// keys instead. Removing them would not help, because it counts tombstones.
-    pub(super) fn fit_quota_of<A: Address>(&mut self, base: &mut Membership<A>, id: &NodeId) {
-        if base.state.table.get(id).is_none_or(|slot| slot.member.claim.has_key_headroom())
-            || !core::mem::take(&mut self.store.peers_have_headroom)
-        {
-            return;
-        }
-        // A member that misses the whole TTL would still cause a tombstone.
-        let ttl = 100 * base.state.config.rumors.interval;
-        for (key, value) in self.store.excess_holder_keys() {
-            _ = self.set_key(base, Scope::Own, &key, &value, Some(ttl));
-        }
     }
 
     /// Spreads a write by the application. Returns whether it changed the store.
@@ -202,7 +183,6 @@ pub(crate) fn ensure_writable<A: Address>(
 /// Returns the length of the largest value that this node may write, or `None` if the key is too long.
 pub(super) fn max_own_len<A: Address>(base: &Membership<A>, key_len: usize) -> Option<usize> {
     let Config { datagram_budget, ref requests, .. } = base.state.config;
-    // Peers up to 0.1.3 that also lack streams would refuse a value above one datagram.
     let max_packet = if requests.enabled { requests.max_frame } else { datagram_budget };
     max_value_len(base, max_packet, key_len)
 }

@@ -6,7 +6,7 @@
 //!
 //! A wrong clock corrupts no key, because other writers continue from the greatest stamp. But an earlier write can then
 //! win over a later one, which operators should know. This module compares and reports. [`handle`](super::handle)
-//! adopts a peer's clock, and rejects the stamps that older members would reject.
+//! adopts a peer's clock.
 
 use alloc::vec::Vec;
 use core::time::Duration;

@@ -3,8 +3,6 @@
 //! Records from rumours, anti-entropy, sweeps and downloads all enter through `on_signed_key`. Every new version, local
 //! or remote, then passes through `on_key_change`.
 
-use core::time::Duration;
-
 use super::ReplicatedKeys;
 use super::command::exceeded_size;
 use super::message::{HistoryPage, KeyRecord, KeysMessage};
@@ -22,9 +20,6 @@ use crate::transport::source::{Reply, Source};
 use crate::wire::keys::{ClockReading, HistoryPosition, Sequence};
 use crate::wire::{NOT_A_RUMOR, Reader, Rest};
 use crate::{Address, Event, KeyEvent, NodeId, Status};
-
-/// Time for which `has_old_peers` is cached, because computing it scans all members.
-const OLD_PEERS_CACHE_TIME: Duration = Duration::from_secs(1);
 
 impl ReplicatedKeys {
     pub(crate) fn on_keys_message<A: Address>(
@@ -67,9 +62,6 @@ impl ReplicatedKeys {
         reading: ClockReading,
     ) {
         let Some(stamp) = reading.0 else { return };
-        if self.is_refused_by_old_peers(base, stamp) {
-            return;
-        }
         let now = base.state.now;
         let drift = base.state.config.keys.max_clock_drift;
         self.store.clock.observe(now, stamp);
@@ -132,9 +124,6 @@ impl ReplicatedKeys {
         if writer_id == WriterId::Owner(base.local_id()) {
             return self.on_own_key(base, record);
         }
-        if record.writer.is_shared() && self.is_refused_by_old_peers(base, record.stamp) {
-            return self.on_key_refused(base, Refusal::Implausible, None, source.member);
-        }
         if !record.has_value()
             && let Some(limit) = exceeded_size(base, record.key, record.value.len())
             && !self.store.knows(writer_id, record)
@@ -173,24 +162,6 @@ impl ReplicatedKeys {
                 self.on_key_refused(base, refusal, writer_id.owner(), source.member);
             }
         }
-    }
-
-    /// Returns whether a live member of minor version 0 would refuse a stamp for being far ahead of the wall clock.
-    /// Accepting the stamp would advance this node's clock, and that member would then refuse all its writes.
-    fn is_refused_by_old_peers<A: Address>(
-        &mut self,
-        base: &mut Membership<A>,
-        stamp: u64,
-    ) -> bool {
-        let now = base.state.now;
-        let is_ahead =
-            self.store.clock.is_ahead(now, stamp, base.state.config.keys.max_clock_drift);
-        if is_ahead && self.old_peers_recheck_at <= now {
-            self.has_old_peers =
-                base.state.table.live().any(|slot| !slot.member.claim.supports_histories());
-            self.old_peers_recheck_at = now + OLD_PEERS_CACHE_TIME;
-        }
-        is_ahead && self.has_old_peers
     }
 
     /// Handles a zombie: a deleted key that a peer has resurrected. Usually this node deletes it again.

@@ -53,8 +53,8 @@ impl<'a> KeysMessage<'a> {
 
 /// The milliseconds by which a TTL exceeds `u32::MAX`. Zero takes no bytes.
 ///
-/// The field follows the record and its signature, where nodes of minor version 0 ignore it. No signature covers it, so
-/// it applies only if the signed TTL is `u32::MAX`.
+/// The field follows the record and its signature. No signature covers it, so it applies only if the signed TTL is
+/// `u32::MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ExtraTtl(pub(crate) u64);
 
@@ -136,8 +136,8 @@ pub(crate) struct Piece<'a> {
     pub(crate) record: KeyRecord<'a>,
     /// The signature of the whole record, if it has one.
     pub(crate) signature: &'a [u8],
-    /// The record's sync version, a hash that covers the value. Sent since minor version 3.
-    pub(crate) version: Option<[u8; 4]>,
+    /// The record's sync version, a hash that covers the value.
+    pub(crate) version: [u8; 4],
 }
 
 impl<'a> Piece<'a> {
@@ -156,14 +156,13 @@ impl<'a> Piece<'a> {
             reader.0 = reader.0.split_last_chunk::<8>()?.0;
         }
         let signature = reader.slice(size_of::<Signature>()).unwrap_or_default();
-        is_piece.then_some(Self { at, bytes, record, signature, version: reader.array() })
+        is_piece.then_some(Self { at, bytes, record, signature, version: reader.array()? })
     }
 }
 
 impl Serialize for Piece<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let version = Rest(self.version.as_slice().as_flattened());
-        let record = (&self.record, Rest(self.signature), version, self.record.extra_ttl);
+        let record = (&self.record, Rest(self.signature), self.version, self.record.extra_ttl);
         (self.at, Bytes(self.bytes), record).serialize(serializer)
     }
 }

@@ -115,9 +115,6 @@ pub(crate) struct ReplicatedKeys {
     transfer: Box<Transfer>,
     clocks: PeerClocks,
     survey: Survey,
-    /// Whether there are live members of minor version 0. It is cached until `old_peers_recheck_at`.
-    has_old_peers: bool,
-    old_peers_recheck_at: Instant,
     /// Whether `StoreFull` has been emitted since the store last had room.
     store_full_reported: bool,
     /// The causes for which `Refused` has been emitted during this overflow.
@@ -146,8 +143,6 @@ impl ReplicatedKeys {
             transfer: Box::new(Transfer::new(now, entropy)),
             clocks: PeerClocks::new(now, config.keys.max_clock_drift),
             survey: Survey::new(entropy),
-            has_old_peers: false,
-            old_peers_recheck_at: now,
             store_full_reported: false,
             reported_causes: Vec::new(),
             overflow: None,
@@ -167,9 +162,6 @@ impl ReplicatedKeys {
         let supports_keys = base.state.table.is_live_in(&id, Group::Keys);
         if !supports_keys || change.visible.is_some_and(|changes| changes.restarted) {
             self.sync.lose_seed(&base.cx(), id);
-        }
-        if supports_keys {
-            self.fit_quota_of(base, &id);
         }
         if change.before == Some(Status::Dead) && supports_keys {
             // A partition may have healed, with writes on the other side.
@@ -347,8 +339,8 @@ impl<A: Address> Protocol<A> for ReplicatedKeys {
         Some((&self.store, &self.replication.rumors))
     }
 
-    fn keys_status(&self, cx: &Context<'_, A>, to: Option<NodeId>) -> Option<KeysStatus> {
-        Some(self.status_for(cx, to))
+    fn keys_status(&self, cx: &Context<'_, A>) -> Option<KeysStatus> {
+        Some(self.status_for(cx))
     }
 
     fn has_undelivered_data(&self, _: Instant) -> bool {

@@ -47,10 +47,6 @@ impl<A: Address> Table<A> {
         self.get(id).is_some_and(|slot| slot.status() == Status::Leaving)
     }
 
-    pub(crate) fn supports_parts(&self, id: &NodeId) -> bool {
-        self.get(id).is_some_and(|slot| slot.member.claim.supports_parts())
-    }
-
     /// Iterates over the accusers that this node knows as live.
     pub(crate) fn live_accusers(&self, accusation: &Accusation) -> impl Iterator<Item = &Slot<A>> {
         let known = accusation.accusers.as_slice().iter().filter_map(|&short| self.by_short(short));

@@ -91,27 +91,6 @@ impl<A, M> Claim<A, M> {
         self.versions[1]
     }
 
-    /// Returns whether the member remembers which key versions it has seen. Older members also reject timestamps from
-    /// clocks that are ahead.
-    pub(crate) fn supports_histories(&self) -> bool {
-        self.minor_version() >= 1
-    }
-
-    /// Returns whether the member accepts twice the key quota from each owner.
-    pub(crate) fn has_key_headroom(&self) -> bool {
-        self.minor_version() >= 1
-    }
-
-    /// Returns whether the member shares its history even with nodes whose keys differ.
-    pub(crate) fn always_shares_history(&self) -> bool {
-        self.minor_version() >= 2
-    }
-
-    /// Returns whether the member transfers large values in parts, acts as a gateway and reports its join status.
-    pub(crate) fn supports_parts(&self) -> bool {
-        self.minor_version() >= 3
-    }
-
     /// Returns whether the member recognises the retry of a reliable payload.
     pub(crate) fn deduplicates_payloads(&self) -> bool {
         self.minor_version() >= 4
@@ -120,17 +99,6 @@ impl<A, M> Claim<A, M> {
     /// Returns whether the member, as a voter, queues the waiters for a lease.
     pub(crate) fn queues_waiters(&self) -> bool {
         self.minor_version() >= 3
-    }
-
-    /// Returns whether the member routes messages by zone, and hides the key that holds the zone RTTs.
-    pub(crate) fn supports_zones(&self) -> bool {
-        self.minor_version() >= 1
-    }
-
-    /// Returns whether the member infers the encryption key of peers that announce no keyring. Older members would list
-    /// those peers as lacking every key.
-    pub(crate) fn supports_implicit_keyring(&self) -> bool {
-        self.minor_version() >= 1
     }
 }
 

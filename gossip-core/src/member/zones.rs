@@ -70,12 +70,10 @@ impl<A: Address> Table<A> {
         };
         for slot in slots {
             let Some(Slot { member, short, .. }) = self.records.get(slot) else { continue };
-            let placement = if !member.record_status().is_live() {
-                Placement::Absent
-            } else if member.claim.supports_zones() {
+            let placement = if member.record_status().is_live() {
                 Placement::In(self.zone_from_tag(member))
             } else {
-                Placement::Unlisted
+                Placement::Absent
             };
             self.zones.set(slot, *short, placement);
         }

@@ -6,7 +6,7 @@
 //!
 //! | The gateway | The node |
 //! | --- | --- |
-//! | is dead, leaving or of an older release | skips it. |
+//! | is dead or leaving | skips it. |
 //! | is silent, full or idle for four polls | polls the next candidate. After three, it fetches the data itself. |
 //! | is importing, or still idle after such a fetch | waits, but occasionally bypasses it for one `requests.timeout`. |
 //!
@@ -38,8 +38,7 @@ const MEMBER_TIMEOUTS: u32 = 30;
 /// Returns the members that import a group's data into this node's zone, in the order in which they try.
 pub(crate) fn candidates<A: Address>(table: &Table<A>, group: Group) -> SmallVec<NodeId, 4> {
     let gateways = table.gateways(table.own_zone(), group);
-    let capable = gateways.filter(|member| member.claim.supports_parts());
-    small_vec::collect(capable.take(CANDIDATES).map(|member| member.id))
+    small_vec::collect(gateways.take(CANDIDATES).map(|member| member.id))
 }
 
 /// How to get the data of a member.

@@ -187,7 +187,7 @@ impl<A: Address> Membership<A> {
                 }
             }
             Draft::Join(draft) => {
-                let keys = replica.and_then(|_| protocols.keys_status(cx, to));
+                let keys = replica.and_then(|_| protocols.keys_status(cx));
                 draft.write(cx, keys, &mut self.seeds, to, writer);
             }
             Draft::Direct(draft) => draft.write(cx, replica, writer),

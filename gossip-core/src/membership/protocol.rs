@@ -81,7 +81,7 @@ pub(crate) trait Protocol<A> {
     }
 
     /// Returns the state of that set for the welcome of a newcomer.
-    fn keys_status(&self, _: &Context<'_, A>, _to: Option<NodeId>) -> Option<KeysStatus> {
+    fn keys_status(&self, _: &Context<'_, A>) -> Option<KeysStatus> {
         None
     }
 
@@ -152,12 +152,8 @@ impl<'a, A> Protocols<'a, A> {
         self.0.iter().flatten().find_map(|protocol| protocol.replica())
     }
 
-    pub(super) fn keys_status(
-        &self,
-        cx: &Context<'_, A>,
-        to: Option<NodeId>,
-    ) -> Option<KeysStatus> {
-        self.0.iter().flatten().find_map(|protocol| protocol.keys_status(cx, to))
+    pub(super) fn keys_status(&self, cx: &Context<'_, A>) -> Option<KeysStatus> {
+        self.0.iter().flatten().find_map(|protocol| protocol.keys_status(cx))
     }
 
     pub(super) fn have_undelivered_data(&self, now: Instant) -> bool {

@@ -32,9 +32,7 @@ const MIN_SIGNED_BUDGET: usize = 640;
 /// node needs less than half the code of a full node.
 ///
 /// Nodes with different protocols can form one cluster. [`Member::has_keys`] and [`Member::has_topics`] report what a
-/// member supports. Nodes from releases that predate optional protocols assume that every member has all of them. They
-/// lose no data in a mixed cluster, but keys spread more slowly, and their queries to all members run until the
-/// timeout.
+/// member supports.
 ///
 /// # Examples
 ///

@@ -175,7 +175,7 @@ impl<'a, A: Address> Keys<'a, A> {
     ///
     /// This becomes `true` once the node has the keys of three peers and of an established member, which is usually
     /// the one that admitted it, and has learned from that member which keys were removed. It goes without that history
-    /// if the member runs 0.1.0 or 0.1.1, or if `keys.max` is far too small for it. During a rolling restart, it is
+    /// if `keys.max` is far too small for it. During a rolling restart, it is
     /// then safe to stop the next member. It becomes `false` if keys change or differ for 15 s (with the default
     /// settings) without a completed comparison, and while the node [refuses keys](crate::KeyEvent::Refused).
     ///

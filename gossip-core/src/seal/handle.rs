@@ -8,7 +8,7 @@ use super::ring::{SealError, SealMode};
 use super::{Announcement, KeyringEntry, Seal};
 use crate::events::seal::SealEvent;
 use crate::id::SealKeyId;
-use crate::member::{Annotation, Slot};
+use crate::member::Annotation;
 use crate::membership::Membership;
 use crate::membership::effect::Effect;
 use crate::membership::protocol::{Notice, Protocol};
@@ -200,7 +200,7 @@ impl<A: Address> Protocol<A> for Seal {
         }
     }
 
-    /// Starts announcing if a member needs negotiation, or is too old to understand an implicit keyring.
+    /// Starts announcing if a member needs negotiation.
     fn on_notice(&mut self, base: &mut Membership<A>, notice: &Notice<'_>) {
         let Notice::Annotated { id: member, annotation: Annotation::Keyring } = notice else {
             return;
@@ -208,9 +208,7 @@ impl<A: Address> Protocol<A> for Seal {
         if self.is_off() || self.rotation.announces {
             return;
         }
-        let is_old = |slot: &Slot<A>| !slot.member.claim.supports_implicit_keyring();
         if Announcement::of(&base.state.table, member).is_some_and(Announcement::needs_negotiation)
-            || base.state.table.get(member).is_some_and(is_old)
         {
             self.rotation.announces = true;
             self.on_keyring_changed(base);

@@ -12,8 +12,6 @@
 //! - Each restart and each `reseed` of a sender starts new sessions, and the adapters reseed a node that is isolated or
 //!   marked as dead. After more sessions than it remembers, a receiver accepts recordings of the oldest sessions again,
 //!   until it restarts. An on-path attacker can cause this by cutting members off often enough.
-//! - Minor version 0 uses one session for all receivers. Minor version 1 (release 0.1.1) may use one per receiver and
-//!   address, so the bound holds only once all nodes are upgraded.
 
 use alloc::vec::Vec;
 

@@ -65,10 +65,8 @@ impl ValuePosition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct PieceWant {
     pub(crate) at: ValuePosition,
-    /// Number of bytes, from the minor version 3 on.
-    #[serde(serialize_with = "serialize_appended")]
-    pub(crate) len: Option<u32>,
-    /// The sync version that the download has begun, from the minor version 4 on.
+    pub(crate) len: u32,
+    /// The sync version that the download has begun, if any.
     #[serde(serialize_with = "serialize_appended")]
     pub(crate) version: Option<[u8; 4]>,
 }
@@ -78,7 +76,7 @@ impl PieceWant {
         let mut reader = Reader(body);
         Some(Self {
             at: ValuePosition::take(&mut reader)?,
-            len: reader.varint32(),
+            len: reader.varint32()?,
             version: reader.array(),
         })
     }
@@ -98,7 +96,7 @@ pub(crate) struct ImportStatus {
     pub(crate) key: Option<ShortId>,
 }
 
-/// Serialises a field that a minor version has appended. `None` takes no bytes.
+/// Serialises an optional last field. `None` takes no bytes.
 pub(crate) fn serialize_appended<T: Serialize, S: Serializer>(
     field: &Option<T>,
     serializer: S,

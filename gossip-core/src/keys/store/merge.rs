@@ -121,8 +121,8 @@ impl Store {
         stored.order(self.writers.get(stored.writer()).key_writer.short(), record, ttl)
     }
 
-    /// Keeps the greater age and the longer TTL of two equal records. The TTLs can differ because members of minor
-    /// version 0 truncate them to 49.7 days.
+    /// Keeps the greater age and the longer TTL of two equal records. The TTLs can differ because the extra TTL is
+    /// neither signed nor hashed, and a keys file without a history has lost it.
     fn merge_age(&mut self, now: Instant, slot: u32, record: &KeyRecord<'_>) {
         let Some(known) = self.timing(slot).map(|timing| timing.age(now)) else { return };
         let known_extra = self.extra_ttl(slot, millis(known), now);

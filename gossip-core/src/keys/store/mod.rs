@@ -135,8 +135,6 @@ pub(crate) struct Store {
     created: Usage,
     /// The number and bytes of the keys in which this node announces its leases.
     holder_keys: Usage,
-    /// Whether all peers have accepted more than an owner's quota since this node last announced a lease.
-    pub(crate) peers_have_headroom: bool,
     /// The limits for local writes.
     limits: Limits,
     /// The higher limits for replicated records.
@@ -175,7 +173,6 @@ impl Store {
             usage: Usage::default(),
             created: Usage::default(),
             holder_keys: Usage::default(),
-            peers_have_headroom: false,
             limits,
             replica_limits: limits.with_headroom(),
             grace: keys.grace,

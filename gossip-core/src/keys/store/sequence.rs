@@ -9,7 +9,7 @@ pub(crate) enum KeyWriter {
     /// One generation of a node-owned key's owner.
     Owner { short: ShortId, generation_tag: u32 },
     /// The last writer of a shared key. `short` is its writer name, and `counts` is whether the low bits of its stamps
-    /// count its writes, as they do since minor version 1.
+    /// count its writes. They do not in the records of a keys file without a history.
     Shared { short: ShortId, counts: bool },
 }
 

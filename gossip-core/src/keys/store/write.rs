@@ -108,7 +108,7 @@ impl Store {
     /// Returns the per-member quota for a write. Holder keys extend it, so they do not compete with the application.
     pub(super) fn quota(&self, scope: Scope, key: &[u8]) -> Usage {
         let quota = self.limits.owner;
-        if scope == Scope::Shared || !self.peers_have_headroom {
+        if scope == Scope::Shared {
             return quota;
         }
         // Peers accept twice the quota. The rest of that headroom is for reserved keys and delayed removals.
@@ -118,16 +118,6 @@ impl Store {
             extra.bytes = extra.bytes.min(self.holder_keys.bytes);
         }
         quota + extra
-    }
-
-    /// Returns this node's holder keys and their values, if its keys exceed the plain quota.
-    pub(crate) fn excess_holder_keys(&self) -> Vec<(Vec<u8>, Vec<u8>)> {
-        if self.writers.usage(self.writer_id(Scope::Own)).fits(self.limits.owner) {
-            return Vec::new();
-        }
-        let keys =
-            self.visible_keys_of(self.own.id).filter(|it| it.key().starts_with(HOLDER_PREFIX));
-        keys.map(|it| (it.key().to_vec(), it.value().to_vec())).collect()
     }
 
     /// Returns the usage of the per-member quota that a write to `slot` counts towards. A shared key counts only for

@@ -93,7 +93,7 @@ impl Writers {
     /// Returns a writer's index. The caller must `add` a record to a new writer, or it is never freed.
     pub(super) fn get_or_insert(&mut self, writer_id: WriterId, key_writer: KeyWriter) -> u32 {
         if let Some(known) = self.find(writer_id) {
-            // Members of minor version 0 drop this flag when they forward a record.
+            // A keys file without a history has lost this flag.
             if key_writer.counts() {
                 self.get_mut(known).key_writer = key_writer;
             }

@@ -10,8 +10,7 @@ use crate::membership::Membership;
 use crate::{Address, DetectorEvent, Event, NodeId, Scope};
 
 impl ReplicatedKeys {
-    /// Advances the survey if this node is its region's surveyor, and otherwise deletes its published RTTs. The survey
-    /// pauses while there are members of minor version 0, which would show the key to their applications.
+    /// Advances the survey if this node is its region's surveyor, and otherwise deletes its published RTTs.
     pub(crate) fn survey_zones<A: Address>(&mut self, base: &mut Membership<A>) {
         if !base.state.table.zones.is_used() {
             return;

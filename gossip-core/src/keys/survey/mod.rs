@@ -7,7 +7,7 @@
 //! region. It publishes the medians in an internal key if one has changed. Every node finds the surveyor at the front
 //! of its zone index, so there is no election. For a pair of regions, the surveyor of the region with the smaller
 //! number takes precedence. A member that is no longer the surveyor removes its key. There is no survey beyond 1,024
-//! zones, or while a member of minor version 0 is live.
+//! zones.
 //!
 //! A survey has no deadline of its own. It advances with each ack, and whenever the node wakes up.
 

@@ -45,16 +45,6 @@ fn index_is_empty_until_a_member_has_a_zone() {
 }
 
 #[test]
-fn zone_routing_is_disabled_while_an_old_member_is_live() {
-    let mut world = World::in_zones(0, &["a", "b"]);
-    assert!(world.table.zones.is_multi_zone());
-    learn(&mut world, 2, &Claim { versions: [0, 0], ..tagged(2, 0, [("zone", "a")]) });
-    assert!(!world.table.zones.is_multi_zone());
-    world.accuse(2, Level::Dead, 1);
-    assert!(world.table.zones.is_multi_zone());
-}
-
-#[test]
 fn zone_routing_is_disabled_above_1024_zones() {
     let paths: Vec<_> = (0..1_100).map(|index| format!("r{}/{index}", index % 50)).collect();
     assert!(World::in_zones(0, &paths[..1_024]).table.zones.is_multi_zone());

@@ -13,7 +13,7 @@
 //!
 //! A response omits the shared keys if the history digests are equal. It includes a live owner only if that owner wrote
 //! in the last 10 s, and only up to the first gap. If the fingerprints differ, any recent writer with more than 64 gaps
-//! is cut in the same way, and minor version 1 does not respond at all.
+//! is cut in the same way.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -129,7 +129,6 @@ impl HistoryFetch {
         &mut self,
         cx: &mut StoreContext<'_, A>,
         with: NodeId,
-        is_equal: bool,
         is_established: bool,
     ) {
         let Stage::Idle { due, earliest, gaps } = self.stage else { return };
@@ -137,10 +136,7 @@ impl HistoryFetch {
         if due > cx.now && !has_gaps {
             return;
         }
-        let Some(slot) = cx.table.get(&with) else { return };
-        let claim = &slot.member.claim;
-        let will_reply = claim.always_shares_history() || (is_equal && claim.supports_histories());
-        if will_reply && let Some(source) = source_of(cx, with) {
+        if let Some(source) = source_of(cx, with) {
             debug_assert!(self.pages.is_empty(), "no page outlives its fetch");
             if is_established && !self.is_from_established {
                 // The pages so far may have come from a newcomer, whose history is incomplete.

@@ -196,7 +196,7 @@ impl Synchronizer {
         let has_source = self.state.source.is_some();
         let takes_any = self.state.awaited_seed().is_none() && !has_source;
         if (is_seed || takes_any) && self.handover.is_none() {
-            self.history.begin_if_due(cx, peer, is_equal, has_source);
+            self.history.begin_if_due(cx, peer, has_source);
         }
         if is_seed && self.state.is_newcomer && self.history.is_running() {
             debug!(cx, "keys from seed {peer:.8} have arrived, so fetching their history");

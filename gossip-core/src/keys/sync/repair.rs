@@ -63,7 +63,7 @@ impl ReplicatedKeys {
                 *more |= records.is_empty() && (!wants.is_empty() || self.store.is_paused);
                 wants.clear();
             }
-            if let Some(member) = source.member.filter(|id| base.state.table.supports_parts(id)) {
+            if let Some(member) = source.member {
                 reply.push(KeysDraft::Offers(take_large(&self.store, records, member)).into());
             }
         }

@@ -295,7 +295,7 @@ impl Round {
             self.on_abandoned(&sweep);
             return Some(with);
         }
-        if self.timeouts > 1 && cx.table.supports_parts(&with) {
+        if self.timeouts > 1 {
             sweep.poll_peer(cx);
         }
         if !is_transferring && (is_bulk || (self.timeouts > 1 && sweep.pushes)) {

@@ -11,8 +11,8 @@
 //! - If one is known (the *source*), once it has left, restarted or been forgotten, and all live members have turned
 //!   out to be newcomers. No timeout applies, because the cluster's keys exist.
 //!
-//! Older releases do not report that they are searching. So if some members lack the protocol, only a welcome with a
-//! reading ends the search early, and the search does not time out.
+//! If some members lack the protocol, those that have it may be few and hard to find. Only a welcome with a reading
+//! then ends the search early, and the search does not time out.
 
 use super::Synchronizer;
 use super::search::{MAX_BACKOFF, SeedSearch, all_support_keys};
@@ -200,22 +200,13 @@ impl ReplicatedKeys {
     }
 
     /// Returns this protocol's part of a welcome that this node sends. A node that only rejoins counts as joined.
-    pub(crate) fn status_for<A: Address>(
-        &self,
-        cx: &Context<'_, A>,
-        to: Option<NodeId>,
-    ) -> KeysStatus {
+    pub(crate) fn status_for<A: Address>(&self, cx: &Context<'_, A>) -> KeysStatus {
         let state = &self.sync.state;
         let (status, referral) = match self.awaited_source(cx.table) {
             _ if !state.is_newcomer || !state.is_joining() => (JoinStatus::Joined, None),
             Some(_) => (JoinStatus::Waiting, state.source),
             None => (JoinStatus::Searching, self.joining_seed()),
         };
-        // An older release would end its search at a reading, and take this node's early writes for the cluster's keys.
-        let is_misleading = !status.is_joined()
-            && !all_support_keys(cx.table)
-            && !to.is_some_and(|to| cx.table.supports_parts(&to));
-        let stamp = if is_misleading { None } else { self.store.clock_reading(cx.now) };
-        KeysStatus { stamp: ClockReading(stamp), status, referral }
+        KeysStatus { stamp: ClockReading(self.store.clock_reading(cx.now)), status, referral }
     }
 }

@@ -95,7 +95,7 @@ pub(super) enum Progress {
 /// Why a sweep may be stalled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum StallCause {
-    /// The peer has answered no poll. It is unreachable, refuses keys, or runs a release before 0.1.3.
+    /// The peer has answered no poll. It is unreachable, or refuses keys.
     Silent,
     /// The peer fetches nothing, so datagrams were lost or it rejects a record.
     Idle,

@@ -28,7 +28,7 @@ use crate::wire::{Items, Unsealed};
 fn fetching_history(config: Config) -> (World, Synchronizer) {
     let mut world = World::new(config, 1);
     let mut sync = Synchronizer::new(world.base.now, &[0; 32]);
-    sync.history.begin_if_due(&mut world.cx(), id(1), false, false);
+    sync.history.begin_if_due(&mut world.cx(), id(1), false);
     assert!(sync.history.is_running());
     (world, sync)
 }
@@ -63,7 +63,7 @@ fn endless_history_fetch_is_abandoned() {
 /// Waits until a confirmation starts the next fetch, and completes that. Returns the seconds that it has waited.
 fn seconds_until_next_fetch(world: &mut World, history: &mut HistoryFetch) -> usize {
     let seconds = (0..5_000).position(|_| {
-        history.begin_if_due(&mut world.cx(), id(1), true, false);
+        history.begin_if_due(&mut world.cx(), id(1), false);
         world.base.wait(if history.is_running() { 0 } else { 1_000 });
         history.is_running()
     });
@@ -235,7 +235,7 @@ fn with_waiting_page() -> (Box<Membership<u32>>, ReplicatedKeys) {
     let mut base = Membership::new(world.now, Config::lan(), world.table.clone(), &[0; 32]);
     let mut keys = ReplicatedKeys::new(&base.state, &[0; 32], ShortId(1));
     let cx = &mut keys.store.cx(&mut base);
-    keys.sync.history.begin_if_due(cx, id(1), false, false);
+    keys.sync.history.begin_if_due(cx, id(1), false);
     keys.on_history_page(&mut base, id(1), &HistoryPage { keys: 1, ..page(None, &[0]) });
     base.state.now = keys.sync.history.sweep_from().unwrap();
     keys.on_sync_timeout(&mut base);

@@ -5,9 +5,9 @@
 //!
 //! A *pass* synchronises all short ids with one source, page by page. It starts where the previous pass stopped, and
 //! wraps around. A pass also starts when a sync request lists eight or more keys that the node wants. Pages only
-//! offer [large values](super::values), unless the source runs an older release.
+//! offer [large values](super::values).
 //!
-//! Short ids are hashes, so a page's width determines the size of its reply, with peers of any version. The first page
+//! Short ids are hashes, so a page's width determines the size of its reply. The first page
 //! covers 1/256 of the short ids. Each further page is at most 16 times as wide, and sized so that its reply takes a
 //! third of `requests.timeout`, or has 32 KiB if that is more.
 //!

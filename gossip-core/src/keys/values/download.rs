@@ -125,13 +125,7 @@ impl Downloads {
         let wanted = &mut self.wanted[index];
         let is_remote = cx.table.is_remote(&from) && !cx.table.is_leaving(&from);
         wanted.round = wanted.round.min(record.round);
-        wanted.add_offer(Offer {
-            from,
-            is_remote,
-            supports_parts: cx.table.supports_parts(&from),
-            stamp: record.stamp,
-            len: record.value.len(),
-        });
+        wanted.add_offer(Offer { from, is_remote, stamp: record.stamp, len: record.value.len() });
     }
 
     /// Drops the offers that a complete record makes obsolete. Returns their rumour's round.
@@ -160,7 +154,7 @@ impl Downloads {
         }
         let end = request.on_piece(cx.now, piece);
         let wanted = &mut self.wanted[index];
-        let value = if piece.bytes.is_empty() { None } else { wanted.add_piece(piece, from) };
+        let value = if piece.bytes.is_empty() { None } else { wanted.add_piece(piece) };
         if value.is_some() {
             // The store may reject the value, and the same member would send it again.
             wanted.offers.retain(|offer| offer.from != from || offer.stamp > piece.record.stamp);
@@ -195,8 +189,7 @@ impl Downloads {
     pub(crate) fn on_failure<A: Address>(&mut self, cx: &Context<'_, A>, from: NodeId) {
         let Some((peer, request)) = self.take_request(from) else { return };
         peer.part = MIN_PART;
-        let can_shrink = request.len > FIRST_PART && cx.table.supports_parts(&from);
-        if !can_shrink && cx.table.is_live_in(&from, Group::Keys) {
+        if request.len <= FIRST_PART && cx.table.is_live_in(&from, Group::Keys) {
             self.datagrams_until = cx.now + FALLBACK_TIME;
         }
         self.finish(cx, from, &request, Outcome::Failed);
@@ -363,9 +356,8 @@ impl Downloads {
         let peer = &self.peers[index];
         debug_assert!(peer.request.is_none(), "a source has at most one request in flight");
         let has_streams = cx.config.requests.enabled && self.datagrams_until <= cx.now;
-        let has_parts = cx.table.supports_parts(&peer.id);
         let is_whole = |wanted: &Wanted| {
-            has_streams && !wanted.is_started() && (wanted.offers[0].len <= peer.part || !has_parts)
+            has_streams && !wanted.is_started() && wanted.offers[0].len <= peer.part
         };
         let possible = self
             .offered_by(peer.id)
@@ -384,8 +376,7 @@ impl Downloads {
         };
         let gap = next.partial.gap().unwrap_or(usize::MAX);
         let at = ValuePosition { of: next.key, first: request.offset as u32 };
-        let want =
-            |len: usize| PieceWant { at, len: Some(len as u32), version: next.begun_version() };
+        let want = |len: usize| PieceWant { at, len: len as u32, version: next.begun_version() };
         let is_sent = if is_whole(next) {
             for wanted in self.offered_by(peer.id) {
                 let total = request.len + wanted.offers[0].len;
@@ -395,14 +386,12 @@ impl Downloads {
                 }
             }
             cx.request(peer.id, RequestKind::Fetch(request.keys.clone()))
-        } else if has_streams && has_parts {
+        } else if has_streams {
             let scale = next.part_scale.factor() as usize;
             request.len = peer.part.saturating_mul(scale).min(cx.config.requests.max_frame);
             cx.request(peer.id, RequestKind::Part(want(request.len)))
         } else {
-            if has_parts {
-                request.len = peer.window.min(gap);
-            }
+            request.len = peer.window.min(gap);
             request.deadline = Some(cx.now + peer.timeout);
             cx.send(peer.id, KeysDraft::WantPieces(want(request.len)));
             true

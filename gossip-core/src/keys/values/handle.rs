@@ -24,8 +24,7 @@ impl ReplicatedKeys {
         source: &Source<'_, A>,
     ) {
         let Some(from) = source.proven_member() else { return };
-        let is_in_pages =
-            record.value.len() <= FIRST_PART || !base.state.table.supports_parts(&from);
+        let is_in_pages = record.value.len() <= FIRST_PART;
         if record.round == NOT_A_RUMOR && is_in_pages && self.defer_to_transfer(base, from) {
             return;
         }
@@ -47,8 +46,7 @@ impl ReplicatedKeys {
         }
         let cx = &mut self.store.cx(base);
         let len = self.store.records.slot(slot).value().len();
-        let datagrams = cx.config.datagram_budget as u32 * u32::from(MAX_PIECES);
-        let end = want.at.first.saturating_add(want.len.unwrap_or(datagrams));
+        let end = want.at.first.saturating_add(want.len);
         let is_admitted = len <= FIRST_PART || self.uploads.admit(cx.now, cx.config, member);
         // A refused member keeps its version too, because it returns for the rest.
         let has_more_parts = want.at.first > 0 || (is_admitted && (end as usize) < len);
@@ -84,8 +82,7 @@ impl ReplicatedKeys {
         let stored =
             self.store.records.all_by_short(at.of).find(|stored| stored.key() == record.key);
         if let Some(stored) = stored {
-            if stored.stamp > record.stamp || piece.version == Some(stored.version().to_le_bytes())
-            {
+            if stored.stamp > record.stamp || piece.version == stored.version().to_le_bytes() {
                 return;
             }
             if stored.stamp == record.stamp && piece.bytes.is_empty() {

@@ -3,7 +3,6 @@
 use alloc::vec::Vec;
 
 use super::MAX_PIECES;
-use crate::NodeId;
 use crate::keys::message::Piece;
 use crate::keys::store::sequence::KeyWriter;
 
@@ -16,20 +15,14 @@ pub(super) struct Identity {
     writer: KeyWriter,
     pub(super) stamp: u64,
     len: usize,
-    /// The sync version, because two values can have the same stamp. Older releases omit it, so `Err` holds the sender
-    /// instead, and all pieces must come from that member.
-    pub(super) hash: Result<[u8; 4], NodeId>,
+    /// The sync version, because two values can have the same stamp.
+    pub(super) version: [u8; 4],
 }
 
 impl Identity {
-    pub(super) fn of(piece: &Piece<'_>, from: NodeId) -> Self {
-        let Piece { record, version, .. } = piece;
-        Self {
-            writer: record.writer,
-            stamp: record.stamp,
-            len: record.value.len(),
-            hash: version.ok_or(from),
-        }
+    pub(super) fn of(piece: &Piece<'_>) -> Self {
+        let Piece { record, version, .. } = *piece;
+        Self { writer: record.writer, stamp: record.stamp, len: record.value.len(), version }
     }
 }
 

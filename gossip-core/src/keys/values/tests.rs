@@ -42,7 +42,7 @@ fn requests(len: usize, newer: u64) -> Vec<(NodeId, u32)> {
             };
             requests.push((to, want.at.first));
             let piece =
-                Piece { at: want.at, bytes: &bytes, record, signature: &[], version: Some([0; 4]) };
+                Piece { at: want.at, bytes: &bytes, record, signature: &[], version: [0; 4] };
             downloads.on_piece(&base.cx(), to, &piece);
         }
     }

@@ -108,7 +108,7 @@ pub(crate) fn write_piece<A>(
         bytes: &rest[..len],
         record: KeyRecord { value: Value::Absent(value.len() as u32), ..record },
         signature: stored.signature(),
-        version: Some(stored.version().to_le_bytes()),
+        version: stored.version().to_le_bytes(),
     };
     next.first += len as u32;
     writer.put(PIECE, &piece) && 0 < len && len < rest.len()

@@ -21,7 +21,6 @@ const MAX_PART_SCALE: Backoff = Backoff::new(5);
 pub(super) struct Offer {
     pub(super) from: NodeId,
     pub(super) is_remote: bool,
-    pub(super) supports_parts: bool,
     pub(super) stamp: u64,
     pub(super) len: usize,
 }
@@ -35,8 +34,8 @@ pub(super) struct Wanted {
     pub(super) offers: Vec<Offer>,
     identity: Option<Identity>,
     pub(super) partial: Partial,
-    /// Doubles the part size each time the download restarts, until one part holds all of it. Releases up to 0.1.3
-    /// do not retain a rewritten value.
+    /// Doubles the part size each time the download restarts, until one part holds all of it. A source retains only a
+    /// few rewritten values.
     pub(super) part_scale: Backoff,
     /// Number of time slices with almost no progress.
     stalls: u32,
@@ -78,15 +77,13 @@ impl Wanted {
 
     /// Returns the sync version of the received bytes.
     pub(super) fn begun_version(&self) -> Option<[u8; 4]> {
-        self.identity?.hash.ok()
+        Some(self.identity?.version)
     }
 
     /// Returns whether switching sources could discard the received bytes: only this source is known to retain them
-    /// after a rewrite, and older releases send no sync version.
+    /// after a rewrite.
     pub(super) fn is_pinned(&self) -> bool {
-        self.identity.is_some_and(|begun| {
-            self.offers.iter().any(|offer| offer.stamp > begun.stamp || !offer.supports_parts)
-        })
+        self.identity.is_some_and(|begun| self.offers.iter().any(|offer| offer.stamp > begun.stamp))
     }
 
     /// Counts a time slice with almost no progress. Returns whether to try any other source. That may discard the bytes
@@ -125,8 +122,8 @@ impl Wanted {
     }
 
     /// Adds a piece. Returns the value once it is complete.
-    pub(super) fn add_piece(&mut self, piece: &Piece<'_>, from: NodeId) -> Option<Vec<u8>> {
-        let identity = Identity::of(piece, from);
+    pub(super) fn add_piece(&mut self, piece: &Piece<'_>) -> Option<Vec<u8>> {
+        let identity = Identity::of(piece);
         if self.identity.replace(identity).is_some_and(|known| known != identity) {
             self.partial = Partial::default();
             self.part_scale.increase(MAX_PART_SCALE);

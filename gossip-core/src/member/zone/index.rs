@@ -15,7 +15,7 @@ const MAX_ZONES: usize = 1_024;
 pub(crate) enum Placement {
     /// The member is not live.
     Absent,
-    /// The member's release predates zones, or its zone exceeded [`MAX_ZONES`] when its record last changed.
+    /// The member's zone exceeded [`MAX_ZONES`] when its record last changed.
     Unlisted,
     In(Zone),
 }
@@ -37,7 +37,7 @@ impl Zones {
         !self.placements.is_empty()
     }
 
-    /// Returns whether all live members are listed, and so understand zones.
+    /// Returns whether all live members are listed.
     pub(crate) fn is_complete(&self) -> bool {
         self.unlisted == 0
     }

@@ -51,13 +51,13 @@ pub(crate) struct KeysStatus {
     pub(crate) stamp: ClockReading,
     #[serde(skip_serializing_if = "JoinStatus::is_joined")]
     pub(crate) status: JoinStatus,
-    /// The member that the sender waits for, since minor version 4. That member is established if the sender is
+    /// The member that the sender waits for. That member is established if the sender is
     /// waiting, and waiting if the sender is searching.
     #[serde(serialize_with = "serialize_appended")]
     pub(crate) referral: Option<ShortId>,
 }
 
-/// The progress of a seed's own join. Members before minor version 3 count as joined.
+/// The progress of a seed's own join.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum JoinStatus {
     #[default]

@@ -8,8 +8,6 @@
 //! | Remote | Tree | 1 to the depth of the tree | does the same, and pushes to other gateways. |
 //! | Local | Direct | T | only advertises. |
 //! | Local | Tree | 0 to T - 1 | pushes at the remaining ages. |
-//!
-//! Releases without tiers read these as ordinary ages, so they also spread a key that they receive as a gateway.
 
 use super::topology::{Tier, Topology};
 use super::{Rumor, Rumors, Stage, push_age_limit};

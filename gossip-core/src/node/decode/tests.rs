@@ -794,7 +794,7 @@ fn every_message<'a>(
         })),
         Message::Store(KeysMessage::PieceWant(PieceWant {
             at,
-            len: flag.then_some(nonce),
+            len: nonce,
             version: flag.then_some(nonce.to_le_bytes()),
         })),
         Message::Store(KeysMessage::Import(Import { source: id, key: flag.then_some(short) })),
@@ -807,7 +807,7 @@ fn every_message<'a>(
             bytes,
             record: absent,
             signature: &[],
-            version: flag.then_some(nonce.to_le_bytes()),
+            version: nonce.to_le_bytes(),
         })),
         Message::Broadcast(BroadcastMessage::Copy(whole)),
         Message::Broadcast(BroadcastMessage::Copy(fragment)),

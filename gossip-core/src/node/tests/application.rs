@@ -4,11 +4,11 @@ use alloc::string::ToString;
 use alloc::sync::Arc;
 
 use super::*;
-use crate::member::{Annotation, Claim, Meta, Phase};
+use crate::member::{Claim, Meta, Phase};
 use crate::membership::effect::Effect;
 use crate::{
     CommandError, Config, Delivery, Epoch, Event, Incarnation, Member, MemberEvent, Order, Scope,
-    SealKey, Suite, Topic, TopicEvent,
+    Topic, TopicEvent,
 };
 
 /// Lets a node receive a claim of a member from this member.
@@ -190,18 +190,5 @@ fn node_owns_nothing_after_shutdown() {
         let owners = node.owners_of("job-7", 9);
         assert!(owners.len() == peers as usize && !owners.contains(&node.local()));
         assert_eq!(node.owner_of("job-7"), owners.first().copied());
-    }
-}
-
-#[test]
-fn keyring_is_announced_if_a_peer_predates_implicit_keyrings() {
-    for (versions, announcements) in [([0, 1], 0), ([0, 0], 1)] {
-        let key = SealKey::new(Suite::default(), [1; 32]);
-        let local = Local::new(id(0), Epoch::new(1).unwrap(), 0u32).key_ring(key);
-        let mut node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
-        let member = Claim { versions, ..claim(1, 0) };
-        node.membership.state.table.merge(at(0), id(1), &member, None, Duration::ZERO);
-        node.run(Effect::Annotated { id: id(1), annotation: Annotation::Keyring });
-        assert_eq!(node.keys().records(), announcements, "beside {versions:?}");
     }
 }

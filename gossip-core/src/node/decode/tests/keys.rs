@@ -100,7 +100,7 @@ fn vector_wall_clock() {
 }
 
 fn piece_want() -> PieceWant {
-    PieceWant { at: ValuePosition { of: KEY_SHORTS[0], first: 1_000 }, len: None, version: None }
+    PieceWant { at: ValuePosition { of: KEY_SHORTS[0], first: 1_000 }, len: 32_768, version: None }
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn vector_key_piece() {
         bytes: b"abc",
         record: key_without_value(),
         signature: &[],
-        version: None,
+        version: [1, 2, 3, 4],
     };
     check_put(vector, PIECE, &piece, Message::Store(KeysMessage::Piece(piece)));
 }
@@ -217,31 +217,10 @@ fn vector_key_hashes() {
 }
 
 #[test]
-fn vector_key_piece_want_with_length() {
-    let vector = include_str!("../../../../tests/vectors/key_piece_want_with_length.hex");
-    let want = PieceWant { len: Some(32_768), ..piece_want() };
-    check_put(vector, PIECE_WANT, &want, Message::Store(KeysMessage::PieceWant(want)));
-}
-
-#[test]
 fn vector_key_piece_want_with_version() {
     let vector = include_str!("../../../../tests/vectors/key_piece_want_with_version.hex");
-    let want = PieceWant { len: Some(32_768), version: Some([1, 2, 3, 4]), ..piece_want() };
+    let want = PieceWant { version: Some([1, 2, 3, 4]), ..piece_want() };
     check_put(vector, PIECE_WANT, &want, Message::Store(KeysMessage::PieceWant(want)));
-}
-
-#[test]
-fn vector_key_piece_with_version() {
-    let vector = include_str!("../../../../tests/vectors/key_piece_with_version.hex");
-    let version = Some([1, 2, 3, 4]);
-    let piece = Piece {
-        at: piece_want().at,
-        bytes: b"abc",
-        record: key_without_value(),
-        signature: &[],
-        version,
-    };
-    check_put(vector, PIECE, &piece, Message::Store(KeysMessage::Piece(piece)));
 }
 
 #[test]
