@@ -305,10 +305,8 @@ impl Candidate {
         // During a cooldown, other leases share the last term, or together they would outrun the clock.
         let step = u64::from(self.cooldowns.is_empty());
         let term = now.wall.max(self.last_term.saturating_add(step));
-        let may_enqueue = cx.directory.voters_support_queues(cx.node);
         let soon = now.monotonic + self.timing.batching_window();
-        let attempt =
-            |(&name, wanted): (&NameHash, &mut Wanted)| (name, wanted.attempt(term, may_enqueue));
+        let attempt = |(&name, wanted): (&NameHash, &mut Wanted)| (name, wanted.attempt(term));
         self.wanted.iter_mut().filter(|(name, it)| is_due(name, it, soon)).map(attempt).collect()
     }
 

@@ -50,11 +50,6 @@ impl Directory {
         self.0.iter().filter(is_live).filter_map(|id| Some((*id, seat_of(node, id)?)))
     }
 
-    /// Returns whether all live voters keep queues. An older voter declines a request to enqueue.
-    pub(super) fn voters_support_queues<A: Address>(&self, node: &Node<A>) -> bool {
-        self.seats(node).filter_map(|(id, _)| node.member(&id)).all(|it| it.claim.queues_waiters())
-    }
-
     /// Returns the greatest count that any known member has announced, dead ones included.
     pub(super) fn count<A: Address>(&self, node: &Node<A>) -> usize {
         self.0.iter().filter_map(|id| seat_of(node, id)).map(Seat::count).max().unwrap_or(0)

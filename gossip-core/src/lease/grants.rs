@@ -12,8 +12,7 @@
 //!
 //! A restarted voter relies on its wall clock to start above the fencing tokens that it has forgotten. A voter
 //! therefore refuses an `Enqueue` whose token comes from a clock that is [far ahead](Timing::clock_tolerance) of its
-//! own. This bound does not apply to a token that the voters have demanded, to an `Acquire`, or at a voter without a
-//! wall clock.
+//! own. This bound does not apply to a token that the voters have demanded, or at a voter without a wall clock.
 //!
 //! A free lease is offered to its first waiter, and [reserved](Timing::reservation) for it. An offer is not a grant: it
 //! only makes the waiter ask.
@@ -109,14 +108,14 @@ impl Grants {
         let decide = |&(name, action): &Item| {
             let decision = match action {
                 Action::Renew { .. } => self.grant(now, request, name, action),
-                Action::Acquire { .. } | Action::Enqueue { .. } => {
-                    self.enqueue(now, from, request, name, action)
-                }
+                Action::Enqueue { ticket, .. } => self
+                    .enqueue(now.monotonic, from, request, name, ticket)
+                    .unwrap_or_else(|| self.grant(now, request, name, action)),
                 Action::Release | Action::Yield { .. } => {
                     self.release(now.monotonic, request, name, action)
                 }
                 // Only voters send offers, so the request is malformed.
-                Action::Offer => return None,
+                Action::Offer | Action::Reserved => return None,
             };
             self.offer(now.monotonic, name, from);
             Some(decision)
@@ -142,37 +141,26 @@ impl Grants {
         }
     }
 
-    /// Queues a candidate, and grants the lease if it is first.
-    ///
-    /// A candidate that sends `Acquire`, as older releases do, is queued too, or it would starve. It need not be first,
-    /// because it cannot make the voters agree on its ticket.
+    /// Queues a candidate. Returns the decision that it must wait, unless it is first and the lease is free.
     fn enqueue(
         &mut self,
-        now: Clocks,
+        now: Instant,
         member: NodeId,
         request: &Request,
         name: NameHash,
-        action: Action,
-    ) -> Decision {
+        ticket: Option<u64>,
+    ) -> Option<Decision> {
         let &Request { process, number, .. } = request;
-        let ticket = match action {
-            Action::Enqueue { ticket, .. } => ticket,
-            _ => self.queues.ticket_of(now.monotonic, name, process),
-        };
-        let ticket = ticket.unwrap_or_else(|| self.queues.next_ticket(now.monotonic, name));
-        let expiry = now.monotonic + self.timing.waiter_grace();
+        let ticket = ticket.unwrap_or_else(|| self.queues.next_ticket(now, name));
+        let expiry = now + self.timing.waiter_grace();
         let waiter = Waiter { member, process, number, ticket, expiry, has_offer: false };
-        let wait = self.wait_for_holder(now.monotonic, name, process).or_else(|| {
+        let wait = self.wait_for_holder(now, name, process).or_else(|| {
             // The lease is free, but an earlier waiter has the first claim until its place expires.
-            let first = self.queues.ahead_of(now.monotonic, name, &waiter)?;
-            let left = first.expiry.saturating_duration_since(now.monotonic);
-            Some(left.min(self.timing.reservation()))
+            let first = self.queues.ahead_of(now, name, &waiter)?;
+            Some(first.expiry.saturating_duration_since(now).min(self.timing.reservation()))
         });
         self.queues.insert(name, Waiter { expiry: expiry + wait.unwrap_or_default(), ..waiter });
-        match (action, wait) {
-            (Action::Enqueue { .. }, Some(wait)) => Decision::Queued { wait: millis(wait), ticket },
-            _ => self.grant(now, request, name, action),
-        }
+        wait.map(|wait| Decision::Queued { wait: millis(wait), ticket })
     }
 
     /// Returns how long a process should wait, if another has the grant.
@@ -192,12 +180,7 @@ impl Grants {
     ) -> Decision {
         let &Request { process, number, .. } = request;
         let last = self.grants.get(&name);
-        if let Some(mut wait) = self.wait_for_holder(now.monotonic, name, process) {
-            // After a split vote without a queue, the greatest process id retries first, which breaks the tie.
-            let wins_tie = last.is_some_and(|last| !last.is_renewed && process > last.process);
-            if wins_tie {
-                wait = wait.min(self.timing.tie_break_wait());
-            }
+        if let Some(wait) = self.wait_for_holder(now.monotonic, name, process) {
             return Decision::Refused { wait: millis(wait) };
         }
         match last {

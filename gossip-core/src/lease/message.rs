@@ -38,8 +38,8 @@ pub(super) type Item = (NameHash, Action);
 /// What a request says about one lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Action {
-    /// Requests the lease regardless of the queue. Voters before minor version 3 do not support `Enqueue`.
-    Acquire { term: u64 },
+    /// Never sent. The wire format numbers the variants by their position.
+    Reserved,
     /// Extends the holder's lease, regardless of the queue and of later terms.
     Renew { term: u64 },
     /// Ends the grant, and leaves the queue.
@@ -61,10 +61,8 @@ impl Action {
     /// Returns the term, if the action requests a grant.
     pub(super) fn term(self) -> Option<u64> {
         match self {
-            Self::Acquire { term } | Self::Renew { term } | Self::Enqueue { term, .. } => {
-                Some(term)
-            }
-            Self::Release | Self::Yield { .. } | Self::Offer => None,
+            Self::Renew { term } | Self::Enqueue { term, .. } => Some(term),
+            Self::Reserved | Self::Release | Self::Yield { .. } | Self::Offer => None,
         }
     }
 }

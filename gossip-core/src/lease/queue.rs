@@ -49,13 +49,6 @@ impl Queues {
         waiters.filter(move |waiter| now < waiter.expiry)
     }
 
-    pub(super) fn ticket_of(&self, now: Instant, name: NameHash, process: u64) -> Option<u64> {
-        self.0
-            .get(&(name, process))
-            .filter(|waiter| now < waiter.expiry)
-            .map(|waiter| waiter.ticket)
-    }
-
     pub(super) fn next_ticket(&self, now: Instant, name: NameHash) -> u64 {
         let last = self.waiters(now, name).map(|waiter| waiter.ticket).max();
         last.map_or(FIRST_TICKET, |ticket| ticket.saturating_add(1))

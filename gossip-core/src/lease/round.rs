@@ -119,7 +119,7 @@ impl Tally {
 
     /// Returns whether this is an attempt to acquire the lease that has neither succeeded nor failed.
     pub(super) fn is_open_attempt(&self) -> bool {
-        !self.is_closed && matches!(self.action, Action::Acquire { .. } | Action::Enqueue { .. })
+        !self.is_closed && matches!(self.action, Action::Enqueue { .. })
     }
 }
 

@@ -47,30 +47,23 @@ fn take_offers(voter: &mut Grants) -> Vec<NodeId> {
     core::mem::take(&mut voter.offers).into_keys().collect()
 }
 
-fn acquire(term: u64) -> Action {
-    Action::Acquire { term: TERM + term }
+/// Returns an attempt that no other waiter is ahead of, so that only a grant can hold it up.
+fn jump_queue(term: u64) -> Action {
+    enqueue(term, Some(0))
 }
 
-fn is_refused(decision: Decision) -> bool {
-    matches!(decision, Decision::Refused { .. })
+fn is_queued(decision: Decision) -> bool {
+    matches!(decision, Decision::Queued { .. })
 }
 
 #[test]
 fn a_grant_excludes_others_for_a_duration_from_its_last_renewal() {
     let voter = &mut voter();
-    assert_eq!(ask(voter, 5_000, 1, 1, acquire(0)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 1, 1, enqueue(0, None)), Decision::Granted);
     assert_eq!(ask(voter, 6_000, 1, 2, Action::Renew { term: TERM }), Decision::Granted);
-    assert_eq!(ask(voter, 9_999, 2, 1, acquire(1)), Decision::Refused { wait: 1 });
-    assert_eq!(ask(voter, 10_000, 2, 2, acquire(0)), Decision::StaleTerm { greatest: TERM });
-    assert_eq!(ask(voter, 10_000, 2, 3, acquire(1)), Decision::Granted);
-}
-
-#[test]
-fn greater_process_retries_first_after_a_split_vote() {
-    let voter = &mut voter();
-    assert_eq!(ask(voter, 5_000, 2, 1, acquire(0)), Decision::Granted);
-    assert_eq!(ask(voter, 5_000, 3, 1, acquire(1)), Decision::Refused { wait: 125 });
-    assert_eq!(ask(voter, 5_000, 1, 1, acquire(1)), Decision::Refused { wait: 1_000 });
+    assert_eq!(ask(voter, 9_999, 2, 1, jump_queue(1)), Decision::Queued { wait: 1, ticket: 0 });
+    assert_eq!(ask(voter, 10_000, 2, 2, jump_queue(0)), Decision::StaleTerm { greatest: TERM });
+    assert_eq!(ask(voter, 10_000, 2, 3, jump_queue(1)), Decision::Granted);
 }
 
 #[test]
@@ -91,40 +84,46 @@ fn a_refused_candidate_waits_until_a_majority_may_grant() {
 #[test]
 fn a_release_ends_only_an_earlier_grant_of_its_own_process() {
     let voter = &mut voter();
-    assert_eq!(ask(voter, 5_000, 1, 3, acquire(0)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 1, 3, enqueue(0, None)), Decision::Granted);
     for (process, number) in [(1, 2), (2, 4)] {
         ask(voter, 5_000, process, number, Action::Release);
-        assert!(is_refused(ask(voter, 5_000, 3, 1, acquire(1))), "process {process}");
+        assert!(is_queued(ask(voter, 5_000, 3, 1, jump_queue(1))), "process {process}");
     }
     ask(voter, 5_000, 1, 4, Action::Release);
-    assert_eq!(ask(voter, 5_000, 3, 2, acquire(1)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 3, 2, jump_queue(1)), Decision::Granted);
 }
 
 #[test]
 fn delayed_request_does_not_validate_a_delayed_release() {
     let voter = &mut voter();
-    assert_eq!(ask(voter, 5_000, 1, 3, acquire(0)), Decision::Granted);
-    assert!(is_refused(ask(voter, 5_000, 1, 1, Action::Renew { term: 1 })));
+    assert_eq!(ask(voter, 5_000, 1, 3, enqueue(0, None)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 1, 1, Action::Renew { term: 1 }), Decision::Refused { wait: 0 });
     ask(voter, 5_000, 1, 2, Action::Release);
-    assert!(is_refused(ask(voter, 5_000, 2, 1, acquire(1))));
+    assert!(is_queued(ask(voter, 5_000, 2, 1, jump_queue(1))));
 }
 
 #[test]
 fn term_must_exceed_the_wall_clock_at_the_end_of_the_abstention() {
     let voter = &mut voter();
     let greatest = at(4_000).wall;
-    let decision = ask(voter, 3_600_000, 1, 1, Action::Acquire { term: greatest });
+    let decision = ask(
+        voter,
+        3_600_000,
+        1,
+        1,
+        Action::Enqueue { term: greatest, is_from_clock: false, ticket: None },
+    );
     assert_eq!(decision, Decision::StaleTerm { greatest });
 }
 
 #[test]
 fn term_is_remembered_after_its_grant_is_evicted() {
     let voter = &mut voter();
-    assert_eq!(ask(voter, 5_000, 1, 1, acquire(7)), Decision::Granted);
+    assert_eq!(ask(voter, 5_000, 1, 1, enqueue(7, None)), Decision::Granted);
     let others = (0..Leases::MAX_GRANTS).map(|number| NameHash::new(&alloc::format!("{number}")));
     let releases: Vec<_> = others.map(|name| (name, Action::Release)).collect();
     voter.decide(at(9_000), member(2), &Request { process: 2, number: 1, duration: 0 }, &releases);
-    assert_eq!(ask(voter, 9_000, 2, 2, acquire(7)), Decision::StaleTerm { greatest: TERM + 7 });
+    assert_eq!(ask(voter, 9_000, 2, 2, jump_queue(7)), Decision::StaleTerm { greatest: TERM + 7 });
 }
 
 #[test]
@@ -142,17 +141,17 @@ fn free_lease_is_reserved_for_the_first_waiter_until_its_offer_expires() {
 }
 
 #[test]
-fn legacy_candidate_is_queued_and_withdrawn_candidate_is_not_requeued() {
+fn withdrawn_candidate_is_not_requeued() {
     let voter = &mut voter();
     assert_eq!(ask(voter, 5_000, 1, 1, enqueue(0, None)), Decision::Granted);
     ask(voter, 5_000, 2, 1, enqueue(1, None));
-    assert!(is_refused(ask(voter, 5_000, 3, 1, acquire(1))));
+    assert!(is_queued(ask(voter, 5_000, 3, 1, enqueue(1, None))));
     ask(voter, 5_000, 2, 3, Action::Release);
     ask(voter, 5_000, 2, 2, enqueue(1, Some(2)));
     ask(voter, 5_100, 1, 2, Action::Release);
     assert_eq!(take_offers(voter), [member(3)]);
     assert!(matches!(ask(voter, 5_100, 1, 3, enqueue(1, None)), Decision::Queued { .. }));
-    assert_eq!(ask(voter, 5_300, 3, 2, acquire(1)), Decision::Granted);
+    assert_eq!(ask(voter, 5_300, 3, 2, enqueue(1, Some(3))), Decision::Granted);
 }
 
 #[test]
@@ -174,7 +173,7 @@ fn yield_restores_the_term_only_for_the_request_that_it_names() {
     ask(voter, 5_000, 1, 4, Action::Yield { number: 3 });
     assert_eq!(ask(voter, 5_000, 1, 5, enqueue(9, None)), Decision::Granted);
     ask(voter, 5_000, 1, 6, Action::Yield { number: 5 });
-    assert_eq!(ask(voter, 5_000, 2, 1, acquire(5)), Decision::StaleTerm { greatest: TERM + 5 });
+    assert_eq!(ask(voter, 5_000, 2, 1, jump_queue(5)), Decision::StaleTerm { greatest: TERM + 5 });
 }
 
 #[test]
@@ -317,10 +316,10 @@ fn suspend_advances_the_expiry_timer() {
 fn payloads_match_the_protocol_specification() {
     let name = 0xae7d_0880_bf54_ed9a_u64.to_le_bytes();
     let request = Request { process: 1, number: 2, duration: 4_000 };
-    let actions = [Action::Acquire { term: 300 }, Action::Renew { term: 5 }, Action::Release];
+    let actions = [Action::Renew { term: 300 }, Action::Release];
     let items = actions.map(|action| (NameHash::new(NAME), action));
     let header = [1, 0, 0, 0, 0, 0, 0, 0, 2, 0xa0, 0x1f];
-    let expected = [&header[..], &name, &[0, 0xac, 2], &name, &[1, 5], &name, &[2]].concat();
+    let expected = [&header[..], &name, &[1, 0xac, 2], &name, &[2]].concat();
     assert_eq!(message::encode(&request, &items), expected);
 
     let refused = Decision::Refused { wait: 300 };
@@ -359,7 +358,7 @@ fn queries() -> impl Strategy<Value = Vec<u8>> {
         (
             NameHash::new(NAME),
             [
-                Action::Acquire { term },
+                Action::Reserved,
                 Action::Renew { term },
                 Action::Release,
                 Action::Enqueue { term, is_from_clock: true, ticket: None },

@@ -125,12 +125,6 @@ impl Timing {
         self.duration / 4
     }
 
-    /// Returns the shorter wait of the candidate that wins the tie after a split vote. The closer it is to the
-    /// [others' wait](Self::split_vote_wait), the more often the retries collide again.
-    pub(super) fn tie_break_wait(self) -> Duration {
-        self.duration / 32
-    }
-
     /// Returns by how many milliseconds a term may be ahead of a wall clock.
     ///
     /// It must stay below the abstention, or a restarted voter could start below a term that it has granted. With less,

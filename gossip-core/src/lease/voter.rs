@@ -102,9 +102,7 @@ impl Voter {
     fn learn_from(&mut self, now: Clocks, from: NodeId, request: &Request, items: &[Item]) {
         let mut known = items.to_vec();
         // A candidate without a ticket has no place yet that could be learnt.
-        known.retain(|(_, action)| {
-            !matches!(action, Action::Acquire { .. } | Action::Enqueue { ticket: None, .. })
-        });
+        known.retain(|(_, action)| !matches!(action, Action::Enqueue { ticket: None, .. }));
         self.grants.decide(now, from, request, &known);
         self.grants.offers.clear();
     }

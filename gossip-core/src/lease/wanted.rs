@@ -103,18 +103,13 @@ impl Wanted {
     }
 
     /// Begins an attempt to acquire the lease.
-    pub(super) fn attempt(&mut self, clock_term: u64, may_enqueue: bool) -> Action {
+    pub(super) fn attempt(&mut self, clock_term: u64) -> Action {
         self.request_at = None;
         self.vacancy_retry_at = None;
         self.has_offer = false;
         let is_from_clock = self.next_term.is_none();
         let term = self.next_term.take().unwrap_or(clock_term);
-        if may_enqueue {
-            Action::Enqueue { term, is_from_clock, ticket: self.ticket }
-        } else {
-            // An older voter is live, and would decline an `Enqueue`.
-            Action::Acquire { term: term.max(clock_term) }
-        }
+        Action::Enqueue { term, is_from_clock, ticket: self.ticket }
     }
 
     /// Drops a term from the future that only a minority demands, until the other voters have had time to restart.

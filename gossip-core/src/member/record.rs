@@ -95,11 +95,6 @@ impl<A, M> Claim<A, M> {
     pub(crate) fn deduplicates_payloads(&self) -> bool {
         self.minor_version() >= 4
     }
-
-    /// Returns whether the member, as a voter, queues the waiters for a lease.
-    pub(crate) fn queues_waiters(&self) -> bool {
-        self.minor_version() >= 3
-    }
 }
 
 impl<A: Clone> Claim<A, Meta> {
