@@ -90,11 +90,6 @@ impl<A, M> Claim<A, M> {
     fn minor_version(&self) -> u8 {
         self.versions[1]
     }
-
-    /// Returns whether the member recognises the retry of a reliable payload.
-    pub(crate) fn deduplicates_payloads(&self) -> bool {
-        self.minor_version() >= 4
-    }
 }
 
 impl<A: Clone> Claim<A, Meta> {

@@ -184,7 +184,7 @@ impl<A: Address> Node<A> {
     /// frame was written, and otherwise [`Closed`](ConnectionOutcome::Closed).
     ///
     /// After a backoff, [`poll_request`](Self::poll_request) returns the retry as a new request. The receiver delivers
-    /// the payload at most once. Releases up to 0.1.3 do not deduplicate, so a send to them fails once it was written.
+    /// the payload at most once.
     #[inline(never)]
     pub fn retry_request(&mut self, now: Instant, id: RequestId, outcome: ConnectionOutcome) {
         self.command(now, |base, protocols| {

@@ -73,10 +73,7 @@ impl<A: Address> Membership<A> {
                 let timeout = timeout.min(self.state.config.requests.max_timeout());
                 let end = self.state.now + timeout;
                 let requests = &self.state.transport.requests;
-                let sequence = member
-                    .claim
-                    .deduplicates_payloads()
-                    .then(|| requests.next_sequence(self.state.now, &self.state.table, to));
+                let sequence = requests.next_sequence(self.state.now, &self.state.table, to);
                 let attempts = Attempts::default();
                 let kind = RequestKind::Payload(ReliableSend {
                     id,

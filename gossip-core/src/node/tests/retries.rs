@@ -1,7 +1,7 @@
 //! Retries of reliable sends, their deduplication, and when they end.
 
 use super::*;
-use crate::ConnectionOutcome::{Closed, Refused, Unanswered};
+use crate::ConnectionOutcome::{Closed, Refused};
 use crate::member::{Claim, Meta};
 use crate::wire::{CHECKSUM, SEAL};
 use crate::{Request, SendId};
@@ -163,22 +163,6 @@ fn restored_sender_gets_no_ack_for_an_undelivered_payload() {
 }
 
 #[test]
-fn older_release_gets_a_retry_only_if_nothing_was_written() {
-    let mut node = taught(3, Config::lan());
-    tell(&mut node, &Claim { versions: [0, 3], ..claim(2, 1) }, false);
-    let mut now = now_in_millis(&node);
-    let id = send(&mut node, now, 2);
-    for outcome in [Refused, Unanswered, Closed] {
-        assert_eq!(messages(&mut node), []);
-        let (request, _) = attempt(&mut node, now).unwrap();
-        assert_eq!(node.request_info(request.id).unwrap().retried_until, None);
-        node.retry_request(at(now), request.id, outcome);
-        now += 50;
-    }
-    assert_eq!(messages(&mut node), [MessageEvent::Failed { id }]);
-}
-
-#[test]
 fn send_ends_at_once_if_its_member_is_gone_for_good() {
     let mut restarted = claim(2, 0);
     restarted.incarnation.epoch = Epoch::new(99).unwrap();
@@ -228,7 +212,7 @@ fn largest_payload_fits_with_its_sequence() {
     let payload = vec![7; 1_048_494];
     sender.send(at(1), id(1), &payload, Delivery::Request).unwrap();
     let (_, frame) = attempt(&mut sender, 1).unwrap();
-    // A driver that was written for 0.1.0 reads no more than that.
+    // A driver may read no more than that.
     assert!(frame.len() - CHECKSUM + SEAL <= sender.config().requests.max_frame);
     serve(&mut receiver, &frame);
     assert_eq!(messages(&mut receiver), [MessageEvent::Received { from: id(0), payload }]);

@@ -144,7 +144,7 @@ impl RequestKind {
                 target_tag: send.target_tag,
                 bytes: core::mem::take(&mut send.bytes),
                 number: 0,
-                sequence: send.sequence,
+                sequence: Some(send.sequence),
             }),
         }
     }
@@ -363,8 +363,7 @@ impl Requests {
 
     pub(crate) fn info(&self, id: RequestId) -> Option<RequestInfo> {
         let InFlight { to, kind, operation, .. } = self.in_flight.get(&id)?;
-        let is_retried = !matches!(kind, RequestKind::Payload(ReliableSend { sequence: None, .. }));
-        let retried_until = operation.as_ref().filter(|_| is_retried).map(|it| it.awaited.end);
+        let retried_until = operation.as_ref().map(|it| it.awaited.end);
         Some(RequestInfo { member: *to, is_probe: kind.is_probe(), retried_until })
     }
 

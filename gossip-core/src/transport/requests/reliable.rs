@@ -1,8 +1,7 @@
 //! Reliable sends in flight: when they are retried, and when they end.
 //!
 //! A send occupies a *slot* at its receiver, as in NFSv4.1 sessions, and has a higher number than all earlier sends in
-//! that slot. The receiver can therefore recognise a retry by remembering one number per slot. Older releases do not,
-//! so they get a retry only if nothing was written.
+//! that slot. The receiver can therefore recognise a retry by remembering one number per slot.
 //!
 //! A death may be refuted, so it does not end a send at once. The send continues for `requests.timeout`, outside the
 //! limits on requests in flight.
@@ -29,8 +28,7 @@ pub(crate) struct ReliableSend {
     /// The receiver's generation. A later one has forgotten what it delivered.
     pub(crate) target_tag: u32,
     pub(crate) bytes: Vec<u8>,
-    /// `None` if the receiver does not deduplicate.
-    pub(crate) sequence: Option<SendSequence>,
+    pub(crate) sequence: SendSequence,
     pub(crate) attempts: Attempts,
 }
 
@@ -62,7 +60,7 @@ impl Requests {
         let first = sender << 32 | random;
         let mut is_taken = vec![false; self.in_flight.len()];
         for kind in self.kinds() {
-            if let RequestKind::Payload(ReliableSend { sequence: Some(other), .. }) = kind
+            if let RequestKind::Payload(ReliableSend { sequence: other, .. }) = kind
                 && (first..first + is_taken.len() as u64).contains(&other.slot)
             {
                 is_taken[(other.slot - first) as usize] = true;
@@ -72,7 +70,7 @@ impl Requests {
         SendSequence { slot: first + lowest_free as u64, number }
     }
 
-    /// Schedules another attempt of a closed request. Returns the request if it cannot have one.
+    /// Schedules another attempt of a closed request. Returns the request unless it is a reliable send.
     pub(crate) fn retry(
         &mut self,
         now: Instant,
@@ -84,9 +82,6 @@ impl Requests {
         attempts.is_refused = outcome == ConnectionOutcome::Refused;
         attempts.may_have_arrived |=
             !attempts.is_refused && outcome != ConnectionOutcome::Unanswered;
-        if attempts.may_have_arrived && send.sequence.is_none() {
-            return Some(request);
-        }
         let delay = attempts.backoff.jittered_delay(RETRY_DELAY, &mut self.rng);
         attempts.backoff.increase(MAX_BACKOFF);
         self.retry_at(now + delay, request);
@@ -135,7 +130,7 @@ impl Requests {
                 } else if !is_live && request.slot.is_some() {
                     self.slots.release(request.usage, request.slot.take());
                     // TCP backs off during an outage, so the old connection may not notice its end in time.
-                    is_interrupted = is_attempting && send.sequence.is_some();
+                    is_interrupted = is_attempting;
                     send.attempts.may_have_arrived |= is_interrupted;
                     send.attempts.is_refused &= !is_interrupted;
                 }
