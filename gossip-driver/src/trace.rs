@@ -204,16 +204,12 @@ pub(crate) fn keys_moved_aside(node: NodeId, file: &Path) {
     );
 }
 
-pub(crate) fn keys_quarantined(node: NodeId, file: &Path) {
-    info!(
+pub(crate) fn keys_without_history(node: NodeId, copy: &Path) {
+    warn!(
         %node,
-        file = %file.display(),
-        "keys from an old-format keys file are quarantined until they are compared with the cluster"
+        copy = %copy.display(),
+        "the keys file has no history, so keys that were removed before the cluster kept one may return"
     );
-}
-
-pub(crate) fn quarantine_ended(node: NodeId) {
-    info!(%node, "the quarantine has ended: the remaining restored keys replicate to the cluster");
 }
 
 pub(crate) fn keys_restored(node: NodeId, restored: usize) {
@@ -316,15 +312,6 @@ fn event(node: NodeId, name: Option<&str>, event: &Event) {
             | KeyEvent::NotHandedOver),
         ) => {
             warn!(%node, "{event}");
-        }
-        Event::Key(KeyEvent::Dropped { keys }) => {
-            for key in keys.iter().map(|key| key.escape_ascii()) {
-                warn!(
-                    %node,
-                    %key,
-                    "stale key dropped from an old keys file; the file is kept with the suffix .old"
-                );
-            }
         }
         Event::Key(KeyEvent::Changed { owner, key }) => key_changed(node, *owner, key, "set"),
         Event::Key(KeyEvent::Removed { owner, key }) => key_changed(node, *owner, key, "removed"),

@@ -28,10 +28,10 @@ fn snapshot_of_version_2_marks_the_last_member() {
     assert_eq!(Snapshot::load(&stored("snapshot-2")).unwrap(), Some(expected));
 }
 
-#[test]
-fn keys_file_restores_all_keys_except_removed_ones() {
+/// Returns a node that has restored a keys file as soon as it was written.
+fn restored(name: &str) -> Node<SocketAddr> {
     let config = Config::lan();
-    let saved = KeysFile::new(stored("keys"), "shop", &config).load().unwrap().unwrap();
+    let saved = KeysFile::new(stored(name), "shop", &config).load().unwrap().unwrap();
     let local = Local::new(
         NodeId::from_u128(1),
         Epoch::new(1).unwrap(),
@@ -40,11 +40,33 @@ fn keys_file_restores_all_keys_except_removed_ones() {
     let mut node = Node::new(Instant::ORIGIN, local, config, [0; 32]).unwrap();
     node.set_wall_clock(Instant::ORIGIN, saved.written_at);
     node.restore_shared_keys(Instant::ORIGIN, &saved.bytes, Duration::ZERO).unwrap();
+    node
+}
+
+#[test]
+fn keys_file_restores_all_keys_except_removed_ones() {
+    let node = restored("keys");
+    assert!(node.keys().restore_lacks_history());
     let value = |key: &str| node.keys().get_shared(key.as_bytes()).map(|found| found.value);
     assert_eq!(value("text"), Some("größer".as_bytes()));
     assert_eq!(value("bytes"), Some(&[0, 1, 255][..]));
     assert_eq!(value("lasting"), Some(&b"ten days"[..]));
     assert_eq!(value("removed"), None);
+}
+
+/// Release 0.1.4 wrote this file while it withheld the keys of `keys` from its peers. It kept those in
+/// `keys.quarantined` too, which therefore need not be read.
+#[test]
+fn keys_file_has_the_keys_that_were_in_quarantine() {
+    let [original, rewritten] = ["keys", "keys-in-quarantine"].map(restored);
+    assert!(!rewritten.keys().restore_lacks_history());
+    for key in ["text", "bytes"] {
+        let [before, after] = [&original, &rewritten].map(|node| {
+            node.keys().get_shared(key.as_bytes()).map(|found| (found.value, found.version))
+        });
+        assert!(before.is_some() && after == before, "{key}");
+    }
+    assert!(rewritten.keys().get_shared(b"removed").is_none());
 }
 
 #[test]

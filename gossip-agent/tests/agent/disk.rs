@@ -160,7 +160,7 @@ fn old_keys_file_is_copied_before_it_is_replaced() {
     let agent = disk.start_agent();
     disk.free();
     until_written(&agent);
-    assert_eq!(disk.files()["keys.quarantined"], files["keys"]);
+    assert_eq!(disk.files()["keys.old"], files["keys"]);
 }
 
 /// Returns the output of an agent that does not start in this data directory.

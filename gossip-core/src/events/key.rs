@@ -1,7 +1,6 @@
 //! Key-value store events.
 
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use core::fmt::{self, Display};
 
 use crate::NodeId;
@@ -35,15 +34,6 @@ pub enum KeyEvent {
     /// The store is full, so this node is rejecting new keys from its peers. It fetches them once it has capacity, and
     /// does not repeat the event until then.
     StoreFull,
-    /// This node dropped shared keys restored from an old keys file, because the cluster had removed them while the
-    /// node was down.
-    ///
-    /// A [`Removed`](Self::Removed) event follows for each key. See
-    /// [`Node::quarantine_shared_keys`](crate::Node::quarantine_shared_keys).
-    Dropped {
-        /// The dropped keys.
-        keys: Vec<Box<[u8]>>,
-    },
     /// The timestamps of shared keys are far ahead of the wall clock, because a member wrote while its clock was wrong.
     ///
     /// Members now order writes by the time elapsed since that write, as precisely as their latency allows. Until the
@@ -95,9 +85,6 @@ impl Display for KeyEvent {
                     None => f.write_str("refusing shared keys")?,
                 }
                 return write!(f, ": raise `{setting}` on this node, or remove keys");
-            }
-            Self::Dropped { keys } => {
-                return write!(f, "stale keys dropped from an old keys file: {}", keys.len());
             }
         };
         match owner {

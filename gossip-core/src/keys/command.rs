@@ -79,6 +79,8 @@ impl ReplicatedKeys {
             return Err(CommandError::Malformed);
         }
         self.store.restore_limit = None;
+        self.store.restore_lacks_history =
+            !bytes.is_empty() && entries.clone().all(|entry| matches!(entry, Some(Saved::Key(_))));
         let mut restored = 0;
         let mut refused = Vec::new();
         for entry in entries.clone().flatten() {

@@ -23,7 +23,6 @@
 //! | --- | --- |
 //! | [`message`], [`encode`] | The wire format |
 //! | [`overflow`] | Pauses anti-entropy while peers have keys that exceed this node's limits |
-//! | [`quarantine`] | Withholds the keys of an old keys file, which may have been deleted since |
 //! | [`drift`] | Detects clock skew |
 //! | [`annotations`], [`survey`] | Publish keyrings and zone RTTs in reserved keys |
 //!
@@ -59,7 +58,6 @@ mod encode;
 mod handle;
 pub(crate) mod message;
 mod overflow;
-mod quarantine;
 mod signatures;
 pub(crate) mod store;
 mod survey;

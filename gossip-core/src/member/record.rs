@@ -85,11 +85,6 @@ impl<A, M> Claim<A, M> {
     pub(crate) fn is_in(&self, group: Group) -> bool {
         self.versions[0] & group as u8 == 0
     }
-
-    /// Returns the highest minor wire version that the member understands.
-    fn minor_version(&self) -> u8 {
-        self.versions[1]
-    }
 }
 
 impl<A: Clone> Claim<A, Meta> {

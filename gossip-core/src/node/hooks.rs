@@ -285,25 +285,6 @@ impl<A: Address> Node<A> {
         )
     }
 
-    /// Holds back the keys of a legacy export from replication until the node has checked that the cluster has not
-    /// removed them.
-    ///
-    /// This applies only to exports from 0.1.0, which have no version history. Returns whether any keys
-    /// were quarantined. `written_at` is the time of the export in Unix milliseconds.
-    ///
-    /// Call this unless you know that the export is younger than [`KeysConfig::grace`](crate::KeysConfig::grace). Call
-    /// it after [`restore_shared_keys`](Self::restore_shared_keys) and before the node joins, and repeat it with the
-    /// same bytes after every restart until [`Keys::has_quarantine`](crate::Keys::has_quarantine) returns `false`.
-    ///
-    /// Quarantined keys remain readable locally. If the cluster has one of them in the same version and was running
-    /// after the export, the node drops the keys that the cluster does not have and reports them in
-    /// [`KeyEvent::Dropped`](crate::KeyEvent::Dropped). Any other cluster receives all the keys, including removed
-    /// ones. That is the case if it started empty or from an earlier export, or has since changed or removed every key.
-    pub fn quarantine_shared_keys(&mut self, now: Instant, bytes: &[u8], written_at: u64) -> bool {
-        self.command_keys(now, |keys, base| keys.quarantine_shared_keys(base, bytes, written_at))
-            .unwrap_or(false)
-    }
-
     fn frame_for_seed(&mut self, drafts: &mut [Draft]) -> Vec<u8> {
         let mut frame = Vec::new();
         let own = self.local().address().clone();

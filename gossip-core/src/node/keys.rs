@@ -246,10 +246,12 @@ impl<A: Address> Keys<'_, A> {
         Some(self.store()?.restore_limit?.setting())
     }
 
-    /// Returns whether keys are still quarantined by [`Node::quarantine_shared_keys`].
+    /// Returns whether the last [`Node::restore_shared_keys`] got keys without a history, as in the oldest keys files.
+    ///
+    /// If the cluster has removed some of those keys without recording that in a history, they return.
     #[must_use]
-    pub fn has_quarantine(self) -> bool {
-        self.store().is_some_and(|store| store.quarantine.is_some())
+    pub fn restore_lacks_history(self) -> bool {
+        self.store().is_some_and(|store| store.restore_lacks_history)
     }
 
     /// Returns a fingerprint of only the shared keys and their tombstones.

@@ -19,7 +19,9 @@ pub(crate) trait Entry {
     fn set_share(&mut self, share: u64);
 
     /// Returns whether the record is hidden from peers. All other records are *visible*.
-    fn is_hidden_from_peers(&self) -> bool;
+    fn is_hidden_from_peers(&self) -> bool {
+        false
+    }
 
     /// Returns the sync version, a hash that anti-entropy compares for equality.
     fn version(&self) -> u32 {

@@ -12,7 +12,6 @@ use std::io;
 use std::iter::successors;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use gossip_core::lease::LeaseError;
 pub use gossip_core::{CommandError, ConfigError, JoinError};
@@ -198,28 +197,6 @@ pub enum KeysFileError {
         /// The name of the setting, such as `keys.max`.
         setting: &'static str,
     },
-    /// Never returned, because a file is used regardless of its age.
-    #[deprecated(since = "0.1.0", note = "a file of any age is used")]
-    #[error(
-        "the keys file {} is not used: it is {away:?} old, and `keys.grace` is {grace:?}",
-        path.display()
-    )]
-    TooOld {
-        /// The path of the file.
-        path: PathBuf,
-        /// The age of the file.
-        away: Duration,
-        /// The maximum age.
-        grace: Duration,
-    },
-    /// Never returned, because a file is used regardless of the wall clock.
-    #[deprecated(since = "0.1.0", note = "a file is used whatever the wall clock shows")]
-    #[error("the keys file {} is not used: the wall clock went back since", .0.display())]
-    ClockWentBack(PathBuf),
-    /// Never returned, because a file is written regardless of the wall clock.
-    #[deprecated(since = "0.1.0", note = "a file is written whatever the wall clock shows")]
-    #[error("the keys file {} is not written: the wall clock is not set", .0.display())]
-    NoClock(PathBuf),
     /// The file could not be read, written or renamed.
     #[error("cannot {action} the keys file {}", path.display())]
     File {

@@ -183,18 +183,9 @@ impl KeysFile {
         (paths.into_iter().map(|(_, path)| Self { path, ..self.clone() }).collect(), next)
     }
 
-    /// Returns the copy of an old file whose keys are in quarantine.
-    pub(crate) fn quarantined(&self) -> Self {
-        Self { path: with_suffix(&self.path, ".quarantined"), ..self.clone() }
-    }
-
-    /// Renames that copy, so that the next start begins no quarantine.
-    pub(crate) fn end_quarantine(&self) -> Result<(), KeysFileError> {
-        let copy = self.quarantined();
-        match fs::rename(&copy.path, with_suffix(&self.path, ".old")) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            moved => moved.map_err(|source| copy.failed("move aside", source)),
-        }
+    /// Returns the copy that is kept of a file without a history.
+    pub(crate) fn old(&self) -> Self {
+        Self { path: with_suffix(&self.path, ".old"), ..self.clone() }
     }
 
     /// Iterates over the paths for files that are moved aside.

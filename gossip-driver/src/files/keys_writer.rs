@@ -24,9 +24,7 @@ pub(crate) struct KeysWriter {
     pub(crate) file: KeysFile,
     /// The fingerprint of the keys in the file, and when it was written; `None` if the last write has failed.
     written: Option<(u64, Instant)>,
-    /// Whether a copy of an old file waits for the end of the quarantine of its keys.
-    has_quarantined_file: bool,
-    /// The content of that copy, until it is written.
+    /// The content of a file without a history, until a copy of it is written.
     unwritten_copy: Option<Arc<SavedKeys>>,
     /// When to check whether the file is out of date; `None` while a thread writes it.
     pub(crate) deadline: Option<Instant>,
@@ -43,8 +41,6 @@ pub(crate) struct Export {
     copy: Option<Arc<SavedKeys>>,
     fingerprint: u64,
     at: Instant,
-    /// Whether these are the first keys after the end of a quarantine.
-    ends_quarantine: bool,
     /// Where the next page begins.
     next: Option<usize>,
 }
@@ -59,12 +55,9 @@ impl Export {
 
     pub(crate) fn save(self, file: &KeysFile) -> Result<Self, KeysFileError> {
         if let Some(copy) = &self.copy {
-            file.quarantined().save(copy)?;
+            file.old().save(copy)?;
         }
         file.save(&self.saved)?;
-        if self.ends_quarantine {
-            file.end_quarantine()?;
-        }
         Ok(self)
     }
 }
@@ -85,7 +78,6 @@ impl KeysWriter {
         let mut writer = Self {
             file: file.clone(),
             written: None,
-            has_quarantined_file: false,
             unwritten_copy: None,
             deadline: Some(now + CHECK_INTERVAL),
             was_damaged: false,
@@ -166,59 +158,20 @@ impl KeysWriter {
         let away = saved.age(clock.wall()).unwrap_or_default();
         let restored = node.restore_shared_keys(clock.now(), &saved.bytes, away);
         let restored = restored.map_err(|_| KeysFileError::Damaged(file.path().to_owned()))?;
-        self.quarantine(clock, node, saved)?;
-        Ok(restored)
-    }
-
-    /// Quarantines the keys of an old file without a history, or resumes the quarantine of an earlier start. A copy of
-    /// the file survives the next write.
-    fn quarantine(
-        &mut self,
-        clock: &Clock,
-        node: &mut Node,
-        saved: SavedKeys,
-    ) -> Result<(), KeysFileError> {
-        let copy = self.file.quarantined();
-        let id = node.local().id();
-        let is_fresh = saved.age(clock.wall()).is_some_and(|age| age <= node.config().keys.grace);
-        let mut begin =
-            |old: &SavedKeys| node.quarantine_shared_keys(clock.now(), &old.bytes, old.written_at);
-        if !is_fresh && begin(&saved) {
+        if node.keys().restore_lacks_history() {
+            trace::keys_without_history(node.local().id(), self.file.old().path());
             self.unwritten_copy = Some(Arc::new(saved));
-        } else {
-            match copy.load() {
-                Ok(Some(old)) => _ = begin(&old),
-                Ok(None) => return Ok(()),
-                Err(error @ KeysFileError::File { .. }) => return Err(error),
-                Err(error) => {
-                    trace::keys_file(id, &error);
-                    return Ok(());
-                }
-            }
         }
-        self.has_quarantined_file = true;
-        if node.keys().has_quarantine() {
-            trace::keys_quarantined(id, copy.path());
-        }
-        Ok(())
-    }
-
-    fn ends_quarantine(&self, node: &Node) -> bool {
-        self.has_quarantined_file && !node.keys().has_quarantine()
+        Ok(restored)
     }
 
     /// Begins to read the keys for a write.
     pub(crate) fn export(&self, node: &Node, now: Instant, wall: Option<u64>) -> Export {
-        let ends_quarantine = self.ends_quarantine(node);
-        if ends_quarantine {
-            trace::quarantine_ended(node.local().id());
-        }
         Export {
             saved: SavedKeys::new(wall.unwrap_or(0), Vec::new()),
             copy: self.unwritten_copy.clone(),
             fingerprint: node.keys().shared_fingerprint(),
             at: now,
-            ends_quarantine,
             next: Some(0),
         }
     }
@@ -237,7 +190,6 @@ impl KeysWriter {
         let is_stale = self.written.is_none_or(|(fingerprint, at)| {
             now.saturating_duration_since(at) >= fresh
                 || fingerprint != node.keys().shared_fingerprint()
-                || self.ends_quarantine(node)
         });
         self.deadline = (!is_stale).then_some(now + CHECK_INTERVAL);
         is_stale
@@ -252,9 +204,8 @@ impl KeysWriter {
     ) {
         self.deadline = Some(now + CHECK_INTERVAL.max(IDLE_FACTOR * took));
         match result {
-            Ok(Export { fingerprint, at, ends_quarantine, .. }) => {
+            Ok(Export { fingerprint, at, .. }) => {
                 self.written = Some((fingerprint, at));
-                self.has_quarantined_file &= !ends_quarantine;
                 self.unwritten_copy = None;
             }
             Err(error) => {
@@ -334,48 +285,30 @@ mod tests {
         }
     }
 
-    #[test]
-    fn file_without_a_history_is_quarantined_unless_it_is_known_to_be_fresh() {
-        let clock = paused::clock();
-        let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/keys");
-        let old = KeysFile::new(stored, "shop", &Config::lan()).load().unwrap().unwrap();
-        for (ago, is_quarantined) in [(60, false), (3_700, true), (-60, true)] {
-            let folder = tempfile::tempdir().unwrap();
-            let written_at = clock.wall().unwrap().saturating_add_signed(-1_000 * ago);
-            file(folder.path()).save(&SavedKeys::new(written_at, old.bytes.clone())).unwrap();
-            let mut node = node();
-            KeysWriter::start(&clock, &mut node, file(folder.path())).unwrap();
-            assert_eq!(node.keys().has_quarantine(), is_quarantined, "{ago} s");
-        }
+    /// Starts a node with the keys file in a folder, and returns its shared keys.
+    fn start_in_shop(folder: &Path) -> Vec<(Vec<u8>, Vec<u8>)> {
+        let mut node = node();
+        let file = KeysFile::new(folder.join("keys"), "shop", &Config::lan());
+        KeysWriter::start(&paused::clock(), &mut node, file).unwrap();
+        // The TTL of one key may have run out since the file was stored.
+        let without_ttl = node.keys().iter().filter(|it| it.key != b"lasting");
+        without_ttl.map(|it| (it.key.to_vec(), it.value.to_vec())).collect()
     }
 
-    #[test]
-    fn quarantine_outlives_restarts_and_leaves_the_old_file() {
-        let folder = tempfile::tempdir().unwrap();
-        let old = include_bytes!("../../tests/stored/keys");
-        std::fs::write(folder.path().join("keys"), old).unwrap();
-        let clock = paused::clock();
-        let start = || {
-            let (mut node, file) =
-                (node(), KeysFile::new(folder.path().join("keys"), "shop", &Config::lan()));
-            KeysWriter::start(&clock, &mut node, file).map(|writer| (node, writer)).unwrap()
-        };
-        let copy = |name| std::fs::read(folder.path().join(name)).ok();
-        for _ in 0..2 {
-            let (node, _) = start();
-            assert!(node.keys().has_quarantine() && node.keys().get_shared(b"text").is_some());
-            assert_eq!((copy("keys.quarantined"), copy("keys.old")), (Some(old.into()), None));
-        }
+    const WITHOUT_HISTORY: &[u8] = include_bytes!("../../tests/stored/keys");
 
-        // A node without these keys stands for one that has dropped them.
-        let (mut writer, decided) = (start().1, node());
-        let now = writer.deadline.unwrap();
-        assert!(writer.is_stale(now, &decided));
-        let result = writer.export(&decided, now, clock.wall()).save(&writer.file);
-        writer.finish_write(now, Duration::ZERO, result);
-        assert_eq!((copy("keys.quarantined"), copy("keys.old")), (None, Some(old.into())));
-        assert!(!writer.is_stale(writer.deadline.unwrap(), &decided));
-        assert!(!start().0.keys().has_quarantine());
+    #[test]
+    fn file_without_a_history_is_copied_once() {
+        let folder = tempfile::tempdir().unwrap();
+        let copy = folder.path().join("keys.old");
+        std::fs::write(folder.path().join("keys"), WITHOUT_HISTORY).unwrap();
+        let keys = start_in_shop(folder.path());
+        assert_eq!(keys.len(), 2);
+        assert_eq!(std::fs::read(&copy).unwrap(), WITHOUT_HISTORY);
+
+        std::fs::remove_file(&copy).unwrap();
+        assert_eq!(start_in_shop(folder.path()), keys);
+        assert!(!copy.exists(), "the rewritten file has a history");
     }
 
     #[test]

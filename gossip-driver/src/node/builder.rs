@@ -327,12 +327,8 @@ impl<S> Builder<S> {
     /// `.overflow`, numbered in the same way. Each start merges such a file, and deletes it once all its keys fit.
     /// Until then the node logs and reports [`KeysFileError::Overflow`](crate::KeysFileError::Overflow).
     ///
-    /// # Old-format files
-    ///
-    /// An old-format file has no version history, so it may contain keys that the cluster has since removed. Unless the
-    /// file is younger than `keys.grace`, its keys are readable locally but not replicated until the node has compared
-    /// them with the cluster. See [`Node::quarantine_shared_keys`](gossip_core::Node::quarantine_shared_keys). The node
-    /// keeps a copy of the file with the suffix `.quarantined`, and renames it to `.old` after the comparison.
+    /// The oldest files have no history of versions, so keys that were removed before the cluster kept one may return.
+    /// The node logs that, and keeps a copy of such a file with the suffix `.old`.
     pub fn keys_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.options.keys_file = Some(file.into());
         self

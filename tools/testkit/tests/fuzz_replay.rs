@@ -179,7 +179,6 @@ fn stored_signed_forgeries_impersonate_no_honest_member() {
     let reached = |count: fn(&signed::Run) -> u32| runs.iter().any(|run| count(run) > 0);
     assert!(reached(|run| run.zones));
     assert!(reached(|run| run.expiring_keys));
-    assert!(reached(|run| run.quarantines));
     let stats = || runs.iter().flat_map(|run| &run.stats);
     assert!(stats().any(|stats| stats.proofs.forged > 0));
     assert!(stats().any(|stats| stats.proofs.unfounded > 0));

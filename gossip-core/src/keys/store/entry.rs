@@ -16,11 +16,9 @@ const DELETED: u32 = 1 << 30;
 const SIGNED: u32 = 1 << 29;
 /// Set if this node created the shared key. It is not part of the record.
 const CREATED: u32 = 1 << 28;
-/// Set while the key is in [quarantine](super::quarantine). It is not part of the record either.
-const QUARANTINED: u32 = 1 << 27;
 
 /// The flags share a word with the writer's index, which is small because a store has at most 2^24 keys.
-const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED | QUARANTINED;
+const FLAGS: u32 = SHARED | DELETED | SIGNED | CREATED;
 
 /// A key with its value, or a tombstone. The layout is packed, because a store can hold millions.
 #[derive(Clone, Debug)]
@@ -45,7 +43,7 @@ impl StoredKey {
         stored
     }
 
-    /// Replaces the value and version, drops the signature, and ends any quarantine.
+    /// Replaces the value and version, and drops the signature.
     pub(super) fn write(&mut self, record: &KeyRecord<'_>) {
         let mut data = Vec::with_capacity(1 + record.key.len() + record.value.len());
         data.push(record.key.len() as u8);
@@ -55,7 +53,7 @@ impl StoredKey {
         }
         self.data = data.into();
         self.stamp = record.stamp;
-        self.writer &= !(DELETED | SIGNED | QUARANTINED);
+        self.writer &= !(DELETED | SIGNED);
         if record.deleted {
             self.writer = (self.writer & !CREATED) | DELETED;
         }
@@ -112,18 +110,6 @@ impl StoredKey {
         self.writer |= CREATED;
     }
 
-    pub(super) fn is_quarantined(&self) -> bool {
-        self.writer & QUARANTINED != 0
-    }
-
-    pub(super) fn set_quarantined(&mut self, is_quarantined: bool) {
-        if is_quarantined {
-            self.writer |= QUARANTINED;
-        } else {
-            self.writer &= !QUARANTINED;
-        }
-    }
-
     pub(crate) fn is_shared(&self) -> bool {
         self.writer & SHARED != 0
     }
@@ -171,9 +157,5 @@ impl Entry for StoredKey {
 
     fn set_share(&mut self, share: u64) {
         self.share = share;
-    }
-
-    fn is_hidden_from_peers(&self) -> bool {
-        self.is_quarantined()
     }
 }

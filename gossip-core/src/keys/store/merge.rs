@@ -81,13 +81,11 @@ impl Store {
         if let Some(slot) = slot {
             match self.order(slot, record) {
                 Ordering::Greater => {
-                    self.confirm_quarantined(now, slot, false);
                     // The record is obsolete, so it counts as seen.
                     self.history.add(now, record.writer, record.stamp);
                     return KeyMerge::Known;
                 }
                 Ordering::Equal => {
-                    self.confirm_quarantined(now, slot, true);
                     self.merge_age(now, slot, record);
                     return KeyMerge::Known;
                 }
@@ -413,8 +411,7 @@ impl Store {
         (self.owner(stored), stored.key().into())
     }
 
-    /// Updates a record's share of the fingerprint, which is a hash of all fields that converge. Zero is reserved for
-    /// quarantined keys, which peers must not see.
+    /// Updates a record's share of the fingerprint, which is a hash of all fields that converge.
     pub(super) fn rehash(&mut self, slot: u32) {
         let stored = self.records.slot(slot);
         let ttl = self.timing(slot).and_then(|timing| timing.ttl);
@@ -430,7 +427,7 @@ impl Store {
         let Ok(bytes) = postcard::to_slice(&fields, &mut bytes) else {
             unreachable!("these are at most 54 bytes")
         };
-        let share = if stored.is_quarantined() { 0 } else { self.cluster.hash(bytes).max(1) };
+        let share = self.cluster.hash(bytes).max(1);
         if stored.is_shared() {
             self.shared_fingerprint = self
                 .shared_fingerprint

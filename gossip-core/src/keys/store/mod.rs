@@ -34,7 +34,6 @@ pub(crate) mod history;
 mod index;
 pub(crate) mod limit;
 mod merge;
-pub(crate) mod quarantine;
 mod replica;
 pub(crate) mod reserved;
 pub(crate) mod saved;
@@ -54,7 +53,6 @@ pub(crate) use entry::StoredKey;
 use history::History;
 use index::Index;
 pub(crate) use merge::{KeyChange, KeyMerge, Refusal};
-use quarantine::Quarantine;
 pub(crate) use saved::{Saved, read_saved};
 pub(crate) use usage::Limit;
 use usage::{Limits, Usage};
@@ -146,13 +144,14 @@ pub(crate) struct Store {
     own: OwnWriter,
     /// The greatest version of this node's own keys.
     counter: u64,
-    pub(crate) quarantine: Option<Quarantine>,
     /// The owners whose reserved keys have changed since annotations were last updated.
     pub(crate) reserved_changes: Vec<NodeId>,
     /// Whether anti-entropy is paused, because it would only bring keys that this node refuses.
     pub(crate) is_paused: bool,
     /// The first limit that the last restored export exceeded.
     pub(crate) restore_limit: Option<Limit>,
+    /// Whether that export had keys, but no history.
+    pub(crate) restore_lacks_history: bool,
 }
 
 impl Store {
@@ -179,10 +178,10 @@ impl Store {
             min_spread_time: config.min_spread_time(keys.grace),
             own,
             counter: 0,
-            quarantine: None,
             reserved_changes: Vec::new(),
             is_paused: false,
             restore_limit: None,
+            restore_lacks_history: false,
         }
     }
 

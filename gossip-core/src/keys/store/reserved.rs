@@ -6,8 +6,8 @@ pub(crate) const KEYRING: &[u8] = b"\0seal";
 /// The key in which a member publishes the RTTs from its region.
 pub(crate) const ZONE_RTTS: &[u8] = b"\0zones";
 
-/// The key in which a member announces that its shared keys come from an old file without a history.
-pub(crate) const RESTORED: &[u8] = b"\0restored";
+/// A key that a member of 0.1.4 may own, and that applications must not see.
+const RESTORED: &[u8] = b"\0restored";
 
 /// The prefix of a holder's key, before the name of the lease. Its value is the term, in decimal.
 pub(crate) const HOLDER_PREFIX: &[u8] = b"gossip/lease/";

@@ -110,7 +110,6 @@ impl ReplicatedKeys {
                 self.replication.reconciler.end_catch_up();
             }
         }
-        self.review_quarantine(base, with);
     }
 
     /// Handles an ack. Returns `false` if it does not belong to the round.
@@ -235,10 +234,7 @@ impl ReplicatedKeys {
     pub(super) fn advance_round<A: Address>(&mut self, base: &mut Membership<A>) {
         while let Some(event) = self.sync.advance(&mut self.store.cx(base)) {
             match event {
-                RoundEvent::Swept(peer) => {
-                    self.on_round_confirmed(base, peer, false);
-                    self.review_quarantine(base, peer);
-                }
+                RoundEvent::Swept(peer) => self.on_round_confirmed(base, peer, false),
                 RoundEvent::Finished if !self.sync.state.is_stale() => {
                     self.replication.reconciler.end_catch_up();
                 }

@@ -50,8 +50,6 @@ pub struct Run {
     /// How many of the liar's records with a zone, and of its keys with a TTL, a node accepted.
     pub zones: u32,
     pub expiring_keys: u32,
-    /// Number of nodes that put restored keys in quarantine, and ended it.
-    pub quarantines: u32,
 }
 
 struct World {
@@ -59,7 +57,6 @@ struct World {
     run: Run,
     /// The last record that the liar has signed with each identity.
     aliases: [Record; ALIASES],
-    quarantined: [bool; HONEST],
 }
 
 /// Runs the target.
@@ -69,8 +66,7 @@ pub fn signed(input: &[u8]) -> Run {
     });
     let net = cluster().clone();
     let run = Run::default();
-    let quarantined = [false; HONEST];
-    let mut world = World { net, run, aliases, quarantined };
+    let mut world = World { net, run, aliases };
     let choices = &mut Choices(input);
     for _ in 0..MAX_STEPS {
         if choices.is_empty() {
@@ -225,8 +221,7 @@ impl World {
         }
         let now = self.net.now;
         let mut node = node(now, host, self.node(host).local().epoch().get() + 1);
-        self.quarantined[host] = node.restore_shared_keys(now, &file, Duration::ZERO).is_ok()
-            && node.quarantine_shared_keys(now, &file, u64::from(choices.byte()) << 20);
+        _ = node.restore_shared_keys(now, &file, Duration::ZERO);
         self.net.hosts[host].driven = Driven::new(now, node);
         self.net.apply(host, &Input::SetSeeds { seeds: (0..HONEST as u32).collect() });
     }
@@ -273,10 +268,7 @@ impl World {
             assert!(known.status().is_live(), "{known:?}");
             assert_eq!((known.address(), known.meta()), (truth.address(), truth.meta()));
         }
-        let has_ended =
-            |host: &usize| self.quarantined[*host] && !self.node(*host).keys().has_quarantine();
-        let quarantines = (0..HONEST).filter(has_ended).count() as u32;
-        Run { stats: self.net.nodes().map(|node| *node.stats()).collect(), quarantines, ..self.run }
+        Run { stats: self.net.nodes().map(|node| *node.stats()).collect(), ..self.run }
     }
 
     fn pairs(&self) -> impl Iterator<Item = (&Node<u32>, &Node<u32>)> {

@@ -76,7 +76,6 @@ fn node_without_keys_refuses_writes_and_finds_nothing() {
         assert_eq!(node.remove_key(NOW, scope, b"key"), Err(CommandError::NotAttached));
     }
     assert_eq!(node.restore_shared_keys(NOW, &exported, SECOND), Err(CommandError::NotAttached));
-    assert!(!node.quarantine_shared_keys(NOW, &exported, 0));
     node.set_wall_clock(NOW, 1_700_000_000_000);
     let barrier = node.keys_barrier(NOW);
 
@@ -86,7 +85,7 @@ fn node_without_keys_refuses_writes_and_finds_nothing() {
     assert_eq!([keys.of(&own).count(), keys.iter().count(), keys.records(), keys.bytes()], [0; 4]);
     assert_eq!([keys.fingerprint(), keys.shared_fingerprint()], [0; 2]);
     assert!(keys.is_settled() && keys.is_caught_up() && keys.has_passed(barrier));
-    assert!(!keys.has_quarantine() && !node.is_clock_wrong());
+    assert!(!keys.restore_lacks_history());
     assert_eq!(node.clock_differences().count(), 0);
     let mut bytes = Vec::new();
     node.export_shared_keys(NOW, &mut bytes);
