@@ -123,6 +123,7 @@ pub(crate) fn warning(node: NodeId, warning: &Warning) {
         | Warning::Dropped(_)
         | Warning::Lease(_)
         | Warning::NotDialed { .. }
+        | Warning::OutdatedMember { .. }
         | Warning::TooManyOpenFiles => {
             warn!(%node, "{warning}");
         }

@@ -215,6 +215,37 @@ fn loss_of_the_only_peer_is_a_problem_until_it_is_forgotten() {
     wait_for("its end", || (!agent.run(&["info"]).1.contains("isolated")).then_some(()));
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn outdated_member_is_a_problem_until_it_is_upgraded() {
+    use testkit::forge::{Forge, Record, put_varint};
+
+    let agent = Agent::start("first", &[]);
+    let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
+    let address = socket.local_addr().unwrap();
+    let mut encoded = vec![0, 127, 0, 0, 1];
+    put_varint(&mut encoded, address.port().into());
+    let forge = Forge::new(&cluster());
+    let announce = |epoch, minor_version| {
+        let mut record = Record::new(gossip_tokio::NodeId::from_u128(7), 0);
+        record.point.epoch = epoch;
+        record.versions = [0, minor_version];
+        let mut messages = Vec::new();
+        record.put_at(&encoded, &mut messages);
+        socket
+            .send_to(&forge.datagram(forge.short(record.id), &messages), agent.address())
+            .unwrap();
+    };
+    announce(1, 3);
+    agent.until_problem("outdated-member", &format!("{address} runs a release older than 0.1.4"));
+    announce(2, 3);
+    announce(3, 4);
+    wait_for("its end", || (!agent.run(&["info"]).1.contains("outdated-member")).then_some(()));
+    assert!(agent.run(&["members"]).1.contains(&address.to_string()));
+    agent.until_logged("older than 0.1.4");
+    assert_eq!(agent.log().matches("older than 0.1.4").count(), 1);
+}
+
 #[test]
 fn skewed_clock_is_a_problem_until_its_member_leaves() {
     let agent = Agent::start("first", &[]);

@@ -24,9 +24,12 @@ pub(crate) type Meta = SmallVec<u8, 16>;
 
 /// The lowest and highest minor wire version that this build understands.
 ///
-/// In a claim, the top two bits of the first byte flag the [`Group`]s that the member is not in. Older releases store,
-/// sign and forward that byte, whereas they would drop a new field.
+/// In a claim, the top two bits of the first byte flag the [`Group`]s that the member is not in. Both bytes are
+/// hashed and signed.
 pub(crate) const VERSIONS: [u8; 2] = [0, 4];
+
+/// The minor wire version of release 0.1.4, which this build expects of every member.
+const REQUIRED_VERSION: u8 = 4;
 
 /// The lifecycle stage that a node claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -260,6 +263,15 @@ impl<A> Member<A> {
     #[must_use]
     pub fn has_topics(&self) -> bool {
         self.claim.is_in(Group::Topics)
+    }
+
+    /// Returns `true` if the member runs a release older than 0.1.4, which this one does not support.
+    ///
+    /// Such a member is listed like any other, but messages, keys and leases may fail or be duplicated between the two.
+    /// Upgrade all members to 0.1.4 before any runs a later release.
+    #[must_use]
+    pub fn is_outdated(&self) -> bool {
+        self.claim.versions[1] < REQUIRED_VERSION
     }
 
     pub(crate) fn is_live_in(&self, group: Group) -> bool {

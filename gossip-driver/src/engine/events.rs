@@ -102,6 +102,11 @@ impl State {
             // A death ends the requests to that member.
             self.direct.may_have_room = true;
         }
+        if let Event::Member(event) = event
+            && let Some(member) = event.member()
+        {
+            self.warnings.extend(self.warning_filter.on_member(now, member));
+        }
         match event {
             Event::Key(event) => self.key_watchers.handle_event(&self.node, event),
             Event::Lagged { .. } => self.key_watchers.lost(&self.node),

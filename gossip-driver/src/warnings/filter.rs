@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
-use crate::{DropReason, Warning};
+use crate::{DropReason, Member, Warning};
 
 /// Maximum number of entries in each of the filter's maps.
 const MAX_TRACKED: usize = 64;
@@ -54,6 +54,8 @@ pub(crate) struct WarningFilter {
     not_dialed: Option<Warning>,
     /// When the lack of file descriptors was last reported.
     out_of_files: BoundedMap<(), Instant>,
+    /// When an outdated member was last reported.
+    outdated: BoundedMap<(), Instant>,
     /// When this node was last suspected, and whether it was marked as dead.
     accused: Option<(Instant, bool)>,
     /// When each key limit last refused a write.
@@ -207,6 +209,11 @@ impl WarningFilter {
     pub(crate) fn on_out_of_files(&mut self, now: Instant) -> bool {
         self.remember(now, Warning::TooManyOpenFiles);
         self.out_of_files.start_interval(now, ())
+    }
+
+    /// Returns the warning about a member that has changed, if it is outdated and none was reported recently.
+    pub(crate) fn on_member(&mut self, now: Instant, member: &Member) -> Option<Warning> {
+        Warning::of_member(member).filter(|_| self.outdated.start_interval(now, ()))
     }
 
     /// Returns the warning about unsent messages, if their `total` has grown. A stopped node cannot defer it.

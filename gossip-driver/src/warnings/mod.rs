@@ -9,9 +9,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use gossip_core::lease::LeaseWarning;
-use gossip_core::{JoinError, Reject};
+use gossip_core::{JoinError, NodeId, Reject};
 
 use self::dropped::DropReason;
+use crate::Member;
 
 /// A problem with the node's network, configuration or files that an operator should fix.
 ///
@@ -47,6 +48,16 @@ pub enum Warning {
         from: SocketAddr,
         /// The version in the packet.
         version: u8,
+    },
+    /// A live member [is outdated](gossip_core::Member::is_outdated). The cluster must run 0.1.4 before it upgrades
+    /// further.
+    ///
+    /// The warning names one such member, and repeats at most once per hour.
+    OutdatedMember {
+        /// The member's id.
+        id: NodeId,
+        /// Its advertised address.
+        address: SocketAddr,
     },
     /// Packets are arriving that this node cannot decrypt, usually because the keyrings differ.
     Unreadable {
@@ -115,6 +126,14 @@ pub enum Warning {
     Dropped(DropReason),
 }
 
+impl Warning {
+    /// Returns the warning about a member, if it is live and outdated.
+    pub(crate) fn of_member(member: &Member) -> Option<Self> {
+        (member.is_outdated() && member.status().is_live())
+            .then(|| Self::OutdatedMember { id: member.id(), address: *member.address() })
+    }
+}
+
 impl Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -134,6 +153,11 @@ impl Display for Warning {
             Self::OtherVersion { from, version } => {
                 write!(f, "ignoring packets from {from}: unsupported protocol version {version}")
             }
+            Self::OutdatedMember { id, address } => write!(
+                f,
+                "member {id:.8} at {address} runs a release older than 0.1.4, which is not supported: \
+                 upgrade it to 0.1.4 first"
+            ),
             Self::Unreadable { from, reason } => {
                 let advice = match reason {
                     Reject::Unsealed => "give that node the cluster's keyring",

@@ -3,8 +3,9 @@
 /// Each code, and the next step for an operator. Alerts match on a code, so it never changes.
 ///
 /// Problems are listed in this order, in which those that can cause others come first.
-pub(super) const CODES: [(&str, &str); 20] = [
+pub(super) const CODES: [(&str, &str); 21] = [
     ("wrong-cluster", "compare `cluster` and `key-file` with those of the seed"),
+    ("outdated-member", "bring every member to 0.1.4 before any of them runs a later release"),
     (
         "udp-blocked",
         "allow UDP on the gossip port in both directions, and test it with `gossip reachability`",

@@ -52,6 +52,7 @@ fn code_of(warning: &Warning) -> &'static str {
         Warning::NoSeed { .. } | Warning::Unresolved { .. } => "seed-failed",
         Warning::NotDialed { .. } => "unreachable-address",
         Warning::ConnectionRefused { .. } => "connection-rejected",
+        Warning::OutdatedMember { .. } => "outdated-member",
         Warning::TooManyOpenFiles => "out-of-files",
         Warning::FileNotWritten { .. } => "file-unwritable",
         Warning::Dropped(_) | Warning::MessagesUnsent { .. } => "data-dropped",
