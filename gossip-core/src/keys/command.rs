@@ -138,10 +138,6 @@ impl ReplicatedKeys {
         self.clocks.differing().filter(move |(id, _)| is_live(id))
     }
 
-    pub(crate) fn is_clock_wrong<A: Address>(&self, base: &Membership<A>) -> bool {
-        self.clocks.is_majority(self.clock_differences(base).count())
-    }
-
     /// Sets the wall clock, which has just jumped by `step` milliseconds.
     pub(crate) fn on_clock_step<A: Address>(
         &mut self,

@@ -68,11 +68,6 @@ impl PeerClocks {
         self.offsets.iter().copied().filter(|(_, ahead)| self.exceeds_drift(*ahead))
     }
 
-    /// Returns whether `count` clocks are a majority of the known ones.
-    pub(crate) fn is_majority(&self, count: usize) -> bool {
-        2 * count > self.offsets.len()
-    }
-
     /// Requests the peers' clocks after the local wall clock has jumped. The offsets cannot simply be adjusted: if the
     /// machine slept, the other clocks have advanced too.
     pub(crate) fn on_wall_clock_step<A: Address>(&mut self, cx: &mut Context<'_, A>, step: i64) {

@@ -436,13 +436,6 @@ impl<A: Address> Node<A> {
             .into_iter()
             .flat_map(|keys| keys.clock_differences(&self.membership))
     }
-
-    /// Returns whether this node's wall clock appears to be wrong, because it differs from most of the clocks that the
-    /// node has sampled.
-    #[must_use]
-    pub fn is_clock_wrong(&self) -> bool {
-        self.attached.keys.get().is_some_and(|keys| keys.is_clock_wrong(&self.membership))
-    }
 }
 
 #[cfg(test)]

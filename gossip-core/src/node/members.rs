@@ -162,7 +162,7 @@ impl<A: Address> Node<A> {
     ///
     /// This is the case if the last few peers that this node exchanged packets with had the same list, and no join,
     /// rumour or catch-up is in progress. A node with no peers and no join in progress also counts as converged. Clock
-    /// skew is not considered; see [`is_clock_wrong`](Self::is_clock_wrong).
+    /// skew is not considered; see [`clock_differences`](Self::clock_differences).
     #[must_use]
     #[doc(alias = "converged")]
     pub fn is_settled(&self) -> bool {

@@ -47,17 +47,9 @@ impl<A: Address> Node<A> {
         self.candidates().min_by_key(|member| (Reverse(scores.get(&member.id)), member.id))
     }
 
-    /// Returns the `count` highest-ranked members for `key`, starting with its [owner](Self::owner_of).
-    ///
-    /// Use this to place replicas. The result is shorter if there are not enough members.
-    #[must_use]
-    pub fn owners_of(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<&Member<A>> {
-        self.owners(key).take(count)
-    }
-
     /// Returns a builder that selects the owners of `key` with filters, weights or placement constraints.
     ///
-    /// Without any of these, the result is the same as that of [`owners_of`](Self::owners_of).
+    /// Without any of these, it ranks the members starting with the [owner](Self::owner_of), as for placing replicas.
     ///
     /// # Examples
     ///

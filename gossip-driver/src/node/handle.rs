@@ -638,7 +638,7 @@ impl Gossip {
     /// Returns up to `count` owners of `key` for placing replicas, starting with [`owner_of`](Self::owner_of).
     #[must_use]
     pub fn owners_of(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<Member> {
-        self.read(|node| node.owners_of(key, count).into_iter().cloned().collect())
+        self.read(|node| node.owners(key).take(count).into_iter().cloned().collect())
     }
 
     /// Returns a builder that selects the owners of `key` with filters, weights and zone spreading.

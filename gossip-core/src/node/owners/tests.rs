@@ -46,7 +46,7 @@ fn owners_equal_stored_table() {
     let node = cluster(8, |_| []);
     for (key, score, members) in table {
         assert_eq!(Scores::of(key).get(&id(0)), score, "{}", key.escape_ascii());
-        assert_eq!(numbers(node.owners_of(key, 8)), members, "{}", key.escape_ascii());
+        assert_eq!(numbers(node.owners(key).take(8)), members, "{}", key.escape_ascii());
         assert_eq!(node.owner_of(key).map(Member::id), Some(id(members[0])));
     }
 }

@@ -164,11 +164,11 @@ fn extending_a_ttl_emits_no_event() {
 fn leaving_and_departed_members_own_nothing() {
     let mut node = taught(3, Config::lan());
     let owners = |node: &Node<u32>| -> Vec<u32> {
-        node.owners_of("job-7", 9).iter().map(|member| *member.address()).collect()
+        node.owners("job-7").take(9).iter().map(|member| *member.address()).collect()
     };
     assert_eq!(owners(&node), [1, 0, 2, 3]);
     assert_eq!(node.owner_of(b"job-7").unwrap().id(), id(1));
-    assert_eq!(node.owners_of("job-7", 2).len(), 2);
+    assert_eq!(node.owners("job-7").take(2).len(), 2);
     hear(&mut node, 1, &Claim { phase: Phase::Leaving, ..claim(1, 1) });
     assert_eq!(owners(&node), [0, 2, 3]);
     hear(&mut node, 2, &Claim { phase: Phase::Left, ..claim(2, 1) });
@@ -187,7 +187,7 @@ fn node_owns_nothing_after_shutdown() {
         let mut node = taught(peers, Config::lan());
         node.shutdown();
         assert!(node.is_stopped());
-        let owners = node.owners_of("job-7", 9);
+        let owners = node.owners("job-7").take(9);
         assert!(owners.len() == peers as usize && !owners.contains(&node.local()));
         assert_eq!(node.owner_of("job-7"), owners.first().copied());
     }

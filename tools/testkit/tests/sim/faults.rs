@@ -244,7 +244,8 @@ fn corrected_clock_is_no_longer_reported_as_skewed() {
     let mut sim = cluster(75);
     sim.apply(&Fault::WallClock { node: 2, ahead: 300 });
     sim.run_for(120 * SECOND);
-    assert!(sim.node(2).is_clock_wrong() && !sim.node(0).is_clock_wrong());
+    assert_eq!(sim.node(2).clock_differences().count(), sim.len() - 1);
+    assert_eq!(sim.node(0).clock_differences().count(), 1);
     sim.record(|logged| matches!(logged.event, Event::Detector(DetectorEvent::ClockAgrees { .. })));
     sim.apply(&Fault::WallClock { node: 2, ahead: 0 });
     sim.run_for(SECOND);
@@ -261,7 +262,7 @@ fn cluster_with_corrected_clock() -> Sim {
     let mut sim = cluster(82);
     sim.apply(&Fault::WallClock { node: 2, ahead: 300 });
     sim.run_for(120 * SECOND);
-    assert!(sim.node(2).is_clock_wrong());
+    assert_eq!(sim.node(2).clock_differences().count(), sim.len() - 1);
     sim.apply(&Fault::WallClock { node: 2, ahead: 0 });
     sim
 }

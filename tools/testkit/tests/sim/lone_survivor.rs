@@ -55,7 +55,7 @@ fn isolate(sim: &mut Sim, cause: Cause) {
     }
     assert!(sim.node(0).is_isolated());
     assert_eq!(sim.node(0).live_peer_count(), 0, "{cause:?}");
-    assert_eq!(sim.node(0).owners_of("shard", 3), [sim.node(0).local()]);
+    assert_eq!(sim.node(0).owners("shard").take(3), [sim.node(0).local()]);
 }
 
 fn forget(sim: &mut Sim, peer: usize) -> Result<(), CommandError> {
