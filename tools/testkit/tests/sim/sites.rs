@@ -285,6 +285,24 @@ fn rewritten_value_keeps_reaching_every_remote_member() {
 }
 
 #[test]
+fn values_arrive_although_more_are_rewritten_than_their_source_retains() {
+    const KEYS: usize = 6;
+    let mut sim = Sim::formed_cluster(KEYS + 1, SimConfig::new(1), &Config::lan());
+    for node in 1..=KEYS {
+        sim.set_access(node, Access::default().downlink(Link::mbit(1.0)));
+    }
+    for second in 0..90 {
+        let value = vec![second; 300_000];
+        for key in 0..KEYS as u8 {
+            sim.command(0, |node, now| node.set_key(now, Scope::Shared, &[key], &value, None))
+                .unwrap();
+        }
+        sim.run_for(SECOND);
+    }
+    assert!((1..=KEYS).all(|node| sim.node(node).keys().iter().count() == KEYS));
+}
+
+#[test]
 fn value_that_was_rewritten_during_its_download_keeps_its_ttl() {
     let Sites { mut sim, .. } = Sites::formed(Setup { nodes: 2, ..TAGGED });
     let began = sim.now();
