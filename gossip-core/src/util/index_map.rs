@@ -1,7 +1,7 @@
 //! A hash map that keeps its entries in a vector.
 //!
-//! The hash table holds only indices, so all maps share one copy of its code. A `HashMap` takes a kilobyte of flash for
-//! each pair of types, and leaves up to half of its large buckets empty.
+//! The hash table holds only indices, so all maps share one copy of its code. With the `indexmap` crate, firmware that
+//! has all protocols takes 11 KiB more flash. A `HashMap` also leaves up to half of its large buckets empty.
 
 use alloc::vec::Vec;
 use core::hash::{BuildHasher, Hash};

@@ -1,4 +1,4 @@
-//! An ordered map as a two-level B+ tree. A `BTreeMap` takes 6 KiB of flash for each pair of types.
+//! An ordered map as a two-level B+ tree. With `BTreeMap`, firmware that has all protocols takes 9 KiB more flash.
 
 use alloc::vec::Vec;
 
