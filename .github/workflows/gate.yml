@@ -46,7 +46,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
         with:
           # `mixed_versions` needs the released commit, hence the full history. `mutants` needs the parent commit.
           fetch-depth: ${{ matrix.steps == 'mixed_versions' && '0' || '2' }}
@@ -63,7 +63,7 @@ jobs:
         if: matrix.steps == 'tests page walkthroughs'
       - run: sudo apt-get update && sudo apt-get install --yes --no-install-recommends qemu-system-arm
         if: matrix.steps == 'bare_metal firmware'
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         if: matrix.steps == 'bare_metal firmware'
         with:
           node-version: 26
@@ -75,7 +75,7 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 240
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run figures-long
@@ -92,7 +92,7 @@ jobs:
       run:
         shell: bash
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
       - uses: Swatinem/rust-cache@v2
       - run: .ci/run adapters
@@ -104,7 +104,7 @@ jobs:
     env:
       RUSTUP_TOOLCHAIN: beta
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       # The cache key includes the compiler version, so the toolchain comes first.
       - run: rustup toolchain install beta --profile minimal --component clippy --component rustfmt
       - uses: Swatinem/rust-cache@v2

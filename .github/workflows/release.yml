@@ -40,7 +40,7 @@ jobs:
           curl --proto '=https' --tlsv1.2 --silent --show-error --fail https://sh.rustup.rs |
             sh -s -- -y --profile minimal --no-modify-path
           echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: rustup update stable --no-self-update
       - name: The tag is the version of the program
         run: test "$GITHUB_REF_NAME" = "v$(cargo pkgid -p gossip-agent | sed 's/.*[#@]//')"
@@ -66,7 +66,7 @@ jobs:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v6
+      - uses: actions/checkout@v7
       - run: docker build -f gossip-agent/packaging/Containerfile -t "${IMAGE,,}-$(uname -m)" .
       - run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GITHUB_TOKEN"
         env:
