@@ -24,7 +24,6 @@ const BURST_WINDOW: Duration = Duration::from_millis(5);
 pub(crate) async fn drive<E: Driven>(
     udp: Async<UdpSocket>,
     tcp: Option<Async<TcpListener>>,
-    timer: DeadlineTimer,
     guard: DriverGuard<E>,
 ) {
     let engine = guard.engine();
@@ -32,7 +31,7 @@ pub(crate) async fn drive<E: Driven>(
         engine: Arc::clone(engine),
         datagrams: Datagrams::new(engine, &udp),
         udp: Arc::new(udp),
-        timer,
+        timer: DeadlineTimer::new(),
         last_received: Instant::now(),
         dialer: engine.as_node().map(Dialer::new),
         tasks: Tasks::default(),

@@ -119,9 +119,8 @@ fn with_driver<H, E: Driven>(prepared: Prepared<H, E>) -> Result<(H, Driver), Er
     let Prepared { handle, guard, udp, tcp } = prepared;
     let udp = udp.try_into().map_err(Error::System)?;
     let tcp = tcp.map(TryInto::try_into).transpose().map_err(Error::System)?;
-    let timer = timer::DeadlineTimer::new().map_err(Error::System)?;
     let link = Arc::clone(guard.engine().link());
-    let driver = link.watch_driver(driver::drive(udp, tcp, timer, guard));
+    let driver = link.watch_driver(driver::drive(udp, tcp, guard));
     Ok((handle, Driver(driver)))
 }
 
