@@ -4,11 +4,15 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 use gossip_core::NodeId;
-use parking_lot::{RwLock, RwLockWriteGuard};
+use parking_lot::{Mutex, MutexGuard, RecursiveRwLock, RecursiveRwLockWriteGuard};
 use tracing::warn;
 
 /// How long a writer waits for read closures before it assumes a deadlock.
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// One in this many threads hands the turnstile to the longest waiter, so that none starves. Doing so every time would
+/// cost a context switch per lock under contention.
+const FAIR_INTERVAL: u32 = 128;
 
 thread_local! {
     /// The read locks that this thread holds, outermost first.
@@ -26,14 +30,22 @@ fn with_read_locks<R>(call: impl Fn(&mut Vec<*const ()>) -> R) -> R {
 /// The only foreign code under the lock is the application's read closures, which may read this node again, or other
 /// nodes. A nested read therefore overtakes queued writers, which may be waiting for the outer closure.
 pub(crate) struct Lock<S> {
-    state: RwLock<S>,
+    state: RecursiveRwLock<S>,
+    /// Held while waiting for `state`, except by nested reads. `state` favours readers, which could otherwise starve a
+    /// writer. It counts the threads that have passed.
+    turnstile: Mutex<u32>,
     node: NodeId,
     deadlock_timeout: Duration,
 }
 
 impl<S> Lock<S> {
     pub(crate) fn new(node: NodeId, state: S) -> Self {
-        Self { state: RwLock::new(state), node, deadlock_timeout: DEADLOCK_TIMEOUT }
+        Self {
+            state: RecursiveRwLock::new(state),
+            turnstile: Mutex::new(0),
+            node,
+            deadlock_timeout: DEADLOCK_TIMEOUT,
+        }
     }
 
     /// Locks the state to change it, and warns if that takes [`DEADLOCK_TIMEOUT`].
@@ -47,7 +59,9 @@ impl<S> Lock<S> {
         let (holds_none, is_reentrant) =
             with_read_locks(|held| (held.is_empty(), held.contains(&own)));
         assert!(!is_reentrant, "a `read`, `until` or `watch` closure must not modify its own node");
-        if let Some(state) = self.state.try_write_for(self.deadlock_timeout) {
+        if let Some(turnstile) = self.turnstile.try_lock_for(self.deadlock_timeout)
+            && let Some(state) = pass(turnstile, || self.state.try_write_for(self.deadlock_timeout))
+        {
             return state;
         }
         assert!(holds_none, "deadlock: closures on two nodes are modifying each other's node");
@@ -58,13 +72,14 @@ impl<S> Lock<S> {
              block or take a lock",
             self.deadlock_timeout
         );
-        self.state.write()
+        pass(self.turnstile.lock(), || self.state.write())
     }
 
     /// Calls a closure of the application with the state.
     pub(crate) fn view<R>(&self, f: impl FnOnce(&S) -> R) -> R {
         let holds_none = with_read_locks(|held| held.is_empty());
-        let state = if holds_none { self.state.read() } else { self.state.read_recursive() };
+        let read = || self.state.read();
+        let state = if holds_none { pass(self.turnstile.lock(), read) } else { read() };
         let _scope = ReadScope::begin(self.address());
         f(&state)
     }
@@ -74,8 +89,18 @@ impl<S> Lock<S> {
     }
 }
 
+/// Calls `acquire`, and then unlocks the turnstile.
+fn pass<G>(mut turnstile: MutexGuard<'_, u32>, acquire: impl FnOnce() -> G) -> G {
+    let guard = acquire();
+    *turnstile = turnstile.wrapping_add(1);
+    if turnstile.is_multiple_of(FAIR_INTERVAL) {
+        MutexGuard::unlock_fair(turnstile);
+    }
+    guard
+}
+
 /// The state, locked to change it.
-pub(crate) type Locked<'l, S> = RwLockWriteGuard<'l, S>;
+pub(crate) type Locked<'l, S> = RecursiveRwLockWriteGuard<'l, S>;
 
 /// Registers a read lock in [`READ_LOCKS`] until it is dropped.
 struct ReadScope;
@@ -95,7 +120,7 @@ impl Drop for ReadScope {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc;
+    use std::sync::{Barrier, mpsc};
     use std::thread;
 
     use tracing::{Event, Level};
@@ -103,6 +128,29 @@ mod tests {
     use super::*;
     use crate::testing::listener::Listener;
     use crate::testing::logged::with_log;
+
+    #[test]
+    fn only_nested_reads_overtake_a_queued_writer() {
+        let lock = &Lock::new(NodeId::from_u128(1), 0);
+        let start = &Barrier::new(2);
+        thread::scope(|scope| {
+            let reader = scope.spawn(|| {
+                start.wait();
+                lock.view(|state| *state)
+            });
+            lock.view(|_| {
+                scope.spawn(|| *lock.lock() += 1);
+                while !lock.turnstile.is_locked() {
+                    thread::yield_now();
+                }
+                start.wait();
+                // Gives the reader a chance to overtake.
+                (0..100).for_each(|_| thread::yield_now());
+                assert_eq!(lock.view(|state| *state), 0);
+            });
+            assert_eq!(reader.join().unwrap(), 1);
+        });
+    }
 
     #[test]
     fn writer_warns_of_a_blocked_closure_and_then_proceeds() {
