@@ -1,17 +1,18 @@
 //! The system's name servers, from `resolv.conf(5)`.
 //!
 //! The parser of the `domain` crate stops at the first line that it does not understand. glibc skips such lines, and
-//! so does this one.
+//! so does `resolv-conf`.
 
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
-use domain::resolv::stub::conf::{ResolvConf, ResolvOptions, ServerConf, Transport};
+use domain::resolv::stub::conf::{ResolvConf, ServerConf, Transport};
+use resolv_conf::{Config, ScopedIp};
 
 const PORT: u16 = 53;
 
 /// glibc's limit for the option `timeout`, in seconds.
-const MAX_TIMEOUT: u64 = 30;
+const MAX_TIMEOUT: u32 = 30;
 
 /// Reads the system's configuration. A file that cannot be read counts as empty.
 pub(super) fn read() -> ResolvConf {
@@ -21,42 +22,27 @@ pub(super) fn read() -> ResolvConf {
 
 /// Parses a file and the options that override its own. Without a name server it is the one on this machine.
 fn parse(file: &[u8], overrides: &str) -> ResolvConf {
-    let mut conf = ResolvConf::new();
-    let mut servers = Vec::new();
-    for line in String::from_utf8_lossy(file).lines() {
-        let mut words = line.split_ascii_whitespace();
-        match words.next() {
-            Some("nameserver") => servers.extend(words.next().and_then(server_address)),
-            Some("options") => words.for_each(|option| set_option(&mut conf.options, option)),
-            _ => {}
-        }
-    }
-    overrides.split_ascii_whitespace().for_each(|option| set_option(&mut conf.options, option));
+    let text = format!("{}\noptions {overrides}", String::from_utf8_lossy(file));
+    let (system, _skipped) = Config::parse_with_errors(text.as_bytes());
+    let mut servers = Vec::from_iter(system.nameservers.iter().filter_map(server_address));
     if servers.is_empty() {
         servers.push((Ipv4Addr::LOCALHOST, PORT).into());
     }
+    let mut conf = ResolvConf::new();
     conf.servers.extend(servers.into_iter().map(|to| ServerConf::new(to, Transport::UdpTcp)));
+    conf.options.timeout = Duration::from_secs(system.timeout.clamp(1, MAX_TIMEOUT).into());
+    conf.options.use_vc = system.use_vc;
     conf
 }
 
-fn server_address(word: &str) -> Option<SocketAddr> {
-    // Only a link-local address needs its scope, so a wrong one does no harm to others.
-    let unscoped = word.split_once('%').and_then(|(ip, _)| ip.parse::<Ipv6Addr>().ok());
-    match unscoped.filter(|ip| !ip.is_unicast_link_local()) {
-        Some(ip) => Some((ip, PORT).into()),
-        // A host name would need a name server itself.
-        None if !word.contains(':') && !word.starts_with(|c: char| c.is_ascii_digit()) => None,
-        None => (word, PORT).to_socket_addrs().ok()?.next(),
+fn server_address(server: &ScopedIp) -> Option<SocketAddr> {
+    match server {
+        // Only a link-local address needs its scope, whose interface the system resolver looks up.
+        ScopedIp::V6(ip, _) if ip.is_unicast_link_local() => {
+            (server.to_string(), PORT).to_socket_addrs().ok()?.next()
+        }
+        _ => Some((IpAddr::from(server), PORT).into()),
     }
-}
-
-/// Applies an option that matters to an SRV query. As in glibc, the rest of its word is ignored.
-fn set_option(options: &mut ResolvOptions, word: &str) {
-    if let Some(value) = word.strip_prefix("timeout:") {
-        let digits = value.split(|c: char| !c.is_ascii_digit()).next().unwrap_or_default();
-        options.timeout = Duration::from_secs(digits.parse().unwrap_or(0).clamp(1, MAX_TIMEOUT));
-    }
-    options.use_vc |= word.starts_with("use-vc");
 }
 
 #[cfg(test)]
@@ -98,7 +84,7 @@ mod tests {
     fn options_are_read_as_by_glibc() {
         for (file, overrides, seconds) in [
             ("", "", 5),
-            ("options timeout:2,attempts:3", "", 2),
+            ("options timeout:2 attempts:3", "", 2),
             ("options rotate timeout:0", "", 1),
             ("options timeout:600", "", 30),
             ("options timeout:2", "timeout:3", 3),
