@@ -41,7 +41,7 @@ mod tests {
     async fn numbers_are_not_misread() {
         for (address, advice) in [
             ("7980", "has no host"),
-            ("127.0.0.010:1", "write 127.0.0.10"),
+            ("127.0.0.010:1", "leading zeros"),
             ("127.0.5", "four parts"),
         ] {
             let error = resolve(address, 7980).await.unwrap_err().to_string();
