@@ -68,14 +68,11 @@ impl Link {
 
     /// Waits until there may be something to send, or the driver should stop.
     pub fn woken(&self) -> impl Future<Output = ()> + Unpin {
-        until(&self.wake, || {
-            self.woken.swap(false, Ordering::AcqRel).then(|| self.budget.on_driver_run())
-        })
+        until(&self.wake, || self.woken.swap(false, Ordering::AcqRel).then_some(()))
     }
 
     /// Makes a loop over an operation yield to its runtime, even if the operation never has to wait.
     pub(crate) fn cooperative<T>(&self, operation: Pending<T>) -> Pending<T> {
-        self.budget.on_start(self.instant());
         operation.with_budget(&self.budget)
     }
 

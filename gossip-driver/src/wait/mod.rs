@@ -144,12 +144,11 @@ where
 /// # Cooperative scheduling
 ///
 /// After a node has completed 1,024 publishes, calls or reliable sends in a row without waiting, the next one yields to
-/// the runtime once, so that a loop cannot starve other tasks. The count restarts after a pause of 1 ms, unless the
-/// node itself is starved.
+/// the runtime once, so that a loop cannot starve other tasks.
 ///
-/// A yield delays only the result, so a publish that loses a biased `select!` may have succeeded. To publish only if
-/// there is room, use [`try_publish`](crate::TopicHandle::try_publish). The blocking methods and `now_or_never` never
-/// yield.
+/// A yield delays only the result, so a publish that is polled only once, or loses a biased `select!`, may have
+/// succeeded. To publish only if there is room, use [`try_publish`](crate::TopicHandle::try_publish). The blocking
+/// methods never yield.
 #[must_use = "await this or call `wait`; to ignore the result, drop it explicitly"]
 pub struct Pending<T> {
     result: Until<Box<dyn FnMut() -> Option<T> + Send>>,

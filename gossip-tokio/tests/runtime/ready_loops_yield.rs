@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use gossip_tokio::{Gossip, Pending};
-use tokio::task::yield_now;
 
 const BURST: usize = 2_000;
 
@@ -56,26 +54,4 @@ async fn retries_to_an_unknown_member_yield() {
     let timeout = Duration::from_secs(1);
     assert_loop_yields(|| gossip.call(unknown, "echo", b"", timeout)).await;
     assert_loop_yields(|| gossip.send_reliable(unknown, b"", timeout)).await;
-}
-
-#[tokio::test]
-async fn now_or_never_sees_every_accepted_message() {
-    let gossip = start().await;
-    for _ in 0..BURST {
-        gossip.topic("readings").publish("21.5").now_or_never().unwrap().unwrap();
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn biased_select_sees_every_message_of_a_paced_publisher() {
-    let gossip = start().await;
-    for _ in 0..BURST {
-        tokio::select! {
-            biased;
-            published = gossip.topic("readings").publish("21.5") => assert!(published.is_ok()),
-            () = async {} => panic!("the publish yielded"),
-        }
-        yield_now().await;
-        tokio::time::advance(Duration::from_millis(1)).await;
-    }
 }
