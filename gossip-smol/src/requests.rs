@@ -9,7 +9,7 @@ use std::task::{Context, Poll, ready};
 use async_io::{Async, ReadableOwned, Timer};
 use futures_lite::AsyncWrite;
 use futures_lite::future::yield_now;
-use gossip_driver::adapter::{Backoff, Connection, Dial, Engine, Served};
+use gossip_driver::adapter::{Backoff, Connection, Dial, Driven, Engine, Served};
 
 use crate::tasks::Tasks;
 
@@ -25,9 +25,7 @@ pub(crate) async fn accept(engine: Arc<Engine>, listener: Async<TcpListener>) {
         match serving.run_while(next_connection(&listener)).await {
             Ok((stream, from)) => {
                 backoff.worked();
-                if let Some(served) = engine.admit(from) {
-                    serving.add(serve(Arc::clone(&engine), stream, served));
-                }
+                serving.add(serve(Arc::clone(&engine), stream, engine.admit(from)));
                 if count % ACCEPTS_PER_TURN == 0 {
                     serving.run_while(yield_now()).await;
                 }
@@ -56,7 +54,7 @@ async fn serve(engine: Arc<Engine>, stream: Async<TcpStream>, served: Served) {
     // It fails only for a connection that has ended, as the first read will.
     let _ = stream.get_ref().set_nodelay(true);
     if let Err(error) = served.serve(Io::new(stream), &[], Timer::at).await {
-        engine.socket_error("serve", &error);
+        engine.link().socket_error("serve", &error);
     }
 }
 

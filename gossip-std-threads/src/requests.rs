@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Instant;
 
-use gossip_driver::adapter::{Connection, Dial, Dialer, Engine, Served};
+use gossip_driver::adapter::{Connection, Dial, Dialer, Driven, Engine, Served};
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Registry};
 
@@ -74,7 +74,7 @@ impl Requests {
             }
             let attempt = self.acceptable.accept(&self.engine, || listener.accept());
             let Some((socket, from)) = attempt else { return };
-            let Some(served) = self.engine.admit(from) else { continue };
+            let served = self.engine.admit(from);
             self.tasks.spawn(|task| {
                 let socket =
                     socket.set_nodelay(true).and_then(|()| Io::new(socket, &self.registry, &task));
@@ -97,7 +97,7 @@ async fn dial(engine: Arc<Engine>, dial: Dial, socket: io::Result<Io>, task: Arc
 async fn serve(engine: Arc<Engine>, served: Served, socket: io::Result<Io>, task: Arc<TaskHandle>) {
     let serving = async { served.serve(socket?, &[], |deadline| task.sleep_until(deadline)).await };
     if let Err(error) = serving.await {
-        engine.socket_error("serve", &error);
+        engine.link().socket_error("serve", &error);
     }
 }
 

@@ -89,22 +89,22 @@ pub(crate) async fn listen<'l, L, E, S, A>(
     A: Future<Output = io::Result<(S, SocketAddr)>>,
 {
     let admit = |stream, from| {
-        let served = engine.admit(from)?;
+        let served = engine.admit(from);
         let guard = Arc::clone(&listener.guard);
-        Some(async move {
+        async move {
             if let Err(error) = served.serve(Io::new(stream, |_| true), &[], sleep_until).await {
                 guard.engine().link().socket_error("serve", &error);
             }
-        })
+        }
     };
     accept_all(engine, || accept(&listener.inner), admit).await;
 }
 
-/// Accepts connections indefinitely, and runs a task for each that `admit` takes.
+/// Accepts connections indefinitely, and runs the task that `admit` returns for each.
 pub(crate) async fn accept_all<S, A, F>(
     engine: &Engine,
     accept: impl Fn() -> A,
-    admit: impl Fn(S, SocketAddr) -> Option<F>,
+    admit: impl Fn(S, SocketAddr) -> F,
 ) where
     A: Future<Output = io::Result<(S, SocketAddr)>>,
     F: Future<Output = ()> + Send + 'static,
@@ -117,9 +117,7 @@ pub(crate) async fn accept_all<S, A, F>(
         match accept().await {
             Ok((stream, from)) => {
                 backoff.worked();
-                if let Some(serve) = admit(stream, from) {
-                    task::spawn_in(&mut serving, serve);
-                }
+                task::spawn_in(&mut serving, admit(stream, from));
             }
             Err(error) => {
                 engine.accept_failed(&error);

@@ -19,7 +19,7 @@ use crate::engine::Engine;
 use crate::wait::{Notifier, until, until_with_timer};
 use crate::{Node, trace};
 
-/// A node's connection pool. It replaces [`Engine::poll_request`] in the driver loop.
+/// A node's connection pool, which makes its requests.
 ///
 /// The pool reuses a connection if the peer offers keep-alive. It closes idle connections after 5 s, or when their member
 /// departs or restarts. All nodes of a process share one budget for idle connections, both dialed and accepted: an

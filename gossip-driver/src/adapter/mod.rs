@@ -35,17 +35,6 @@
 //!
 //! This gives every adapter the same connection limits.
 //!
-//! # One connection per request
-//!
-//! An adapter that cannot run futures can exchange one [`frame`] in each direction per connection, without pooling or
-//! backpressure:
-//!
-//! - For each request from [`Engine::poll_request`], call [`Engine::handle_connection`], and then
-//!   [`Engine::handle_reply`], [`Engine::retry_request`] or [`Engine::handle_request_failed`].
-//! - Accept while [`Engine::waiting_until`] returns `None`. Report all bytes to [`Served::received`] and
-//!   [`Served::sent`], and pass the frame to [`Served::handle_request`]. Close the connection at [`Served::deadline`],
-//!   or when a method returns an error.
-//!
 //! # Stream transports
 //!
 //! To support [`Builder::over`](crate::Builder::over), implement [`StartOver`], call [`Options::prepare_streams`], and

@@ -20,8 +20,8 @@ const HEADER_CHECK_BYTES: usize = 64;
 
 /// An admitted incoming connection. Dropping it frees its slot.
 ///
-/// Pass the connection to [`serve`](Self::serve). Alternatively, an adapter can serve a single request itself. It then
-/// reports all bytes read and written, and closes the connection when a method tells it to.
+/// Pass the connection to [`serve`](Self::serve). An adapter that reads from it first, as for a handshake, reports
+/// the bytes to [`received`](Self::received) and stops at [`closed`](Self::closed).
 ///
 /// # Limits
 ///
@@ -35,8 +35,7 @@ const HEADER_CHECK_BYTES: usize = 64;
 /// - When incoming frames exceed 16 MiB, or `requests.max_frame` if that is larger, the source that holds the most
 ///   loses its oldest frame. Members' addresses come last.
 ///
-/// With `serve`, a connection frees its slot once its frame names a member. From then on, it waits when there is no
-/// room.
+/// A connection frees its slot once its frame names a member. From then on, it waits when there is no room.
 ///
 /// | Resource | Limit for members' connections |
 /// | --- | --- |
@@ -78,40 +77,6 @@ impl Served {
         self.check_open()
     }
 
-    /// Handles the request, wakes the driver, and returns the reply frame if there is one.
-    ///
-    /// An empty reply rejects a request from another cluster.
-    #[must_use = "the reply must be sent if there is one"]
-    pub fn handle_request(&self, mut frame: Vec<u8>) -> Option<Vec<u8>> {
-        let reply = self.engine.handle_request(self.from, &mut frame);
-        drop(frame);
-        self.engine.connections.lock().admission.request_complete(self.id);
-        reply
-    }
-
-    /// Checks that the connection may stay open, after a part of the reply was written.
-    ///
-    /// # Errors
-    ///
-    /// Returns the reason if the adapter must close the connection.
-    pub fn sent(&self, _bytes: usize) -> Result<(), Closed> {
-        self.check_open()
-    }
-
-    /// Returns the time at which the adapter may close the connection unless it makes progress.
-    ///
-    /// For a non-member that is soon, because an evicted connection holds up the listener until it closes.
-    /// [`closed`](Self::closed) learns of an eviction at once, and so waits longer.
-    ///
-    /// # Errors
-    ///
-    /// Returns the reason if the adapter must close the connection.
-    pub fn deadline(&self) -> Result<Instant, Closed> {
-        let expiry = self.expiry()?;
-        let timeout = self.engine.connections.lock().admission.read_timeout(self.id);
-        Ok(timeout.map_or(expiry, |timeout| expiry.min(self.engine.instant() + timeout)))
-    }
-
     /// Waits until the adapter must close the connection.
     ///
     /// `sleep` is the runtime's function for sleeping until an instant.
@@ -142,11 +107,11 @@ impl Drop for Served {
 }
 
 impl Engine {
-    /// Assigns a slot to an accepted connection, evicting another if necessary. It never returns `None`.
-    pub fn admit(self: &Arc<Self>, from: SocketAddr) -> Option<Served> {
+    /// Assigns a slot to an accepted connection, evicting another if necessary.
+    pub fn admit(self: &Arc<Self>, from: SocketAddr) -> Served {
         let from = from.canonical();
         let is_listed = self.is_member_address(from.ip());
         let (id, signal) = self.with_connections(|it, now| it.admit(now, from.ip(), is_listed));
-        Some(Served { engine: Arc::clone(self), from, id, signal })
+        Served { engine: Arc::clone(self), from, id, signal }
     }
 }

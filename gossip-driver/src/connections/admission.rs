@@ -23,10 +23,6 @@ const HANDSHAKE_TIME: Duration = Duration::from_millis(500);
 /// flood from many addresses.
 const USUAL_PER_SOURCE: usize = 16;
 
-/// A [read timeout](Admission::read_timeout) starts at this time, and grows by a second for each this many bytes.
-const READ_TIMEOUT: Duration = Duration::from_millis(1_500);
-const MIN_RATE: usize = 16 << 10;
-
 /// Default budget for the bytes of all requests that are arriving.
 const MEMORY_BUDGET: usize = 16 << 20;
 
@@ -45,8 +41,6 @@ pub struct Peers {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConnectionStats {
-    /// Always zero, because a new connection evicts another instead of being refused.
-    pub refused: u64,
     /// Connections evicted by a newer connection.
     pub displaced: u64,
     /// Connections closed because their request took longer than 6 × `requests.timeout`.
@@ -60,7 +54,6 @@ pub struct ConnectionStats {
 impl ConnectionStats {
     /// Calls `visit` with the name and value of each counter.
     pub fn each(&self, mut visit: impl FnMut(&'static str, u64)) {
-        visit("refused", self.refused);
         visit("displaced", self.displaced);
         visit("too_slow", self.too_slow);
         visit("over_budget", self.over_budget);
@@ -185,12 +178,6 @@ impl Admission {
 
     pub(crate) fn deadline(&self, id: ConnectionId) -> Option<Instant> {
         self.get(id).map(|connection| connection.admitted + self.timeout)
-    }
-
-    /// Returns for how long an adapter that is not woken by an eviction may wait for a non-member's next bytes.
-    pub(crate) fn read_timeout(&self, id: ConnectionId) -> Option<Duration> {
-        let connection = self.get(id).filter(|it| !it.is_trusted)?;
-        Some(READ_TIMEOUT + Duration::from_secs(connection.buffered.div_ceil(MIN_RATE) as u64))
     }
 
     /// Counts a connection that must be closed, and frees its slot if it has one.

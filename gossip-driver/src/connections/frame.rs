@@ -1,7 +1,6 @@
 //! Framing for requests: one length-prefixed frame in each direction.
 //!
-//! The prefix is a big-endian `u32`. A reply of length 0 means that the peer rejected the request. An adapter copies
-//! bytes between the socket and an [`Outgoing`] or [`Incoming`] frame.
+//! The prefix is a big-endian `u32`. A reply of length 0 means that the peer rejected the request.
 
 use std::io;
 

@@ -123,7 +123,7 @@ impl Engine {
 
     /// Logs an error of the listener, and emits a [`Warning`] if the process is out of file descriptors.
     pub fn accept_failed(&self, error: &io::Error) {
-        self.socket_error("accept", error);
+        self.link.socket_error("accept", error);
         self.check_open_files(error);
     }
 
@@ -146,7 +146,7 @@ impl Engine {
     }
 
     pub(crate) fn stream_failed(&self, side: Side, peer: SocketAddr, error: &io::Error) {
-        self.socket_error("stream", &format_args!("{peer}: {error}"));
+        self.link.socket_error("stream", &format_args!("{peer}: {error}"));
         self.check_open_files(error);
         if error.kind() == ErrorKind::InvalidData {
             self.warn_of_connection(side, peer, error.to_string());

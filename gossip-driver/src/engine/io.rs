@@ -4,8 +4,7 @@ use std::fmt::Display;
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit};
 
@@ -74,25 +73,10 @@ impl Engine {
         Some(transmit)
     }
 
-    /// Returns the next outgoing request, and writes its frame to `frame`.
-    #[must_use = "the request fails unless it is made"]
-    pub fn poll_request(&self, frame: &mut Vec<u8>) -> Option<Request<SocketAddr>> {
-        let request = self.shared.lock().node.poll_request(self.now(), frame)?;
-        trace::request(self.link.id, request.to, frame.len());
-        Some(request)
-    }
-
-    /// Returns the time left until the `deadline` of a [`Request`].
-    #[must_use]
-    pub fn time_left(&self, deadline: gossip_core::Instant) -> Duration {
-        deadline.saturating_duration_since(self.now())
-    }
-
     /// Handles the result of opening a new connection for an outgoing request.
     ///
-    /// Call this as soon as TCP's `connect` returns, before any handshake. Then keep the connection open until the
-    /// request's deadline, or follow an error with [`retry_request`](Self::retry_request). An adapter
-    /// that never calls this provides no [connection evidence](gossip_core::DetectorConfig::connection_evidence).
+    /// Call this as soon as TCP's `connect` returns, before any handshake. An adapter that never calls this provides
+    /// no [connection evidence](gossip_core::DetectorConfig::connection_evidence).
     pub fn handle_connection<S>(&self, request: &Request<SocketAddr>, result: &io::Result<S>) {
         let outcome = match result {
             Ok(_) => ConnectionOutcome::Accepted,
@@ -114,7 +98,7 @@ impl Engine {
     }
 
     /// Handles the reply to an outgoing request, and wakes the driver.
-    pub fn handle_reply(&self, request: &Request<SocketAddr>, frame: &mut [u8]) {
+    pub(crate) fn handle_reply(&self, request: &Request<SocketAddr>, frame: &mut [u8]) {
         let result = self.shared.command(|state, now| {
             state.direct.may_have_room = true;
             state.node.handle_reply(now, request.id, frame)
@@ -125,7 +109,7 @@ impl Engine {
     }
 
     /// Handles the failure of an outgoing request, and wakes the driver.
-    pub fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
+    pub(crate) fn handle_request_failed(&self, request: &Request<SocketAddr>, error: &dyn Display) {
         trace::request_failed(self.link.id, request.to, error);
         self.shared.command(|state, now| {
             state.direct.may_have_room = true;
@@ -135,7 +119,7 @@ impl Engine {
 
     /// Like [`handle_request_failed`](Self::handle_request_failed), but [retries](gossip_core::Node::retry_request) a
     /// reliable send.
-    pub fn retry_request(
+    pub(crate) fn retry_request(
         &self,
         request: &Request<SocketAddr>,
         outcome: ConnectionOutcome,
@@ -176,11 +160,6 @@ impl Engine {
             ) => Some(Vec::new()),
             Err(_) => None,
         }
-    }
-
-    /// Logs and counts a socket error. `what` names the operation that failed.
-    pub fn socket_error(&self, what: &'static str, error: &dyn Display) {
-        self.link.socket_error(what, error);
     }
 
     /// Returns when to call [`handle_timeout`](Self::handle_timeout), at most a day ahead.
@@ -241,16 +220,6 @@ impl Engine {
         if are_keys_stale {
             self.spawn_file_write(Self::save_keys);
         }
-    }
-
-    /// Waits until there may be something to send, or the driver should stop.
-    pub fn woken(&self) -> impl Future<Output = ()> + Unpin {
-        self.link.woken()
-    }
-
-    /// Registers the driver's thread, so that waiting for shutdown also joins it.
-    pub fn set_thread(&self, thread: JoinHandle<()>) {
-        self.link.set_thread(thread);
     }
 
     /// Returns `true` if the driver should stop after sending all queued datagrams.

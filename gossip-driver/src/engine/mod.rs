@@ -51,12 +51,6 @@ use crate::{Node, Pending};
 
 /// A node behind a lock, shared by the application's handles and the adapter's driver.
 ///
-/// The adapter passes its input to [`handle_datagram`](Self::handle_datagram),
-/// [`Served::handle_request`](crate::adapter::Served::handle_request) and [`handle_reply`](Self::handle_reply). After
-/// each input, and when [`woken`](Self::woken) resolves, it drains [`poll_transmit`](Self::poll_transmit) and
-/// [`poll_request`](Self::poll_request). At the time returned by [`poll_timeout`](Self::poll_timeout), it calls
-/// [`handle_timeout`](Self::handle_timeout).
-///
 /// Each method takes the lock separately. The [`adapter`](crate::adapter) module describes the full loop.
 pub struct Engine {
     pub(crate) shared: Arc<Shared<State>>,

@@ -19,7 +19,7 @@ use std::net::TcpListener;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::{Delivery, JoinError, Scope};
+use gossip_core::{Delivery, JoinError, Request, Scope};
 use socket2::{Domain, Socket, Type};
 
 use super::*;
@@ -88,10 +88,15 @@ fn deliver_datagrams(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Pr
     any
 }
 
+/// Takes the node's next request, which a [`Dialer`](crate::adapter::Dialer) would make.
+fn poll_request(engine: &Engine, frame: &mut Vec<u8>) -> Option<Request<SocketAddr>> {
+    engine.shared.lock().node.poll_request(engine.now(), frame)
+}
+
 fn deliver_requests(from: SocketAddr, engine: &Engine, nodes: &[(SocketAddr, Prepared)]) -> bool {
     let mut any = false;
     let mut frame = Vec::new();
-    while let Some(request) = engine.poll_request(&mut frame) {
+    while let Some(request) = poll_request(engine, &mut frame) {
         any = true;
         let receiver = engine_at(nodes, request.to);
         match receiver.and_then(|receiver| receiver.handle_request(from, &mut frame)) {
@@ -185,10 +190,10 @@ fn batch_of_the_largest_datagrams_fits_the_queue_of_a_stream() {
 fn displaced_connections_must_close_before_more_are_accepted() {
     let (_, Prepared { guard, .. }) = start("127.0.0.2:7946", |builder| builder);
     let (engine, stranger) = (guard.engine(), "10.0.0.1:1".parse().unwrap());
-    let accept = || engine.waiting_until().is_none().then(|| engine.admit(stranger))?;
+    let accept = || engine.waiting_until().is_none().then(|| engine.admit(stranger));
     let mut open: Vec<_> = std::iter::from_fn(accept).take(1_000).collect();
     assert_eq!(open.len(), 256 + 64);
-    open.remove(0).deadline().unwrap_err();
+    assert_eq!(open.remove(0).received(0, &[]), Err(crate::adapter::Closed::Displaced));
     assert!(accept().is_some());
 }
 

@@ -166,7 +166,6 @@ mod tests {
         for (name, expected) in [
             ("gossip_rejected_too_short_total", 1),
             ("gossip_connections_displaced_total", 2),
-            ("gossip_connections_refused_total", 0),
             ("gossip_sockets_full_total", 3),
             ("gossip_keys_learned_total", 0),
             ("gossip_broadcast_published_total", 1),

@@ -110,14 +110,14 @@ async fn listen<T: Transport>(engine: Arc<Engine>, transport: Arc<Guarded<T>>) {
         are_proxied: transport.is_behind_proxy(),
     });
     let admit = |stream, from| {
-        let served = engine.admit(from)?;
+        let served = engine.admit(from);
         let guard = Arc::clone(guard);
-        Some(async move {
+        async move {
             let engine = guard.engine();
             if let Err(error) = streams::serve::<T>(engine, stream, served).await {
                 engine.connection_failed(from, &error);
             }
-        })
+        }
     };
     requests::accept_all(&engine, || transport.accept(), admit).await;
 }

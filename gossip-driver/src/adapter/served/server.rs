@@ -43,6 +43,14 @@ impl Served {
         or(server.run(), closed).await
     }
 
+    /// Handles a request and frees its memory. Returns the reply if there is one.
+    fn handle_request(&self, mut frame: Vec<u8>) -> Option<Vec<u8>> {
+        let reply = self.engine.handle_request(self.from, &mut frame);
+        drop(frame);
+        self.engine.connections.lock().admission.request_complete(self.id);
+        reply
+    }
+
     /// Makes this a member's connection if `header` names one that has room. Returns whether it did.
     fn identify(&self, header: &[u8]) -> bool {
         let engine = &self.engine;

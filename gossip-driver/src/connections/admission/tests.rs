@@ -55,15 +55,6 @@ fn flood_from_many_sources_evicts_the_oldest_untrusted_connection() {
 }
 
 #[test]
-fn only_untrusted_connections_have_a_read_timeout() {
-    let mut test = Test::new();
-    let ids = [MEMBER, 2, 3].map(|source| test.admit(source).0);
-    test.admission.received(ids[2], 32 << 10);
-    let millis = ids.map(|id| test.admission.read_timeout(id).map(|it| it.as_millis()));
-    assert_eq!(millis, [None, Some(1_500), Some(3_500)]);
-}
-
-#[test]
 fn ipv6_network_is_one_source() {
     let same =
         |one: &str, other: &str| source(one.parse().unwrap()) == source(other.parse().unwrap());

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use gossip_core::{ConnectionOutcome, Request};
+use gossip_core::ConnectionOutcome;
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn next_request(engine: &Arc<Engine>) -> Request<SocketAddr> {
         engine.link.clock.advance(STEP);
         engine.handle_timeout();
         while engine.poll_transmit(&mut [0; Engine::MAX_DATAGRAM]).is_some() {}
-        if let Some(request) = engine.poll_request(&mut Vec::new()) {
+        if let Some(request) = poll_request(engine, &mut Vec::new()) {
             return request;
         }
     }
@@ -41,9 +41,9 @@ fn acceptance_does_not_wake_the_driver() {
     let engine = nodes[0].1.guard.engine();
     let request = next_request(engine);
     let mut cx = std::task::Context::from_waker(std::task::Waker::noop());
-    let mut woken = std::pin::pin!(engine.woken());
+    let mut woken = std::pin::pin!(engine.link.woken());
     while woken.as_mut().poll(&mut cx).is_ready() {
-        woken.set(engine.woken());
+        woken.set(engine.link.woken());
     }
     engine.handle_connection(&request, &Ok(()));
     assert!(woken.as_mut().poll(&mut cx).is_pending());

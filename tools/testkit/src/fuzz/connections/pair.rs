@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use std::time::{self, Duration, SystemTime};
 
 use gossip_core::{Config, Epoch, Instant, Local, Node};
-use gossip_driver::adapter::PreparedStreams;
+use gossip_driver::adapter::{Dialer, PreparedStreams};
 use gossip_driver::{Builder, Options};
 
 use crate::net::{CLUSTER, id};
@@ -71,6 +71,6 @@ impl Pair {
         }
         // The run makes all further requests itself.
         while self.peer.poll_request(NOW, &mut buf).is_some() {}
-        while engine.poll_request(&mut buf).is_some() {}
+        assert!(Dialer::new(engine).poll_dial().is_none());
     }
 }

@@ -57,7 +57,7 @@ fn serve(choices: &mut Choices<'_>, chunk: usize) -> Outcome {
     let read_by_adapter = choices.below(32);
     let (stream, genuine) = draw_stream(choices, &mut pair);
     let (start, rest) = stream.split_at(read_by_adapter.min(stream.len()));
-    let served = pair.driver.guard.engine().admit(PEER).unwrap();
+    let served = pair.driver.guard.engine().admit(PEER);
     let mut task = Task::spawn(chunk, |pipe| served.serve(pipe, start, |_| pending::<()>()));
     task.send(rest);
     let output = task.receive();
