@@ -99,10 +99,10 @@ const STRIPES: usize = 1024;
 /// names.flush();
 /// assert!(names.cache.lock().unwrap().is_empty());
 /// ```
-pub struct Fence<K: ?Sized, S = RandomState> {
+pub struct Fence<K: ?Sized> {
     stripes: Box<[Stripe]>,
-    /// Secret, so that no writer can aim at the stripe of another key. Simulations choose their own.
-    hasher: S,
+    /// Secret, so that no writer can aim at the stripe of another key.
+    hasher: RandomState,
     /// One type for all calls: equal keys of different types, such as `str` and `[u8]`, hash
     /// differently.
     keys: PhantomData<fn(&K)>,
@@ -112,20 +112,10 @@ impl<K: ?Sized> Fence<K> {
     /// Creates a fence for one cache.
     #[must_use]
     pub fn new() -> Self {
-        Self::with_hasher(RandomState::new())
-    }
-}
-
-impl<K: ?Sized, S> Fence<K, S> {
-    /// Creates a fence that assigns keys to stripes with `hasher`.
-    ///
-    /// This makes simulations deterministic. A writer who knows the hasher can force misses on any key.
-    #[must_use]
-    pub fn with_hasher(hasher: S) -> Self {
         // Random, so that another fence's tickets are invalid here.
         let first = RandomState::new().hash_one(());
         let stripes = (0..STRIPES).map(|_| Stripe::new(first)).collect();
-        Self { stripes, hasher, keys: PhantomData }
+        Self { stripes, hasher: RandomState::new(), keys: PhantomData }
     }
 
     /// Runs `insert` unless the ticket's key has been invalidated or the cache flushed since [`begin`](Self::begin).
@@ -169,7 +159,7 @@ impl<K: ?Sized, S> Fence<K, S> {
     }
 }
 
-impl<K: Hash + ?Sized, S: BuildHasher> Fence<K, S> {
+impl<K: Hash + ?Sized> Fence<K> {
     /// Issues a ticket for caching the value of `key`.
     ///
     /// Call this before you start loading the value. It never blocks.
@@ -206,7 +196,7 @@ impl<K: ?Sized> Default for Fence<K> {
     }
 }
 
-impl<K: ?Sized, S> fmt::Debug for Fence<K, S> {
+impl<K: ?Sized> fmt::Debug for Fence<K> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Fence").finish_non_exhaustive()
     }

@@ -3,7 +3,6 @@
 mod model;
 
 use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicU32, AtomicUsize};
 use std::sync::{Barrier, mpsc};
@@ -44,10 +43,8 @@ fn keys_fall_into_all_stripes() {
 }
 
 #[test]
-fn equal_hashers_give_equal_stripes() {
-    let fence = || Fence::with_hasher(BuildHasherDefault::<DefaultHasher>::default());
-    let (fence, other) = (fence(), fence());
-    assert!((0_u32..1_000).all(|key| fence.stripe(&key) == other.stripe(&key)));
+fn ticket_of_another_fence_is_refused() {
+    let (fence, other) = (Fence::<u32>::new(), Fence::new());
     assert!(!fence.fill(other.begin(&7), || panic!("the ticket is of another fence")));
 }
 

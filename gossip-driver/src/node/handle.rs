@@ -635,12 +635,6 @@ impl Gossip {
         self.read(|node| node.owner_of(key).cloned())
     }
 
-    /// Returns up to `count` owners of `key` for placing replicas, starting with [`owner_of`](Self::owner_of).
-    #[must_use]
-    pub fn owners_of(&self, key: impl AsRef<[u8]>, count: usize) -> Vec<Member> {
-        self.read(|node| node.owners(key).take(count).into_iter().cloned().collect())
-    }
-
     /// Returns a builder that selects the owners of `key` with filters, weights and zone spreading.
     ///
     /// # Examples

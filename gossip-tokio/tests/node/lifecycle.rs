@@ -58,11 +58,11 @@ async fn nodes_agree_on_tags_and_owners() {
     until(&tagged, |node| node.live_peer_count() == 3).await;
 
     for key in 0..64u8 {
-        let owners = tagged.owners_of([key], 3);
+        let owners = tagged.owners([key]).take(3);
         assert_eq!(owners.len(), 3);
         for node in &nodes {
             assert_eq!(node.owner_of([key]).as_ref(), owners.first());
-            assert_eq!(node.owners_of([key], 3), owners);
+            assert_eq!(node.owners([key]).take(3), owners);
             let with_port = node.owners([key]).among(|member| member.tag("port").is_some());
             assert_eq!(with_port.take(3), [tagged.local()]);
             let apart = node.owners([key]).weighted("none").apart("port").take(2);
@@ -84,9 +84,9 @@ async fn stopped_node_owns_nothing() {
         let is_own = |owner: &Member| owner.id() == node.id();
         [
             (0..64u8).any(|key| node.owner_of([key]).as_ref().is_some_and(is_own)),
-            node.owners_of("job", 9).iter().any(is_own),
+            node.owners("job").take(9).iter().any(is_own),
             node.owners("job").weighted("size").take(9).iter().any(is_own),
-            node.read(|node| node.owners_of("job", 9).into_iter().any(is_own)),
+            node.read(|node| node.owners("job").take(9).into_iter().any(is_own)),
         ]
     };
     for stop in [Gossip::shutdown, Gossip::leave] {

@@ -63,7 +63,7 @@ async fn shard_has_one_worker_through_a_partition_and_a_leave() {
         shard.lock().unwrap().worker
     };
     let first_worker = worker_after_a_minute().await;
-    let owners = nodes[0].owners_of("shard", 2);
+    let owners = nodes[0].owners("shard").take(2);
     let owner = nodes.iter().find(|node| node.id() == owners[0].id()).unwrap();
     assert_eq!(first_worker, Some(owner.id()));
 
