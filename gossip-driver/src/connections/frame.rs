@@ -13,7 +13,7 @@ pub const REFUSAL: [u8; PREFIX] = [0; PREFIX];
 /// Number of bytes by which the buffer of an incoming frame grows before a read.
 const STEP: usize = 16 << 10;
 
-/// The byte after a reply. A server that sends none, such as an older release, closes the connection.
+/// The byte after a reply. A server that sends none closes the connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Trailer {
     /// The server accepts another request on this connection.

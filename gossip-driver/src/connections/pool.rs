@@ -44,7 +44,7 @@ use crate::wait::{Notifier, Notifiers};
 /// Time for which a client keeps an idle connection. Servers wait twice as long, and gossip-sim models the same time.
 pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The window of a new peer. Even older releases admit this many connections from any source.
+/// The window of a new peer, whose capacity is still unknown.
 pub(crate) const INITIAL_WINDOW: usize = 4;
 
 /// Time for which a window does not grow after it has shrunk.

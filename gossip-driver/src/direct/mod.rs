@@ -72,8 +72,7 @@ pub enum SendError {
     /// The timeout expired while the payload was queued behind other sends on this node.
     #[error("timed out before the payload was sent: too many sends are in flight")]
     TimedOut,
-    /// While the payload was in flight, the timeout expired, the member departed or this node stopped. With a receiver
-    /// up to 0.1.3, a failed connection also causes this.
+    /// While the payload was in flight, the timeout expired, the member departed or this node stopped.
     #[error("the member did not acknowledge the payload, but may have received it")]
     Unconfirmed,
 }

@@ -29,8 +29,7 @@ const CHECKSUM: Crc<u32> = Crc::<u32>::new(&CRC_32_ISCSI);
 /// # Format
 ///
 /// The file holds a version byte (1), the first three fields in [postcard](https://postcard.jamesmunns.com) encoding,
-/// and a CRC-32C of those bytes. If [`was_last`](Self::was_last) is set, the byte 2 follows. Releases up to 0.1.3 ignore
-/// that byte.
+/// and a CRC-32C of those bytes. If [`was_last`](Self::was_last) is set, the byte 2 follows.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct Snapshot {

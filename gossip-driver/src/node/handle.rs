@@ -521,7 +521,7 @@ impl Gossip {
     ///
     /// A started send gets the rest of `timeout`, but between one and six times `requests.timeout`. A payload that need
     /// not wait is therefore sent even with a zero timeout, and may arrive after it. Within that time it is retried if
-    /// its connection fails, for receivers up to 0.1.3 only if no byte was written.
+    /// its connection fails.
     ///
     /// It fails at once if the member leaves or restarts, or is dead and refuses connections. Any other death may be
     /// refuted, so the send continues for up to `requests.timeout`. A queued send waits as long if others were in flight at

@@ -66,8 +66,7 @@ impl Options {
 /// How a node with a [transport](crate::Builder::over) uses UDP.
 ///
 /// To migrate a running cluster from UDP to `Tcp` or `Tls`, add the transport and do three rolling restarts: with
-/// `Send`, then `Receive`, then `Off`. Finish each round before starting the next. The first round can also be the
-/// upgrade from a release without stream transports.
+/// `Send`, then `Receive`, then `Off`. Finish each round before starting the next.
 ///
 /// Reverse the order to go back to UDP. A migration from `Tcp` to `Tls` goes through UDP, and switching to a custom
 /// transport requires restarting all nodes at once.

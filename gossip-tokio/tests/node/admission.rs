@@ -53,7 +53,7 @@ async fn continuous_flood_fails_no_attempt() {
             }
         });
         sleep(Duration::from_secs(1)).await;
-        // An older release has only one attempt.
+        // A retry would hide an eviction, so the attempts are counted.
         let before = nodes[1].stats().traffic.requests_sent;
         let sends = (0..100).map(|_| nodes[1].send_reliable(id(1), "job", MEMBER_REQUEST_LIMIT));
         try_join_all(sends).await.unwrap();

@@ -106,7 +106,7 @@ pub(super) fn silent_connections_keep_no_member_out(adapter: Adapter) {
     assert!(took < TIMEOUT / 4, "the member waited for a timeout: {took:?}");
 }
 
-/// A release without retries loses a send whose first attempt fails.
+/// A retry would hide an eviction, so the attempts are counted.
 pub(super) fn continuous_flood_fails_no_attempt(adapter: Adapter) {
     let nodes = adapter.cluster_with(5, probeless_config());
     let _inbox = nodes[0].events();
