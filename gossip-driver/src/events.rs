@@ -17,8 +17,8 @@ pub use crate::warnings::dropped::DropReason;
 /// A subscription to a node's events, returned by [`Gossip::events`](crate::Gossip::events).
 ///
 /// It yields a snapshot of the member list, followed by every event and warning. Topic messages and queries are
-/// delivered separately, through [`Subscription`](crate::Subscription), [`Answers`](crate::Answers) and
-/// [`Questions`](crate::Questions).
+/// delivered separately, through [`Subscription`](crate::Subscription), [`Answers`](crate::queries::Answers) and
+/// [`Questions`](crate::queries::Questions).
 ///
 /// The subscription does not keep the node running. With the `stream` feature it implements [`Stream`].
 ///

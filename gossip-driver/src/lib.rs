@@ -29,7 +29,8 @@
 //!
 //! - `signal`: [`Gossip::leave_on_signal`](Gossip#method.leave_on_signal).
 //! - `metrics`: publishes each node's [`metrics`] through the crate of the same name.
-//! - `stream`: implements `Stream` for [`Events`], [`KeyWatch`], [`Subscription`], [`Answers`] and [`Questions`].
+//! - `stream`: implements `Stream` for [`Events`], [`keys::KeyWatch`], [`Subscription`], [`queries::Answers`] and
+//!   [`queries::Questions`].
 //! - `test-util`: `Builder::rng_seed` and `Builder::wall_clock`. Of the adapters, only `gossip-tokio` has it.
 //! - `typed`: [`TopicHandle::typed`](TopicHandle#method.typed), for topics that carry serde values.
 //! - `srv`: seeds from DNS SRV records, such as `_gossip._udp.example.org` (not on Windows).
@@ -63,8 +64,6 @@ pub mod keys;
 pub mod lease;
 pub mod metrics;
 mod node;
-#[doc(hidden)]
-pub mod prelude;
 pub mod queries;
 mod queues;
 mod resolver;
@@ -82,10 +81,24 @@ mod types;
 mod wait;
 mod warnings;
 
-pub use gossip_core::Delivery;
+#[doc(no_inline)]
+pub use adapter::*;
+pub use error::{Error, Report};
+pub use events::{Event, Events, JoinEvent, MemberEvent, Update, Warning};
+pub use fence::Fence;
+pub use gossip_core::{
+    CommandError, Config, Delivery, DetectorEvent, KeyRing, MessageEvent, NodeId, Scope, SealKey,
+    Status, Suite, Tags,
+};
+pub use keys::Keys;
+pub use members::{Member, Node};
 pub use node::builder::Builder;
 pub use node::handle::Gossip;
 pub use node::watch::Watch;
+pub use queries::Query;
+pub use seal::{Seal, generate_key};
+pub use swarm::Swarm;
+pub use topics::{Subscription, TopicHandle, TopicUpdate};
 pub use wait::Pending;
 
 /// Members, their ids and tags, and a read-only view of the node.
@@ -103,8 +116,6 @@ pub mod members {
 
 /// The protocol's configuration. Start with [`Config`], which contains the other types.
 pub mod config {
-    #[doc(hidden)]
-    pub use gossip_core::ConfigError;
     pub use gossip_core::{
         BroadcastConfig, Config, DetectorConfig, DetectorKind, JoinConfig, KeysConfig,
         MembersConfig, OnConflict, QueuesConfig, RepairConfig, RequestsConfig, RumorsConfig,
@@ -112,33 +123,3 @@ pub mod config {
 
     pub use crate::node::options::UdpMode;
 }
-
-/// All application-facing names in one flat module, which each adapter re-exports at its root.
-#[doc(hidden)]
-pub mod api {
-    pub use gossip_core::Delivery;
-
-    pub use crate::config::*;
-    pub use crate::direct::{CallError, SendError};
-    pub use crate::error::*;
-    pub use crate::events::*;
-    pub use crate::fence::*;
-    pub use crate::files::*;
-    pub use crate::keys::*;
-    pub use crate::lease::*;
-    pub use crate::members::*;
-    pub use crate::metrics::{ConnectionStats, Stats};
-    pub use crate::node::handle::Gossip;
-    pub use crate::node::options::Options;
-    pub use crate::node::watch::Watch;
-    pub use crate::queries::*;
-    pub use crate::seal::*;
-    pub use crate::seeds::*;
-    pub use crate::topics::*;
-    pub use crate::wait::Pending;
-}
-
-#[doc(no_inline)]
-pub use adapter::*;
-#[doc(hidden)]
-pub use api::*;

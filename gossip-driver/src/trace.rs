@@ -9,11 +9,11 @@ use gossip_core::{Epoch, KeyEvent, KeyLimit, NodeId, Reject, Topic};
 use tracing::field::display;
 use tracing::{debug, error, info, trace, warn};
 
+use crate::error::{KeysFileError, NotReadyCause, SnapshotError};
 use crate::queues::lease_status::LeaseLoss;
-use crate::{
-    Closed, DetectorEvent, DropReason, Event, KeysFileError, LocalEvent, Member, MemberEvent, Node,
-    NotReadyCause, Report, SnapshotError, Update, Warning,
-};
+use crate::types::LocalEvent;
+use crate::warnings::dropped::DropReason;
+use crate::{Closed, DetectorEvent, Event, Member, MemberEvent, Node, Report, Update, Warning};
 
 /// A log entry recorded while the node was locked. It is written after unlocking, because a log subscriber may block or
 /// read the node.

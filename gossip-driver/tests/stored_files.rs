@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gossip_core::{Config, Epoch, Instant, KeyRing, Local, Node, NodeId};
-use gossip_driver::{KeysFile, Snapshot};
+use gossip_driver::files::{KeysFile, Snapshot};
 
 fn stored(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored").join(name)

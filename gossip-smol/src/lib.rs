@@ -65,14 +65,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use gossip_driver::adapter::{Driven, Prepared};
-#[doc(hidden)]
-pub use gossip_driver::api::*;
-// By name, because rustdoc shows even the hidden names of a glob from another crate.
-pub use gossip_driver::prelude::{
-    CommandError, Config, Delivery, Error, Event, Events, Gossip, Keys, Member, Node, NodeId,
-    Pending, Query, Report, Scope, Seal, Status, Swarm, Tags, TopicHandle, Update, Watch, config,
-    direct, error, events, fence, files, keys, lease, members, metrics, queries, seal, seeds,
-    swarm, topics,
+pub use gossip_driver::{
+    CommandError, Config, Delivery, DetectorEvent, Error, Event, Events, Fence, Gossip, JoinEvent,
+    KeyRing, Keys, Member, MemberEvent, MessageEvent, Node, NodeId, Options, Pending, Query,
+    Report, Scope, Seal, SealKey, Status, Subscription, Suite, Swarm, Tags, TopicHandle,
+    TopicUpdate, Update, Warning, Watch, config, direct, error, events, fence, files, generate_key,
+    keys, lease, members, metrics, queries, seal, seeds, swarm, topics,
 };
 
 /// A builder for a node that runs on any executor.

@@ -3,7 +3,7 @@
 use std::net::UdpSocket;
 use std::time::Duration;
 
-use gossip_smol::SeedError;
+use gossip_smol::error::SeedError;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 

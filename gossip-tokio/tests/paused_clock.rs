@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use gossip_tokio::error::NotReady;
 use gossip_tokio::testing::Network;
-use gossip_tokio::{Event, MemberEvent, NotReady, Scope, Update};
+use gossip_tokio::{Event, MemberEvent, Scope, Update};
 use tokio::time::{Instant, sleep, timeout};
 
 #[tokio::test(start_paused = true)]

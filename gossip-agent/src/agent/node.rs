@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 
-use gossip_tokio::config::ConfigError;
+use gossip_tokio::error::ConfigError;
 use gossip_tokio::lease::LeaseError;
 use gossip_tokio::{Builder, Error, Gossip, Options, Starting, Tags, Tcp, UdpMode};
 use tokio::runtime::Handle;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossip_tokio::{Error, KeyRing, Report, SealMode};
+use gossip_tokio::seal::SealMode;
+use gossip_tokio::{Error, KeyRing, Report};
 use humantime::format_duration;
 
 use super::handlers::Handlers;

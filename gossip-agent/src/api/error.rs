@@ -4,7 +4,9 @@ use axum::Json;
 use axum::http::header::WWW_AUTHENTICATE;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
-use gossip_tokio::{CommandError, KeyLimit, Scope, SealError};
+use gossip_tokio::keys::KeyLimit;
+use gossip_tokio::seal::SealError;
+use gossip_tokio::{CommandError, Scope};
 
 use crate::api_types::Failure;
 use crate::state::Agent;

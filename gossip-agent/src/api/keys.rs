@@ -10,7 +10,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use futures_util::StreamExt;
 use gossip_core::Instant;
-use gossip_tokio::{KeyChange, Node, NodeId, Scope};
+use gossip_tokio::keys::KeyChange;
+use gossip_tokio::{Node, NodeId, Scope};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -217,7 +218,7 @@ fn unknown(key: &str, is_own: bool) -> ApiError {
 
 /// A key, and when it expires.
 struct Entry {
-    key: gossip_tokio::KeyValue,
+    key: gossip_tokio::keys::KeyValue,
     expiry: Option<Instant>,
 }
 
@@ -229,7 +230,7 @@ fn find(node: &Node, owner: Option<NodeId>, key: &[u8]) -> Option<Entry> {
     Some(with_expiry(node, value?.into()))
 }
 
-fn with_expiry(node: &Node, key: gossip_tokio::KeyValue) -> Entry {
+fn with_expiry(node: &Node, key: gossip_tokio::keys::KeyValue) -> Entry {
     let expiry = node.keys().expires_at(key.owner, &key.key);
     Entry { key, expiry }
 }

@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use gossip_core::lease::{LeaseError, Leases};
-use gossip_tokio::KeyValue;
+use gossip_tokio::keys::KeyValue;
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
-use gossip_tokio::{Gossip, Member, Node, NodeId, Report, Status, Verdict};
+use gossip_tokio::members::Verdict;
+use gossip_tokio::{Gossip, Member, Node, NodeId, Report, Status};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -7,7 +7,8 @@ use axum::Json;
 use axum::extract::State;
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
-use gossip_tokio::{Answers, NodeId, QueryEnd, TopicUpdate};
+use gossip_tokio::queries::{Answers, QueryEnd};
+use gossip_tokio::{NodeId, TopicUpdate};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -2,7 +2,8 @@
 
 use axum::Json;
 use axum::extract::State;
-use gossip_tokio::{SealKey, SealKeyId, SealKeyStatus, SealMode, Suite};
+use gossip_tokio::seal::{SealKeyId, SealKeyStatus, SealMode};
+use gossip_tokio::{SealKey, Suite};
 use serde::Deserialize;
 use utoipa::IntoParams;
 

@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use gossip_tokio::{SealKey, Suite, generate_key};
+use gossip_tokio::seal::generate_key;
+use gossip_tokio::{SealKey, Suite};
 use hyper::Method;
 
 use super::input::read_text;

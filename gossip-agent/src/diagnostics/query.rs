@@ -3,7 +3,8 @@
 use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use gossip_tokio::{Answers, CommandError, Member, NodeId, Query};
+use gossip_tokio::queries::Answers;
+use gossip_tokio::{CommandError, Member, NodeId, Query};
 
 use crate::state::Agent;
 

@@ -4,7 +4,8 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use futures_util::StreamExt;
-use gossip_tokio::{CommandError, Member, NodeId, Query, QueryEnd, Status};
+use gossip_tokio::queries::QueryEnd;
+use gossip_tokio::{CommandError, Member, NodeId, Query, Status};
 
 use super::query::start_query;
 use super::report::{LINKS, LOST, RUN_TIMEOUT, digest, read_links, read_lost, sample};

@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use gossip_core::{Epoch, Instant, Local, Node, NodeId};
 use gossip_driver::adapter::frame;
-use gossip_tokio::KeysFile;
+use gossip_tokio::files::KeysFile;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gossip_tokio::ParseKeyRingError;
+use gossip_tokio::seal::ParseKeyRingError;
 
 use super::health_check::ParseCheckError;
 

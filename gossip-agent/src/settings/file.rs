@@ -106,7 +106,7 @@ fn with_likely_key(message: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gossip_tokio::SealMode;
+    use gossip_tokio::seal::SealMode;
 
     use super::*;
 

@@ -3,7 +3,7 @@
 use std::num::NonZeroU16;
 use std::str::FromStr;
 
-use gossip_tokio::AmbiguousHost;
+use gossip_tokio::error::AmbiguousHost;
 use hyper::Uri;
 use hyper::http::uri::Authority;
 

@@ -23,7 +23,8 @@ use std::time::Duration;
 
 use gossip_core::KeysConfig;
 use gossip_core::lease::{Leases, Seat};
-use gossip_tokio::{Config, KeyRing, SealMode};
+use gossip_tokio::seal::SealMode;
+use gossip_tokio::{Config, KeyRing};
 
 use self::error::SettingsError;
 use self::file::read_text;

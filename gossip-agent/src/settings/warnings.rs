@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use axum::http::HeaderValue;
-use gossip_tokio::SealMode;
+use gossip_tokio::seal::SealMode;
 use humantime::format_duration;
 
 use super::handler::{Handler, duplicate_queries};

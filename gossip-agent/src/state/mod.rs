@@ -16,7 +16,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use gossip_tokio::error::NotReadyCause;
-use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, SealError, Tags};
+use gossip_tokio::seal::SealError;
+use gossip_tokio::{CommandError, Gossip, Member, NodeId, Pending, Tags};
 use tokio::sync::{Notify, Semaphore};
 
 use self::cache::{MemberCache, fingerprint};

@@ -4,9 +4,8 @@ use std::collections::HashSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use gossip_tokio::{
-    DetectorEvent, Event, KeyEvent, LocalEvent, Member, MemberEvent, NodeId, Status, Update,
-};
+use gossip_tokio::events::{KeyEvent, LocalEvent};
+use gossip_tokio::{DetectorEvent, Event, Member, MemberEvent, NodeId, Status, Update};
 
 use super::events::event;
 use super::{Agent, update};

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 
-use gossip_tokio::AmbiguousHost;
+use gossip_tokio::error::AmbiguousHost;
 use tokio::net::lookup_host;
 
 /// Resolves an address, using the default port if it has none.
@@ -39,11 +39,9 @@ mod tests {
 
     #[tokio::test]
     async fn numbers_are_not_misread() {
-        for (address, advice) in [
-            ("7980", "has no host"),
-            ("127.0.0.010:1", "leading zeros"),
-            ("127.0.5", "four parts"),
-        ] {
+        for (address, advice) in
+            [("7980", "has no host"), ("127.0.0.010:1", "leading zeros"), ("127.0.5", "four parts")]
+        {
             let error = resolve(address, 7980).await.unwrap_err().to_string();
             assert!(error.contains(advice), "{error}");
         }

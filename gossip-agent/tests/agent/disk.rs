@@ -7,7 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::UNIX_EPOCH;
 
-use gossip_tokio::{Config, Epoch, KeysFile, NodeId, Snapshot};
+use gossip_tokio::files::{KeysFile, Snapshot};
+use gossip_tokio::members::Epoch;
+use gossip_tokio::{Config, NodeId};
 use rustix::process::Signal;
 use tempfile::TempDir;
 

@@ -3,7 +3,8 @@
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 
-use gossip_tokio::{Config, KeysFile, SavedKeys};
+use gossip_tokio::Config;
+use gossip_tokio::files::{KeysFile, SavedKeys};
 use rustix::process::Signal;
 use serde_json::json;
 

@@ -6,9 +6,10 @@ use gossip_core::{Instant, NodeId};
 
 use super::State;
 use super::readiness::JoinProgress;
+use crate::Warning;
+use crate::error::NotReadyCause;
 use crate::seeds::live_peers;
 use crate::trace::Entry;
-use crate::{NotReadyCause, Warning};
 
 impl State {
     /// Logs the cause after a failed wait, and while the node stays unready for longer than a join takes. Repeats are

@@ -7,11 +7,11 @@ use gossip_core::{Instant, NodeId, TopicEvent, TopicMessage};
 
 use super::State;
 use crate::queues::lease_status::LeaseLoss;
+use crate::queues::topics::Message;
 use crate::trace::Entry;
-use crate::{
-    DetectorEvent, DropReason, Event, JoinEvent, LocalEvent, MemberEvent, Message, TopicUpdate,
-    Update,
-};
+use crate::types::LocalEvent;
+use crate::warnings::dropped::DropReason;
+use crate::{DetectorEvent, Event, JoinEvent, MemberEvent, TopicUpdate, Update};
 
 impl State {
     /// Publishes the events of the node, and the warnings.

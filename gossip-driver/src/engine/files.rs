@@ -7,11 +7,12 @@ use std::thread;
 use std::time::Duration;
 
 use super::{Engine, State};
+use crate::files::Snapshot;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::resolver::spawn_thread;
 use crate::trace::{self, Entry};
-use crate::{Report, Snapshot, Warning};
+use crate::{Report, Warning};
 
 /// Pause between two pages of keys, in which the driver can take the lock.
 const PAGE_PAUSE: Duration = Duration::from_micros(100);

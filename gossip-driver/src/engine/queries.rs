@@ -3,9 +3,9 @@
 use gossip_core::{Instant, QueryEvent};
 
 use super::State;
-use crate::DropReason;
 use crate::queues::queries::QueuedQuestion;
 use crate::wait::Timeout;
+use crate::warnings::dropped::DropReason;
 
 impl State {
     /// Passes a query event to its call or receiver.

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use gossip_core::{Barrier, Instant};
 
+use crate::Node;
+use crate::error::{NotReady, NotReadyCause};
 use crate::trace::Entry;
-use crate::{Node, NotReady, NotReadyCause};
 
 /// The progress of a node in finding its cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -9,14 +9,15 @@ use std::time::Duration;
 use gossip_core::{Address, Instant, JoinError, JoinId, NodeId};
 
 use super::{Engine, State};
+use crate::Pending;
+use crate::error::{AmbiguousHost, SeedError};
 use crate::resolver::{parse_literal, parse_seed, resolve_seed};
 use crate::seeds::family::check_family;
 use crate::seeds::joins::SeedSlot;
 use crate::seeds::probes::{exchange, is_balancer};
-use crate::seeds::{live_peers, without_members};
+use crate::seeds::{SeedOutcome, live_peers, without_members};
 use crate::shared::DriverState;
 use crate::trace::Entry;
-use crate::{AmbiguousHost, Pending, SeedError, SeedOutcome};
 
 impl State {
     /// Joins through some addresses of a seed, unless the node is about to stop.

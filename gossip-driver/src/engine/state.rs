@@ -12,6 +12,7 @@ use crate::clock::{Clock, WallClockMonitor};
 use crate::connections::member_addresses::{MemberAddresses, possibly_live_members};
 use crate::direct::queues::Direct;
 use crate::entropy::Randomness;
+use crate::files::Snapshot;
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::queues::events::Subscribers;
@@ -31,7 +32,7 @@ use crate::trace::Entry;
 use crate::wait::Notifier;
 use crate::warnings::filter::WarningFilter;
 use crate::warnings::startup::StartupWarnings;
-use crate::{Member, Node, Snapshot, Warning};
+use crate::{Member, Node, Warning};
 
 pub(crate) struct State {
     pub(crate) node: Node,

@@ -23,10 +23,12 @@ use gossip_core::{Delivery, JoinError, Request, Scope};
 use socket2::{Domain, Socket, Type};
 
 use super::*;
+use crate::files::KeysFile;
+use crate::keys::KeyChange;
 use crate::testing::listener::Listener;
 use crate::testing::logged::{capture_logs, with_log};
 use crate::testing::paused;
-use crate::{Builder, Gossip, KeyChange, KeysFile, Options, Prepared, Update, Warning, frame};
+use crate::{Builder, Gossip, Options, Prepared, Update, Warning, frame};
 
 /// The step of the virtual time.
 const STEP: Duration = Duration::from_millis(100);

@@ -156,7 +156,7 @@ pub enum SetAddressError {
     Command(#[from] CommandError),
 }
 
-/// An error from reading or writing a [`Snapshot`](crate::Snapshot).
+/// An error from reading or writing a [`Snapshot`](crate::files::Snapshot).
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum SnapshotError {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crc::{CRC_32_ISCSI, Crc, Digest};
 use gossip_core::Config;
 
-use crate::KeysFileError;
+use crate::error::KeysFileError;
 use crate::files::{read, replace, with_suffix};
 
 /// First byte of a file: the version of its format. Version 1 covers files with and without a history; any further

@@ -7,8 +7,9 @@ use std::time::Duration;
 use gossip_core::Instant;
 
 use crate::clock::Clock;
-use crate::files::is_disk_full;
-use crate::{KeysFile, KeysFileError, Node, SavedKeys, trace};
+use crate::error::KeysFileError;
+use crate::files::{KeysFile, SavedKeys, is_disk_full};
+use crate::{Node, trace};
 
 /// Time between two checks whether the file is out of date.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);

@@ -10,8 +10,9 @@ use crc::{CRC_32_ISCSI, Crc};
 use gossip_core::{Epoch, NodeId, Status};
 use serde::Deserialize;
 
+use crate::Node;
+use crate::error::SnapshotError;
 use crate::files::{read, replace, with_suffix};
-use crate::{Node, SnapshotError};
 
 /// First byte of a file: the version of its format.
 const VERSION: u8 = 1;

@@ -6,8 +6,9 @@ use std::sync::Arc;
 
 use gossip_core::{Instant, Status};
 
-use crate::files::is_disk_full;
-use crate::{Node, Snapshot, SnapshotError, trace};
+use crate::error::SnapshotError;
+use crate::files::{Snapshot, is_disk_full};
+use crate::{Node, trace};
 
 /// The snapshot file of a node, and its content.
 pub(crate) struct SnapshotWriter {

@@ -9,8 +9,9 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, NodeId, Value};
 
+use crate::error::KeysFileError;
 use crate::trace::Entry;
-use crate::{Engine, KeysFileError, Pending};
+use crate::{Engine, Pending};
 
 pub use gossip_core::{KeyLimit, MAX_KEY, Scope};
 

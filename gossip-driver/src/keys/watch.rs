@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::KeyChange;
 use crate::engine::{Engine, State};
+use crate::queues::keys::KeyChange;
 use crate::wait::{Queue, Reader, reader_methods};
 
 /// A subscription to the keys with a given prefix, returned by [`Keys::watch`](crate::Keys::watch).

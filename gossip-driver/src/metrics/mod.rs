@@ -65,12 +65,13 @@ use std::sync::atomic::Ordering;
 use gossip_core::{MessageStats, Status};
 
 pub use self::metric::{Kind, Metric, Sample};
+use crate::Node;
 pub use crate::connections::admission::ConnectionStats;
 use crate::connections::streams::stats::StreamStats;
 use crate::queues::lease_status::LeaseStatus;
 use crate::sockets::SocketStats;
+use crate::warnings::dropped::DropReason;
 use crate::warnings::filter::WarningFilter;
-use crate::{DropReason, Node};
 
 /// The values of all metrics, copied under the node's lock and formatted after it is released.
 pub(crate) struct MetricsSnapshot {

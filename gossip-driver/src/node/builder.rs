@@ -192,7 +192,7 @@ impl<S> Builder<S> {
     /// routes to its peers and seeds, and updates it when the route changes.
     ///
     /// You must set this option behind a NAT, when binding to a link-local address, and when binding to port 0 of a
-    /// wildcard address without seeds. [`AddressError`](crate::AddressError) lists the addresses that cannot be
+    /// wildcard address without seeds. [`AddressError`](crate::error::AddressError) lists the addresses that cannot be
     /// advertised.
     pub fn advertise(mut self, address: impl ToString) -> Self {
         self.options.advertise = Some(address.to_string());
@@ -249,8 +249,8 @@ impl<S> Builder<S> {
     /// forge it.
     ///
     /// The node never writes encryption keys to disk, so pass them at every start. Use
-    /// [`generate_key`](crate::generate_key) to create a key and [`Gossip::seal`](crate::Gossip::seal) to rotate keys
-    /// at run time.
+    /// [`generate_key`](crate::seal::generate_key) to create a key and [`Gossip::seal`](crate::Gossip::seal) to rotate
+    /// keys at run time.
     ///
     /// # Examples
     ///
@@ -285,15 +285,15 @@ impl<S> Builder<S> {
 
 /// **Files**: the state that survives a restart.
 impl<S> Builder<S> {
-    /// Sets the file in which the node stores its [`Snapshot`](crate::Snapshot).
+    /// Sets the file in which the node stores its [`Snapshot`](crate::files::Snapshot).
     ///
     /// The snapshot holds the node's id, its epoch and the addresses of some live and dead members. With it, a
     /// restarted node is the same member in a later epoch, and rejoins without seeds. By default there is no snapshot.
     /// Each node needs its own file.
     ///
-    /// The node writes the file atomically: at startup, every [`Snapshot::PERIOD`](crate::Snapshot::PERIOD) if the
-    /// contents have changed, and when it stops. A node that stops after losing an id conflict leaves the file to the
-    /// other process.
+    /// The node writes the file atomically: at startup, every [`Snapshot::PERIOD`](crate::files::Snapshot::PERIOD) if
+    /// the contents have changed, and when it stops. A node that stops after losing an id conflict leaves the file to
+    /// the other process.
     ///
     /// A damaged file is renamed with the suffix `.damaged`, and the node starts without it. The node logs this and
     /// reports it in [`Gossip::snapshot_error`](crate::Gossip::snapshot_error). See the [`files`](crate::files) module
@@ -325,7 +325,7 @@ impl<S> Builder<S> {
     ///
     /// If the file exceeds the node's limits, the node loads the keys that fit and keeps the file with the suffix
     /// `.overflow`, numbered in the same way. Each start merges such a file, and deletes it once all its keys fit.
-    /// Until then the node logs and reports [`KeysFileError::Overflow`](crate::KeysFileError::Overflow).
+    /// Until then the node logs and reports [`KeysFileError::Overflow`](crate::error::KeysFileError::Overflow).
     ///
     /// The oldest files have no history of versions, so keys that were removed before the cluster kept one may return.
     /// The node logs that, and keeps a copy of such a file with the suffix `.old`.

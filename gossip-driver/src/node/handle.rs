@@ -7,14 +7,19 @@ use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Topic, Verdict};
 
+use crate::direct::{CallError, SendError};
 use crate::engine::{State, members};
-use crate::metrics::Metric;
+use crate::error::{SetAddressError, SnapshotError};
+use crate::lease::LeaseHandle;
+use crate::members::Owners;
+use crate::metrics::{ConnectionStats, Metric};
+use crate::queries::Questions;
+use crate::queues::lease_status::LeaseStatus;
 use crate::resolver::parse_seeds;
+use crate::seeds::SeedOutcome;
 use crate::sockets::address::advertisable;
 use crate::{
-    CallError, ConnectionStats, Engine, Error, Events, Keys, LeaseHandle, LeaseStatus, Member,
-    Node, Owners, Pending, Query, Questions, Seal, SeedOutcome, SendError, SetAddressError,
-    SnapshotError, TopicHandle, Warning, Watch,
+    Engine, Error, Events, Keys, Member, Node, Pending, Query, Seal, TopicHandle, Warning, Watch,
 };
 
 /// A handle to a running node.
@@ -746,7 +751,7 @@ impl Gossip {
     /// Leaves the cluster gracefully and stops the node.
     ///
     /// Peers see the node as left rather than dead. Joins in progress fail with
-    /// [`SeedError::Stopped`](crate::SeedError::Stopped), and the node's [leases](crate::Lease) are lost.
+    /// [`SeedError::Stopped`](crate::error::SeedError::Stopped), and the node's [leases](crate::lease::Lease) are lost.
     ///
     /// For up to [`Config::leave_timeout`](gossip_core::Config::leave_timeout) (5 s by default), the node waits until:
     ///

@@ -15,8 +15,10 @@ use crate::connections::budget::IdleBudget;
 use crate::engine::State;
 use crate::engine::driven::{Driven, DriverGuard};
 use crate::entropy::Randomness;
+use crate::error::{AddressError, TransportError};
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
+use crate::files::{KeysFile, Snapshot};
 use crate::node::options::UdpMode;
 use crate::resolver::{
     DEFAULT_PORT, RESOLVER_THREAD, parse_literal, parse_seeds, resolve, spawn_thread,
@@ -24,10 +26,7 @@ use crate::resolver::{
 };
 use crate::sockets::address::{LocalAddress, advertisable};
 use crate::wait::Notifier;
-use crate::{
-    AddressError, Engine, Error, Gossip, KeysFile, Node, Options, Pending, Snapshot,
-    TransportError, clock, sockets, trace,
-};
+use crate::{Engine, Error, Gossip, Node, Options, Pending, clock, sockets, trace};
 
 /// An engine and its sockets, ready for an adapter to drive.
 #[derive(Debug)]

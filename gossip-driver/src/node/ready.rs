@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::engine::State;
-use crate::{Gossip, NotReady, NotReadyCause, Pending};
+use crate::error::{NotReady, NotReadyCause};
+use crate::{Gossip, Pending};
 
 /// **Readiness**: waiting for the join, the member list and the keys in one call.
 impl Gossip {
@@ -15,7 +16,7 @@ impl Gossip {
     /// call, and those peers have this node's earlier writes. Ongoing writes do not delay it.
     ///
     /// A node needs a live peer to become ready if it has seeds, has called [`join`](Self::join), or has members in its
-    /// snapshot that it [did not see leave](crate::Snapshot::was_last). Otherwise a node with no peers is ready
+    /// snapshot that it [did not see leave](crate::files::Snapshot::was_last). Otherwise a node with no peers is ready
     /// immediately, or after the first searches if it [discovers](crate::Builder#method.discover) its seeds.
     ///
     /// A node that has been ready in a cluster is also ready immediately once all its peers have departed or are

@@ -44,7 +44,7 @@ impl From<Value<'_>> for KeyValue {
     }
 }
 
-/// An item yielded by [`KeyWatch`](crate::KeyWatch).
+/// An item yielded by [`KeyWatch`](crate::keys::KeyWatch).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum KeyChange {

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-/// The reason why a lease was lost, returned by [`Lease::loss`](crate::Lease::loss).
+/// The reason why a lease was lost, returned by [`Lease::loss`](crate::lease::Lease::loss).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LeaseLoss {

@@ -16,8 +16,9 @@ use std::thread;
 
 use parking_lot::Mutex;
 
+use crate::Error;
 use crate::clock::Clock;
-use crate::{AmbiguousHost, Error};
+use crate::error::AmbiguousHost;
 
 /// Parses an address. Returns `None` for a name.
 pub(crate) fn parse_literal(text: &str) -> Option<SocketAddr> {

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use gossip_core::Address;
 
-use crate::SeedError;
+use crate::error::SeedError;
 
 /// Checks that a socket can send to one of a seed's addresses. Only a socket on `[::]` has both IP versions.
 pub(crate) fn check_family(bound: SocketAddr, addresses: &[SocketAddr]) -> Result<(), SeedError> {

@@ -9,7 +9,8 @@ use std::time::Duration;
 use gossip_core::{Instant, JoinError, JoinId, NodeId};
 
 use super::own::OwnSeeds;
-use crate::{Report, SeedError};
+use crate::Report;
+use crate::error::SeedError;
 
 /// The outcome of joining through one seed, returned by [`Gossip::join`](crate::Gossip::join).
 #[derive(Debug)]

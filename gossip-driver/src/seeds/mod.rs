@@ -24,8 +24,6 @@ use gossip_core::{Address, Config, Instant};
 use crate::Node;
 use crate::resolver::parse_literal;
 
-#[doc(hidden)]
-pub use gossip_core::JoinError;
 pub use gossip_core::JoinId;
 
 pub use self::joins::SeedOutcome;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_core::{Address, Instant};
 
-use crate::AddressError;
+use crate::error::AddressError;
 use crate::sockets::route::default_source;
 
 /// The constructor of an error.

@@ -53,8 +53,6 @@ mod update;
 
 use std::net::SocketAddr;
 
-#[doc(hidden)]
-pub use gossip_core::Order;
 pub use gossip_core::swarm::{
     Config, ContactStats, DatagramStats, Message, Parting, PublishError, ScreeningStats, Stats,
     Ticket, Verdict,

@@ -135,7 +135,7 @@ where
 ///
 /// Dropping a `Pending` does not cancel an operation that has started. It does cancel a
 /// [publish](crate::TopicHandle::publish), [call](crate::Gossip::call), [reliable send](crate::Gossip::send_reliable)
-/// or [lease acquisition](crate::LeaseHandle::acquire) that is still waiting for its turn.
+/// or [lease acquisition](crate::lease::LeaseHandle::acquire) that is still waiting for its turn.
 ///
 /// A `Pending` is therefore **not cancel safe**: repeating a dropped operation may perform it twice. To use it in a
 /// `select!` loop, create it once and poll it by mutable reference. It is [`Unpin`]. Note that `select!` evaluates the

@@ -128,9 +128,11 @@ mod tests {
     use gossip_core::Scope;
 
     use super::*;
-    use crate::{
-        Builder, Event, KeyChange, LocalEvent, Message, Prepared, QueryEnd, TopicUpdate, Update,
-    };
+    use crate::queues::keys::KeyChange;
+    use crate::queues::queries::QueryEnd;
+    use crate::queues::topics::Message;
+    use crate::types::LocalEvent;
+    use crate::{Builder, Event, Prepared, TopicUpdate, Update};
 
     fn prepare() -> Prepared {
         let options = Builder::new("127.0.0.1:0", |options| options).start();

@@ -10,7 +10,7 @@ pub enum DropReason {
     /// The node reported a [gap](crate::TopicUpdate::Gap) on a topic that it subscribes to.
     #[error("messages on a topic may be lost, because they could not be recovered in time")]
     Gap,
-    /// A query expired in [`Questions`](crate::Questions), or was declined because too many were waiting there.
+    /// A query expired in [`Questions`](crate::queries::Questions), or was declined because too many were waiting.
     #[error("dropped queries because their handler is too slow")]
     SlowResponder,
     /// The buffer of [`Events`](crate::Events) was full. It also holds direct messages.

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
-use crate::{DropReason, Member, Warning};
+use crate::{Member, Warning};
+use crate::warnings::dropped::DropReason;
 
 /// Maximum number of entries in each of the filter's maps.
 const MAX_TRACKED: usize = 64;

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, thread};
 
-use gossip_driver::{KeysFile, SavedKeys};
+use gossip_driver::files::{KeysFile, SavedKeys};
 use gossip_std_threads::{Config, Gossip, NodeId, Scope};
 
 use crate::{FILE, KILLS, TIMEOUT, WRITING, start_writer};

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 use std::{env, thread};
 
-use gossip_std_threads::{Config, Epoch, NodeId, Snapshot};
+use gossip_std_threads::files::Snapshot;
+use gossip_std_threads::members::Epoch;
+use gossip_std_threads::{Config, NodeId};
 
 use crate::{FILE, KILLS, TIMEOUT, WRITING, start_writer};
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use gossip_core::CommandError;
-use gossip_driver::{CallError, Gossip};
+use gossip_driver::Gossip;
+use gossip_driver::direct::CallError;
 use tokio::task::JoinHandle;
 
 use crate::net::{Net, epoch, id, probeless_config};

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use conformance::Log;
 use gossip_core::{CommandError, JoinError, MAX_META, Status};
-use gossip_driver::{SeedError, Warning};
+use gossip_driver::Warning;
+use gossip_driver::error::SeedError;
 use tokio::time::timeout;
 use tracing::Level;
 

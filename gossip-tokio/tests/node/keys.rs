@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 use gossip_core::{Config, Scope, Status};
-use gossip_driver::{KeyChange, KeyWatch};
+use gossip_driver::keys::{KeyChange, KeyWatch};
 
 use crate::net::{Net, id};
 use crate::wait::{done, sees, until};

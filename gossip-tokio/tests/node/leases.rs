@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::CommandError;
-use gossip_driver::{Error, Gossip, LeaseError, LeaseWarning, Warning};
+use gossip_driver::lease::{LeaseError, LeaseWarning};
+use gossip_driver::{Error, Gossip, Warning};
 use tokio::time::{Instant, timeout};
 
 use crate::net::{Net, id};

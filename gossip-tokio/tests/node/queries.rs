@@ -6,7 +6,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use gossip_core::{CommandError, NodeId};
-use gossip_driver::{Answers, QueryEnd, Questions};
+use gossip_driver::queries::{Answers, QueryEnd, Questions};
 
 use crate::net::{Net, id};
 use crate::wait::{TIMEOUT, done, until};

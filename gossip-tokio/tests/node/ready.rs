@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::{Config, Scope, Status};
+use gossip_tokio::error::{NotReady, NotReadyCause};
 use gossip_tokio::testing::Network;
-use gossip_tokio::{NotReady, NotReadyCause};
 use tokio::time::sleep;
 
 use crate::net::Net;

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery};
-use gossip_driver::{Event, MessageEvent, SendError};
+use gossip_driver::direct::SendError;
+use gossip_driver::{Event, MessageEvent};
 
 use crate::net::{Net, id, probeless_config};
 use crate::wait::{TIMEOUT, done, event, message, until};

@@ -4,7 +4,9 @@ use std::fs;
 use std::time::Duration;
 
 use gossip_core::{Config, OnConflict, Status};
-use gossip_driver::{Error, Snapshot, SnapshotError};
+use gossip_driver::Error;
+use gossip_driver::error::SnapshotError;
+use gossip_driver::files::Snapshot;
 use tokio::time::{Instant, sleep};
 
 use crate::net::{Net, base_config, id};

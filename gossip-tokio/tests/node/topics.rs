@@ -2,9 +2,8 @@
 
 use futures_util::future::join_all;
 use gossip_core::CommandError;
-use gossip_driver::{
-    DecodeError, Event, MemberEvent, Message, PublishError, Subscription, TopicUpdate, Update,
-};
+use gossip_driver::topics::{DecodeError, Message, PublishError};
+use gossip_driver::{Event, MemberEvent, Subscription, TopicUpdate, Update};
 
 use crate::net::{Net, probeless_config};
 use crate::wait::{done, until, update};

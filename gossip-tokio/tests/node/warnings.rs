@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use conformance::Log;
 use gossip_core::{CommandError, JoinError, Scope};
-use gossip_driver::{DropReason, Gossip, TopicUpdate, Warning};
+use gossip_driver::events::DropReason;
+use gossip_driver::{Gossip, TopicUpdate, Warning};
 use tracing::Level;
 
 use crate::net::{Net, base_config, own_id};

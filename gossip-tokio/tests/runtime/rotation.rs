@@ -6,9 +6,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, Sender};
 use std::time::{Duration, Instant};
 
+use gossip_tokio::seal::generate_key;
 use gossip_tokio::{
     Config, Event, Events, Gossip, MemberEvent, Node, NodeId, Scope, SealKey, Subscription, Suite,
-    TopicUpdate, Update, generate_key,
+    TopicUpdate, Update,
 };
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;

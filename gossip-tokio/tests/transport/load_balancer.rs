@@ -6,9 +6,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gossip_tokio::error::NotReadyCause;
+use gossip_tokio::files::Snapshot;
+use gossip_tokio::members::Epoch;
 use gossip_tokio::seal::{Suite, generate_key};
 use gossip_tokio::testing::Network;
-use gossip_tokio::{Builder, Epoch, NodeId, Scope, Snapshot};
+use gossip_tokio::{Builder, NodeId, Scope};
 use tokio::time::{Instant, sleep};
 
 use crate::custom::Custom;

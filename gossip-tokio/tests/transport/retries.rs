@@ -4,10 +4,9 @@ use std::iter::from_fn;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use gossip_tokio::direct::SendError;
 use gossip_tokio::testing::{Link, Network};
-use gossip_tokio::{
-    CommandError, Delivery, Event, Events, Gossip, MessageEvent, SendError, Update,
-};
+use gossip_tokio::{CommandError, Delivery, Event, Events, Gossip, MessageEvent, Update};
 use tokio::time::{Instant, sleep};
 
 use crate::nodes::{address, udp_cluster};

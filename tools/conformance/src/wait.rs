@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use gossip_core::{JoinError, NodeId, Status};
-use gossip_driver::{
-    Event, Events, Gossip, MessageEvent, Node, Pending, SeedError, SeedOutcome, Update, Warning,
-};
+use gossip_driver::error::SeedError;
+use gossip_driver::seeds::SeedOutcome;
+use gossip_driver::{Event, Events, Gossip, MessageEvent, Node, Pending, Update, Warning};
 
 /// Timeout of a wait, far longer than a busy machine needs.
 pub(crate) const TIMEOUT: Duration = Duration::from_mins(2);

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt};
-use gossip_tokio::{NodeId, Question, TopicUpdate};
+use gossip_tokio::queries::Question;
+use gossip_tokio::{NodeId, TopicUpdate};
 
 use super::queue;
 use super::script::tag_env_name;

@@ -9,8 +9,8 @@ use std::path::PathBuf;
 
 use clap::builder::BoolishValueParser;
 use clap::{Arg, Args, Command, ValueEnum};
-use gossip_tokio::SealMode;
 use gossip_tokio::lease::Seat;
+use gossip_tokio::seal::SealMode;
 use serde::Deserialize;
 use toml::Spanned;
 

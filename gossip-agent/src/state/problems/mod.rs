@@ -8,8 +8,8 @@ pub(crate) mod observed;
 
 use std::collections::BTreeMap;
 
-use gossip_tokio::error::NotReadyCause;
-use gossip_tokio::{JoinError, Node, Status, Warning};
+use gossip_tokio::error::{JoinError, NotReadyCause};
+use gossip_tokio::{Node, Status, Warning};
 
 use self::codes::CODES;
 use super::Agent;

@@ -5,7 +5,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 
-use crate::AddressError;
+use crate::error::AddressError;
 use crate::sockets::address::advertisable;
 
 /// The first byte of a datagram stream.

@@ -1,7 +1,7 @@
 //! A seed that is an alias of a member, such as a load balancer, and passes only UDP or only TCP.
 
 use super::*;
-use crate::NotReadyCause;
+use crate::error::NotReadyCause;
 use crate::testing::logged::capture_warnings;
 
 const ALIAS: &str = "192.0.2.100:7946";

@@ -1,7 +1,7 @@
 //! A node that presumes its peers dead, although it is only cut off.
 
 use super::*;
-use crate::Snapshot;
+use crate::files::Snapshot;
 use crate::seal::{KeyRing, SealError, Suite, generate_key};
 
 /// Runs a node without its peers until it lists none.

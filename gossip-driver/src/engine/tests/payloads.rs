@@ -7,7 +7,8 @@ use futures_lite::future::{block_on, poll_once};
 use gossip_core::{CommandError, Config};
 
 use super::{Nodes, STEP, cluster, deliver_datagrams, deliver_requests, gossip, run, run_with};
-use crate::{Event, Events, Gossip, MessageEvent, Pending, SendError, Update};
+use crate::direct::SendError;
+use crate::{Event, Events, Gossip, MessageEvent, Pending, Update};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -6,7 +6,9 @@ use std::time::Duration;
 use gossip_core::{CommandError, Config, NodeId, Order, Topic};
 
 use super::{Nodes, cluster, gossip, run};
-use crate::{Answers, CallError, Prepared, Query, QueryEnd, Question, Questions};
+use crate::direct::CallError;
+use crate::queries::{Answers, QueryEnd, Question, Questions};
+use crate::{Prepared, Query};
 
 const SECOND: Duration = Duration::from_secs(1);
 

@@ -1,8 +1,9 @@
 //! Readiness.
 
 use super::*;
+use crate::error::{NotReady, NotReadyCause};
+use crate::files::Snapshot;
 use crate::testing::logged::capture_warnings;
-use crate::{NotReady, NotReadyCause, Snapshot};
 
 const LONG: Duration = Duration::from_secs(60);
 

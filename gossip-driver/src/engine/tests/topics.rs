@@ -8,7 +8,8 @@ use std::time::Duration;
 use gossip_core::{CommandError, Config, Order, Topic};
 
 use super::{Nodes, cluster, gossip, run};
-use crate::{Message, Subscription, TopicHandle, TopicUpdate};
+use crate::topics::Message;
+use crate::{Subscription, TopicHandle, TopicUpdate};
 
 /// Takes the updates that wait: the number of the origin among the nodes, and the payload.
 fn drain(nodes: &Nodes, subscription: &mut Subscription) -> Vec<(usize, String)> {
@@ -271,5 +272,5 @@ fn typed_topic_carries_values_and_reports_errors() {
     assert_eq!(received.collect::<Vec<_>>(), expected);
     drop(gossip(&nodes, 0).shutdown());
     let refused = typed.publish(&value).wait();
-    assert_eq!(refused, Err(crate::PublishError::Command(CommandError::Stopped)));
+    assert_eq!(refused, Err(crate::topics::PublishError::Command(CommandError::Stopped)));
 }

@@ -1,7 +1,8 @@
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 
 use gossip_core::{CommandError, Delivery};
-use gossip_driver::{AddressError, Error, Gossip, SeedError, SetAddressError};
+use gossip_driver::error::{AddressError, SeedError, SetAddressError};
+use gossip_driver::{Error, Gossip};
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 
 use crate::adapter::{own_address, probeless_config};

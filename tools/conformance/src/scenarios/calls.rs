@@ -2,7 +2,8 @@ use std::thread;
 use std::time::Duration;
 
 use gossip_core::CommandError;
-use gossip_driver::{CallError, Gossip};
+use gossip_driver::direct::{CallError};
+use gossip_driver::{Gossip};
 
 use crate::Adapter;
 use crate::adapter::id;

@@ -2,7 +2,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use gossip_core::{JoinError, Reject, SealKey, Suite};
-use gossip_driver::{SeedError, Warning};
+use gossip_driver::error::{SeedError};
+use gossip_driver::{Warning};
 use tracing::Level;
 
 use crate::Adapter;

@@ -1,5 +1,6 @@
 use gossip_core::Status;
-use gossip_driver::{Error, SeedError};
+use gossip_driver::{Error};
+use gossip_driver::error::{SeedError};
 
 use crate::Adapter;
 use crate::adapter::{id, name_of, own_address, probeless_config, short_join_config};

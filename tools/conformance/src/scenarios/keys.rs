@@ -1,7 +1,8 @@
 use std::fs;
 
 use gossip_core::{CommandError, Scope};
-use gossip_driver::{Error, KeysFileError};
+use gossip_driver::{Error};
+use gossip_driver::error::{KeysFileError};
 
 use crate::Adapter;
 use crate::adapter::id;

@@ -1,7 +1,8 @@
 use std::time::Duration;
 
 use gossip_core::{Delivery, Status};
-use gossip_driver::{Message, TopicUpdate};
+use gossip_driver::TopicUpdate;
+use gossip_driver::topics::Message;
 
 use crate::Adapter;
 use crate::adapter::{cluster, fast_detection_config, id};

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use gossip_driver::NotReady;
+use gossip_driver::error::{NotReady};
 
 use crate::Adapter;
 use crate::adapter::{name_of, own_address, probeless_config};

@@ -2,7 +2,8 @@ use std::net::TcpListener;
 use std::time::Duration;
 
 use gossip_core::{CommandError, Delivery};
-use gossip_driver::{Event, MessageEvent, SeedError};
+use gossip_driver::{Event, MessageEvent};
+use gossip_driver::error::{SeedError};
 
 use crate::Adapter;
 use crate::adapter::{id, probeless_config, short_join_config};

@@ -1,4 +1,4 @@
-use gossip_driver::Snapshot;
+use gossip_driver::files::{Snapshot};
 
 use crate::Adapter;
 use crate::adapter::id;

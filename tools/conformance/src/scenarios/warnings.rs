@@ -1,4 +1,5 @@
-use gossip_driver::{Event, LocalEvent, Warning};
+use gossip_driver::{Event, Warning};
+use gossip_driver::events::{LocalEvent};
 use tracing::Level;
 
 use crate::Adapter;

@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gossip_driver::error::JoinError;
+use gossip_driver::members::Identity;
+use gossip_driver::seal::generate_key;
 use gossip_driver::swarm::Update;
-use gossip_driver::{Identity, JoinError, Suite, Warning, generate_key};
+use gossip_driver::{Suite, Warning};
 use tracing::Level;
 
 use super::{Start, fast_retry_config, joined, member, text, warning};

@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use gossip_core::Config;
-use gossip_driver::{Builder, Error, Gossip, Member, Options, SeedOutcome};
+use gossip_driver::seeds::SeedOutcome;
+use gossip_driver::{Builder, Error, Gossip, Member, Options};
 
 use crate::system::{RESOLVER_TIMEOUT, ip, set_hosts};
 

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use gossip_tokio::{Config, Gossip, KeyChange, Scope};
+use gossip_tokio::keys::KeyChange;
+use gossip_tokio::{Config, Gossip, Scope};
 use tokio::runtime::Runtime;
 
 use super::readers::{PREFIX, Readers};

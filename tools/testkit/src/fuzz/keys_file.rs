@@ -4,7 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use gossip_core::{CommandError, Config, Instant, Node};
-use gossip_driver::{KeysFile, KeysFileError, SavedKeys};
+use gossip_driver::error::KeysFileError;
+use gossip_driver::files::{KeysFile, SavedKeys};
 
 use super::snapshot::{CHECKSUM, folder};
 use crate::choices::Choices;

@@ -4,7 +4,8 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 use crc::{CRC_32_ISCSI, Crc};
-use gossip_driver::{Snapshot, SnapshotError};
+use gossip_driver::error::SnapshotError;
+use gossip_driver::files::Snapshot;
 
 use super::bounds;
 

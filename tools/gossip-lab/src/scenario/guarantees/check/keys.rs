@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use gossip_tokio::Snapshot;
+use gossip_tokio::files::Snapshot;
 
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
