@@ -7,7 +7,7 @@ use std::task::{Context, Poll, ready};
 
 use futures_lite::future::poll_once;
 
-use crate::connections::frame::{Incoming, Outgoing};
+use crate::connections::frame::{Incoming, Trailer, wrap};
 
 /// Size of the read buffer. A smaller frame takes one read, together with its prefix and trailer.
 const BUFFER_LEN: usize = 8 << 10;
@@ -71,15 +71,22 @@ impl<C: Connection> Buffered<C> {
         Ok(read)
     }
 
-    /// Writes a frame. Calls `on_progress` after each part.
+    /// Writes a frame and its trailer. Calls `on_progress` after each part.
     pub(crate) async fn write(
         &mut self,
-        mut outgoing: Outgoing,
+        mut frame: Vec<u8>,
+        trailer: Option<Trailer>,
         on_progress: impl Fn(),
     ) -> io::Result<()> {
-        while !outgoing.rest().is_empty() {
-            let written = poll_fn(|cx| self.connection.poll_write(cx, outgoing.rest())).await?;
-            outgoing.advance(written)?;
+        wrap(&mut frame);
+        frame.extend(trailer.map(|trailer| trailer as u8));
+        let mut rest = &frame[..];
+        while !rest.is_empty() {
+            let written = poll_fn(|cx| self.connection.poll_write(cx, rest)).await?;
+            if written == 0 {
+                return Err(io::ErrorKind::WriteZero.into());
+            }
+            rest = &rest[written..];
             on_progress();
         }
         poll_fn(|cx| self.connection.poll_flush(cx)).await
@@ -116,5 +123,37 @@ impl<C: Connection> Buffered<C> {
             self.unread = 0..ready!(self.connection.poll_read(cx, &mut self.buffer))?;
         }
         Poll::Ready(Ok(()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use futures_lite::future::block_on;
+
+    use super::*;
+
+    /// A connection that takes one byte at a time, until the slice is full.
+    struct Narrow<'a>(&'a mut [u8]);
+
+    impl Connection for Narrow<'_> {
+        fn poll_read(&mut self, _: &mut Context<'_>, _: &mut [u8]) -> Poll<io::Result<usize>> {
+            Poll::Pending
+        }
+
+        fn poll_write(&mut self, _: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
+            Poll::Ready(self.0.write(&buf[..1]))
+        }
+    }
+
+    #[test]
+    fn write_continues_until_the_connection_takes_nothing() {
+        let mut stream = [0; 10];
+        let mut io = Buffered::new(Narrow(&mut stream), &[]);
+        block_on(io.write(b"frame".to_vec(), Some(Trailer::Busy), || ())).unwrap();
+        let error = block_on(io.write(Vec::new(), None, || ())).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::WriteZero);
+        assert_eq!(&stream, b"\0\0\0\x05frame\x02");
     }
 }

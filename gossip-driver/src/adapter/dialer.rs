@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use socket2::SockRef;
 
 use super::connection::{Buffered, Connection};
-use crate::connections::frame::{Outgoing, Trailer};
+use crate::connections::frame::Trailer;
 use crate::connections::pool::{NewConnection, Pool, PoolKey, PooledId, Unsent};
 use crate::engine::Engine;
 use crate::wait::{Notifier, until, until_with_timer};
@@ -204,7 +204,7 @@ impl Entry {
             }
             let Some(Unsent { request, frame, .. }) = next.take() else { return Ok(()) };
             let on_progress = || pool.lock().on_progress(engine.now(), self.id);
-            io.write(Outgoing::new(frame), on_progress).await?;
+            io.write(frame, None, on_progress).await?;
             let mut reply = io.read(engine.config.requests.frame_limit()).await?;
             // The trailer is written with the reply. If it is late, closing is safe.
             let trailer = io.try_read_byte().await.and_then(Trailer::parse);

@@ -35,46 +35,6 @@ pub fn wrap(frame: &mut Vec<u8>) {
     frame.splice(..0, prefix);
 }
 
-/// A length-prefixed frame that is being written.
-#[derive(Debug)]
-pub struct Outgoing {
-    bytes: Vec<u8>,
-    written: usize,
-}
-
-impl Outgoing {
-    /// Creates an outgoing frame, adding the length prefix.
-    #[must_use]
-    pub fn new(mut frame: Vec<u8>) -> Self {
-        wrap(&mut frame);
-        Self { bytes: frame, written: 0 }
-    }
-
-    /// Appends a byte that follows the frame.
-    pub(crate) fn push_trailer(&mut self, trailer: Trailer) {
-        self.bytes.push(trailer as u8);
-    }
-
-    /// Returns the bytes that remain to be written.
-    #[must_use]
-    pub fn rest(&self) -> &[u8] {
-        &self.bytes[self.written..]
-    }
-
-    /// Records that `written` bytes were written.
-    ///
-    /// # Errors
-    ///
-    /// Returns [`WriteZero`](io::ErrorKind::WriteZero) if `written` is 0.
-    pub fn advance(&mut self, written: usize) -> io::Result<()> {
-        if written == 0 {
-            return Err(io::ErrorKind::WriteZero.into());
-        }
-        self.written += written;
-        Ok(())
-    }
-}
-
 /// A length-prefixed frame that is being read.
 ///
 /// By default, the buffer grows with the bytes that actually arrive, because the announced length is untrusted.
@@ -158,6 +118,12 @@ mod tests {
 
     use super::*;
 
+    fn wrapped(frame: &[u8]) -> Vec<u8> {
+        let mut bytes = frame.to_vec();
+        wrap(&mut bytes);
+        bytes
+    }
+
     /// Reads a frame from `stream`, up to `step` bytes at a time.
     fn read(mut stream: &[u8], max: usize, step: usize) -> io::Result<Vec<u8>> {
         let mut incoming = Incoming::new(max);
@@ -180,16 +146,9 @@ mod tests {
         #[test]
         fn frame_is_reassembled_from_reads_of_any_size(
             frame in prop::collection::vec(any::<u8>(), 0..3 * STEP),
-            written in 1..2 * STEP,
             read_step in 1..2 * STEP,
         ) {
-            let mut outgoing = Outgoing::new(frame.clone());
-            let mut stream = Vec::new();
-            while !outgoing.rest().is_empty() {
-                let step = outgoing.rest().len().min(written);
-                stream.extend_from_slice(&outgoing.rest()[..step]);
-                outgoing.advance(step).unwrap();
-            }
+            let stream = wrapped(&frame);
             prop_assert_eq!(stream.len(), PREFIX + frame.len());
             prop_assert_eq!(read(&stream, frame.len(), read_step).unwrap(), frame);
         }
@@ -197,8 +156,8 @@ mod tests {
 
     #[test]
     fn frame_follows_its_length_prefix() {
-        assert_eq!(Outgoing::new(b"frame".to_vec()).rest(), b"\0\0\0\x05frame");
-        assert_eq!(Outgoing::new(Vec::new()).rest(), REFUSAL);
+        assert_eq!(wrapped(b"frame"), b"\0\0\0\x05frame");
+        assert_eq!(wrapped(b""), REFUSAL);
     }
 
     #[test]
@@ -208,9 +167,5 @@ mod tests {
         assert_eq!(kind(&[0xff; 9]), io::ErrorKind::InvalidData);
         assert_eq!(kind(b"\0\0\0"), io::ErrorKind::UnexpectedEof);
         assert_eq!(kind(b"\0\0\0\x05fram"), io::ErrorKind::UnexpectedEof);
-        assert_eq!(
-            Outgoing::new(Vec::new()).advance(0).unwrap_err().kind(),
-            io::ErrorKind::WriteZero
-        );
     }
 }

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use crate::Engine;
 use crate::adapter::connection::{Buffered, Connection};
-use crate::connections::frame::Outgoing;
 use crate::warnings::filter::Side;
 
 /// A request that shows why a seed is unresponsive, or that joins through a load balancer.
@@ -16,11 +15,8 @@ use crate::warnings::filter::Side;
 pub struct SeedProbe {
     /// The seed's address.
     pub to: SocketAddr,
-    /// The frame to send.
-    pub frame: Vec<u8>,
     /// The timeout for the request and its reply.
     pub timeout: Duration,
-    /// A copy of the frame, which the adapter may consume.
     pub(super) request: Vec<u8>,
     pub(super) engine: Arc<Engine>,
 }
@@ -34,7 +30,7 @@ impl SeedProbe {
     pub async fn exchange(&self, connection: impl Connection) -> io::Result<Vec<u8>> {
         let max = self.engine.config.requests.frame_limit();
         let mut io = Buffered::new(connection, &[]);
-        io.write(Outgoing::new(self.frame.clone()), || ()).await?;
+        io.write(self.request.clone(), None, || ()).await?;
         io.read(max).await
     }
 

@@ -6,7 +6,7 @@ use gossip_core::Address;
 
 use super::seed_probe::SeedProbe;
 use super::writer::Writer;
-use crate::Engine;
+use crate::{Driven, Engine};
 
 /// Maximum bytes per batch. Any datagram fits, and the writers get to run long before a queue fills.
 const BATCH_BYTES: usize = 64 << 10;
@@ -58,15 +58,9 @@ impl Streams {
     /// Returns the next probe of a seed, which the adapter sends like a request.
     #[must_use]
     pub fn poll_seed_probe(&self) -> Option<SeedProbe> {
-        let (to, frame) = self.engine.shared.lock().seed_probes.take_delegated()?;
+        let (to, request) = self.engine.shared.lock().seed_probes.take_delegated()?;
         let timeout = self.engine.seed_probe_timeout();
-        Some(SeedProbe {
-            to,
-            request: frame.clone(),
-            frame,
-            timeout,
-            engine: Arc::clone(&self.engine),
-        })
+        Some(SeedProbe { to, request, timeout, engine: Arc::clone(&self.engine) })
     }
 
     /// Tells each writer to finish once its queue is empty. Call this after the node has stopped.

@@ -7,7 +7,7 @@ use futures_lite::future::{or, yield_now};
 
 use super::Served;
 use crate::adapter::connection::{Buffered, Connection};
-use crate::connections::frame::{Incoming, Outgoing, Trailer};
+use crate::connections::frame::{Incoming, Trailer};
 use crate::connections::member_addresses::is_possibly_live;
 use crate::connections::members::Sender;
 use crate::wait::until;
@@ -129,22 +129,15 @@ impl<C: Connection> Server<'_, C> {
     async fn write_reply(&mut self, reply: Vec<u8>) -> io::Result<bool> {
         let Served { engine, id, .. } = self.served;
         let len = reply.len();
-        let mut outgoing = Outgoing::new(reply);
         // An empty reply rejects the request.
         if !self.is_member || len == 0 {
-            self.io.write(outgoing, || ()).await?;
+            self.io.write(reply, None, || ()).await?;
             return Ok(false);
         }
-        let mut is_kept = false;
-        if let Some(trailer) =
-            engine.with_connections(|it, now| it.members.begin_reply(now, *id, len))
-            && self.io.connection.is_reusable()
-        {
-            outgoing.push_trailer(trailer);
-            is_kept = trailer == Trailer::KeepAlive;
-        }
-        self.io.write(outgoing, || ()).await?;
+        let trailer = engine.with_connections(|it, now| it.members.begin_reply(now, *id, len));
+        let trailer = trailer.filter(|_| self.io.connection.is_reusable());
+        self.io.write(reply, trailer, || ()).await?;
         engine.with_connections(|it, now| it.members.end_reply(now, *id));
-        Ok(is_kept)
+        Ok(trailer == Some(Trailer::KeepAlive))
     }
 }
