@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use std::{io, thread};
 
 use super::Engine;
+use super::driven::Driven;
 use crate::seeds::mdns::Mdns;
 use crate::seeds::without_members;
 

@@ -45,44 +45,6 @@ pub trait Driven: Send + Sync + 'static {
     fn finish(self: &Arc<Self>);
 }
 
-impl Driven for Engine {
-    fn link(&self) -> &Arc<Link> {
-        &self.link
-    }
-
-    fn as_node(self: &Arc<Self>) -> Option<&Arc<Engine>> {
-        Some(self)
-    }
-
-    fn datagram_budget(&self) -> usize {
-        self.config.datagram_budget
-    }
-
-    fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
-        Self::handle_datagram(self, from, datagram);
-    }
-
-    fn poll_datagram(&self, buf: &mut [u8]) -> Option<(usize, SocketAddr)> {
-        self.poll_transmit(buf).map(|transmit| (transmit.bytes.len(), transmit.to))
-    }
-
-    fn poll_timeout(&self) -> Instant {
-        Self::poll_timeout(self)
-    }
-
-    fn handle_timeout(self: &Arc<Self>) {
-        Self::handle_timeout(self);
-    }
-
-    fn is_ending(&self) -> bool {
-        Self::is_ending(self)
-    }
-
-    fn finish(self: &Arc<Self>) {
-        Self::finish(self);
-    }
-}
-
 /// A guard that the driver holds for as long as it owns the sockets.
 ///
 /// Dropping it marks the node as stopped and completes all pending operations.

@@ -8,9 +8,11 @@ use std::time::Instant;
 
 use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit};
 
+use super::driven::Driven;
 use super::{Engine, State};
 use crate::clock::NEVER;
 use crate::shared::DriverState;
+use crate::shared::link::Link;
 use crate::sockets::batch::{MAX_BATCH, SEGMENTS_PER_LOCK};
 use crate::trace;
 
@@ -27,12 +29,7 @@ impl Engine {
         &self.config
     }
 
-    /// Handles a received datagram.
-    pub fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
-        self.accept_datagram(from, datagram);
-    }
-
-    /// Like [`handle_datagram`](Self::handle_datagram), but returns whether the node accepted it.
+    /// Handles a received datagram, and returns whether the node accepted it.
     pub(crate) fn accept_datagram(&self, from: SocketAddr, datagram: &mut [u8]) -> bool {
         let from = from.canonical();
         let result = self.shared.update(|state, now| state.handle_datagram(now, from, datagram));
@@ -161,10 +158,30 @@ impl Engine {
             Err(_) => None,
         }
     }
+}
 
-    /// Returns when to call [`handle_timeout`](Self::handle_timeout), at most a day ahead.
-    #[must_use]
-    pub fn poll_timeout(&self) -> Instant {
+impl Driven for Engine {
+    fn link(&self) -> &Arc<Link> {
+        &self.link
+    }
+
+    fn as_node(self: &Arc<Self>) -> Option<&Arc<Engine>> {
+        Some(self)
+    }
+
+    fn datagram_budget(&self) -> usize {
+        self.config.datagram_budget
+    }
+
+    fn handle_datagram(&self, from: SocketAddr, datagram: &mut [u8]) {
+        self.accept_datagram(from, datagram);
+    }
+
+    fn poll_datagram(&self, buf: &mut [u8]) -> Option<(usize, SocketAddr)> {
+        self.poll_transmit(buf).map(|transmit| (transmit.bytes.len(), transmit.to))
+    }
+
+    fn poll_timeout(&self) -> Instant {
         let state = self.shared.lock();
         let deadlines = [
             state.node.poll_timeout(),
@@ -186,8 +203,7 @@ impl Engine {
         self.link.clock.to_runtime_instant(next)
     }
 
-    /// Handles all deadlines that have passed.
-    pub fn handle_timeout(self: &Arc<Self>) {
+    fn handle_timeout(self: &Arc<Self>) {
         let (names, is_snapshot_stale, are_keys_stale, seed_probes) =
             self.shared.update(|state, now| {
                 state.refresh_address(now);
@@ -222,15 +238,14 @@ impl Engine {
         }
     }
 
-    /// Returns `true` if the driver should stop after sending all queued datagrams.
-    ///
-    /// Poll for datagrams once more after this call, because another thread may just have stopped the node and queued
-    /// its final messages.
-    #[must_use]
-    pub fn is_ending(&self) -> bool {
+    fn is_ending(&self) -> bool {
         let state = self.shared.lock();
         matches!(state.driver, DriverState::Stopping | DriverState::Stopped)
             || state.node.is_stopped()
+    }
+
+    fn finish(self: &Arc<Self>) {
+        Self::finish(self);
     }
 }
 

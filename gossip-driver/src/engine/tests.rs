@@ -22,6 +22,7 @@ use std::time::Duration;
 use gossip_core::{Delivery, JoinError, Request, Scope};
 use socket2::{Domain, Socket, Type};
 
+use super::driven::Driven;
 use super::*;
 use crate::files::KeysFile;
 use crate::keys::KeyChange;

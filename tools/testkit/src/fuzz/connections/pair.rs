@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use std::time::{self, Duration, SystemTime};
 
 use gossip_core::{Config, Epoch, Instant, Local, Node};
-use gossip_driver::adapter::{Dialer, PreparedStreams};
+use gossip_driver::adapter::{Dialer, Driven, PreparedStreams};
 use gossip_driver::{Builder, Options};
 
 use crate::net::{CLUSTER, id};
