@@ -38,9 +38,9 @@ use self::tls::Certificates;
 use crate::api::{Access, router, server, socket};
 use crate::api_types::{self, WRITE_TIMEOUT};
 use crate::diagnostics;
+use crate::settings::Settings;
 use crate::settings::options::{AgentOptions, LogFormat, Udp};
 use crate::settings::transport::Transport;
-use crate::settings::{Settings, cluster};
 use crate::state::leases::Leases;
 use crate::state::reload_requests::ReloadResult;
 use crate::state::{Agent, watcher};
@@ -66,9 +66,8 @@ pub(crate) fn run(options: &AgentOptions) -> ExitCode {
 
 /// Starts the node on a thread of its own, so that no load on the API delays its probes.
 fn start(options: &AgentOptions) -> Result<ExitCode, AgentError> {
-    let mut settings = Settings::read(options)?;
+    let settings = Settings::read(options)?;
     let api = runtime::Builder::new_current_thread().enable_all().build()?;
-    api.block_on(cluster::restore_whitespace(&mut settings, options));
     if options.check {
         return api.block_on(check::check(&settings)).map(|()| ExitCode::SUCCESS);
     }

@@ -13,10 +13,10 @@ use super::logs::LogLevel;
 use super::node;
 use super::tls::Certificates;
 use crate::api_types::Reloaded;
+use crate::settings::Settings;
 use crate::settings::health::HealthSettings;
 use crate::settings::options::AgentOptions;
 use crate::settings::transport::TlsSettings;
-use crate::settings::{Settings, cluster};
 use crate::state::Agent;
 use crate::state::reload_requests::ReloadResult;
 use crate::util::text::sanitize;
@@ -38,14 +38,11 @@ type Outcome = Result<String, String>;
 impl Reloader {
     /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
     pub(super) fn reload(&mut self) -> ReloadResult {
-        let mut new = Settings::read(&self.options)
+        let new = Settings::read(&self.options)
             .map_err(|error| {
                 format!("cannot reload the settings, so nothing changed: {}", Report(&error))
             })
             .inspect_err(|text| tracing::error!("{text}"))?;
-        if cluster::untrimmed(&new.cluster).as_ref() == Some(&self.settings.cluster) {
-            new.cluster.clone_from(&self.settings.cluster);
-        }
         let known = self.settings.warnings();
         let mut reloaded = Reloaded { warnings: new.warnings(), ..Reloaded::default() };
         reloaded.warnings.retain(|warning| !known.contains(warning));

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ContextValue};
-use clap::parser::ValueSource;
-use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
+use clap::{Arg, Command, CommandFactory, FromArgMatches};
 
 use super::Cli;
 use crate::util::env::env_var;
@@ -27,19 +26,8 @@ impl Cli {
     pub(crate) fn read() -> Self {
         let mut command = with_trimmed_env(Self::command());
         let matches = command.try_get_matches_from_mut(std::env::args_os());
-        let cli = matches.and_then(|matches| Self::from_matches(&matches));
+        let cli = matches.and_then(|matches| Self::from_arg_matches(&matches));
         cli.unwrap_or_else(|error| with_tip(error).exit())
-    }
-
-    fn from_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let mut cli = Self::from_arg_matches(matches)?;
-        if let super::Command::Agent(options) = &mut cli.command
-            && let Some((_, matches)) = matches.subcommand()
-        {
-            options.has_cluster_flag =
-                matches.value_source("cluster") == Some(ValueSource::CommandLine);
-        }
-        Ok(cli)
     }
 }
 

@@ -5,8 +5,10 @@ use std::net::SocketAddr;
 use if_addrs::Interface;
 use ipnet::IpNet;
 
-use super::cluster::PORT;
 use super::error::SettingsError;
+
+/// The default port of a node.
+const PORT: u16 = 7946;
 
 /// Replaces the wildcard in `bind` with the only address that an interface name or a subnet selects.
 pub(super) fn bind_address(interface: &str, bind: &str) -> Result<SocketAddr, SettingsError> {

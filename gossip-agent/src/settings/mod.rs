@@ -2,7 +2,6 @@
 //!
 //! A setting is declared in [`options`], gets its default in [`Settings::read`], and has a row in [`table`].
 
-pub(crate) mod cluster;
 pub(crate) mod error;
 mod file;
 pub(crate) mod handler;

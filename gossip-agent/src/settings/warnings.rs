@@ -8,9 +8,9 @@ use axum::http::HeaderValue;
 use gossip_tokio::seal::SealMode;
 use humantime::format_duration;
 
+use super::Settings;
 use super::handler::{Handler, duplicate_queries};
 use super::options::Udp;
-use super::{Settings, cluster};
 use crate::util::net::is_loopback;
 
 /// The permission bit that makes a file world-readable.
@@ -42,10 +42,6 @@ impl Settings {
             (
                 self.cluster.trim() != self.cluster,
                 "`cluster` begins or ends with whitespace, which is part of the name",
-            ),
-            (
-                cluster::untrimmed(&self.cluster).is_some(),
-                "the whitespace around GOSSIP_CLUSTER is ignored: if it is part of the name, use --cluster",
             ),
             (
                 is_exposed && self.tls().is_none(),

@@ -1,15 +1,13 @@
 //! Environment variables and the home directory.
 
 use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-/// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there,
-/// unless it names an existing path as it is. An empty one counts as unset: container tools pass unset ones that way.
+/// Returns an environment variable without surrounding whitespace, which a file with CRLF line endings leaves there.
+/// An empty one counts as unset: container tools pass unset ones that way.
 pub(crate) fn env_var(name: impl AsRef<OsStr>) -> Option<OsString> {
     let mut value = std::env::var_os(name)?;
-    if let Some(text) = value.to_str()
-        && !Path::new(text).exists()
-    {
+    if let Some(text) = value.to_str() {
         value = text.trim().into();
     }
     (!value.is_empty()).then_some(value)

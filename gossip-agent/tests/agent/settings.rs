@@ -3,12 +3,10 @@
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 
-use gossip_tokio::Config;
-use gossip_tokio::files::{KeysFile, SavedKeys};
 use rustix::process::Signal;
 use serde_json::json;
 
-use crate::running::{Agent, cluster, gossip, outcome, wait_for, write_settings};
+use crate::running::{Agent, gossip, outcome, wait_for, write_settings};
 
 const KEYS: [&str; 2] = [
     "q1k0cXQbQ8yXr0o4y4mZV1xqF0mJm0e9M6p0xX2m3bA=",
@@ -72,55 +70,13 @@ fn env_vars_are_trimmed_and_flags_are_not() {
         outcome(&mut command).1
     };
     let text = check(&[]);
-    for end in [" orders\n", "name=anna\n", " data\n", ":1, 127.0.0.1:2\n", "use --cluster\n"] {
+    for end in [" orders\n", "name=anna\n", " data\n", ":1, 127.0.0.1:2\n"] {
         assert!(text.contains(end), "{end:?} is missing: {text:?}");
     }
     std::fs::create_dir(dir.path().join("data\r")).unwrap();
     let text = check(&["--cluster", "orders "]);
-    for end in [" orders \n", " data\r\n", "which is part of the name\n"] {
+    for end in [" orders \n", " data\n", "which is part of the name\n"] {
         assert!(text.contains(end), "{end:?} is missing: {text:?}");
-    }
-}
-
-#[test]
-fn cluster_env_var_keeps_the_whitespace_that_its_keys_file_has() {
-    let dir = tempfile::tempdir().unwrap();
-    let file = KeysFile::new(dir.path().join("keys"), "orders\r", &Config::lan());
-    file.save(&SavedKeys::new(0, Vec::new())).unwrap();
-    let mut command = gossip(&["agent", "--check", "--bind", "127.0.0.1:0", "--data-dir"]);
-    let (_, text) = outcome(command.arg(dir.path()).env("GOSSIP_CLUSTER", "orders\r"));
-    assert!(text.contains(" orders\r\n") && text.contains("part of the name\n"), "{text:?}");
-    assert_eq!(outcome(command.args(["--cluster", "orders"])).1, text);
-}
-
-#[test]
-fn cluster_env_var_keeps_the_whitespace_that_its_seeds_have() {
-    let dir = tempfile::tempdir().unwrap();
-    let [key, wrong_key] = [0, 1].map(|index| {
-        let file = dir.path().join(index.to_string());
-        std::fs::write(&file, KEYS[index]).unwrap();
-        format!("--key-file={}", file.display())
-    });
-    let untrimmed = cluster() + "\n";
-    let start = |arguments: &[&str]| {
-        let mut command = gossip(&["agent"]);
-        command.args(arguments).env("GOSSIP_CLUSTER", &untrimmed);
-        Agent::spawn(tempfile::tempdir().unwrap().into(), "a", &mut command)
-    };
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    for name in [&untrimmed, &cluster()] {
-        let seed = start(&[&key, "--cluster", name]);
-        let seeds = format!("{},{}", silent.local_addr().unwrap(), seed.address());
-        let agent = start(&[&key, "--join", &seeds]);
-        seed.until("up", 2);
-        assert_eq!(agent.get("/v1/info")["cluster"], **name);
-        assert_eq!(agent.run(&["reload"]), (0, "nothing changed\n".into()));
-
-        let explicit = start(&[&key, "--join", &seed.address(), "--cluster", &cluster()]);
-        assert_eq!(explicit.get("/v1/info")["cluster"], cluster());
-
-        let rejected = start(&[&wrong_key, "--join", &seed.address()]);
-        assert_eq!(rejected.get("/v1/info")["cluster"], cluster());
     }
 }
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
 
-use crate::{Member, Warning};
 use crate::warnings::dropped::DropReason;
+use crate::{Member, Warning};
 
 /// Maximum number of entries in each of the filter's maps.
 const MAX_TRACKED: usize = 64;

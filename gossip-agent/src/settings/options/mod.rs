@@ -84,10 +84,6 @@ pub(crate) struct AgentOptions {
     /// Cluster name, empty by default. Nodes ignore traffic from other clusters
     #[arg(long, env = "GOSSIP_CLUSTER")]
     pub(crate) cluster: Option<String>,
-    /// Whether `cluster` comes from the command line.
-    #[arg(skip)]
-    #[serde(skip)]
-    pub(crate) has_cluster_flag: bool,
     /// Tag for this node, visible to all members. Can be repeated or comma-separated
     ///
     /// A piece without `=` continues the previous value, so `zone=a,roles=web,db` sets `roles` to `web,db`. Put a value
