@@ -117,9 +117,7 @@ impl Settings {
         }
         let datagram_budget = options.datagram_budget.or(file.datagram_budget);
         let lease_duration = options.lease_duration.or(file.lease_duration);
-        // An empty path means the working directory only if an earlier release has put its files there.
-        let is_set = |dir: &PathBuf| dir != Path::new("") || Path::new("snapshot").is_file();
-        let data_dir = options.data_dir.or(file.data_dir).filter(is_set).map(expand_tilde);
+        let data_dir = options.data_dir.or(file.data_dir).filter(|path| path != Path::new(""));
         let mut bind = address([options.bind, file.bind]).unwrap_or_else(|| "0.0.0.0:7946".into());
         let advertise = address([options.advertise, file.advertise]);
         let interface = address([options.interface, file.interface]);
@@ -160,7 +158,7 @@ impl Settings {
             learn_keys,
             seal,
             transport,
-            data_dir,
+            data_dir: data_dir.map(expand_tilde),
             seat: options.seat.or(file.seat),
             lease_duration: lease_duration.map_or(Leases::DURATION, Into::into),
             socket: options

@@ -299,14 +299,3 @@ fn check_and_the_reload_log_escape_tags() {
     let line = agent.until_logged("tag zone set to");
     assert!(line.contains(escaped), "{line}");
 }
-
-#[test]
-fn empty_data_dir_keeps_the_files_of_an_earlier_release() {
-    let mut first = Agent::start("first", &["--data-dir", "."]);
-    let id = first.get("/v1/info")["id"].take();
-    assert_eq!(first.run(&["leave"]).0, 0);
-    first.wait();
-    let file = write_settings(first.dir.path(), "data-dir = \"\"");
-    let second = Agent::start_in(std::rc::Rc::clone(&first.dir), "second", &["--config", &file]);
-    assert_eq!(second.get("/v1/info")["id"], id);
-}
