@@ -137,8 +137,8 @@ fn is_wildcard(bind: &str) -> bool {
 
 /// Locks the data directory until the returned files are closed.
 ///
-/// It locks both the file `lock`, which works across all versions and file systems, and the directory itself, because a
-/// full disk may prevent creating that file.
+/// It locks both the file `lock`, which works on all file systems, and the directory itself, because a full disk may
+/// prevent creating that file.
 pub(super) fn lock(path: &Path) -> io::Result<Vec<File>> {
     DirBuilder::new().recursive(true).mode(0o700).create(path)?;
     let is_full = |error: &io::Error| {

@@ -48,7 +48,7 @@ pub(super) async fn info(State(agent): AgentState) -> Json<Info> {
         uptime_s: agent.started.elapsed().as_secs_f64(),
         members,
         settled: gossip.is_settled() && gossip.keys().is_caught_up(),
-        ready: Some(agent.why_not_ready().is_none()),
+        ready: agent.why_not_ready().is_none(),
         isolated: gossip.read(Node::is_isolated),
         backoff_level: gossip.read(Node::backoff_level),
         health: gossip.read(Node::health),
@@ -59,7 +59,7 @@ pub(super) async fn info(State(agent): AgentState) -> Json<Info> {
         clocks: agent.clocks(),
         file_errors: gossip.write_failures().iter().map(ToString::to_string).collect(),
         checks,
-        problems: Some(problems::current(&agent)),
+        problems: problems::current(&agent),
     })
 }
 

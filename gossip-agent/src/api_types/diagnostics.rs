@@ -15,11 +15,8 @@ pub(crate) struct Reach {
     /// The names of the members that did not respond to its probes, or that it marks as suspect or dead and did not
     /// probe. Dead members that no probe reached are omitted, unless no other member responds to this agent.
     pub(crate) unreachable: Vec<String>,
-    #[serde(default)]
     pub(crate) probing: Probing,
-    /// Absent if the agent that served the request is too old to probe.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) links: Option<Links>,
+    pub(crate) links: Links,
 }
 
 impl Reach {
@@ -30,15 +27,10 @@ impl Reach {
 }
 
 /// Whether a member probed the others (`done`), or why not.
-#[derive(
-    Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema,
-)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Probing {
     Done,
-    /// The member is an agent that is too old to probe.
-    #[default]
-    OlderVersion,
     /// The member is a node embedded in an application. Agents still probe it.
     NotAnAgent,
     /// The member was built without topics, so it can neither probe nor be probed.
@@ -75,6 +67,5 @@ pub(crate) struct RoundTrip {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) rtt_ms: Option<f64>,
     /// Whether the member was built without topics, and so cannot be probed.
-    #[serde(default)]
     pub(crate) no_topics: bool,
 }

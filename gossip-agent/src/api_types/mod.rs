@@ -92,12 +92,10 @@ pub(crate) struct Info {
     /// Whether the member list has converged from this node's point of view, and the key-value store has caught up.
     pub(crate) settled: bool,
     /// Whether `/v1/ready` succeeds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) ready: Option<bool>,
+    pub(crate) ready: bool,
     /// Whether no other member responds. An isolated node can only presume members dead, in its own member list.
     pub(crate) isolated: bool,
     /// The backoff level, from 0 (normal) to 4. Each level doubles the failure detector's timeouts.
-    #[serde(default)]
     pub(crate) backoff_level: u8,
     /// Lifeguard's local health score: 0 is healthy.
     pub(crate) health: u8,
@@ -122,8 +120,7 @@ pub(crate) struct Info {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) checks: Vec<HealthCheck>,
     /// Everything that is currently wrong, at most once per code. Empty if the agent is healthy.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) problems: Option<Vec<Problem>>,
+    pub(crate) problems: Vec<Problem>,
 }
 
 impl Info {
@@ -186,7 +183,6 @@ pub(crate) struct Why {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) declared_s: Option<f64>,
     /// Whether only this agent presumes the member dead, having lost it while isolated.
-    #[serde(default)]
     pub(crate) presumed: bool,
     /// The outcome of this agent's TCP connection to the member: `accepted` (the process is stalled), `refused` (the
     /// process is gone), `closed` (by a proxy or another process) or `unanswered` (power loss or a partition). Absent

@@ -210,9 +210,6 @@ impl Client {
         let status = response.status();
         let bytes = self.read(response).await?;
         match serde_json::from_slice::<Failure>(&bytes) {
-            Ok(Failure { error }) if error.starts_with("there is no /v1/") => {
-                Err(CliError::Refused(format!("the agent is too old for this command: {error}")))
-            }
             Ok(failure) => Err(CliError::Refused(failure.error)),
             Err(_) => Err(self.invalid_response(status)),
         }

@@ -29,7 +29,7 @@ pub(super) async fn info(common: &ClientOptions) -> CliResult {
     };
     let network = info.transport.as_ref().map(ToString::to_string).unwrap_or_default();
     let expiry = info.transport.as_ref().and_then(|it| it.certificate_expiry.as_ref());
-    let ready = info.ready.map(|ready| if ready { "yes" } else { "no" });
+    let ready = if info.ready { "yes" } else { "no" };
     let lines = [
         ("name", info.name.clone()),
         ("id", info.id.clone()),
@@ -39,7 +39,7 @@ pub(super) async fn info(common: &ClientOptions) -> CliResult {
         ("tls", expiry.map(|time| format!("certificate expiry {time}")).unwrap_or_default()),
         ("members", counts.join(", ")),
         ("state", state(&info).into()),
-        ("ready", ready.unwrap_or_default().into()),
+        ("ready", ready.into()),
         ("health", health(&info)),
         ("encryption", encryption),
         ("seat", info.seat.unwrap_or_default()),
@@ -52,7 +52,7 @@ pub(super) async fn info(common: &ClientOptions) -> CliResult {
             print_line(format_args!("{name:<10} {}", sanitize(&value)))?;
         }
     }
-    for problem in info.problems.iter().flatten() {
+    for problem in &info.problems {
         print_line(format_args!("\n{}", output::problem(problem)))?;
     }
     Ok(())

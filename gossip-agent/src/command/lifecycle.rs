@@ -63,7 +63,7 @@ pub(super) async fn wait(options: &Wait) -> CliResult {
 
 /// Prints the agent's problems on standard error. A ready agent can have some too.
 async fn print_problems(client: &Client) {
-    if let Ok(Ok(Info { problems: Some(problems), .. })) =
+    if let Ok(Ok(Info { problems, .. })) =
         timeout(MIN_REQUEST_TIMEOUT, client.get("/v1/info")).await
     {
         // The outcome of the wait already says that.

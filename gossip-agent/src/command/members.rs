@@ -60,11 +60,7 @@ pub(super) async fn list(options: Members) -> CliResult {
 
 /// Returns the reasons why the list may be out of date.
 fn notes(info: &Info) -> Vec<String> {
-    // An agent of an older version lists no problems.
-    if info.problems.is_none() && info.isolated {
-        return vec!["note: this agent is isolated until a peer responds".into()];
-    }
-    let problems = info.problems.iter().flatten().filter(|it| STALE_LIST.contains(&&*it.code));
+    let problems = info.problems.iter().filter(|it| STALE_LIST.contains(&&*it.code));
     problems.map(|it| sanitize(&format!("note: {}; {}", it.cause, it.action))).collect()
 }
 

@@ -102,12 +102,11 @@ pub(crate) fn millis(ms: f64) -> String {
     }
 }
 
-/// Summarises the problems. An agent of an older version does not list them.
+/// Summarises the problems.
 pub(crate) fn health(info: &Info) -> String {
-    match info.problems.as_deref() {
-        None => "unknown for an older agent: see `gossip info --json`".into(),
-        Some([]) => "good".into(),
-        Some(problems) => count(problems.len() as u64, "problem"),
+    match info.problems.len() {
+        0 => "good".into(),
+        problems => count(problems as u64, "problem"),
     }
 }
 

@@ -31,27 +31,21 @@ pub(super) async fn run(common: &ClientOptions) -> CliResult {
     totals.failure().map_or(Ok(()), |text| Err(CliError::Refused(text)))
 }
 
-/// Returns the links of a member. An agent of an older version reports only its suspicions.
-fn links(reach: &Reach) -> Links {
-    let suspected = || Links { missing: reach.unreachable.clone(), ..Links::default() };
-    reach.links.clone().unwrap_or_else(suspected)
-}
-
 /// Returns one line for each finding, which names all members that have it.
 fn findings(reaches: &[Reach]) -> Vec<String> {
     // The rank of a finding, and its words after one member and after several.
     let mut findings: BTreeMap<(u8, [String; 2]), Vec<String>> = BTreeMap::new();
     for reach in reaches {
-        let Links { missing, small_only, .. } = links(reach);
+        let Links { missing, small_only, .. } = &reach.links;
         let mut add = |rank, verbs: [&str; 2], rest: &str| {
             let words = verbs.map(|verb| format!("{verb} {rest}"));
             findings.entry((rank, words)).or_default().push(reach.name.clone());
         };
         if !missing.is_empty() {
-            add(0, ["has", "have"], &format!("no link to {}", names(&missing)));
+            add(0, ["has", "have"], &format!("no link to {}", names(missing)));
         }
         if !small_only.is_empty() {
-            let rest = format!("full-size datagrams to or from {}", names(&small_only));
+            let rest = format!("full-size datagrams to or from {}", names(small_only));
             add(1, ["loses", "lose"], &rest);
         }
         // Missing links explain the silence.
@@ -73,9 +67,7 @@ fn findings(reaches: &[Reach]) -> Vec<String> {
 fn note(reach: &Reach) -> Option<&'static str> {
     Some(match reach.probing {
         _ if reach.is_silent() => "not report (no answer)",
-        _ if reach.links.is_none() => "not probe (the local agent is an older version)",
         Probing::Done => return None,
-        Probing::OlderVersion => "not probe (older version)",
         Probing::NotAnAgent => "not probe (not an agent)",
         Probing::NoTopics => "not probe and cannot be probed (no topics)",
         Probing::NotSampled => "not probe (not in the random sample of 101 members)",
@@ -103,8 +95,9 @@ struct Totals {
 
 impl Totals {
     fn new(reaches: &[Reach]) -> Self {
-        let links: Vec<_> = reaches.iter().map(links).collect();
-        let sum = |count: fn(&Links) -> usize| links.iter().map(count).sum::<usize>();
+        let sum = |count: fn(&Links) -> usize| {
+            reaches.iter().map(|reach| count(&reach.links)).sum::<usize>()
+        };
         Self {
             members: reaches.len(),
             silent: reaches.iter().filter(|reach| reach.is_silent()).count(),
@@ -158,14 +151,12 @@ impl Totals {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     fn reach(number: usize, probing: Probing, links: Links) -> Reach {
         let member = String::new();
         let name = format!("n{number}");
-        Reach { member, name, answered: true, unreachable: Vec::new(), probing, links: Some(links) }
+        Reach { member, name, answered: true, unreachable: Vec::new(), probing, links }
     }
 
     #[test]
@@ -185,15 +176,16 @@ mod tests {
     }
 
     #[test]
-    fn report_of_an_older_agent_proves_no_link() {
-        let totals = |answered, unreachable: &[&str]| {
-            let reach = json!({"member": "", "name": "a", "answered": answered, "unreachable": unreachable});
-            Totals::new(&vec![serde_json::from_value(reach).unwrap(); 2])
+    fn totals_count_missing_links_or_else_silent_members() {
+        let totals = |answered, missing: &[&str]| {
+            let missing = missing.iter().map(ToString::to_string).collect();
+            let reach = reach(0, Probing::NoReport, Links { missing, ..Links::default() });
+            Totals::new(&vec![Reach { answered, ..reach }; 2])
         };
         let healthy = totals(true, &[]);
         assert_eq!(healthy.summary(1), "no link was probed; 1 member is dead");
         assert_eq!(healthy.failure(), None);
-        assert_eq!(totals(true, &["b"]).failure().unwrap(), "2 links are missing");
+        assert_eq!(totals(false, &["b"]).failure().unwrap(), "2 links are missing");
         assert_eq!(totals(false, &[]).failure().unwrap(), "2 members did not respond");
     }
 }

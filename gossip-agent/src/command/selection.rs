@@ -93,7 +93,7 @@ pub(super) async fn distance(one: &str, other: &str, common: &ClientOptions) -> 
         }
         [_] => format!(
             "the RTT between {one} and {other} is unknown: both need a `zone` tag, and zones are \
-             measured a few seconds after a change, unless a member runs 0.1.0"
+             measured a few seconds after a change"
         ),
         [] => format!("no live member is named {other}: see `gossip members`"),
         _ => format!("several members match {other}: use an id instead"),

@@ -46,8 +46,6 @@ pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandErr
             Probing::NotAnAgent
         } else if !probers.contains(&id) {
             Probing::NotSampled
-        } else if links.is_declined(&id) && lost.has_responded(&id) {
-            Probing::OlderVersion
         } else {
             Probing::NoReport
         };

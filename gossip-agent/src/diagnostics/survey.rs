@@ -60,12 +60,12 @@ impl Survey {
                 answered: self.has_answered(report),
                 unreachable: names(Some(unreachable.copied().collect())),
                 probing: report.probing,
-                links: Some(Links {
+                links: Links {
                     working: known().filter(|(_, link)| **link == Link::Working).count(),
                     unprobed: live.len() - 1 - known().filter(|(id, _)| live.contains(id)).count(),
                     missing: names(missing.remove(&report.id)),
                     small_only: names(small_only.remove(&report.id)),
-                }),
+                },
             }
         };
         self.reports.iter().map(reach).collect()
@@ -157,7 +157,7 @@ mod tests {
 
     /// Returns the members that have missing links, each with their number.
     fn missing(survey: &Survey) -> Vec<(usize, usize)> {
-        let counts = conclude(survey).into_iter().map(|reach| reach.links.unwrap().missing.len());
+        let counts = conclude(survey).into_iter().map(|reach| reach.links.missing.len());
         counts.enumerate().filter(|(_, count)| *count > 0).collect()
     }
 
@@ -186,6 +186,6 @@ mod tests {
         let reaches = conclude(&survey);
         assert!(reaches[0].unreachable.is_empty());
         assert_eq!(reaches[1].unreachable, ["2"]);
-        assert_eq!(reaches[1].links, Some(Links { working: 1, unprobed: 1, ..Links::default() }));
+        assert_eq!(reaches[1].links, Links { working: 1, unprobed: 1, ..Links::default() });
     }
 }

@@ -1,7 +1,7 @@
 //! Health checks of local services.
 //!
-//! A failing check withdraws its tag from the member, so the service disappears wherever tags are read, in any version
-//! of the agent. The reason travels in a key that the member owns.
+//! A failing check withdraws its tag from the member, so the service disappears wherever tags are read. The reason
+//! travels in a key that the member owns.
 
 mod probe;
 mod write_first;

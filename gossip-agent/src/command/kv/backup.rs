@@ -78,7 +78,7 @@ async fn connect(common: &ClientOptions) -> CliResult<Client> {
     }
     let info: Info = client.get("/v1/info").await?;
     // An agent stays ready when it begins to refuse keys.
-    match info.problems.into_iter().flatten().find(|problem| problem.code == "keys-refused") {
+    match info.problems.into_iter().find(|problem| problem.code == "keys-refused") {
         Some(problem) => Err(refusal(problem.cause)),
         None => Ok(client),
     }

@@ -100,10 +100,7 @@ impl Claim {
     pub(super) async fn release_lost(&self, reason: &str) {
         let path = format!("{}&lost={}", self.path, url_encode(reason));
         let release = self.client.request(Method::DELETE, &path, Body::None);
-        // An older agent refuses the parameter.
-        if let Ok(Err(CliError::Refused(_))) = timeout(RESPONSE_TIMEOUT, release).await {
-            self.release().await;
-        }
+        let _ = timeout(RESPONSE_TIMEOUT, release).await;
     }
 
     async fn attempt(

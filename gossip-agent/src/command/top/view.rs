@@ -85,7 +85,7 @@ fn draw_header(state: &State, area: Rect, buffer: &mut Buffer) {
 
 /// Returns a line for the cause of each problem, and one for its next step.
 fn problem_lines(state: &State, width: u16) -> Vec<Line<'static>> {
-    let problems = state.snapshot.iter().flat_map(|it| it.info.problems.iter().flatten());
+    let problems = state.snapshot.iter().flat_map(|it| &it.info.problems);
     let line = |text: String| Line::from(fit(&sanitize(&text), width));
     let lines = |Problem { code, cause, action }: &Problem| {
         [line(format!(" {code}: {cause}")).yellow().bold(), line(format!("   {action}"))]
@@ -97,7 +97,7 @@ fn settled(info: &Info) -> Span<'static> {
     let has_suspects = info.members.get("suspect").is_some_and(|count| *count > 0);
     match (info.isolated, info.settled && !has_suspects) {
         (true, _) => " isolated".red().bold(),
-        (false, true) if info.ready != Some(false) => " converged".into(),
+        (false, true) if info.ready => " converged".into(),
         (false, _) => " converging".into(),
     }
 }

@@ -216,7 +216,7 @@ fn agent_that_is_not_ready_is_refused() {
 
 /// Runs a command on a copy of the stored file, against a mock agent that is ready and otherwise sends one response.
 /// Returns the exit status and all that the command printed.
-fn run_against_mock(command: &str, status: &'static str, body: &'static str) -> (i32, String) {
+fn run_against_mock(command: &str, body: &'static str) -> (i32, String) {
     let dir = tempfile::tempdir().unwrap();
     let [socket, file] = ["socket", "export.json"].map(|name| dir.path().join(name));
     std::fs::write(&file, STORED).unwrap();
@@ -228,8 +228,8 @@ fn run_against_mock(command: &str, status: &'static str, body: &'static str) -> 
             let mut request = String::new();
             stream.read_line(&mut request).unwrap();
             let is_probe = request.contains("/v1/ready") || request.contains("/v1/info");
-            let (status, body) = if is_probe { ("200 OK", &*info) } else { (status, body) };
-            let head = format!("HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n", body.len());
+            let body = if is_probe { &info } else { body };
+            let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", body.len());
             stream.get_mut().write_all((head + body).as_bytes()).unwrap();
             // Closing with unread bytes could discard the response.
             std::thread::spawn(move || stream.read_to_end(&mut Vec::new()));
@@ -243,21 +243,14 @@ fn run_against_mock(command: &str, status: &'static str, body: &'static str) -> 
 #[test]
 fn interrupted_export_keeps_the_previous_file() {
     let key = "data: {\"change\":\"set\",\"key\":{\"text\":\"a\"},\"value\":{\"text\":\"1\"}}\n\n";
-    let (status, text) = run_against_mock("export", "200 OK", key);
+    let (status, text) = run_against_mock("export", key);
     assert!(status == 3 && text.contains("closed the connection"), "{status}: {text}");
 }
 
 #[test]
 fn interrupted_import_says_to_run_it_again() {
-    let (status, text) = run_against_mock("import", "200 OK", "data: {\"imported\":0}\n\n");
+    let (status, text) = run_against_mock("import", "data: {\"imported\":0}\n\n");
     assert!(status == 3 && text.contains("safe to run it again"), "{status}: {text}");
-}
-
-#[test]
-fn import_names_an_agent_that_is_too_old() {
-    let error = r#"{"error":"there is no /v1/kv-import: see /v1/openapi.json"}"#;
-    let (status, text) = run_against_mock("import", "404 Not Found", error);
-    assert!(status == 1 && text.contains("the agent is too old"), "{status}: {text}");
 }
 
 #[test]

@@ -37,7 +37,7 @@ fn member(number: usize) -> Member {
 
 fn state(members: usize) -> State {
     let info = Info {
-        version: "0.1.0".to_owned(),
+        version: "0.2.0".to_owned(),
         id: format!("{:032x}", 0),
         name: "node-000".to_owned(),
         cluster: "orders".to_owned(),
@@ -48,7 +48,7 @@ fn state(members: usize) -> State {
         uptime_s: 90.0,
         members: BTreeMap::from([("up".to_owned(), members - 1), ("dead".to_owned(), 1)]),
         settled: true,
-        ready: Some(true),
+        ready: true,
         isolated: false,
         backoff_level: 0,
         health: 0,
@@ -59,7 +59,7 @@ fn state(members: usize) -> State {
         clocks: Vec::new(),
         file_errors: Vec::new(),
         checks: Vec::new(),
-        problems: Some(Vec::new()),
+        problems: Vec::new(),
     };
     let members = (0..members).map(member).collect();
     let traffic = Traffic::default();
@@ -123,8 +123,8 @@ fn problems_appear_above_the_events_and_leave_room_for_the_members() {
             action: "start them".into(),
         };
         let info = &mut state.snapshot.as_mut().unwrap().info;
-        info.problems = Some((0..count).map(problem).collect());
-        info.ready = Some(false);
+        info.problems = (0..count).map(problem).collect();
+        info.ready = false;
         drawn(&state, SIZES[0])
     };
     let lines = with_problems(1);
