@@ -26,7 +26,7 @@ pub(super) struct Tree {
     pub(super) has_exited: bool,
     /// Once the group is empty, its id may be reused.
     is_group_gone: bool,
-    pub(super) has_children: bool,
+    has_children: bool,
     is_terminating: bool,
     /// When the last of [`interruption::SIGNALS`] was sent.
     signaled_at: Option<Instant>,

@@ -70,7 +70,6 @@ async fn serve(owner: Pid) -> io::Result<()> {
     if watchdog.watch(leader, &mut signals).await.is_err() {
         watchdog.stop_abandoned_job().await;
     }
-    watchdog.linger(&mut signals).await?;
     // The command may have sent a signal just before it exited.
     while let Ok(signal) = timeout(Duration::from_millis(1), signals.recv()).await {
         watchdog.relay(signal);
@@ -130,27 +129,6 @@ impl Watchdog {
         }
     }
 
-    /// Relays signals for the processes that the job has left running, until they or the owner have exited.
-    async fn linger(&mut self, signals: &mut Signals) -> io::Result<()> {
-        let mut exits = signal(SignalKind::child())?;
-        // Elsewhere this process adopts no orphans.
-        #[cfg(target_os = "linux")]
-        rustix::process::set_parent_process_death_signal(Some(Signal::CHILD))?;
-        self.tree.reap();
-        while self.tree.has_children && self.has_owner() {
-            tokio::select! {
-                signal = signals.recv() => self.relay(signal),
-                _ = exits.recv() => {}
-            }
-            self.tree.reap();
-        }
-        Ok(())
-    }
-
-    fn has_owner(&self) -> bool {
-        getppid() == Some(self.owner)
-    }
-
     fn is_overdue(&self) -> bool {
         self.has_expired || self.deadline.is_some_and(Moment::has_passed)
     }
@@ -170,7 +148,8 @@ impl Watchdog {
     fn relay(&self, signal: Signal) {
         if self.reports_signals {
             let _ = self.channel.send(&Report::Signaled(signal.as_raw()));
-        } else if self.has_owner() {
+        } else if getppid() == Some(self.owner) {
+            // Once the owner has exited, its id may belong to another process.
             let _ = kill_process(self.owner, signal);
         }
     }

@@ -161,43 +161,13 @@ fn daemon_survives_the_agent() {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
-fn watchdog_relays_until_background_process_or_agent_exits() {
-    let script = "mkfifo go; echo $PPID > watchdog; cat /proc/$PPID/comm
-        (cat go; kill -HUP $PPID; exec sleep 60) > /dev/null 2>&1 & echo $! > child";
-    for agent_exits in [false, true] {
-        let agent = with_handler(script);
-        assert_eq!(query(&agent)["payload"]["text"], "job-watchdog\n");
-        std::fs::write(agent.dir.path().join("go"), "").unwrap();
-        assert!(agent.next_notification().starts_with("RELOADING=1"));
-        let watchdog = pid(&agent, "watchdog");
-        if agent_exits {
-            agent.signal(Signal::KILL);
-            let directory = format!("/proc/{}/cwd", watchdog.as_raw_pid());
-            // In a container, process 1 may leave it a zombie.
-            wait_for("the watchdog's exit", || std::fs::read_link(&directory).err());
-        }
-        kill_process(pid(&agent, "child"), Signal::KILL).expect("it is still running");
-        if !agent_exits {
-            until_gone(watchdog);
-        }
-    }
-}
-
-#[test]
-#[cfg_attr(not(target_os = "linux"), ignore = "needs a subreaper")]
-fn watchdog_of_a_finished_run_forwards_sigterm_and_can_be_killed_alone() {
-    let mut agent =
-        with_handler("echo $PPID > watchdog; setsid sleep 60 > /dev/null 2>&1 & echo $! > daemon");
-    query(&agent);
-    let watchdog = pid(&agent, "watchdog");
-    kill_process(watchdog, Signal::KILL).unwrap();
-    until_gone(watchdog);
-    kill_process(pid(&agent, "daemon"), Signal::KILL).expect("it is still running");
-
-    query(&agent);
-    kill_process(pid(&agent, "watchdog"), Signal::TERM).unwrap();
-    assert!(agent.wait().success());
-    kill_process(pid(&agent, "daemon"), Signal::KILL).expect("it is still running");
+fn watchdog_exits_with_its_run_and_leaves_background_processes() {
+    let script = "echo $PPID > watchdog; cat /proc/$PPID/comm
+        sleep 600 > /dev/null 2>&1 & echo $! > child";
+    let agent = with_handler(script);
+    assert_eq!(query(&agent)["payload"]["text"], "job-watchdog\n");
+    until_gone(pid(&agent, "watchdog"));
+    kill_process(pid(&agent, "child"), Signal::KILL).expect("it is still running");
 }
 
 #[test]
