@@ -6,7 +6,7 @@ use std::time::Duration;
 use gossip_core::Instant;
 use metrics::{Counter, Gauge, Label, counter, gauge};
 
-use super::{Kind, Metric, MetricsSnapshot};
+use super::{Kind, MetricsSnapshot};
 use crate::Node;
 
 /// Time between two exports.
@@ -39,7 +39,7 @@ impl Exporter {
             &Default::default(),
         );
         let mut values = Vec::new();
-        for metric in list(&snapshot) {
+        for metric in snapshot.list() {
             for sample in &metric.samples {
                 let labels =
                     sample.labels.iter().map(|(key, value)| Label::new(*key, value.clone()));
@@ -60,35 +60,13 @@ impl Exporter {
 
     pub(crate) fn export(&self, now: Instant, snapshot: &MetricsSnapshot) {
         self.due.store((now + EXPORT_INTERVAL).as_micros(), Ordering::Relaxed);
-        for (value, now) in self.values.iter().zip(values(snapshot)) {
+        for (value, now) in self.values.iter().zip(snapshot.values()) {
             match value {
                 Value::Counter(counter) => counter.absolute(now as u64),
                 Value::Gauge(gauge) => gauge.set(now),
             }
         }
     }
-}
-
-/// Lists the metrics, including the older names that dashboards may still use.
-fn list(snapshot: &MetricsSnapshot) -> Vec<Metric> {
-    let mut metrics = snapshot.list();
-    // The sum of `gossip_members` over all series is still the number of members.
-    if let Some(by_status) = metrics.iter_mut().find(|metric| metric.name == "gossip_members") {
-        by_status.name = "gossip_members_by_status".into();
-    }
-    metrics.push(Metric::new(Kind::Gauge, "gossip_members", "", snapshot.member_count()));
-    metrics.extend(snapshot.counters_of_bytes().map(|(group, name, value)| {
-        Metric::new(Kind::Counter, format!("gossip_{group}_{name}"), "", value)
-    }));
-    metrics
-}
-
-/// Returns the sample values in the order of [`list`], without the cost of building their names.
-fn values(snapshot: &MetricsSnapshot) -> Vec<f64> {
-    let mut values = snapshot.values();
-    values.push(snapshot.member_count());
-    values.extend(snapshot.counters_of_bytes().map(|(.., value)| value));
-    values
 }
 
 #[cfg(test)]
@@ -121,9 +99,9 @@ mod tests {
             &Default::default(),
             &Default::default(),
         );
-        let listed = list(&snapshot);
+        let listed = snapshot.list();
         let samples = listed.iter().flat_map(|metric| &metric.samples).map(|sample| sample.value);
-        assert_eq!(values(&snapshot), samples.collect::<Vec<_>>());
+        assert_eq!(snapshot.values(), samples.collect::<Vec<_>>());
     }
 
     #[test]
@@ -170,19 +148,15 @@ mod tests {
             ("gossip_keys_learned_total", 0),
             ("gossip_broadcast_published_total", 1),
             ("gossip_traffic_datagram_sent_bytes_total", 0),
-            ("gossip_traffic_datagram_bytes_sent_total", 0),
         ] {
             assert_eq!(*value(name, None), DebugValue::Counter(expected), "{name}");
         }
-        for (name, expected) in [
-            ("gossip_keys", 1.0),
-            ("gossip_keys_settled", 0.0),
-            ("gossip_live_peers", 0.0),
-            ("gossip_members", 1.0),
-        ] {
+        for (name, expected) in
+            [("gossip_keys", 1.0), ("gossip_keys_settled", 0.0), ("gossip_live_peers", 0.0)]
+        {
             assert_eq!(*value(name, None), DebugValue::Gauge(expected.into()), "{name}");
         }
-        let up = value("gossip_members_by_status", Some(("status", "up")));
+        let up = value("gossip_members", Some(("status", "up")));
         assert_eq!(*up, DebugValue::Gauge(1.0.into()));
         let pings = value("gossip_messages_sent_total", Some(("kind", "detector_ping")));
         assert_eq!(*pings, DebugValue::Counter(0));

@@ -51,9 +51,6 @@
 //! With the `metrics` feature, the node also publishes these values through the [metrics](https://docs.rs/metrics)
 //! crate, once per second and when it stops. Install your recorder before starting the node. Each series has the node's
 //! id in the `node` label.
-//!
-//! The names differ in two ways. `gossip_members` is the total, and `gossip_members_by_status` is the breakdown. Byte
-//! counters are also published under their older names, such as `gossip_traffic_datagram_bytes_sent_total`.
 
 #[cfg(feature = "metrics")]
 pub(crate) mod exporter;
@@ -209,17 +206,6 @@ impl MetricsSnapshot {
             stats.each(|_, _, value| values.push(value as f64));
         }
         values
-    }
-
-    #[cfg(feature = "metrics")]
-    fn member_count(&self) -> f64 {
-        self.members.iter().map(|(_, count)| *count).sum::<usize>() as f64
-    }
-
-    #[cfg(feature = "metrics")]
-    fn counters_of_bytes(&self) -> impl Iterator<Item = (&str, &str, f64)> {
-        let counters = self.counters.iter().filter(|(_, name, _)| name.contains("_bytes_"));
-        counters.map(|&(group, name, value)| (group, name, value as f64))
     }
 
     fn members(&self) -> Metric {
