@@ -28,7 +28,7 @@
 //! All features are off by default in this crate. The adapters have the same features, and enable `signal` by default.
 //!
 //! - `signal`: [`Gossip::leave_on_signal`](Gossip#method.leave_on_signal).
-//! - `metrics`: publishes each node's [`metrics`] through the crate of the same name.
+//! - `metrics`: publishes each node's [`metrics`] through version 0.25 of the crate of the same name.
 //! - `stream`: implements `Stream` for [`Events`], [`keys::KeyWatch`], [`Subscription`], [`queries::Answers`] and
 //!   [`queries::Questions`].
 //! - `test-util`: `Builder::rng_seed` and `Builder::wall_clock`. Of the adapters, only `gossip-tokio` has it.

@@ -45,7 +45,7 @@
 //! Only `signal` is enabled by default.
 //!
 //! - `signal`: `Gossip::leave_on_signal`, which leaves on SIGTERM or Ctrl-C.
-//! - `metrics`: publishes the node's [`metrics`] through the crate of the same name.
+//! - `metrics`: publishes the node's [`metrics`] through version 0.25 of the crate of the same name.
 //! - `stream`: implements `Stream` for [`Events`] and the other subscriptions.
 //! - `typed`: topics that carry serde values.
 //! - `srv`: seeds from DNS SRV records (not on Windows).

@@ -48,9 +48,11 @@
 //!
 //! # The `metrics` feature
 //!
-//! With the `metrics` feature, the node also publishes these values through the [metrics](https://docs.rs/metrics)
-//! crate, once per second and when it stops. Install your recorder before starting the node. Each series has the node's
-//! id in the `node` label.
+//! With the `metrics` feature, the node also publishes these values through [metrics](https://docs.rs/metrics) 0.25,
+//! once per second and when it stops. Each series has the node's id in the `node` label.
+//!
+//! Install your recorder before starting the node. It must use the same version of `metrics`, as
+//! `metrics-exporter-prometheus` 0.19 does. A recorder of another version receives nothing, and reports no error.
 
 #[cfg(feature = "metrics")]
 pub(crate) mod exporter;
