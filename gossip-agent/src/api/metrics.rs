@@ -7,13 +7,15 @@ use axum::http::HeaderMap;
 use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::response::IntoResponse;
 use gossip_tokio::metrics::{Kind, Metric, Sample};
+use prometheus_client::encoding::{prometheus_text, text};
+use prometheus_client::registry::Registry;
 
+use super::collector::Scrape;
 use super::input::AgentState;
 use crate::api_types::{CheckStatus, Problem};
 use crate::state::{Agent, name_of, problems};
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
-const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Export metrics
 ///
@@ -28,14 +30,17 @@ const PROMETHEUS: &str = "text/plain; version=0.0.4; charset=utf-8";
 )]
 pub(super) async fn metrics(State(agent): AgentState, headers: HeaderMap) -> impl IntoResponse {
     let metrics = agent_metrics(&agent).into_iter().chain(agent.gossip.metrics());
+    let mut registry = Registry::default();
+    registry.register_collector(Box::new(Scrape(metrics.collect())));
     let accept = headers.get_all(ACCEPT).iter().filter_map(|value| value.to_str().ok());
-    if prefers_open_metrics(&accept.collect::<Vec<_>>().join(",")) {
-        let lines: String = metrics.map(|metric| metric.to_string()).collect();
-        ([(CONTENT_TYPE, OPEN_METRICS)], lines + "# EOF\n")
+    let mut body = String::new();
+    let (content_type, result) = if prefers_open_metrics(&accept.collect::<Vec<_>>().join(",")) {
+        (OPEN_METRICS, text::encode(&mut body, &registry))
     } else {
-        let lines = metrics.map(|metric| metric.to_prometheus()).collect();
-        ([(CONTENT_TYPE, PROMETHEUS)], lines)
-    }
+        (prometheus_text::CONTENT_TYPE, prometheus_text::encode(&mut body, &registry))
+    };
+    result.expect("writing to a string cannot fail");
+    ([(CONTENT_TYPE, content_type)], body)
 }
 
 /// Returns whether a header `Accept` names OpenMetrics, and does not give plain text a higher weight.

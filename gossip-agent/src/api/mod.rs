@@ -1,6 +1,7 @@
 //! The control API: HTTP and JSON, on a Unix socket and on TCP.
 
 mod access;
+mod collector;
 mod drain;
 mod error;
 mod import;

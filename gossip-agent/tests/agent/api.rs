@@ -247,7 +247,7 @@ fn cache_busting_parameter_is_ignored() {
 
 #[test]
 fn metrics_have_the_format_that_the_client_accepts() {
-    let agent = Agent::start("first", &["--http", "127.0.0.1:0"]);
+    let agent = Agent::start("a\"b", &["--http", "127.0.0.1:0"]);
     let open_metrics = "Accept: application/openmetrics-text\r\n";
     for (accept, format, info, is_open) in [
         ("", "text/plain; version=0.0.4", "gossip_node_info gauge", false),
@@ -255,11 +255,28 @@ fn metrics_have_the_format_that_the_client_accepts() {
     ] {
         let answer = http(&agent.http(), "GET", "/metrics", accept);
         assert!(answer.head.contains(format), "{}", answer.head);
-        assert!(answer.body.contains("gossip_members{status=\"up\"} 1\n"), "{}", answer.body);
+        for text in [
+            "\ngossip_members{status=\"up\"} 1\n",
+            "\ngossip_backoff_level 0\n",
+            "\ngossip_messages_sent_total{kind=\"detector_ping\"} 0\n",
+            "\ngossip_traffic_datagram_sent_bytes_total 0\n",
+            " Counter of the traffic subsystem: datagram bytes sent.\n",
+            "\ngossip_node_info{id=",
+            r#",name="a\"b","#,
+        ] {
+            assert!(answer.body.contains(text), "{text} is missing: {}", answer.body);
+        }
+        let uptime = answer.body.lines().find_map(|it| it.strip_prefix("gossip_uptime_seconds "));
+        assert!(uptime.unwrap().contains('.'), "{uptime:?}");
+        for unit in ["gossip_traffic_datagram_sent_bytes bytes", "gossip_uptime_seconds seconds"] {
+            assert_eq!(answer.body.contains(&format!("\n# UNIT {unit}\n")), is_open, "{unit}");
+        }
         assert_eq!(answer.body.ends_with("# EOF\n"), is_open);
         let types = answer.body.lines().filter_map(|line| line.strip_prefix("# TYPE "));
         let types: Vec<_> = types.collect();
-        assert!(types.contains(&info), "{types:?}");
+        let suffix = if is_open { "" } else { "_total" };
+        let counter = format!("gossip_traffic_datagram_sent_bytes{suffix} counter");
+        assert!(types.contains(&info) && types.contains(&&*counter), "{types:?}");
         assert_eq!(types.iter().collect::<BTreeSet<_>>().len(), types.len(), "one comes twice");
     }
 }

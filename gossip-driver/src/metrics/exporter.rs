@@ -45,8 +45,10 @@ impl Exporter {
                     sample.labels.iter().map(|(key, value)| Label::new(*key, value.clone()));
                 let labels: Vec<_> = std::iter::once(id.clone()).chain(labels).collect();
                 values.push(match metric.kind {
-                    Kind::Counter => Value::Counter(counter!(metric.full_name(), labels)),
-                    Kind::Gauge | Kind::Info => Value::Gauge(gauge!(metric.full_name(), labels)),
+                    Kind::Counter => {
+                        Value::Counter(counter!(format!("{}_total", metric.name), labels))
+                    }
+                    Kind::Gauge | Kind::Info => Value::Gauge(gauge!(metric.name.clone(), labels)),
                 });
             }
         }

@@ -1,7 +1,7 @@
 //! Counters and gauges for monitoring a node.
 //!
-//! [`Gossip::metrics`](crate::Gossip::metrics) returns the current values. Format a [`Metric`] with
-//! [`Display`](std::fmt::Display) for OpenMetrics, or with [`Metric::to_prometheus`] for the Prometheus text format.
+//! [`Gossip::metrics`](crate::Gossip::metrics) returns the current values. To serve them to Prometheus, use
+//! [the `metrics` feature](#the-metrics-feature).
 //!
 //! # Counters
 //!
@@ -256,52 +256,4 @@ fn messages(way: &str, stats: &MessageStats) -> Metric {
     let name = format!("gossip_messages_{way}");
     let help = format!("Messages {way}, by kind.");
     Metric { kind: Kind::Counter, name, help, samples }
-}
-
-#[cfg(test)]
-mod tests {
-    use gossip_core::{Config, Epoch, Instant, Local, NodeId};
-
-    use super::*;
-
-    #[test]
-    fn text_has_types_units_and_labels() {
-        let address = "10.0.0.1:1".parse().unwrap();
-        let local = Local::new(NodeId::from_u128(1), Epoch::default(), address);
-        let node = Node::new(Instant::ORIGIN, local, Config::lan(), [0; 32]).unwrap();
-        let snapshot = MetricsSnapshot::new(
-            &node,
-            true,
-            &Default::default(),
-            &Default::default(),
-            &Default::default(),
-            &Default::default(),
-            &Default::default(),
-        );
-        let text: String = snapshot.list().iter().map(ToString::to_string).collect();
-        let traffic = "# TYPE gossip_traffic_datagram_sent_bytes counter\n\
-            # UNIT gossip_traffic_datagram_sent_bytes bytes\n\
-            # HELP gossip_traffic_datagram_sent_bytes Counter of the traffic subsystem: datagram bytes sent.\n\
-            gossip_traffic_datagram_sent_bytes_total 0\n";
-        assert!(text.contains(traffic), "{text}");
-        assert!(text.contains("\ngossip_backoff_level 0\n"), "{text}");
-        assert!(text.contains("\ngossip_members{status=\"up\"} 1\n"), "{text}");
-        assert!(
-            text.contains("\ngossip_messages_sent_total{kind=\"detector_ping\"} 0\n"),
-            "{text}"
-        );
-        let traffic = "# HELP gossip_traffic_datagram_sent_bytes_total \
-            Counter of the traffic subsystem: datagram bytes sent.\n\
-            # TYPE gossip_traffic_datagram_sent_bytes_total counter\n\
-            gossip_traffic_datagram_sent_bytes_total 0\n";
-        let text: String = snapshot.list().iter().map(Metric::to_prometheus).collect();
-        assert!(text.contains(traffic) && !text.contains("# UNIT"), "{text}");
-        let info = Metric::new(Kind::Info, "gossip_node", "A node.", 1.0).to_prometheus();
-        assert_eq!(
-            info,
-            "# HELP gossip_node_info A node.\n# TYPE gossip_node_info gauge\ngossip_node_info 1\n"
-        );
-        let info = Sample { labels: vec![("name", "a\"b".into()), ("id", "1".into())], value: 1.0 };
-        assert_eq!(info.to_string(), r#"{name="a\"b",id="1"} 1"#);
-    }
 }

@@ -687,7 +687,7 @@ impl Gossip {
 
     /// Returns the current value of every counter and gauge.
     ///
-    /// The [`metrics`](crate::metrics) module lists them and shows how to format them for Prometheus.
+    /// The [`metrics`](crate::metrics) module lists them and shows how to export them.
     #[must_use]
     pub fn metrics(&self) -> Vec<Metric> {
         self.engine().metrics_snapshot().list()

@@ -94,9 +94,8 @@ async fn key_limit_is_named_and_logged_once() {
 }
 
 fn counter(node: &Gossip, name: &str) -> u64 {
-    let text: String = node.metrics().iter().map(ToString::to_string).collect();
-    let value = text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
-    value.expect("the counter")
+    let metric = node.metrics().into_iter().find(|metric| format!("{}_total", metric.name) == name);
+    metric.expect("the counter").samples[0].value as u64
 }
 
 #[tokio::test(start_paused = true)]

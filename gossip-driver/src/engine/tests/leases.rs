@@ -24,24 +24,16 @@ fn lost_quorum_is_named_and_counted() {
     let (nodes, lease) = holding();
     let holder = gossip(&nodes, 0);
     let _next = holder.lease("job").acquire();
-    let assert_metrics = |lines: &[&str]| {
-        let text: String = holder.metrics().iter().map(ToString::to_string).collect();
-        for line in lines {
-            assert!(text.contains(&format!("\ngossip_leases_{line}\n")), "{line}");
-        }
+    let metric = |name: &str| {
+        let name = format!("gossip_leases_{name}");
+        holder.metrics().iter().find(|metric| metric.name == name).unwrap().samples[0].value
     };
-    assert_metrics(&[
-        "held 1",
-        "waiting 1",
-        "voters 2",
-        "seats 2",
-        "no_quorum 0",
-        "acquired_total 1",
-    ]);
+    assert_eq!(["held", "waiting", "acquired", "no_quorum"].map(metric), [1.0, 1.0, 1.0, 0.0]);
+    assert_eq!(["voters", "seats"].map(metric), [2.0, 2.0]);
     run(&nodes[..1], DURATION);
     assert_eq!(lease.loss(), Some(LeaseLoss::NoQuorum));
     assert_eq!(holder.lease_status().missing_voters, Some(vec![1]));
-    assert_metrics(&["held 0", "no_quorum 1", "lost_total 1", "abstaining 0"]);
+    assert_eq!(["held", "no_quorum", "lost", "abstaining"].map(metric), [0.0, 1.0, 1.0, 0.0]);
 }
 
 #[test]
