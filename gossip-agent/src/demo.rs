@@ -105,7 +105,7 @@ async fn show(size: usize, address: &str) -> Result<(), DemoError> {
     let routes = api::router(Arc::clone(&first), Access::Loopback);
     let left = first.gossip.stopped();
     let serving =
-        tokio::spawn(server::serve(listener, routes, WRITE_TIMEOUT, first.gossip.stopped()));
+        tokio::spawn(server::serve(listener, routes, Some(WRITE_TIMEOUT), first.gossip.stopped()));
 
     print_intro(page)?;
     let ended = tokio::select! {

@@ -131,13 +131,13 @@ async fn serve(
     let stopped = || agent.gossip.stopped();
     let mut servers = JoinSet::new();
     let routes = router(Arc::clone(&agent), Access::Socket);
-    servers.spawn(server::serve(unix, routes, Duration::MAX, stopped()));
+    servers.spawn(server::serve(unix, routes, None, stopped()));
     tracing::info!("the control socket is {}", settings.socket.display());
     if let Some((listener, access)) = http {
         tracing::info!("the HTTP interface is http://{}", listener.local_addr()?);
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
         let routes = router(Arc::clone(&agent), access);
-        servers.spawn(server::serve(listener, routes, WRITE_TIMEOUT, stopped()));
+        servers.spawn(server::serve(listener, routes, Some(WRITE_TIMEOUT), stopped()));
     }
     if let Some(server) = dns {
         tracing::info!("the DNS server is listening on {}", server.address()?);

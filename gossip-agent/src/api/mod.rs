@@ -19,7 +19,6 @@ pub(crate) mod server;
 pub(crate) mod socket;
 mod streams;
 mod targets;
-mod write_timeout;
 
 use std::sync::Arc;
 use std::time::Duration;
