@@ -11,6 +11,7 @@ use serde::de::DeserializeOwned;
 use super::error::ApiError;
 use crate::api_types;
 use crate::state::Agent;
+use crate::util::text::to_utf8;
 
 /// Largest body, in bytes.
 pub(super) const MAX_BODY: usize = api_types::Bytes::MAX_LEN;
@@ -50,9 +51,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Input<T> {
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
         let Payload(bytes) = Payload::from_request(request, state).await?;
-        // Some editors and shells write a byte-order mark before a text.
-        let input = serde_json::from_slice(bytes.trim_prefix(b"\xef\xbb\xbf"));
-        input
+        serde_json::from_reader(to_utf8(&bytes[..]))
             .map(Self)
             .map_err(|error| ApiError::bad_request(format!("invalid request body: {error}")))
     }

@@ -1,12 +1,14 @@
 //! The agent's config file.
 
+use std::fs::File;
+use std::io::read_to_string;
 use std::path::Path;
 
 use toml::Spanned;
 
 use super::error::SettingsError;
 use super::options::AgentOptions;
-use crate::util::text::into_text;
+use crate::util::text::to_utf8;
 
 /// The Jaro similarity above which a known key is suggested for an unknown one.
 const MIN_SIMILARITY: f64 = 0.8;
@@ -42,7 +44,7 @@ pub(super) fn ambiguous_tags(file: &AgentOptions) -> Vec<String> {
 
 /// Reads a hand-written text file.
 pub(super) fn read_text(file: &Path) -> Result<String, SettingsError> {
-    let text = std::fs::read(file).and_then(into_text);
+    let text = File::open(file).map(to_utf8).and_then(read_to_string);
     text.map_err(|source| SettingsError::Unreadable { file: file.into(), source })
 }
 
@@ -185,21 +187,29 @@ mod tests {
     }
 
     #[test]
-    fn json_and_utf16_files_are_explained() {
+    fn json_file_is_explained() {
         let json = fault("{\n  \"node_name\": \"a\"\n}");
         assert_eq!(
             json,
             "line 1: the config file must be TOML, not JSON, as in cluster = \"orders\""
         );
+    }
+
+    #[test]
+    fn file_is_read_in_utf8_or_utf16() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let text: Vec<u8> = "name = \"a\"".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bom in [&b""[..], b"\xff\xfe"] {
-            std::fs::write(file.path(), [bom, &text].concat()).unwrap();
-            let error = read(file.path()).unwrap_err();
-            assert!(gossip_tokio::Report(&error).to_string().ends_with("save it as UTF-8"));
+        let text = "\u{feff}name = \"Zürich\"\r\n";
+        let utf16 = |to_bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(to_bytes).collect();
+        for bytes in [Vec::from(text), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
+            std::fs::write(file.path(), bytes).unwrap();
+            assert_eq!(read(file.path()).unwrap().name.as_deref(), Some("Zürich"));
         }
-        std::fs::write(file.path(), "\u{feff}name = \"a\"").unwrap();
-        assert_eq!(read(file.path()).unwrap().name.as_deref(), Some("a"));
+        for bom in ["", "\u{feff}"] {
+            std::fs::write(file.path(), [bom.as_bytes(), b"name = \"Z\xfcrich\""].concat())
+                .unwrap();
+            let error = gossip_tokio::Report(&read(file.path()).unwrap_err()).to_string();
+            assert!(error.ends_with("valid UTF-8"), "{error}");
+        }
     }
 
     /// Release 0.1.0 read this file, which has all of its settings.

@@ -1,12 +1,10 @@
 //! Escaping and decoding of text, and messages on standard error.
 
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::{BufReader, Read, Write};
 
 use console::style;
-
-/// Some editors write this at the start of a file.
-pub(crate) const BYTE_ORDER_MARK: char = '\u{feff}';
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
 /// Prints a line on standard error, ignoring write errors.
 pub(crate) fn print_stderr(line: impl Display) {
@@ -36,13 +34,10 @@ pub(crate) fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-/// Decodes a hand-written text file, removing any byte-order mark.
-pub(crate) fn into_text(bytes: Vec<u8>) -> io::Result<String> {
-    // English text in UTF-16 is valid UTF-8, but contains NUL bytes.
-    match String::from_utf8(bytes) {
-        Ok(text) if !text.contains('\0') => Ok(text.trim_start_matches(BYTE_ORDER_MARK).to_owned()),
-        _ => Err(io::Error::other("it is not valid UTF-8: save it as UTF-8")),
-    }
+/// Removes a byte order mark, and converts UTF-16 that has one to UTF-8. Any other input passes unchanged, so that the
+/// caller can reject invalid UTF-8.
+pub(crate) fn to_utf8(input: impl Read) -> impl Read {
+    BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
 
 #[cfg(test)]

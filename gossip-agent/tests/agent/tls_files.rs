@@ -53,10 +53,11 @@ fn files_work_as_tools_write_them() {
     pki.member("a", "intermediate");
     let [other, ca, intermediate, leaf, key] =
         ["other.pem", "ca.pem", "intermediate.pem", "a.pem", "a.key"].map(|file| pki.read(file));
-    let styles: [fn(&str) -> Vec<u8>; 5] = [
+    let styles: [fn(&str) -> Vec<u8>; 6] = [
         |block| block.into(),
         |block| block.replace('\n', "\r\n").into(),
         |block| format!("\u{feff}{block}").into(),
+        |block| format!("\u{feff}{block}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
         |block| block.trim_end().into(),
         |block| [b"# M\xfcller, in Latin-1\n", block.as_bytes()].concat(),
     ];

@@ -1,12 +1,14 @@
 //! Certificates and private keys in PEM files.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Read;
 use std::path::Path;
 
 use rustls::pki_types::pem::{Error, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use super::error::Cause;
+use crate::util::text::to_utf8;
 
 /// The marks of an encrypted key: in PKCS#8, and in OpenSSL's traditional format.
 const ENCRYPTED: [&str; 2] = ["-----BEGIN ENCRYPTED PRIVATE KEY-----", "Proc-Type: 4,ENCRYPTED"];
@@ -21,11 +23,13 @@ impl Pem {
         if !fs::metadata(file)?.is_file() {
             return Err(Cause::NotAFile);
         }
-        let bytes = fs::read(file)?;
+        let mut bytes = Vec::new();
+        to_utf8(File::open(file)?).read_to_end(&mut bytes)?;
+        // A comment may be in any encoding.
         let text = String::from_utf8_lossy(&bytes);
         let lines = text.split_inclusive(['\r', '\n']).filter(|line| !begins_commented_block(line));
-        // The parser only sees a block that starts a line. It would skip one after a byte-order mark, or after a
-        // concatenated file without a final newline.
+        // The parser silently skips a block that does not start a line. In concatenated files, a block can follow a
+        // byte order mark, or a line without its newline.
         Ok(Self(lines.map(|line| line.replace("-----BEGIN ", "\n-----BEGIN ")).collect()))
     }
 

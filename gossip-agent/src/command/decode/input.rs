@@ -1,12 +1,12 @@
 //! The file to explain: a datagram as bytes or hexadecimal digits, or a capture.
 
-use std::io::{Cursor, Read};
+use std::io::{Cursor, Read, read_to_string};
 use std::path::Path;
 
 use super::capture::{Format, payload};
 use crate::client::{CliError, CliResult};
 use crate::command::input::{open, unreadable};
-use crate::util::text::BYTE_ORDER_MARK;
+use crate::util::text::to_utf8;
 
 pub(super) enum Input {
     /// A datagram or frames.
@@ -35,9 +35,8 @@ pub(super) fn bytes(file: Vec<u8>) -> CliResult<Vec<u8>> {
     if !is_text && file.first().is_some_and(|first| *first < 0x20) {
         return Ok(file);
     }
-    let text = String::from_utf8(file).map_err(|_| no_digits())?;
-    let text = text.trim_start_matches(BYTE_ORDER_MARK);
-    if let Some(bytes) = dump(text)? {
+    let text = read_to_string(to_utf8(&file[..])).map_err(|_| no_digits())?;
+    if let Some(bytes) = dump(&text)? {
         return Ok(bytes);
     }
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());

@@ -2,11 +2,12 @@
 //!
 //! It is one JSON object, so a truncated file is invalid wherever it was cut, and line endings do not matter.
 
-use std::io::{self, BufRead, BufReader, Read};
+use std::io::{self, Read};
 
 use serde::{Deserialize, Serialize};
 
 use crate::api_types::{MAX_IMPORT_LEN, SharedKey};
+use crate::util::text::to_utf8;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -29,11 +30,7 @@ pub(super) fn write(keys: Vec<SharedKey>) -> String {
 
 pub(super) fn read(input: impl Read) -> io::Result<Vec<SharedKey>> {
     // The input may be endless.
-    let mut input = BufReader::new(input.take(MAX_IMPORT_LEN as u64));
-    // Some editors and shells write a byte-order mark before a text.
-    if input.fill_buf()?.starts_with(b"\xef\xbb\xbf") {
-        input.consume(3);
-    }
+    let input = to_utf8(input.take(MAX_IMPORT_LEN as u64));
     let export: Export = serde_json::from_reader(input).map_err(|error| {
         let cause = if error.is_eof() {
             "it is truncated, empty or larger than 2 GiB"

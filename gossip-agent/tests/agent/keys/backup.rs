@@ -88,13 +88,14 @@ fn stored_file_is_imported_however_it_was_saved() {
         json!({"key": {"base64": "//4="}, "value": {"text": "a binary key"}}),
     ];
     for content in [
-        STORED.to_owned(),
-        STORED.replace('\n', "\r\n"),
-        format!("\u{feff}{STORED}"),
-        format!("\n{}", STORED.replace('\n', "\n \n")),
+        Vec::from(STORED),
+        STORED.replace('\n', "\r\n").into(),
+        format!("\u{feff}{STORED}").into(),
+        format!("\u{feff}{STORED}").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        format!("\n{}", STORED.replace('\n', "\n \n")).into(),
     ] {
         let agent = Agent::start("first", &[]);
-        assert_eq!(import(&agent, &content).0, 0, "{content}");
+        assert_eq!(import(&agent, &content).0, 0, "{}", content.escape_ascii());
         assert_eq!(keys(&agent), expected);
     }
 }
@@ -143,9 +144,9 @@ fn truncated_file_changes_nothing() {
 fn invalid_file_changes_nothing() {
     let agent = Agent::start("first", &["--keys-max-value=20"]);
     let last_key = |key: &str| STORED.replace(r#""base64": "//4=""#, key).into_bytes();
-    let utf16 = format!("\u{feff}{STORED}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let latin1 = STORED.chars().map(|c| c as u8).collect();
     for (content, expected_status, error) in [
-        (utf16, 2, "in UTF-8"),
+        (latin1, 2, "in UTF-8"),
         (br#"{"format": "gossip-kv/2", "keys": 7}"#.into(), 2, "unknown variant `gossip-kv/2`"),
         (br#"{"keys": []}"#.into(), 2, "missing field `format`"),
         (STORED.replace("ttl_ms", "ttl").into(), 2, "at line 35"),
