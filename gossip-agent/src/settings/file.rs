@@ -10,9 +10,6 @@ use super::error::SettingsError;
 use super::options::AgentOptions;
 use crate::util::text::to_utf8;
 
-/// The Jaro similarity above which a known key is suggested for an unknown one.
-const MIN_SIMILARITY: f64 = 0.8;
-
 /// Reads the config file. An error names its line.
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
     let text = read_text(file)?;
@@ -22,15 +19,17 @@ pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
         let message = "the config file must be TOML, not JSON, as in cluster = \"orders\"";
         return Err(fault(1, message.into()));
     }
-    let settings: AgentOptions = toml::from_str(&text).map_err(|error| {
+    let settings: AgentOptions = toml::from_str(&text).map_err(|mut error| {
         let line = line_of(error.span().map_or(0, |span| span.start));
-        fault(line, explain_toml_error(&text, line, &error))
+        // With its input, the error would quote the line. Without, it names the setting.
+        error.set_input(None);
+        fault(line, without_value(&error.to_string().trim().replace('\n', " ")))
     })?;
-    // Tags are public, so a misplaced token would leak to all members. Any other name gets at most a warning:
-    // a new setting must not invalidate an existing file.
+    // Tags are public, so a misplaced token would leak to all members.
     if let Some(tag) = settings.file_tags.keys().find(|tag| tag.get_ref() == "token") {
-        let message = format!("`token`: use --tag to set a tag with this name{MISPLACED}");
-        return Err(fault(line_of(tag.span().start), message));
+        let message = "`token`: use --tag to set a tag with this name; if you meant the setting, \
+                       move it above [tags]";
+        return Err(fault(line_of(tag.span().start), message.into()));
     }
     Ok(settings)
 }
@@ -48,38 +47,7 @@ pub(super) fn read_text(file: &Path) -> Result<String, SettingsError> {
     text.map_err(|source| SettingsError::Unreadable { file: file.into(), source })
 }
 
-/// Advice for a setting that was probably placed below `[tags]` by mistake.
-const MISPLACED: &str = "; if you meant the setting, move it above [tags]";
-
-/// Returns the error in a line with advice. The value may be a secret, so the message names the field alone.
-fn explain_toml_error(text: &str, line: usize, error: &toml::de::Error) -> String {
-    let field = text.lines().nth(line - 1).and_then(|line| line.split_once('='));
-    let field = field.map(|(field, _)| format!("`{}`", field.trim())).unwrap_or_default();
-    let mut message = match error.message() {
-        message if message.contains(&field) => with_likely_key(message),
-        message => format!("{field}: {}", without_value(message)),
-    };
-    if message.ends_with("expected a map") {
-        // Only the tags must be a table. On the command line they are a list.
-        message += "; use a table, as in tags = { zone = \"a\" }";
-    } else if message.ends_with("expected a sequence") {
-        message += "; use a list, as in join = [\"10.0.0.1\"]";
-    } else if message.ends_with("integer, expected a string") {
-        message += "; put the value in quotes";
-    } else if message.contains("invalid float") {
-        // The parser reads a bare word such as `no` as a misspelled `nan`.
-        message = format!("{field}: expected true, false, a number or a quoted string");
-    } else if let Some(found) = message.strip_suffix("usize") {
-        message = format!("{found}a positive integer, without quotes");
-    }
-    let is_tag = text.lines().take(line - 1).any(|line| line.trim().starts_with("[tags]"));
-    if is_tag && AgentOptions::has_setting(field.trim_matches('`')) {
-        message += MISPLACED;
-    }
-    message
-}
-
-/// Removes the value from a parser error such as "invalid type: integer `5`, expected a string".
+/// Removes the value, which may be a secret, from an error such as "invalid type: integer `5`, expected a string".
 fn without_value(message: &str) -> String {
     match message.rsplit_once(", expected ") {
         Some((found, expected)) if message.starts_with("invalid ") => {
@@ -87,22 +55,6 @@ fn without_value(message: &str) -> String {
             format!("{kind}, expected {expected}")
         }
         _ => message.into(),
-    }
-}
-
-/// Suggests the closest known key for an unknown one, if any is close. The parser's own message lists all keys.
-fn with_likely_key(message: &str) -> String {
-    let Some(rest) = message.strip_prefix("unknown field") else { return message.into() };
-    // The names are in backticks, and the unknown one is first.
-    let mut names = rest.split('`').skip(1).step_by(2);
-    let unknown = names.next().unwrap_or_default();
-    let likely = names.map(|name| (strsim::jaro(unknown, name), name));
-    let likely = likely
-        .filter(|(similarity, _)| *similarity > MIN_SIMILARITY)
-        .max_by(|a, b| a.0.total_cmp(&b.0));
-    match likely {
-        Some((_, name)) => format!("unknown field `{unknown}`: did you mean `{name}`?"),
-        None => message.into(),
     }
 }
 
@@ -123,38 +75,35 @@ mod tests {
     fn errors_name_line_and_field() {
         let unknown = fault("name = \"a\"\nport = 5\n");
         assert!(unknown.starts_with("line 2: unknown field `port`, expected"), "{unknown}");
-        let wrong = fault("\n\ntoken = 12\n");
         assert_eq!(
-            wrong,
-            "line 3: `token`: invalid type: integer, expected a string; put the value in quotes"
+            fault("[tags] # last\njoin = [\"a:7946\"]\n"),
+            "line 2: invalid type: sequence, expected a string in `tags.join`"
         );
-        let tag = fault("[tag]\nzone = \"a\"\n");
-        assert_eq!(tag, "line 1: unknown field `tag`: did you mean `tags`?");
-        let tags = fault("tagz = 5\n");
-        assert_eq!(tags, "line 1: unknown field `tagz`: did you mean `tags`?");
-        let list = fault("tags = [\"zone=a\"]\n");
-        assert!(list.ends_with("use a table, as in tags = { zone = \"a\" }"), "{list}");
-        let number = fault("[tags]\nrack = 12\n");
-        let advice = "if you meant the setting, move it above [tags]";
-        let wrong = "invalid type: integer, expected a string; put the value in quotes";
-        assert_eq!(number, format!("line 2: `rack`: {wrong}"));
-        let below = fault("[tags] # last\njoin = [\"a:7946\"]\n");
-        assert!(below.starts_with("line 2: `join`: ") && below.ends_with(advice), "{below}");
-        let quoted = fault("datagram-budget = \"1000\"\n");
-        assert!(quoted.ends_with("expected a positive integer, without quotes"), "{quoted}");
-        let mode = fault("seal = \"often\"\n");
         assert_eq!(
-            mode,
-            "line 1: `seal`: the encryption mode must be `plain`, `prefer` or `require`"
+            fault("\n\nseal = \"often\"\n"),
+            "line 3: the encryption mode must be `plain`, `prefer` or `require` in `seal`"
         );
     }
 
     #[test]
-    fn bare_word_is_not_called_a_float() {
-        assert_eq!(
-            fault("connection-evidence = no"),
-            "line 1: `connection-evidence`: expected true, false, a number or a quoted string"
-        );
+    fn errors_print_no_secret() {
+        for text in [
+            "token = 271828",
+            "token = 271828.5",
+            "token = 271828182845904523536028",
+            "token = a271828",
+            "token = \"271828",
+            "token = [\"271828\"]",
+            "token: 271828",
+            "token = \"271828\"\ntoken = \"271828\"",
+            "tokn = \"271828\"",
+            "[tags]\ntoken = 271828",
+            "handlers = \"member-up=notify 271828\"",
+            "health = \"api=exec:check 271828\"",
+        ] {
+            let error = fault(text);
+            assert!(!error.contains("271828"), "{error}");
+        }
     }
 
     #[test]
