@@ -5,6 +5,8 @@ use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
 use domain::base::iana::Rtype;
 use domain::base::{Message, MessageBuilder, Name};
 use domain::rdata::{A, Ptr, Srv};
+use rustix::io::retry_on_intr;
+use rustix::net::{RecvFlags, recv};
 
 use super::lan::Host;
 use crate::running::TIMEOUT;
@@ -30,7 +32,9 @@ impl Stranger {
     /// Waits for the next message.
     fn receive(&self) -> Message<Vec<u8>> {
         let mut buffer = [0; 9_000];
-        let len = self.0.recv(&mut buffer).expect("an mDNS message");
+        // The kernel never restarts a call on a socket with a timeout, and other tests cause SIGCHLD.
+        let receive = || recv(&self.0, &mut buffer, RecvFlags::empty());
+        let (len, _) = retry_on_intr(receive).expect("an mDNS message");
         Message::from_octets(buffer[..len].to_vec()).unwrap()
     }
 
