@@ -178,6 +178,8 @@ pub use config::Config;
 pub use error::{CommandError, ConfigError, Reject};
 #[doc(inline)]
 pub use events::Event;
+#[doc(no_inline)]
+pub use events::{KeyEvent, MemberEvent, MessageEvent, QueryEvent, TopicEvent};
 pub use id::{Address, Epoch, Incarnation, NodeId, ParseNodeIdError};
 pub use journal::topic::{Order, Topic};
 pub use keys::store::Scope;
@@ -191,6 +193,8 @@ pub use node::owners::Owners;
 pub use node::{Local, Node, NodeBuilder};
 pub use seal::key::SealKey;
 pub use seal::ring::KeyRing;
+#[doc(no_inline)]
+pub use security::Suite;
 #[cfg(feature = "signed")]
 pub use signed::Identity;
 #[doc(inline)]
@@ -213,9 +217,8 @@ pub mod security {
     pub use crate::signed::{Admission, Certificate, PublicKey};
 }
 
-// These items are also available at the crate root.
-#[doc(no_inline)]
-pub use {config::*, events::*, security::*, stats::*};
+// Within the crate, these names need no module.
+use {config::*, events::*, security::*, stats::*};
 
 /// The maximum size of a member's metadata or encoded [`Tags`], in bytes.
 pub const MAX_META: usize = 512;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use crate::engine::{Engine, State, members};
 use crate::wait::{Queue, Reader, reader_methods};
 
-pub use gossip_core::{DetectorEvent, KeyEvent, MessageEvent, SealEvent, SendId};
+pub use gossip_core::events::{DetectorEvent, SealEvent, SendId};
+pub use gossip_core::{KeyEvent, MessageEvent};
 
 pub use crate::queues::events::Update;
 pub use crate::types::{Event, JoinEvent, LocalEvent, MemberEvent};

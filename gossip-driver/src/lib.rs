@@ -86,9 +86,10 @@ pub use adapter::*;
 pub use error::{Error, Report};
 pub use events::{Event, Events, JoinEvent, MemberEvent, Update, Warning};
 pub use fence::Fence;
+pub use gossip_core::events::DetectorEvent;
 pub use gossip_core::{
-    CommandError, Config, Delivery, DetectorEvent, KeyRing, MessageEvent, NodeId, Scope, SealKey,
-    Status, Suite, Tags,
+    CommandError, Config, Delivery, KeyRing, MessageEvent, NodeId, Scope, SealKey, Status, Suite,
+    Tags,
 };
 pub use keys::Keys;
 pub use members::{Member, Node};
@@ -104,10 +105,12 @@ pub use wait::Pending;
 /// Members, their ids and tags, and a read-only view of the node.
 pub mod members {
     #[cfg(feature = "signed")]
-    pub use gossip_core::{Admission, Certificate, Identity, PublicKey};
+    pub use gossip_core::Identity;
+    pub use gossip_core::events::{ConnectionOutcome, FailedProbe, Verdict};
+    #[cfg(feature = "signed")]
+    pub use gossip_core::security::{Admission, Certificate, PublicKey};
     pub use gossip_core::{
-        Changes, ConnectionOutcome, Epoch, FailedProbe, Incarnation, Instant, MAX_META, NodeId,
-        ParseNodeIdError, Status, Tags, Verdict,
+        Changes, Epoch, Incarnation, Instant, MAX_META, NodeId, ParseNodeIdError, Status, Tags,
     };
 
     pub use crate::node::owners::Owners;
@@ -116,9 +119,10 @@ pub mod members {
 
 /// The protocol's configuration. Start with [`Config`], which contains the other types.
 pub mod config {
-    pub use gossip_core::{
-        BroadcastConfig, Config, DetectorConfig, DetectorKind, JoinConfig, KeysConfig,
-        MembersConfig, OnConflict, QueuesConfig, RepairConfig, RequestsConfig, RumorsConfig,
+    pub use gossip_core::Config;
+    pub use gossip_core::config::{
+        BroadcastConfig, DetectorConfig, DetectorKind, JoinConfig, KeysConfig, MembersConfig,
+        OnConflict, QueuesConfig, RepairConfig, RequestsConfig, RumorsConfig,
     };
 
     pub use crate::node::options::UdpMode;

@@ -8,10 +8,11 @@ use std::sync::Arc;
 use crate::Engine;
 use crate::entropy::entropy;
 
-pub use gossip_core::{
-    KeyRing, ParseKeyRingError, ParseSealKeyError, ParseSealKeyIdError, ParseSealModeError,
-    SealError, SealKey, SealKeyId, SealKeyStatus, SealMode, Suite,
+pub use gossip_core::security::{
+    ParseKeyRingError, ParseSealKeyError, ParseSealKeyIdError, ParseSealModeError, SealError,
+    SealKeyId, SealKeyStatus, SealMode,
 };
+pub use gossip_core::{KeyRing, SealKey, Suite};
 
 /// A running node's keyring, returned by [`Gossip::seal`](crate::Gossip::seal).
 ///

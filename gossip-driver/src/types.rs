@@ -24,10 +24,10 @@ pub type MemberEvent = gossip_core::MemberEvent<SocketAddr>;
 
 /// The outcome of a join.
 ///
-/// See [`gossip_core::JoinEvent`] for the variants.
-pub type JoinEvent = gossip_core::JoinEvent<SocketAddr>;
+/// See [`gossip_core::events::JoinEvent`] for the variants.
+pub type JoinEvent = gossip_core::events::JoinEvent<SocketAddr>;
 
 /// An event that concerns this node itself, such as an id conflict.
 ///
-/// See [`gossip_core::LocalEvent`] for the variants.
-pub type LocalEvent = gossip_core::LocalEvent<SocketAddr>;
+/// See [`gossip_core::events::LocalEvent`] for the variants.
+pub type LocalEvent = gossip_core::events::LocalEvent<SocketAddr>;

@@ -1,6 +1,6 @@
 //! The limits of the key-value store.
 
-use gossip_core::KeysConfig;
+use gossip_core::config::KeysConfig;
 
 use super::error::SettingsError;
 use super::options::AgentOptions;

@@ -20,7 +20,7 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use gossip_core::KeysConfig;
+use gossip_core::config::KeysConfig;
 use gossip_core::lease::{Leases, Seat};
 use gossip_tokio::seal::SealMode;
 use gossip_tokio::{Config, KeyRing};

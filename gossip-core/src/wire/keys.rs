@@ -107,7 +107,7 @@ pub(crate) fn serialize_appended<T: Serialize, S: Serializer>(
     }
 }
 
-/// The reading of a hybrid clock at the end of a message, from the minor version 2 on. `None` takes no bytes.
+/// The reading of a hybrid clock at the end of a message. `None` takes no bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ClockReading(pub(crate) Option<u64>);
 

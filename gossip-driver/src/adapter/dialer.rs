@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_lite::future::or;
-use gossip_core::{ConnectionOutcome, Epoch, NodeId, Request};
+use gossip_core::events::ConnectionOutcome;
+use gossip_core::{Epoch, NodeId, Request};
 use parking_lot::Mutex;
 use socket2::SockRef;
 

@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
-use gossip_core::RequestsConfig;
+use gossip_core::config::RequestsConfig;
 
 use super::admission::{Admission, BACKLOG_WAIT, Closed, ConnectionId};
 use super::budget::IdleBudget;

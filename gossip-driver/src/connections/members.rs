@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use gossip_core::{NodeId, RequestsConfig};
+use gossip_core::NodeId;
+use gossip_core::config::RequestsConfig;
 
 use super::admission::{Closed, ConnectionId};
 use super::budget::{IdleBudget, IdlePermit};

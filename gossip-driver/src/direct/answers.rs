@@ -1,6 +1,7 @@
 //! Large responses that wait for request capacity.
 
-use gossip_core::{CommandError, Instant, NodeId, QuestionId};
+use gossip_core::events::QuestionId;
+use gossip_core::{CommandError, Instant, NodeId};
 
 use crate::Node;
 use crate::wait::{Backlog, Blocked, Timeout};

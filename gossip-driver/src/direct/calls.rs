@@ -4,9 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::mem::take;
 
-use gossip_core::{
-    Bottleneck, CommandError, Instant, NodeId, QueryEvent, QueryId, RequestInfo, Topic,
-};
+use gossip_core::events::QueryId;
+use gossip_core::{Bottleneck, CommandError, Instant, NodeId, QueryEvent, RequestInfo, Topic};
 
 use super::CallError;
 use crate::Node;

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Instant, MessageEvent, NodeId, RequestInfo, SendId, Status};
+use gossip_core::events::SendId;
+use gossip_core::{CommandError, Instant, MessageEvent, NodeId, RequestInfo, Status};
 
 use super::SendError;
 use crate::Node;

@@ -3,7 +3,8 @@
 use std::mem::take;
 use std::sync::Arc;
 
-use gossip_core::{Instant, NodeId, TopicEvent, TopicMessage};
+use gossip_core::events::TopicMessage;
+use gossip_core::{Instant, NodeId, TopicEvent};
 
 use super::State;
 use crate::queues::lease_status::LeaseLoss;

@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gossip_core::{Address, Config, ConnectionOutcome, Reject, Request, Transmit};
+use gossip_core::events::ConnectionOutcome;
+use gossip_core::{Address, Config, Reject, Request, Transmit};
 
 use super::driven::Driven;
 use super::{Engine, State};
@@ -73,7 +74,7 @@ impl Engine {
     /// Handles the result of opening a new connection for an outgoing request.
     ///
     /// Call this as soon as TCP's `connect` returns, before any handshake. An adapter that never calls this provides
-    /// no [connection evidence](gossip_core::DetectorConfig::connection_evidence).
+    /// no [connection evidence](gossip_core::config::DetectorConfig::connection_evidence).
     pub fn handle_connection<S>(&self, request: &Request<SocketAddr>, result: &io::Result<S>) {
         let outcome = match result {
             Ok(_) => ConnectionOutcome::Accepted,

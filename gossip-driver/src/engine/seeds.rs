@@ -6,7 +6,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{Address, Instant, JoinError, JoinId, NodeId};
+use gossip_core::events::{JoinError, JoinId};
+use gossip_core::{Address, Instant, NodeId};
 
 use super::{Engine, State};
 use crate::Pending;

@@ -3,8 +3,9 @@
 use std::mem::take;
 use std::net::SocketAddr;
 
+use gossip_core::events::JoinError;
 use gossip_core::lease::Leases;
-use gossip_core::{Instant, JoinError, NodeId, Status};
+use gossip_core::{Instant, NodeId, Status};
 
 use super::readiness::{CauseLog, Readiness};
 use super::revisions::Revisions;

@@ -19,7 +19,8 @@ use std::net::TcpListener;
 use std::thread;
 use std::time::Duration;
 
-use gossip_core::{Delivery, JoinError, Request, Scope};
+use gossip_core::events::JoinError;
+use gossip_core::{Delivery, Request, Scope};
 use socket2::{Domain, Socket, Type};
 
 use super::driven::Driven;

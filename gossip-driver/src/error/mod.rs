@@ -13,8 +13,9 @@ use std::iter::successors;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+pub use gossip_core::events::JoinError;
 use gossip_core::lease::LeaseError;
-pub use gossip_core::{CommandError, ConfigError, JoinError};
+pub use gossip_core::{CommandError, ConfigError};
 
 pub use self::ambiguous_host::AmbiguousHost;
 pub use self::cause::NotReadyCause;

@@ -61,7 +61,8 @@ mod metric;
 pub use gossip_core::Stats;
 use std::sync::atomic::Ordering;
 
-use gossip_core::{MessageStats, Status};
+use gossip_core::Status;
+use gossip_core::stats::MessageStats;
 
 pub use self::metric::{Kind, Metric, Sample};
 use crate::Node;

@@ -61,12 +61,12 @@ impl<S> Builder<S> {
     /// to wait for the join, or [`Gossip::join`](crate::Gossip::join) to get the outcome for each seed.
     ///
     /// While a seed is not a live member, the node resolves its name again and retries it every
-    /// [`JoinConfig::reconnect_interval`](gossip_core::JoinConfig::reconnect_interval). It resolves the other seeds
+    /// [`JoinConfig::reconnect_interval`](gossip_core::config::JoinConfig::reconnect_interval). It resolves the other seeds
     /// every eight intervals, and joins through any new address that has no live member.
     /// [`Gossip::set_seeds`](crate::Gossip::set_seeds) replaces the seeds at run time.
     ///
     /// The node emits a [`Warning`](crate::Warning) once if a name does not resolve, or if no seed responds within
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout).
     pub fn seeds<T: ToString>(mut self, seeds: impl IntoIterator<Item = T>) -> Self {
         self.options.seeds = seeds.into_iter().map(|seed| seed.to_string()).collect();
         self
@@ -81,7 +81,7 @@ impl<S> Builder<S> {
     ///
     /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
     /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). It searches again after that, less often the more
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). It searches again after that, less often the more
     /// peers it has, so that partitions heal.
     ///
     /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
@@ -129,7 +129,7 @@ impl<S> Builder<S> {
     /// [`NodeId::from_name`] derives an id from a unique name.
     ///
     /// If two processes use the same id, the cluster reports a
-    /// [`LocalEvent::Conflict`](gossip_core::LocalEvent::Conflict).
+    /// [`LocalEvent::Conflict`](gossip_core::events::LocalEvent::Conflict).
     pub fn id(mut self, id: NodeId) -> Self {
         self.options.id = Some(id);
         self

@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Delivery, Instant, NodeId, SendId, Stats, Topic, Verdict};
+use gossip_core::events::{SendId, Verdict};
+use gossip_core::{CommandError, Delivery, Instant, NodeId, Stats, Topic};
 
 use crate::direct::{CallError, SendError};
 use crate::engine::{State, members};
@@ -182,7 +183,7 @@ impl Gossip {
     /// enough. A seed that is this node's own address succeeds with this node's id.
     ///
     /// If a name resolves to several addresses, any of them may respond. Name resolution and the join each time out
-    /// after [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout).
+    /// after [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout).
     ///
     /// Names are resolved only once. The node keeps retrying the last 64 addresses that did not respond, but it does
     /// not follow DNS changes. For that, use [`Builder::seeds`](crate::Builder::seeds) or
@@ -217,7 +218,7 @@ impl Gossip {
     /// progress. Resolves to `true`, or to `false` if the node stops first.
     ///
     /// **A node that reaches none of its seeds also counts as converged** once
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout) has passed, although it keeps retrying them. At
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout) has passed, although it keeps retrying them. At
     /// startup you usually want [`ready`](Self::ready), which requires a peer and also waits for the keys.
     ///
     /// # Examples
@@ -248,7 +249,7 @@ impl Gossip {
 impl Gossip {
     /// Returns all known members, **including dead members and members that have left**.
     ///
-    /// Departed members stay in the list for [`MembersConfig::retention`](gossip_core::MembersConfig::retention),
+    /// Departed members stay in the list for [`MembersConfig::retention`](gossip_core::config::MembersConfig::retention),
     /// because a partition may heal and bring them back. Use [`live_members`](Self::live_members) to exclude them.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
@@ -290,7 +291,7 @@ impl Gossip {
     /// Removes a dead or left member from the member list on all nodes.
     ///
     /// Without this call, the member is removed after
-    /// [`MembersConfig::retention`](gossip_core::MembersConfig::retention).
+    /// [`MembersConfig::retention`](gossip_core::config::MembersConfig::retention).
     ///
     /// An [isolated](gossip_core::Node::is_isolated) node also accepts a live peer. That removal is local, and lasts
     /// until the peer responds.
@@ -456,7 +457,7 @@ impl Gossip {
     ///
     /// # Limits
     ///
-    /// The payload and the response are each limited to [`max_frame`](gossip_core::RequestsConfig::max_frame), 1 MiB by
+    /// The payload and the response are each limited to [`max_frame`](gossip_core::config::RequestsConfig::max_frame), 1 MiB by
     /// default, or to one datagram if `requests.enabled` is off. Beyond the following limits a call waits for its turn,
     /// which counts towards `timeout`. Overload never fails a call before its timeout. Once calls time out and the
     /// oldest waiting one is short of time, the newest goes first (LIFO), so that only the excess fails.

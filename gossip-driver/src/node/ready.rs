@@ -28,7 +28,7 @@ impl Gossip {
     /// your application can run alone.
     ///
     /// If only some seeds are down, the node waits for them until
-    /// [`JoinConfig::timeout`](gossip_core::JoinConfig::timeout). Choose a longer `timeout` than that. It does not
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). Choose a longer `timeout` than that. It does not
     /// wait for the members in its snapshot once an established member has admitted it.
     ///
     /// Only an established member, which has the cluster's keys, can confirm them. If the seed has not reached one yet,

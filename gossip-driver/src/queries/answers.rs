@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use gossip_core::{NodeId, QueryId};
+use gossip_core::NodeId;
+use gossip_core::events::QueryId;
 
 use crate::engine::{Engine, State};
 use crate::queues::queries::{Answer, QueryEnd};

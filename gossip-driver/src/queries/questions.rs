@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use gossip_core::{CommandError, NodeId, QuestionId, Topic};
+use gossip_core::events::QuestionId;
+use gossip_core::{CommandError, NodeId, Topic};
 
 use crate::engine::{Engine, State};
 use crate::queues::queries::{MAX_QUESTIONS, QueuedQuestion};

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use gossip_core::{Instant, NodeId, QueryId, QuestionId, Topic};
+use gossip_core::events::{QueryId, QuestionId};
+use gossip_core::{Instant, NodeId, Topic};
 
 use crate::wait::Timeout;
 

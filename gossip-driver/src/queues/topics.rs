@@ -202,7 +202,7 @@ pub enum TopicUpdate<P = Arc<[u8]>> {
     /// The subscriber may have missed messages from any publisher.
     ///
     /// This happens when the node's event queue overflows (logged as "events lost"), or when the cluster has more
-    /// publishers than [`max_origins`](gossip_core::BroadcastConfig::max_origins) and forgets some.
+    /// publishers than [`max_origins`](gossip_core::config::BroadcastConfig::max_origins) and forgets some.
     Lagged,
 }
 

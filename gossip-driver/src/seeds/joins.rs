@@ -6,7 +6,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinError, JoinId, NodeId};
+use gossip_core::events::{JoinError, JoinId};
+use gossip_core::{Instant, NodeId};
 
 use super::own::OwnSeeds;
 use crate::Report;

@@ -24,7 +24,7 @@ use gossip_core::{Address, Config, Instant};
 use crate::Node;
 use crate::resolver::parse_literal;
 
-pub use gossip_core::JoinId;
+pub use gossip_core::events::JoinId;
 
 pub use self::joins::SeedOutcome;
 

@@ -2,7 +2,8 @@
 
 use std::net::SocketAddr;
 
-use gossip_core::{JoinError, JoinId, NodeId};
+use gossip_core::NodeId;
+use gossip_core::events::{JoinError, JoinId};
 
 /// Maximum number of own addresses that a node remembers.
 const MAX_ADDRESSES: usize = 64;

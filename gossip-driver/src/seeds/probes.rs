@@ -10,7 +10,8 @@ use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinId, NodeId};
+use gossip_core::events::JoinId;
+use gossip_core::{Instant, NodeId};
 use socket2::SockRef;
 
 use crate::{Node, frame};

@@ -6,7 +6,7 @@ use std::ops::ControlFlow::{Break, Continue};
 use std::sync::Arc;
 use std::time::Instant;
 
-use gossip_core::SealMode;
+use gossip_core::security::SealMode;
 
 use crate::connections::streams::inbound::StreamInfo;
 use crate::connections::streams::wire::Decoder;

@@ -4,8 +4,9 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use gossip_core::security::{SealError, SealKeyId};
 use gossip_core::swarm::{PublishError, Stats, Ticket, Verdict};
-use gossip_core::{NodeId, Order, SealError, SealKey, SealKeyId};
+use gossip_core::{NodeId, Order, SealKey};
 use tracing::info;
 
 use super::builder::{Builder, Settings};

@@ -96,7 +96,7 @@ impl TopicHandle {
     /// For backpressure, the call waits while too much data is unacknowledged or a large payload is being sent. After a
     /// burst has filled the send buffer, it waits until that is empty, which can take tens of seconds on a slow link. A
     /// slow member stalls the publisher for up to 5 s at a time by default, and gets gaps if it is still too slow. See
-    /// [`BroadcastConfig::window_bytes`](gossip_core::BroadcastConfig::window_bytes) for the resulting rate.
+    /// [`BroadcastConfig::window_bytes`](gossip_core::config::BroadcastConfig::window_bytes) for the resulting rate.
     ///
     /// Messages on one topic are sent in the order of the calls, and topics take turns. A burst of small messages
     /// shares datagrams, so you do not need to batch them yourself.
@@ -104,7 +104,7 @@ impl TopicHandle {
     /// # Errors
     ///
     /// - [`CommandError::TooLarge`] if the payload exceeds
-    ///   [`BroadcastConfig::max_payload`](gossip_core::BroadcastConfig::max_payload), 1 MiB by default.
+    ///   [`BroadcastConfig::max_payload`](gossip_core::config::BroadcastConfig::max_payload), 1 MiB by default.
     /// - [`CommandError::Stopped`] if the node has stopped.
     ///
     /// # Cancel safety

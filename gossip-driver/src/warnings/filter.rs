@@ -6,7 +6,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinError, KeyLimit, NodeId, Reject};
+use gossip_core::events::JoinError;
+use gossip_core::{Instant, KeyLimit, NodeId, Reject};
 
 use crate::warnings::dropped::DropReason;
 use crate::{Member, Warning};

@@ -8,8 +8,9 @@ use std::fmt::{self, Display};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use gossip_core::events::JoinError;
 use gossip_core::lease::LeaseWarning;
-use gossip_core::{JoinError, NodeId, Reject};
+use gossip_core::{NodeId, Reject};
 
 use self::dropped::DropReason;
 use crate::Member;

@@ -3,10 +3,10 @@
 use std::any::Any;
 use std::time::Duration;
 
+use gossip_core::events::{QueryId, QuestionId, SendId};
 use gossip_core::lease::{Clocks, LeaseError, LeaseEvent, Tenure};
 use gossip_core::{
-    CommandError, Delivery, Event, Instant, Node, NodeId, Order, QueryId, QuestionId, Scope,
-    SendId, Targets, Topic,
+    CommandError, Delivery, Event, Instant, Node, NodeId, Order, Scope, Targets, Topic,
 };
 
 use crate::host::leases::HostedLeases;

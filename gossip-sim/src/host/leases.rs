@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use gossip_core::events::LocalEvent;
 use gossip_core::lease::{Clocks, LeaseError, Leases};
-use gossip_core::{Event, Instant, LocalEvent, Node};
+use gossip_core::{Event, Instant, Node};
 
 use crate::random::Random;
 

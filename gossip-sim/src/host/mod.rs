@@ -10,8 +10,9 @@ pub(crate) mod wall_clock;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use gossip_core::events::ConnectionOutcome;
 use gossip_core::lease::{Clocks, Leases, Seat, Tenure};
-use gossip_core::{Config, ConnectionOutcome, Instant, Local, Node, RequestId};
+use gossip_core::{Config, Instant, Local, Node, RequestId};
 
 use crate::host::app::HostedApp;
 use crate::host::clock::Clock;

@@ -1,6 +1,7 @@
 //! Passes the events of a node to the invariant checks, its leases, its application and the log.
 
-use gossip_core::{Event, LocalEvent, Member, MemberEvent, Status};
+use gossip_core::events::LocalEvent;
+use gossip_core::{Event, Member, MemberEvent, Status};
 
 use super::{NodesWithId, Sim};
 use crate::host::State;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Instant, JoinId, Node, NodeId};
+use gossip_core::events::JoinId;
+use gossip_core::{Instant, Node, NodeId};
 
 use super::Sim;
 use crate::host::State;

@@ -1,6 +1,7 @@
 //! Requests: connections between hosts in virtual time.
 
-use gossip_core::{ConnectionOutcome, Request};
+use gossip_core::Request;
+use gossip_core::events::ConnectionOutcome;
 
 use super::{Entry, Sim};
 use crate::host::Input;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, ConnectionOutcome, Status};
+use gossip_core::events::ConnectionOutcome;
+use gossip_core::{Config, Status};
 use gossip_driver::{Gossip, Node};
 
 use crate::net::{Net, base_config, id};

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use conformance::Log;
-use gossip_core::{CommandError, JoinError, MAX_META, Status};
+use gossip_core::events::JoinError;
+use gossip_core::{CommandError, MAX_META, Status};
 use gossip_driver::Warning;
 use gossip_driver::error::SeedError;
 use tokio::time::timeout;

@@ -1,6 +1,7 @@
 //! Crashes, restarts, tags and ownership.
 
-use gossip_core::{CommandError, Config, Delivery, OnConflict, Status};
+use gossip_core::config::OnConflict;
+use gossip_core::{CommandError, Config, Delivery, Status};
 use gossip_driver::{Event, Gossip, Member, MemberEvent, Node};
 
 use crate::net::{Net, base_config, epoch, id};

@@ -3,7 +3,8 @@
 use std::fs;
 use std::time::Duration;
 
-use gossip_core::{Config, OnConflict, Status};
+use gossip_core::config::OnConflict;
+use gossip_core::{Config, Status};
 use gossip_driver::Error;
 use gossip_driver::error::SnapshotError;
 use gossip_driver::files::Snapshot;

@@ -4,7 +4,8 @@ use std::fs;
 use std::time::Duration;
 
 use conformance::Log;
-use gossip_core::{CommandError, JoinError, Scope};
+use gossip_core::events::JoinError;
+use gossip_core::{CommandError, Scope};
 use gossip_driver::events::DropReason;
 use gossip_driver::{Gossip, TopicUpdate, Warning};
 use tracing::Level;

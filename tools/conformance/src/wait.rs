@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use gossip_core::{JoinError, NodeId, Status};
+use gossip_core::events::JoinError;
+use gossip_core::{NodeId, Status};
 use gossip_driver::error::SeedError;
 use gossip_driver::seeds::SeedOutcome;
 use gossip_driver::{Event, Events, Gossip, MessageEvent, Node, Pending, Update, Warning};

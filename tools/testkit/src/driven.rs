@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use gossip_core::events::ConnectionOutcome;
 use gossip_core::{
-    Address, ConnectionOutcome, Delivery, Event, Incarnation, Instant, Member, Node, NodeId, Order,
-    Reject, Request, RequestId, Scope, Stats, Topic,
+    Address, Delivery, Event, Incarnation, Instant, Member, Node, NodeId, Order, Reject, Request,
+    RequestId, Scope, Stats, Topic,
 };
 
 /// Number of bytes that every datagram and frame reserves for encryption.

@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use gossip_core::events::ConnectionOutcome;
 use gossip_core::{
-    Config, ConnectionOutcome, Epoch, Event, Instant, KeyRing, Local, Member, Node, NodeId,
-    Request, Status,
+    Config, Epoch, Event, Instant, KeyRing, Local, Member, Node, NodeId, Request, Status,
 };
 
 use super::driven::{Driven, Input, MIN_ENCRYPTED_MTU, Outputs};

@@ -2,7 +2,7 @@
 
 use std::io::ErrorKind;
 
-use gossip_core::ConnectionOutcome;
+use gossip_core::events::ConnectionOutcome;
 
 use super::*;
 

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Display};
 use std::time::Duration;
 
-use gossip_core::{BroadcastConfig, KeyRing, SealKey, Suite};
+use gossip_core::config::BroadcastConfig;
+use gossip_core::{KeyRing, SealKey, Suite};
 
 use super::{MIN_RETENTION, WINDOW};
 use crate::Access;

@@ -1,6 +1,6 @@
 use std::net::{SocketAddr, TcpListener};
 
-use gossip_core::ConnectionOutcome;
+use gossip_core::events::{ConnectionOutcome};
 
 use super::pooling::redirect;
 use crate::Adapter;

@@ -1,7 +1,8 @@
 use std::io::{Read, Write};
 use std::net::TcpStream;
 
-use gossip_core::{JoinError, Reject, SealKey, Suite};
+use gossip_core::events::{JoinError};
+use gossip_core::{Reject, SealKey, Suite};
 use gossip_driver::error::{SeedError};
 use gossip_driver::{Warning};
 use tracing::Level;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use arbitrary::{Result, Unstructured};
-use gossip_core::{Instant, MessageStats};
+use gossip_core::Instant;
+use gossip_core::stats::MessageStats;
 
 use super::bounds;
 use super::recording::{CHOICES, HOSTS, NEWCOMER, Recording, STRANGER};

@@ -8,9 +8,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use gossip_core::events::{ConnectionOutcome, QueryId};
 use gossip_core::{
-    CommandError, Config, ConnectionOutcome, Event, Member, MessageEvent, Node, Order, QueryEvent,
-    QueryId, RequestId, Scope, Tags, Targets, Topic, TopicEvent,
+    CommandError, Config, Event, Member, MessageEvent, Node, Order, QueryEvent, RequestId, Scope,
+    Tags, Targets, Topic, TopicEvent,
 };
 
 use super::edits;

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use arbitrary::Arbitrary;
-use gossip_core::{Config, Instant, KeysConfig, Node, Scope, Stats, Tags};
+use gossip_core::config::KeysConfig;
+use gossip_core::{Config, Instant, Node, Scope, Stats, Tags};
 
 use crate::driven::Input;
 use crate::forge::{Forge, KeyRecord, Writer};

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, DetectorEvent, Event, Scope};
+use gossip_core::events::DetectorEvent;
+use gossip_core::{Config, Event, Scope};
 use testkit::driven::Input;
 use testkit::net::{Net, id};
 

@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{CommandError, Config, Event, KeyEvent, KeyStats, NodeId, Scope};
+use gossip_core::stats::KeyStats;
+use gossip_core::{CommandError, Config, Event, KeyEvent, NodeId, Scope};
 use testkit::driven::Input;
 use testkit::forge::{Forge, KeyRecord, Writer, kind, put_bytes, put_message};
 use testkit::net::{CLUSTER, Net, id};

@@ -1,6 +1,8 @@
 //! A small cluster on a perfect network: nodes join, one fails and restarts, and another leaves.
 
-use gossip_core::{Config, Event, LocalEvent, MemberEvent, RejectStats, Status};
+use gossip_core::events::LocalEvent;
+use gossip_core::stats::RejectStats;
+use gossip_core::{Config, Event, MemberEvent, Status};
 use testkit::driven::Input;
 use testkit::net::{Net, id};
 

@@ -4,7 +4,8 @@
 //! The test network imitates the newer version: it rewrites the datagrams of these nodes as
 //! `docs/protocol.md` allows.
 
-use gossip_core::{Config, RejectStats, Status};
+use gossip_core::stats::RejectStats;
+use gossip_core::{Config, Status};
 use testkit::forge::{ENVELOPE, Forge, contents};
 use testkit::net::{CLUSTER, Net, id};
 

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use gossip_core::events::QuestionId;
+use gossip_core::security::{SealError, SealMode};
 use gossip_core::{
     CommandError, Config, ConfigError, Epoch, Event, Instant, KeyRing, Local, Node, NodeBuilder,
-    NodeId, Order, QueryEvent, QuestionId, Scope, SealError, SealKey, SealMode, Stats, Suite,
-    Targets, Topic,
+    NodeId, Order, QueryEvent, Scope, SealKey, Stats, Suite, Targets, Topic,
 };
 
 const NOW: Instant = Instant::ORIGIN;

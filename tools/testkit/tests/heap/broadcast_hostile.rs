@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{BroadcastStats, Config, Event, Order, Topic, TopicEvent};
+use gossip_core::stats::BroadcastStats;
+use gossip_core::{Config, Event, Order, Topic, TopicEvent};
 use stats_alloc::Region;
 use testkit::driven::{Input, Outputs};
 use testkit::forge::{

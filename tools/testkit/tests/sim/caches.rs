@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gossip_core::{Config, DetectorEvent, Event, MemberEvent, Order, Topic, TopicEvent};
+use gossip_core::events::DetectorEvent;
+use gossip_core::{Config, Event, MemberEvent, Order, Topic, TopicEvent};
 use gossip_sim::{App, Cx, Fault, Network, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Epoch, Event, Local, LocalEvent, OnConflict};
+use gossip_core::config::OnConflict;
+use gossip_core::events::LocalEvent;
+use gossip_core::{Config, Epoch, Event, Local};
 use gossip_sim::{Sim, SimConfig, local};
 
 /// Nodes that stop after a conflict.

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, DetectorEvent, Event, Order, Topic, TopicEvent};
+use gossip_core::events::DetectorEvent;
+use gossip_core::{Config, Event, Order, Topic, TopicEvent};
 use gossip_sim::{Access, Fault, Link, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Delivery, DetectorEvent, Event, MessageEvent, Scope};
+use gossip_core::events::DetectorEvent;
+use gossip_core::{Config, Delivery, Event, MessageEvent, Scope};
 use gossip_sim::{Fault, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);

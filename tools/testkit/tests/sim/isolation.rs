@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, DetectorEvent, Event, Status};
+use gossip_core::events::DetectorEvent;
+use gossip_core::{Config, Event, Status};
 use gossip_sim::{Fault, Sim, SimConfig};
 
 /// Returns a cluster whose members have known each other for `age` milliseconds. It logs isolation events.

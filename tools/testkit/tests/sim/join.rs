@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Event, JoinError, JoinEvent, NodeId};
+use gossip_core::events::{JoinError, JoinEvent};
+use gossip_core::{Config, Event, NodeId};
 use gossip_sim::{Network, Sim, SimConfig, local};
 
 #[test]

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Event, JoinEvent, MemberEvent};
+use gossip_core::events::JoinEvent;
+use gossip_core::{Config, Event, MemberEvent};
 use gossip_sim::{Fault, Sim, SimConfig};
 
 /// Partitions a node for its retention plus `longer`, and then joins it. Returns whether each seed admitted it.

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Event, LocalEvent, MemberEvent, Order, Status, Topic, TopicEvent};
+use gossip_core::events::LocalEvent;
+use gossip_core::{Config, Event, MemberEvent, Order, Status, Topic, TopicEvent};
 use gossip_sim::{Fault, Network, Sim, SimConfig};
 
 fn leave(loss: f64) {

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{
-    CommandError, Config, ConnectionOutcome, Event, Identity, MemberEvent, Scope, Status,
-};
+use gossip_core::events::ConnectionOutcome;
+use gossip_core::{CommandError, Config, Event, Identity, MemberEvent, Scope, Status};
 use gossip_sim::{Fault, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Event, LocalEvent, MemberEvent};
+use gossip_core::events::LocalEvent;
+use gossip_core::{Config, Event, MemberEvent};
 use gossip_sim::{Sim, SimConfig};
 
 #[test]

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use gossip_core::{CommandError, Config, Event, QueryEvent, QuestionId, Targets, Topic};
+use gossip_core::events::QuestionId;
+use gossip_core::{CommandError, Config, Event, QueryEvent, Targets, Topic};
 use gossip_sim::{Fault, Network, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{CommandError, Config, Event, Order, QueryEvent, QueryId, QuestionId};
-use gossip_core::{Targets, Topic};
+use gossip_core::events::{QueryId, QuestionId};
+use gossip_core::{CommandError, Config, Event, Order, QueryEvent, Targets, Topic};
 use gossip_sim::{Latency, Network, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use gossip_core::{Config, Epoch, Event, LocalEvent, MemberEvent};
+use gossip_core::events::LocalEvent;
+use gossip_core::{Config, Epoch, Event, MemberEvent};
 use gossip_sim::{Sim, SimConfig, local};
 
 #[test]

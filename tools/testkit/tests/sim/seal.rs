@@ -3,9 +3,10 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gossip_core::events::{DetectorEvent, SealEvent};
+use gossip_core::security::{SealError, SealMode};
 use gossip_core::{
-    Config, DetectorEvent, Event, KeyRing, Local, MemberEvent, Order, SealError, SealEvent,
-    SealKey, SealMode, Suite, Topic, TopicEvent,
+    Config, Event, KeyRing, Local, MemberEvent, Order, SealKey, Suite, Topic, TopicEvent,
 };
 use gossip_sim::{LoggedEvent, Place, Sim, SimConfig, local};
 

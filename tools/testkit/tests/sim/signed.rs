@@ -3,9 +3,11 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use gossip_core::events::{JoinError, JoinEvent};
+use gossip_core::security::Admission;
 use gossip_core::{
-    Admission, Config, Epoch, Event, Identity, JoinError, JoinEvent, KeyRing, Local, Order, Scope,
-    SealKey, Status, Suite, Topic, TopicEvent,
+    Config, Epoch, Event, Identity, KeyRing, Local, Order, Scope, SealKey, Status, Suite, Topic,
+    TopicEvent,
 };
 use gossip_sim::{Fault, Sim, SimConfig, local};
 

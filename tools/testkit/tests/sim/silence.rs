@@ -1,6 +1,7 @@
 //! Key rotation when members with a single encryption key do not announce their keyrings.
 
-use gossip_core::{Config, KeyRing, Scope, SealError, SealMode};
+use gossip_core::security::{SealError, SealMode};
+use gossip_core::{Config, KeyRing, Scope};
 use gossip_sim::{Sim, SimConfig};
 
 use crate::seal::{cluster, describe, key, on_all, publish, seconds};

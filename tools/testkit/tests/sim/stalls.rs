@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gossip_core::ConnectionOutcome::{Accepted, Refused, Unanswered};
+use gossip_core::events::ConnectionOutcome::{Accepted, Refused, Unanswered};
 use gossip_core::{Config, Identity, Order, Topic};
 use gossip_sim::{Fault, Sim, SimConfig, local};
 

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use gossip_core::{CommandError, Config, DetectorEvent, Event, MemberEvent, Order, Scope, Topic};
+use gossip_core::events::DetectorEvent;
+use gossip_core::{CommandError, Config, Event, MemberEvent, Order, Scope, Topic};
 use gossip_sim::{Fault, Latency, Network, PacketTap, Place, Sim, SimConfig, local};
 
 const SECOND: Duration = Duration::from_secs(1);

@@ -1,6 +1,7 @@
 //! Encrypted clusters with members that have no replicated keys, and so cannot announce their keyrings.
 
-use gossip_core::{Instant, KeyRing, Node, SealError, SealMode};
+use gossip_core::security::{SealError, SealMode};
+use gossip_core::{Instant, KeyRing, Node};
 use gossip_sim::{Protocols, Sim, SimConfig};
 
 use super::{

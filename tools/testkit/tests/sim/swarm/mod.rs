@@ -12,8 +12,9 @@ mod verdicts;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
+use gossip_core::security::Admission;
 use gossip_core::swarm::{Config, Event, Local, PublishError, Stats, Verdict};
-use gossip_core::{Admission, Identity, NodeId, Order, SealKey, Suite};
+use gossip_core::{Identity, NodeId, Order, SealKey, Suite};
 use gossip_sim::raw::Random;
 use gossip_sim::swarm::{Machine, Nat, SEEDS, SwarmSim};
 use gossip_sim::{Latency, Network};
