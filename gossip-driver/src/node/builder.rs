@@ -61,8 +61,8 @@ impl<S> Builder<S> {
     /// to wait for the join, or [`Gossip::join`](crate::Gossip::join) to get the outcome for each seed.
     ///
     /// While a seed is not a live member, the node resolves its name again and retries it every
-    /// [`JoinConfig::reconnect_interval`](gossip_core::config::JoinConfig::reconnect_interval). It resolves the other seeds
-    /// every eight intervals, and joins through any new address that has no live member.
+    /// [`JoinConfig::reconnect_interval`](gossip_core::config::JoinConfig::reconnect_interval). It resolves the other
+    /// seeds every eight intervals, and joins through any new address that has no live member.
     /// [`Gossip::set_seeds`](crate::Gossip::set_seeds) replaces the seeds at run time.
     ///
     /// The node emits a [`Warning`](crate::Warning) once if a name does not resolve, or if no seed responds within
@@ -81,8 +81,8 @@ impl<S> Builder<S> {
     ///
     /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
     /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
-    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). It searches again after that, less often the more
-    /// peers it has, so that partitions heal.
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). It searches again after that, less often the
+    /// more peers it has, so that partitions heal.
     ///
     /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
     /// which take 2.5 s, and then for its seeds. A node that finds none founds the cluster.

@@ -218,8 +218,8 @@ impl Gossip {
     /// progress. Resolves to `true`, or to `false` if the node stops first.
     ///
     /// **A node that reaches none of its seeds also counts as converged** once
-    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout) has passed, although it keeps retrying them. At
-    /// startup you usually want [`ready`](Self::ready), which requires a peer and also waits for the keys.
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout) has passed, although it keeps retrying them.
+    /// At startup you usually want [`ready`](Self::ready), which requires a peer and also waits for the keys.
     ///
     /// # Examples
     ///
@@ -249,8 +249,9 @@ impl Gossip {
 impl Gossip {
     /// Returns all known members, **including dead members and members that have left**.
     ///
-    /// Departed members stay in the list for [`MembersConfig::retention`](gossip_core::config::MembersConfig::retention),
-    /// because a partition may heal and bring them back. Use [`live_members`](Self::live_members) to exclude them.
+    /// Departed members stay in the list for
+    /// [`MembersConfig::retention`](gossip_core::config::MembersConfig::retention), because a partition may heal and
+    /// bring them back. Use [`live_members`](Self::live_members) to exclude them.
     #[must_use]
     pub fn members(&self) -> Vec<Member> {
         self.read(members)
@@ -457,10 +458,10 @@ impl Gossip {
     ///
     /// # Limits
     ///
-    /// The payload and the response are each limited to [`max_frame`](gossip_core::config::RequestsConfig::max_frame), 1 MiB by
-    /// default, or to one datagram if `requests.enabled` is off. Beyond the following limits a call waits for its turn,
-    /// which counts towards `timeout`. Overload never fails a call before its timeout. Once calls time out and the
-    /// oldest waiting one is short of time, the newest goes first (LIFO), so that only the excess fails.
+    /// The payload and the response are each limited to [`max_frame`](gossip_core::config::RequestsConfig::max_frame),
+    /// 1 MiB by default, or to one datagram if `requests.enabled` is off. Beyond the following limits a call waits for
+    /// its turn, which counts towards `timeout`. Overload never fails a call before its timeout. Once calls time out
+    /// and the oldest waiting one is short of time, the newest goes first (LIFO), so that only the excess fails.
     ///
     /// | Resource | Limit |
     /// | --- | --- |

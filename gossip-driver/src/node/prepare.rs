@@ -40,7 +40,8 @@ pub struct Prepared<H = Gossip, E: Driven = Engine> {
     pub udp: UdpSocket,
     /// The TCP listener on the same port, in blocking mode.
     ///
-    /// This is `None` for a swarm, and if [`RequestsConfig::enabled`](gossip_core::config::RequestsConfig::enabled) is off.
+    /// This is `None` for a swarm, and if [`RequestsConfig::enabled`](gossip_core::config::RequestsConfig::enabled) is
+    /// off.
     pub tcp: Option<TcpListener>,
 }
 

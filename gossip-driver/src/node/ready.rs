@@ -28,8 +28,8 @@ impl Gossip {
     /// your application can run alone.
     ///
     /// If only some seeds are down, the node waits for them until
-    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). Choose a longer `timeout` than that. It does not
-    /// wait for the members in its snapshot once an established member has admitted it.
+    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). Choose a longer `timeout` than that. It does
+    /// not wait for the members in its snapshot once an established member has admitted it.
     ///
     /// Only an established member, which has the cluster's keys, can confirm them. If the seed has not reached one yet,
     /// the node waits for at most `JoinConfig::timeout`, because the seed's own seeds may never return. Nodes that

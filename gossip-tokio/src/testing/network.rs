@@ -102,8 +102,8 @@ impl Network {
     /// Its connections carry only reliable sends, calls and responses above about 1 kB, bulk transfers and some probes.
     /// A smaller call therefore does not notice a broken connection.
     ///
-    /// For UDP alone, turn off [`requests.enabled`](gossip_core::config::RequestsConfig::enabled). Use the same method for all
-    /// nodes of a cluster, and run them on one runtime.
+    /// For UDP alone, turn off [`requests.enabled`](gossip_core::config::RequestsConfig::enabled). Use the same method
+    /// for all nodes of a cluster, and run them on one runtime.
     #[track_caller]
     pub fn bind_udp(&self, address: impl ToString) -> Builder {
         self.builder(parse(address), true)

@@ -100,10 +100,11 @@ pub trait Transport: Send + Sync + 'static {
 
     /// Opens a stream for a request, and reports whether the peer's host accepted the connection.
     ///
-    /// Implement this to provide [connection evidence](gossip_core::config::DetectorConfig::connection_evidence), with which
-    /// members survive longer pauses and a lone survivor drops crashed peers. Call [`ConnectObserver::report`] as soon
-    /// as TCP's `connect` returns, before any handshake. Report only new connections, because a pooled one says nothing
-    /// about the peer. Set no handshake timeout, because an early failure means that the peer closed the connection.
+    /// Implement this to provide [connection evidence](gossip_core::config::DetectorConfig::connection_evidence), with
+    /// which members survive longer pauses and a lone survivor drops crashed peers. Call [`ConnectObserver::report`] as
+    /// soon as TCP's `connect` returns, before any handshake. Report only new connections, because a pooled one says
+    /// nothing about the peer. Set no handshake timeout, because an early failure means that the peer closed the
+    /// connection.
     ///
     /// The default implementation calls [`connect`](Self::connect) and reports nothing.
     ///
