@@ -294,7 +294,7 @@ mod tests {
             assert_eq!(read(text), Ok(Address::Http("127.0.0.1:7980".into())));
         }
         assert_eq!(read("http://db"), Err("http://db has no port: try http://db:7980".to_owned()));
-        assert!(read("127.0.0.010:7980").unwrap_err().contains("write 127.0.0.10"));
+        assert!(read("127.0.0.010:7980").unwrap_err().contains("without leading zeros"));
         assert!(read("http://7980").unwrap_err().contains("is a port"));
         assert!(read("https://db:1").unwrap_err().contains("does not serve HTTPS"));
     }

@@ -316,13 +316,13 @@ fn invalid_seeds_get_advice() {
     assert!(agent.until_logged("cannot resolve seed `[::1]:1`").contains("--bind '[::]'"));
     let outcomes =
         agent.request("POST", "/v1/join", r#"{"seeds":["[::1]:2","127.0.0.010"]}"#).json();
-    for (index, advice) in ["--bind '[::]'", "write 127.0.0.10"].into_iter().enumerate() {
+    for (index, advice) in ["--bind '[::]'", "without leading zeros"].into_iter().enumerate() {
         assert!(outcomes[index]["error"].as_str().unwrap().contains(advice), "{outcomes}");
     }
     for flag in ["--bind", "--advertise", "--join", "--http", "--dns"] {
         let mut check = gossip(&["agent", "--check", flag, "127.0.0.010"]);
         let (status, text) = outcome(check.env("GOSSIP_BIND", "127.0.0.1:0"));
-        assert!(status == 2 && text.contains("write 127.0.0.10"), "{flag}: {text}");
+        assert!(status == 2 && text.contains("without leading zeros"), "{flag}: {text}");
     }
 }
 

@@ -12,8 +12,11 @@ pub enum AmbiguousHost {
     /// The host is a small number such as `7946`, which would be read as 0.0.31.10.
     #[error("{0} is a port, not a host: write HOST:{0}")]
     Port(u16),
-    /// A part is missing or has a leading zero. `192.168.1` would be read as 192.168.0.1, and `010` as octal.
-    #[error("invalid IPv4 address: write all four parts without leading zeros, as in 192.168.1.10")]
+    /// A part is missing, too large or has a leading zero. `192.168.1` would be read as 192.168.0.1, and `010` as
+    /// octal.
+    #[error(
+        "invalid IPv4 address: write four parts from 0 to 255 without leading zeros, as in 192.168.1.10"
+    )]
     InvalidIpv4,
 }
 
@@ -49,6 +52,7 @@ mod tests {
             ("192.168.001.010", "leading zeros"),
             ("192.168.001.009:1", "leading zeros"),
             ("010.0.0.1", "leading zeros"),
+            ("192.168.1.300", "from 0 to 255"),
             ("192.168.1", "four parts"),
             ("10.0.5:7946", "four parts"),
             ("192.168", "four parts"),
