@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{Read, read_to_string};
+use std::io::Read;
 use std::path::Path;
 
 use crate::api_types::Bytes;
 use crate::client::{CliError, CliResult};
-use crate::util::text::to_utf8;
+use crate::util::text::decode;
 
 /// Reads an argument that may be `-`, for the standard input.
 pub(crate) fn argument(text: String) -> CliResult<Vec<u8>> {
@@ -40,7 +40,7 @@ fn read(path: &Path) -> CliResult<Vec<u8>> {
 pub(crate) fn read_text(path: &Path) -> CliResult<String> {
     // A file of this size is the wrong argument, not a value that the agent would refuse.
     let bytes = read(path).map_err(|error| CliError::Usage(error.to_string()))?;
-    read_to_string(to_utf8(&bytes[..])).map_err(|error| unreadable(path, &error))
+    decode(&bytes[..]).map_err(|error| unreadable(path, &error))
 }
 
 pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> CliError {

@@ -1,14 +1,17 @@
 //! The agent's config file.
 
 use std::fs::File;
-use std::io::read_to_string;
 use std::path::Path;
 
-use toml::Spanned;
+use serde::Deserialize;
+use toml::{Deserializer, Spanned};
 
 use super::error::SettingsError;
 use super::options::AgentOptions;
-use crate::util::text::to_utf8;
+use crate::util::text::decode;
+
+/// The parser takes an unquoted word for a misspelt number or boolean, which hides the usual cause.
+const SYNTAX_ADVICE: &str = "; in TOML, strings need quotes, and a boolean is `true` or `false`";
 
 /// Reads the config file. An error names its line.
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
@@ -19,12 +22,14 @@ pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
         let message = "the config file must be TOML, not JSON, as in cluster = \"orders\"";
         return Err(fault(1, message.into()));
     }
-    let settings: AgentOptions = toml::from_str(&text).map_err(|mut error| {
+    let invalid = |mut error: toml::de::Error, advice: &str| {
         let line = line_of(error.span().map_or(0, |span| span.start));
-        // With its input, the error would quote the line. Without, it names the setting.
+        // With its input, the error would quote the line, which may hold a secret.
         error.set_input(None);
-        fault(line, without_value(&error.to_string().trim().replace('\n', " ")))
-    })?;
+        fault(line, without_value(&error.to_string().trim().replace('\n', " ")) + advice)
+    };
+    let document = Deserializer::parse(&text).map_err(|error| invalid(error, SYNTAX_ADVICE))?;
+    let settings = AgentOptions::deserialize(document).map_err(|error| invalid(error, ""))?;
     // Tags are public, so a misplaced token would leak to all members.
     if let Some(tag) = settings.file_tags.keys().find(|tag| tag.get_ref() == "token") {
         let message = "`token`: use --tag to set a tag with this name; if you meant the setting, \
@@ -43,7 +48,7 @@ pub(super) fn ambiguous_tags(file: &AgentOptions) -> Vec<String> {
 
 /// Reads a hand-written text file.
 pub(super) fn read_text(file: &Path) -> Result<String, SettingsError> {
-    let text = File::open(file).map(to_utf8).and_then(read_to_string);
+    let text = File::open(file).and_then(decode);
     text.map_err(|source| SettingsError::Unreadable { file: file.into(), source })
 }
 
@@ -83,6 +88,14 @@ mod tests {
             fault("\n\nseal = \"often\"\n"),
             "line 3: the encryption mode must be `plain`, `prefer` or `require` in `seal`"
         );
+    }
+
+    #[test]
+    fn unquoted_value_gets_advice() {
+        for text in ["name = node1", "discover = no", "bind = 0.0.0.0:7946", "join = [10.0.0.1]"] {
+            let error = fault(text);
+            assert!(error.starts_with("line 1: ") && error.ends_with(SYNTAX_ADVICE), "{error}");
+        }
     }
 
     #[test]
@@ -161,9 +174,8 @@ mod tests {
         }
     }
 
-    /// Release 0.1.0 read this file, which has all of its settings.
     #[test]
-    fn settings_of_the_first_release_are_known() {
+    fn stored_config_file_opens_whole() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored/agent.toml");
         let file = read(&path).unwrap();
         assert_eq!((file.name.as_deref(), file.seal), (Some("anna"), Some(SealMode::Prefer)));

@@ -1,14 +1,14 @@
 //! Escaping and decoding of text, and messages on standard error.
 
 use std::fmt::Display;
-use std::io::{BufReader, Read, Write};
+use std::io::{self, BufReader, Read, Write};
 
 use console::style;
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 /// Prints a line on standard error, ignoring write errors.
 pub(crate) fn print_stderr(line: impl Display) {
-    let _ = writeln!(std::io::stderr(), "{line}");
+    let _ = writeln!(io::stderr(), "{line}");
 }
 
 /// Prints the reason why a command fails.
@@ -40,9 +40,25 @@ pub(crate) fn to_utf8(input: impl Read) -> impl Read {
     BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
 
+/// Reads all of a text through [`to_utf8`].
+pub(crate) fn decode(input: impl Read) -> io::Result<String> {
+    let text = io::read_to_string(to_utf8(input))?;
+    // UTF-32, and UTF-16 without a byte order mark, can pass for UTF-8 that has NUL characters.
+    if text.contains('\0') {
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not text in UTF-8"));
+    }
+    Ok(text)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn utf16_needs_its_byte_order_mark() {
+        assert_eq!(decode(&b"\xff\xfea\0=\0"[..]).unwrap(), "a=");
+        assert!(decode(&b"a\0=\0"[..]).unwrap_err().to_string().contains("UTF-8"));
+    }
 
     #[test]
     fn control_characters_are_escaped() {

@@ -1,12 +1,12 @@
 //! The file to explain: a datagram as bytes or hexadecimal digits, or a capture.
 
-use std::io::{Cursor, Read, read_to_string};
+use std::io::{Cursor, Read};
 use std::path::Path;
 
 use super::capture::{Format, payload};
 use crate::client::{CliError, CliResult};
 use crate::command::input::{open, unreadable};
-use crate::util::text::to_utf8;
+use crate::util::text::decode;
 
 pub(super) enum Input {
     /// A datagram or frames.
@@ -35,7 +35,7 @@ pub(super) fn bytes(file: Vec<u8>) -> CliResult<Vec<u8>> {
     if !is_text && file.first().is_some_and(|first| *first < 0x20) {
         return Ok(file);
     }
-    let text = read_to_string(to_utf8(&file[..])).map_err(|_| no_digits())?;
+    let text = decode(&file[..]).map_err(|_| no_digits())?;
     if let Some(bytes) = dump(&text)? {
         return Ok(bytes);
     }
