@@ -1,7 +1,7 @@
 //! The lock of a protocol's state.
 
-use std::cell::RefCell;
-use std::time::Duration;
+use std::cell::{LazyCell, RefCell};
+use std::time::{Duration, Instant};
 
 use gossip_core::NodeId;
 use parking_lot::{Mutex, MutexGuard, RecursiveRwLock, RecursiveRwLockWriteGuard};
@@ -59,8 +59,13 @@ impl<S> Lock<S> {
         let (holds_none, is_reentrant) =
             with_read_locks(|held| (held.is_empty(), held.contains(&own)));
         assert!(!is_reentrant, "a `read`, `until` or `watch` closure must not modify its own node");
-        if let Some(turnstile) = self.turnstile.try_lock_for(self.deadlock_timeout)
-            && let Some(state) = pass(turnstile, || self.state.try_write_for(self.deadlock_timeout))
+        // Only a thread that must wait reads the clock.
+        let deadline = LazyCell::new(|| Instant::now() + self.deadlock_timeout);
+        let turnstile =
+            self.turnstile.try_lock().or_else(|| self.turnstile.try_lock_until(*deadline));
+        let write = || self.state.try_write().or_else(|| self.state.try_write_until(*deadline));
+        if let Some(turnstile) = turnstile
+            && let Some(state) = pass(turnstile, write)
         {
             return state;
         }
