@@ -113,7 +113,7 @@ fn vector_signed_record() {
     };
     let address = "192.0.2.1:7946".parse::<core::net::SocketAddr>().unwrap().canonical();
     let phase = 0u8;
-    let versions = [0u8, 0];
+    let versions = [0u8, 4];
     let claim = (incarnation, phase, versions, address);
     known.sign_claim(Instant::ORIGIN, &claim, b"zone=b");
     let cluster = HashKey::of_signed_cluster("vectors");

@@ -79,7 +79,7 @@ fn incarnation(number: u32) -> Incarnation {
 fn alice() -> Record<SocketAddr, &'static [u8]> {
     let address = "192.0.2.1:7946".parse().unwrap();
     let incarnation = incarnation(0);
-    let claim = Claim { incarnation, phase: Phase::Up, versions: [0, 0], address, meta: &[][..] };
+    let claim = Claim { incarnation, phase: Phase::Up, versions: [0, 4], address, meta: &[][..] };
     Record { round: 0, age: 0, id: ALICE, claim, accusation: None, trailer: &[] }
 }
 
@@ -88,7 +88,7 @@ fn bob() -> Record<SocketAddr, &'static [u8]> {
     let address = "[2001:db8::2]:443".parse().unwrap();
     let incarnation = incarnation(300);
     let phase = Phase::Up;
-    let versions = [0, 2];
+    let versions = [0, 4];
     let meta = &b"zone=b"[..];
     let claim = Claim { incarnation, phase, versions, address, meta };
     let accusation = accused(incarnation, Level::Dead, &[4, 3, 2, 1]);
@@ -108,7 +108,7 @@ fn accused(incarnation: Incarnation, level: Level, accusers: &[u32]) -> Option<A
     let claim = Claim {
         incarnation: Incarnation::default(),
         phase: Phase::Up,
-        versions: [0, 0],
+        versions: [0, 4],
         address: 0,
         meta: Meta::new(),
     };
@@ -214,7 +214,7 @@ fn vector_record_without_protocols() {
     let local = Local::new(ALICE, Epoch::default(), alice().claim.address);
     let node = Node::builder(local, Config::lan()).build(Instant::ORIGIN, [0; 32]).unwrap();
     let mut record = alice();
-    record.claim.versions = [node.local().claim.versions[0], 2];
+    record.claim.versions = [node.local().claim.versions[0], 4];
     let write = |writer: &mut Writer<'_>| assert!(put_record(writer, &record));
     check_vector(vector, write, &[Message::Member(MemberMessage::Record(record.clone()))]);
 }
