@@ -13,7 +13,7 @@ use crate::id::ShortId;
 use crate::member::zone::label::Zone;
 use crate::signed::Signature;
 use crate::wire::kind::{ASK, COPY, HAVE, HEADS, RECEIVED, STABILITY_ANSWER, STABILITY_CHECK};
-use crate::wire::{Bytes, Items, ReadError, Reader, Writer, take};
+use crate::wire::{Bytes, Items, ReadError, Reader, take};
 
 // The flags of a copy.
 const FIFO: u8 = 1;
@@ -486,14 +486,4 @@ fn read_origin(reader: &mut Reader<'_>) -> OriginName {
 fn write_origin(bytes: &mut [u8], origin: OriginName) {
     bytes[..4].copy_from_slice(&origin.short.0.to_le_bytes());
     bytes[4..8].copy_from_slice(&origin.generation_tag.to_le_bytes());
-}
-
-/// Writes a message with as many of the leading `items` as fit.
-pub(crate) fn write_items<const N: usize>(writer: &mut Writer<'_>, kind: u8, items: &[[u8; N]]) {
-    // The length of the items takes up to two bytes.
-    let room = writer.room().saturating_sub(crate::wire::HEADER + 2) / N;
-    let fitting = &items[..items.len().min(room)];
-    if !fitting.is_empty() {
-        writer.put(kind, &fitting.as_flattened());
-    }
 }

@@ -279,28 +279,23 @@ impl<A: Address> Swarm<A> {
         }
     }
 
-    /// Writes a copy. `level` is `None` for one that is part of an inline response. Returns `false` if it does not fit.
+    /// Writes a copy. Returns `false` if it does not fit.
     pub(crate) fn write_copy(
         &self,
         writer: &mut Writer<'_>,
         token: Token,
         origin: Name,
         sequence: u64,
-        level: Option<u8>,
+        level: u8,
     ) -> bool {
         // A message that has left the window since it was queued is skipped.
         let Some((kept, known)) = self.kept(origin, sequence).zip(self.journal.window.get(&origin))
         else {
             return true;
         };
-        let part = match level {
-            Some(LEVELS) => Part::Answer,
-            Some(_) => Part::Leaf,
-            None => Part::Pulled,
-        };
+        let part = if level == LEVELS { Part::Answer } else { Part::Leaf };
         let copy = kept.signed_copy(origin, self.state.now, part);
-        let fits = writer
-            .put(COPY, &(token, level.unwrap_or(0), author::to_wire(known.author.to_ref()), copy));
+        let fits = writer.put(COPY, &(token, level, author::to_wire(known.author.to_ref()), copy));
         if fits {
             self.journal.write_head_after_idle(self.state.now, known, sequence, writer);
         }

@@ -162,7 +162,7 @@ fn vectors_of_signed_copy_and_head() {
     let copy = MessageCopy {
         predecessor: 8,
         fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
-        part: Part::Pulled,
+        part: Part::Answer,
         continuation_count: ContinuationCount { total: 10, recent: 8 },
         ..copy(&origin)
     };
@@ -171,7 +171,7 @@ fn vectors_of_signed_copy_and_head() {
     let signature = Some(&*signature);
     check_copy(
         vector!("signed_copy"),
-        CopyMessage { token: TOKEN, level: 0, author, copy, signature },
+        CopyMessage { token: TOKEN, level: LEVELS, author, copy, signature },
     );
 
     let kept = KeptMessage {

@@ -21,7 +21,7 @@ use super::ring::{FANOUT, Segment};
 use super::{Broadcast, ring, timeout};
 use crate::id::{ShortId, ShortIds};
 use crate::journal::message::{
-    Have, MAX_SEQUENCE, OriginName, Range, Span, StabilityAnswer, StabilityCheck, write_items,
+    Have, MAX_SEQUENCE, OriginName, Range, Span, StabilityAnswer, StabilityCheck,
 };
 use crate::member::Group;
 use crate::membership::context::Context;
@@ -389,7 +389,7 @@ impl Broadcast {
             known.and_then(|known| known.kept.front()).map_or(high, |it| it.sequence.min(high));
         let count = u16::try_from(high - first + 1).unwrap_or(u16::MAX);
         let age = known.and_then(|known| known.get(high)).map_or(0, |kept| kept.age(cx.now));
-        write_items(writer, HAVE, &[Have { origin, high, count, age }.to_bytes()]);
+        writer.put(HAVE, &Have { origin, high, count, age }.to_bytes().as_slice());
         // Shorten the timeout at each hop, so that the answer returns before this node's deadline.
         let end = check.deadline.saturating_sub(timeout::for_any_member(cx));
         let wait = end.saturating_duration_since(cx.now).as_millis() as u32;
