@@ -1,5 +1,4 @@
-//! Files that the first released version wrote open whole. Files of `tests/stored` change only to gain one of a later
-//! release.
+//! The files of every release open whole. A file in `tests/stored` never changes.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

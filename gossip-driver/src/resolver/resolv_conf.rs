@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn options_are_read_as_by_glibc() {
+    fn options_set_the_timeout() {
         for (file, overrides, seconds) in [
             ("", "", 5),
             ("options timeout:2 attempts:3", "", 2),

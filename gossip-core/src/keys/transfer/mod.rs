@@ -7,9 +7,9 @@
 //! wraps around. A pass also starts when a sync request lists eight or more keys that the node wants. Pages only
 //! offer [large values](super::values).
 //!
-//! Short ids are hashes, so a page's width determines the size of its reply. The first page
-//! covers 1/256 of the short ids. Each further page is at most 16 times as wide, and sized so that its reply takes a
-//! third of `requests.timeout`, or has 32 KiB if that is more.
+//! Short ids are hashes, so a page's width determines the size of its reply. The first page covers 1/256 of the short
+//! ids. Each further page is at most 16 times as wide, and sized so that its reply takes a third of `requests.timeout`,
+//! or has 32 KiB if that is more.
 //!
 //! Descents and sweeps continue during a pass, because each page takes an RTT. Some keys therefore arrive twice.
 //!

@@ -51,8 +51,8 @@ pub(crate) struct KeysStatus {
     pub(crate) stamp: ClockReading,
     #[serde(skip_serializing_if = "JoinStatus::is_joined")]
     pub(crate) status: JoinStatus,
-    /// The member that the sender waits for. That member is established if the sender is
-    /// waiting, and waiting if the sender is searching.
+    /// The member that the sender waits for. That member is established if the sender is waiting, and waiting if the
+    /// sender is searching.
     #[serde(serialize_with = "serialize_appended")]
     pub(crate) referral: Option<ShortId>,
 }

@@ -98,7 +98,7 @@ pub(crate) struct Queries {
 
 /// Returns the largest payload of a query.
 ///
-/// Applications rely on this limit, so it does not follow the overhead of a broadcast. A query to all members that
+/// The guarantees state this limit, so it does not follow the overhead of a broadcast. A query to all members that
 /// exceeds one copy travels in fragments.
 pub(crate) fn max_query_payload(config: &Config) -> usize {
     const RESERVED: usize = 72;

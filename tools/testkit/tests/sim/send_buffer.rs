@@ -8,9 +8,10 @@ use gossip_sim::{Access, Link, Network, Sim, SimConfig};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// The numbers and sizes of messages that the send buffer accepts in a row.
+/// Numbers and sizes of messages that fill the send buffer of the guarantees: 768 small messages and another 32 KiB of
+/// them, or 768 fragments.
 const BURSTS: [(usize, usize); 5] =
-    [(1_616, 0), (1_043, 100), (807, 1_000), (129, 4_000), (27, 20_000)];
+    [(768 + 800, 0), (768 + 240, 100), (768 + 32, 1_000), (768 / 4, 4_000), (768 / 18, 20_000)];
 const SWARM_BURSTS: [(usize, usize); 4] = [(205, 0), (43, 1_000), (11, 4_000), (3, 20_000)];
 
 fn uplink(mbit: f64) -> Access {

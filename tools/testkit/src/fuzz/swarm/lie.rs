@@ -10,7 +10,7 @@ use crate::swarm::forge::{
 pub(super) const FIRST_FAKE_PEER: u32 = 8;
 const AUTHOR: u8 = 100;
 
-/// Choices beyond the kinds of messages.
+/// Choices beyond the kinds of messages, which make handshakes more likely.
 const EXTRA_PING: u8 = kind::PING + 18;
 const EXTRA_ACK: u8 = kind::PING + 19;
 
