@@ -221,7 +221,7 @@ fn stored_messages_reach_all_or_leave_gaps() {
 fn stored_swarms_preserve_invariants() {
     let _guard = lock_heap();
     let runs: Vec<_> = corpus("swarm").iter().map(|input| swarm(input)).collect();
-    for kind in kind::PING..=kind::HEADS {
+    for kind in (kind::PING..=kind::HELP).chain([kind::HEADS]) {
         assert!(
             runs.iter().any(|run| run.believed.contains(&kind)),
             "no forgery of kind {kind:#x}"
