@@ -18,6 +18,8 @@ pub mod kind {
     pub const HAVE: u8 = 0xd8;
     pub const ASK: u8 = 0xd9;
     pub const HELP: u8 = 0xda;
+    /// Members of 0.1.4 send this kind, and receivers skip it.
+    pub const RESERVED: u8 = 0xdb;
     pub const HEADS: u8 = 0xdc;
 }
 

@@ -3,16 +3,17 @@
 use crate::choices::Choices;
 use crate::swarm::Net;
 use crate::swarm::forge::{
-    Author, Body, MessageCopy, Token, ack, ask, have, kind, nat_info, peer, ping, punch_request,
+    Author, Body, MessageCopy, NatInfo, PLAIN, Token, ack, ask, have, kind, nat_info, peer, ping,
+    punch_request,
 };
 
 /// The first address of the liar, and its number as an author.
 pub(super) const FIRST_FAKE_PEER: u32 = 8;
 const AUTHOR: u8 = 100;
 
-/// Choices beyond the kinds of messages, which make handshakes more likely.
-const EXTRA_PING: u8 = kind::PING + 18;
-const EXTRA_ACK: u8 = kind::PING + 19;
+/// Choices beyond the kinds of messages.
+const PING_WITH_NAT: u8 = kind::PING + 18;
+const ACK_WITH_NAT: u8 = kind::PING + 19;
 
 pub(super) struct Lie<'a, 'b> {
     pub(super) net: &'a Net,
@@ -32,8 +33,9 @@ impl Lie<'_, '_> {
         let kind = kind::PING + self.choices.below(20) as u8;
         let body = Body::default();
         match kind {
-            kind::PING | EXTRA_PING => self.ping_or_ack(kind::PING),
-            kind::ACK | EXTRA_ACK => self.ping_or_ack(kind::ACK),
+            kind::PING | kind::ACK => self.ping_or_ack(kind, |_| PLAIN),
+            PING_WITH_NAT => self.ping_or_ack(kind::PING, Self::nat_info),
+            ACK_WITH_NAT => self.ping_or_ack(kind::ACK, Self::nat_info),
             kind::BYE => body.raw([self.choices.below(3) as u8]).message(kind),
             kind::REFERRAL | kind::PUNCH => self.peers(kind),
             kind::PUNCH_REQUEST => punch_request(self.name(), self.name()),
@@ -50,23 +52,30 @@ impl Lie<'_, '_> {
                 let body = body.raw([self.choices.below(97) as u8]).name(self.origin());
                 body.varints([self.number()]).message(kind)
             }
+            kind::RESERVED => {
+                let bits = vec![self.choices.byte(); self.choices.pick(&[0, 1, 3, 600])];
+                body.varints([self.age().into()])
+                    .raw([self.choices.byte()])
+                    .bytes(&bits)
+                    .message(kind)
+            }
             kind::HEADS => self.heads(),
             _ => self.copies(),
         }
     }
 
     /// Returns a ping or an ack.
-    fn ping_or_ack(&mut self, kind: u8) -> Vec<u8> {
+    fn ping_or_ack(&mut self, kind: u8, nat: fn(&mut Self) -> NatInfo) -> Vec<u8> {
         let name = self.name();
         let interest = self.interest();
         let is_walk = self.choices.flag();
         match kind {
-            kind::PING => ping(name, interest, is_walk, self.number(), self.nat_info()),
-            _ => ack(name, self.echo, interest, is_walk, self.choices.flag(), self.nat_info()),
+            kind::PING => ping(name, interest, is_walk, self.number(), nat(self)),
+            _ => ack(name, self.echo, interest, is_walk, self.choices.flag(), nat(self)),
         }
     }
 
-    pub(super) fn nat_info(&mut self) -> [u8; 7] {
+    pub(super) fn nat_info(&mut self) -> NatInfo {
         nat_info(self.choices.byte(), self.choices.below(4) as u8)
     }
 
