@@ -8,6 +8,7 @@ use std::thread;
 use std::time::Duration;
 
 use clap::{Parser, value_parser};
+use gossip_lab::scenario::guarantees::Guarantees;
 use gossip_lab::scenario::{Error, Outcome, Scenario, in_parallel, links, recovery, soak::Failure};
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -79,30 +80,38 @@ pub(crate) fn run(options: &Options) -> Result<(), Error> {
             };
             return run_seeds(options, scenario.runs, scenario.replay_arguments(), run);
         }
-        Scenario::Guarantees(scenario) => {
-            let run = |done: OnProgress<'_>| {
-                let report = scenario.run(options.seed, cores(), done)?;
-                if !options.json {
-                    if scenario.runs == 1 {
-                        println!("{}", scenario.describe(options.seed));
-                    }
-                    for line in report.failures() {
-                        println!("{line}");
-                    }
-                    if let Some(explanation) = report.explain_first_failure() {
-                        println!("\n{explanation}\n");
-                    }
-                    println!("{}", report.coverage_table());
-                }
-                report.summarize(options.json)
-            };
-            return run_seeds(options, scenario.runs, &scenario.replay_arguments(), run);
-        }
+        Scenario::Guarantees(scenario) => return run_guarantees(options, scenario),
         _ => {}
     }
     let outcomes = trials(options)?;
     plot(options, &outcomes)?;
     print(options, &Summary::new(&outcomes, options.scenario.pooled(&outcomes)?))
+}
+
+fn run_guarantees(options: &Options, scenario: &Guarantees) -> Result<(), Error> {
+    let mut problems = Vec::new();
+    let run = |done: OnProgress<'_>| {
+        let report = scenario.run(options.seed, cores(), done)?;
+        if !options.json {
+            if scenario.runs == 1 {
+                println!("{}", scenario.describe(options.seed));
+            }
+            for line in report.failures() {
+                println!("{line}");
+            }
+            if let Some(explanation) = report.explain_first_failure() {
+                println!("\n{explanation}\n");
+            }
+            println!("{}", report.coverage_table());
+        }
+        if scenario.gate {
+            problems = report.gate_problems();
+        }
+        report.summarize(options.json)
+    };
+    let result = run_seeds(options, scenario.runs, &scenario.replay_arguments(), run);
+    problems.extend(result.err());
+    if problems.is_empty() { Ok(()) } else { Err(problems.join("; ")) }
 }
 
 fn plot(options: &Options, outcomes: &[Outcome]) -> Result<(), Error> {

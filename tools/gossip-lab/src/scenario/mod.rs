@@ -172,9 +172,10 @@ pub enum Scenario {
     ///
     /// Each seed selects 2 to 30 members, their seeds and start times, a transport (UDP with streams, UDP alone or
     /// streams alone), encryption, an MTU, up to three sites, and links of 1 to 100 Mbit/s. It adds open-loop loads,
-    /// either light ones or from a tenth to four times the capacity, with payloads of 8 B to 1 MiB. Up to four faults
-    /// follow: loss, partitions, pauses, broken connections, and members that leave, are killed or lose power, and
-    /// restart with or without their files. Two in five runs have none.
+    /// either light ones or from a tenth to four times the capacity, with payloads of 8 B to 1 MiB. Keys are shared or
+    /// node-owned, have one writer or many, and are removed, rewritten and given TTLs. Some seed addresses are dead.
+    /// Up to four faults follow: loss, partitions, pauses, broken connections, members that leave, are killed or lose
+    /// power, and restart with or without their files, and a crash of all members. Two in five runs have none.
     ///
     /// The checks see only what applications see. Each quotes a sentence of docs/guarantees.md, or states a goal that
     /// is not guaranteed yet, and skips the cases that a documented limit excuses. `failures` counts the runs that

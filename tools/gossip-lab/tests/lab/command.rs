@@ -159,6 +159,14 @@ fn guarantees_count_runs_and_failures_and_show_a_single_plan() {
 }
 
 #[test]
+fn guarantees_gate_fails_if_a_check_hardly_applies() {
+    let output = run("guarantees --of leases --runs 1 --seed 128 --gate");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert!(!output.status.success());
+    assert!(stderr.contains("leases/token applies in 1 runs, and needs 10"), "{stderr}");
+}
+
+#[test]
 fn same_arguments_give_same_figures() {
     for arguments in [
         "mass-crash --nodes 8 --left 4 --seed 3",

@@ -15,10 +15,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::app::{App, PROCESS_TAG, World};
 use super::history::History;
-use super::plan::{FaultKind, Plan, Rate, Restart, Stop, Transport};
-
-/// The member number whose address serves as the unreachable seed.
-const GONE: usize = 99;
+use super::plan::{DeadSeed, FaultKind, Plan, Rate, Restart, Stop, Transport};
 
 /// Runs a plan to its end.
 pub(super) fn run(plan: &Plan) -> History {
@@ -39,6 +36,11 @@ fn address(member: usize) -> SocketAddr {
     ([10, 0, 0, 1 + member as u8], 7946).into()
 }
 
+/// Returns an address that no member has.
+fn dead_address(seed: DeadSeed) -> SocketAddr {
+    ([10, 0, 1, 1 + seed as u8], 7946).into()
+}
+
 fn link(rate: Rate) -> Link {
     Link::mbit(rate.mbit).queue(rate.queue)
 }
@@ -48,6 +50,7 @@ fn network(plan: &Plan) -> Network {
     let members = 0..plan.members();
     network.set_latency(plan.latency);
     network.set_jitter(plan.jitter);
+    network.power_off(dead_address(DeadSeed::Silent));
     for member in members.clone() {
         network.set_rate_limit([address(member)], Some(link(plan.host_link)));
     }
@@ -144,7 +147,8 @@ impl Cluster {
             config.datagram_budget = plan.mtu;
             config.requests.enabled = plan.transport != Transport::UdpAlone;
         });
-        let seeds = plan.seeds_of(member).chain(plan.has_gone_seed(member).then_some(GONE));
+        let seeds = plan.seeds_of(member).map(address);
+        let seeds = seeds.chain(plan.dead_seed_of(member).map(dead_address));
         let mut tags = vec![(PROCESS_TAG, process.to_string())];
         if plan.sites.is_some_and(|sites| sites.has_zone_tags) {
             tags.push(("zone", format!("r{}/a", plan.site_of(member))));
@@ -153,7 +157,7 @@ impl Cluster {
             Transport::StreamsAlone => network.bind(address(member)),
             _ => network.bind_udp(address(member)),
         };
-        builder = builder.cluster("lab").config(config).seeds(seeds.map(address)).tags(tags);
+        builder = builder.cluster("lab").config(config).seeds(seeds).tags(tags);
         if plan.is_encrypted {
             builder = builder.key_ring(SealKey::new(Suite::default(), [7; 32]));
         }

@@ -1,5 +1,6 @@
 //! What the applications of a run did and saw. Times count from its start, and all numbers are indices.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use gossip_tokio::NodeId;
@@ -35,7 +36,7 @@ pub(super) struct Process {
 pub(super) struct Seen {
     pub(super) members: Vec<MemberChange>,
     pub(super) tag_changes: Vec<Arrival>,
-    pub(super) writes: Vec<Arrival>,
+    pub(super) reads: Vec<Read>,
     pub(super) messages: Vec<Arrival>,
     pub(super) gaps: Vec<Gap>,
     /// The bytes that the node had sent at each multiple of [`TRAFFIC_INTERVAL`].
@@ -65,11 +66,12 @@ pub(super) struct Arrival {
     pub(super) operation: usize,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub(super) struct Gap {
+    pub(super) at: Duration,
     pub(super) load: usize,
-    /// The publisher and the first and last sequence number, or `None` if any message may be missing.
-    pub(super) range: Option<(NodeId, u64, u64)>,
+    pub(super) publisher: NodeId,
+    pub(super) sequences: RangeInclusive<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -78,15 +80,35 @@ pub(super) struct TagChange {
     pub(super) at: Duration,
 }
 
-/// Each key has one writer, so its later writes supersede its earlier ones. A removed key is not set again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Key {
+    pub(super) load: usize,
+    pub(super) index: usize,
+    /// It is `None` for a shared key.
+    pub(super) owner: Option<NodeId>,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Write {
     pub(super) process: usize,
     pub(super) at: Duration,
-    /// The key is named after its first write.
-    pub(super) key: usize,
-    pub(super) previous: Option<usize>,
-    pub(super) is_removal: bool,
+    pub(super) key: Key,
+    pub(super) effect: Effect,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    Set { ttl: Option<Duration> },
+    Remove,
+}
+
+/// A change that a key watch reported.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) struct Read {
+    pub(super) at: Duration,
+    pub(super) key: Key,
+    /// The write whose value the key has, or `None` if the key is gone.
+    pub(super) value: Option<usize>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -137,6 +159,17 @@ pub(super) struct Tenure {
     /// The last time at which `is_held` was true. It never was if the lease expired during a pause.
     pub(super) last_held: Option<Duration>,
     pub(super) is_lost: bool,
+}
+
+impl Tenure {
+    /// The longest step of work, before each of which the holder checks its lease.
+    pub(super) const STEP: Duration = Duration::from_millis(50);
+}
+
+impl Write {
+    pub(super) fn is_removal(&self) -> bool {
+        self.effect == Effect::Remove
+    }
 }
 
 impl Process {

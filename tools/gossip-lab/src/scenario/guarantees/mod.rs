@@ -6,6 +6,7 @@
 mod app;
 mod check;
 mod cluster;
+mod gate;
 mod history;
 mod panics;
 mod plan;
@@ -34,6 +35,9 @@ pub struct Guarantees {
     /// Apply only this check, such as keys/ready-early. The runs stay the same.
     #[arg(long, value_name = "NAME")]
     pub check: Option<String>,
+    /// Succeed if exactly the checks that are known to fail do so, and each check applies in ten runs.
+    #[arg(long, conflicts_with = "check")]
+    pub gate: bool,
 }
 
 /// A section of the guarantees.
@@ -96,7 +100,8 @@ impl Guarantees {
             evaluate(&Plan::draw(first.wrapping_add(number), self.of), &checks)
         });
         let seeds = (0..).map(|number| first.wrapping_add(number));
-        Ok(Report { subject: self.of, checks, runs: seeds.zip(verdicts).collect() })
+        let tolerated = if self.gate { gate::FAILING } else { &[] };
+        Ok(Report { subject: self.of, checks, tolerated, runs: seeds.zip(verdicts).collect() })
     }
 }
 

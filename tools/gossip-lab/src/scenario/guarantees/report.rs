@@ -13,6 +13,8 @@ use crate::scenario::{Curve, Error, Outcome};
 pub struct Report {
     pub(super) subject: Subject,
     pub(super) checks: Vec<&'static Check>,
+    /// The checks whose failures are reported, but are no error.
+    pub(super) tolerated: &'static [&'static str],
     /// By seed.
     pub(super) runs: Vec<(u64, Verdicts)>,
 }
@@ -58,6 +60,12 @@ impl Report {
         findings
     }
 
+    /// Returns the first finding that is not tolerated.
+    fn first_error(&self) -> Option<Finding<'_>> {
+        let is_tolerated = |check: &Check| self.tolerated.contains(&check.name);
+        self.findings().into_iter().find(|it| !it.check.is_some_and(is_tolerated))
+    }
+
     /// Iterates over one line for each check that a run broke, and for each panic.
     pub fn failures(&self) -> impl Iterator<Item = String> {
         self.findings().into_iter().map(|it| format!("seed {}: {}", it.seed, it.line()))
@@ -100,7 +108,7 @@ impl Report {
     /// Shrinks the first failure, which takes many more runs, and describes it with its steps.
     #[must_use]
     pub fn explain_first_failure(&self) -> Option<String> {
-        let Finding { seed, check, .. } = self.findings().into_iter().next()?;
+        let Finding { seed, check, .. } = self.first_error()?;
         let checks = Vec::from_iter(check);
         let violation = |plan: &Plan| match (evaluate(plan, &checks), check) {
             (Ok(mut verdicts), _) => verdicts.pop()?.err(),
@@ -137,7 +145,7 @@ impl Report {
                 Value::Object(Map::from_iter(self.coverage().map(entry))),
             );
         }
-        let first = self.findings().into_iter().next();
+        let first = self.first_error();
         Ok((outcome, first.map(|it| Failure { seed: it.seed, what: it.line() })))
     }
 }

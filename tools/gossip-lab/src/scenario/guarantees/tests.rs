@@ -1,21 +1,9 @@
 //! The checks that hold, on a few seeds, and the explanation of a failure.
 
 use super::check::{Run, Sentence};
+use super::gate::FAILING;
 use super::plan::{FaultKind, Plan, Transport, shrink};
 use super::{Check, Report, Subject, cluster, evaluate};
-
-/// The checks that some runs still break. A few runs in a thousand also break `calls/goodput`, which holds on the
-/// seeds here and so stays tested.
-const FAILING: &[&str] = &[
-    "members/detection-recovers",
-    "keys/ready-early",
-    "keys/barrier-early",
-    "topics/loss",
-    "topics/goodput",
-    "topics/starvation",
-    "calls/starvation",
-    "leases/loss",
-];
 
 /// Iterates over the plans of a subject that take about a second in a debug build.
 fn cheap_plans(subject: Subject) -> impl Iterator<Item = Plan> {
@@ -27,14 +15,15 @@ fn cheap_plans(subject: Subject) -> impl Iterator<Item = Plan> {
 
 #[test]
 fn checks_hold_on_a_few_seeds() {
-    let checks: Vec<_> = Check::of(Subject::All).filter(|it| !FAILING.contains(&it.name)).collect();
+    let checks: Vec<_> = Check::of(Subject::All).collect();
     for subject in Subject::EACH {
         let runs = cheap_plans(subject)
             .take(2)
             .map(|plan| (plan.seed, evaluate(&plan, &checks)))
             .collect();
-        let report = Report { subject, checks: checks.clone(), runs };
-        assert_eq!(report.failures().next(), None, "{subject:?}");
+        let report = Report { subject, checks: checks.clone(), tolerated: FAILING, runs };
+        let (_, failure) = report.summarize(false).unwrap();
+        assert_eq!(failure.map(|it| (it.seed, it.what)), None, "{subject:?}");
         let is_own = |check: &Check| Check::of(subject).any(|it| it.name == check.name);
         assert!(
             report.coverage().any(|(check, it)| is_own(check) && it.applied > 0),
@@ -79,7 +68,7 @@ fn failure_report_quotes_the_broken_sentence_and_lists_the_steps() {
     };
     let plan = cheap_plans(Subject::Members).next().unwrap();
     let runs = vec![(plan.seed, Ok(vec![Err("at first".into())]))];
-    let report = Report { subject: Subject::Members, checks: vec![&PLANTED], runs };
+    let report = Report { subject: Subject::Members, checks: vec![&PLANTED], tolerated: &[], runs };
     assert_eq!(
         Vec::from_iter(report.failures()),
         [format!("seed {}: members/planted: at first", plan.seed)]

@@ -7,9 +7,6 @@ use tokio::time::sleep;
 use super::{Job, push};
 use crate::scenario::guarantees::history::{Tenure, Turn};
 
-/// The longest step of work, before each of which the holder checks its lease.
-const STEP: Duration = Duration::from_millis(50);
-
 impl Job {
     pub(super) async fn take_turns(mut self, hold: Duration) {
         let handle = self.app.gossip.lease("job");
@@ -34,7 +31,7 @@ impl Job {
                 if tenure.is_lost || app.now() >= tenure.acquired + hold {
                     break;
                 }
-                sleep(hold.min(STEP)).await;
+                sleep(hold.min(Tenure::STEP)).await;
             }
         }
     }

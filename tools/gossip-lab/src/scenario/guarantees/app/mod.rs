@@ -131,7 +131,7 @@ impl App {
             let job = Job::new(self.clone(), number, load.clone());
             match load.kind {
                 LoadKind::Tag => self.spawn(|_| job.change_tags()),
-                LoadKind::Write => self.spawn(|_| job.write()),
+                LoadKind::Write(writes) => self.spawn(|_| job.write(writes)),
                 LoadKind::Publish => self.spawn(|_| job.publish()),
                 LoadKind::Call { to, .. } | LoadKind::Send { to, .. } => {
                     self.spawn(|_| job.request(to));

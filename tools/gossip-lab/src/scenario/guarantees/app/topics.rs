@@ -27,9 +27,10 @@ impl App {
                 seen.messages.push(Arrival { at, operation });
             }
             TopicUpdate::Gap { origin, first, last } => {
-                seen.gaps.push(Gap { load, range: Some((origin, first, last)) });
+                seen.gaps.push(Gap { at, load, publisher: origin, sequences: first..=last });
             }
-            _ => seen.gaps.push(Gap { load, range: None }),
+            // `Lagged` covers no loss: the guarantees allow it only beyond 4,096 publishers.
+            _ => {}
         });
     }
 }

@@ -193,11 +193,9 @@ fn requests_end_in_time(run: &Run<'_>) -> Verdict {
 }
 
 fn overload_fails_nothing_early(run: &Run<'_>) -> Verdict {
-    if run.has_faults() {
-        return Ok(0);
-    }
-    each(&run.history.requests, |request| {
-        let (at, result) = request.ended?;
+    let first_fault = run.first_fault().unwrap_or(Duration::MAX);
+    let ended = run.history.requests.iter().filter_map(|it| Some((it, it.ended?)));
+    each(ended.filter(|(_, (at, _))| *at < first_fault), |(request, (at, result))| {
         // A false death is a failure of membership.
         let mut deaths = run.deaths(request.process, request.to);
         let is_death = deaths.any(|death| (request.begun..=at).contains(&death));
@@ -240,8 +238,18 @@ fn calls_outlast_a_reset(run: &Run<'_>) -> Verdict {
         let LoadKind::Call { timeout, .. } = request.kind(run) else { continue };
         let is_large = run.plan.loads[request.load].size > run.plan.fragment();
         let has_connection = is_large || run.plan.transport == Transport::StreamsAlone;
-        let is_reset = faults.iter().all(|fault| fault.kind == FaultKind::ResetConnections);
-        if has_connection && is_reset && timeout >= CALL_RETRY {
+        let is_reset = |fault: &&Fault| fault.kind == FaultKind::ResetConnections;
+        // A stop and a lost NAT state can leave a silent connection, and a call need not outlast that.
+        let is_harmless = |fault: &&Fault| match &fault.kind {
+            FaultKind::ForgetConnections => false,
+            FaultKind::Stop { members, .. } => [request.process, request.to]
+                .iter()
+                .all(|&it| !members.contains(&run.process(it).member)),
+            _ => !run.affects(fault, request.process, request.to),
+        };
+        let is_only_reset =
+            faults.iter().any(is_reset) && faults.iter().all(|it| is_reset(it) || is_harmless(it));
+        if has_connection && is_only_reset && timeout >= CALL_RETRY {
             cases.add(request.violation_unless_ok(run));
         }
     }

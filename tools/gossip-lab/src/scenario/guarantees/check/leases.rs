@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::Sentence::{Goal, Guarantee};
 use super::{Check, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Tenure, Turn};
-use crate::scenario::guarantees::plan::{Fault, FaultKind};
+use crate::scenario::guarantees::plan::Stop;
 
 pub(super) const CHECKS: &[Check] = &[
     Check {
@@ -28,7 +28,13 @@ pub(super) const CHECKS: &[Check] = &[
         sentence: Guarantee(
             "A waiter is overtaken at most twice by each other member, once its request reaches the voters.",
         ),
-        evaluate: waiters_take_turns,
+        evaluate: |run| if run.plan.is_light() { waiters_take_turns(run) } else { Ok(0) },
+    },
+    // A history does not show whether a full link has kept a request from the voters, which the guarantees excuse.
+    Check {
+        name: "leases/starvation-under-load",
+        sentence: Goal("A full link costs no waiter its place."),
+        evaluate: |run| if run.plan.is_light() { Ok(0) } else { waiters_take_turns(run) },
     },
     Check {
         name: "leases/vacancy",
@@ -42,7 +48,7 @@ pub(super) const CHECKS: &[Check] = &[
 /// The default lease duration.
 const DURATION: Duration = Duration::from_secs(4);
 
-/// The time in which a request reaches the voters on links that are not full.
+/// The time in which a request reaches the voters, besides an RTT.
 const ENQUEUE: Duration = Duration::from_secs(1);
 
 /// The time after a fault from which members must be listed as live again. Dead ones are retried every ten seconds.
@@ -82,29 +88,35 @@ fn tokens_increase(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Returns whether a process has a clear path to a quorum of voters that have run for long enough to vote.
-fn reaches_quorum(run: &Run<'_>, process: usize, from: Duration, to: Duration) -> bool {
+/// Counts the voters to which a process has a clear path, and which have run for long enough to vote.
+fn reachable_voters(run: &Run<'_>, process: usize, from: Duration, to: Duration) -> usize {
     let votes = |voter: usize| {
-        let is_known = run.lists_as_live(process, voter, from)
-            && run.process(voter).is_ready_by(from - DURATION);
         run.process(voter).member < run.plan.voters
-            && is_known
+            && run.process(voter).is_ready_by(from - DURATION)
+            && run.lists_as_live(process, voter, from)
             && run.is_clear(process, voter, from, to)
     };
-    2 * run.processes().filter(|&it| votes(it)).count() > run.plan.voters
+    run.processes().filter(|&it| votes(it)).count()
 }
 
+fn reaches_quorum(run: &Run<'_>, process: usize, from: Duration, to: Duration) -> bool {
+    2 * reachable_voters(run, process, from, to) > run.plan.voters
+}
+
+/// A lease lasts less than a duration from its last renewal, so only the end of a tenure can excuse its loss.
 fn holders_keep_their_lease(run: &Run<'_>) -> Verdict {
-    // The duration "must be at least eight RTTs", and full queues lengthen the RTT.
-    if !run.plan.is_light() && DURATION < 8 * run.plan.loaded_rtt() {
-        return Ok(0);
-    }
-    let tenures = tenures(run).into_iter().filter(|(turn, tenure, last_held)| {
-        let from = tenure.acquired - DURATION;
-        let to = *last_held + DURATION;
-        // The grant of a rival that stopped during a split vote can block a voter.
-        let is_stop = |fault: &Fault| matches!(fault.kind, FaultKind::Stop { .. });
-        !run.faults_during(from, to).any(is_stop) && reaches_quorum(run, turn.process, from, to)
+    let tenures = tenures(run).into_iter().filter(|(turn, _, last_held)| {
+        let from = *last_held - DURATION;
+        let to = *last_held + Tenure::STEP;
+        // The duration "must be at least eight RTTs", and full queues lengthen the RTT.
+        let is_too_slow = !run.plan.is_light() && DURATION < 8 * run.plan.loaded_rtt();
+        // A minority of the voters may have granted the lease to that rival. The others are still a quorum.
+        let has_quorum = if has_waiter_crashed(run, from - DURATION, to) {
+            reachable_voters(run, turn.process, from, to) == run.plan.voters
+        } else {
+            reaches_quorum(run, turn.process, from, to)
+        };
+        has_quorum && !is_too_slow && run.process(turn.process).runs(from, to)
     });
     each(tenures, |(turn, tenure, last_held)| {
         tenure
@@ -113,27 +125,37 @@ fn holders_keep_their_lease(run: &Run<'_>) -> Verdict {
     })
 }
 
+/// Returns whether a process crashed during this time while it waited for the lease.
+fn has_waiter_crashed(run: &Run<'_>, from: Duration, to: Duration) -> bool {
+    let waiters = run.history.turns.iter().filter(|turn| turn.tenure.is_none());
+    let mut stops = waiters.filter_map(|turn| run.process(turn.process).stopped);
+    stops.any(|(at, how)| how != Stop::Leave && (from..=to).contains(&at))
+}
+
 fn waiters_take_turns(run: &Run<'_>) -> Verdict {
-    // "A waiter loses its place if two consecutive requests miss the quorum."
-    if run.has_faults() || !run.plan.is_light() {
-        return Ok(0);
-    }
     let tenures = tenures(run);
-    each(&run.history.turns, |waiter| {
-        let enqueued = waiter.begun + ENQUEUE;
+    let enqueue = ENQUEUE + run.plan.loaded_rtt();
+    // A waiter may lose its place if a voter fails or returns, if its requests are lost, or if it is paused.
+    let keeps_place = |waiter: &Turn, until: Duration| {
+        reachable_voters(run, waiter.process, waiter.begun, until) == run.plan.voters
+    };
+    let waiters = run.history.turns.iter().filter(|it| keeps_place(it, it.begun + enqueue));
+    each(waiters, |waiter| {
         let acquired = waiter.tenure.map_or(Duration::MAX, |tenure| tenure.acquired);
         let meanwhile = tenures.iter().take_while(|(_, tenure, _)| tenure.acquired < acquired);
+        let mut overtakers = meanwhile.filter(|(turn, ..)| turn.begun > waiter.begun + enqueue);
         let mut overtakings = vec![0; run.history.processes.len()];
-        for (turn, ..) in meanwhile.filter(|(turn, ..)| turn.begun > enqueued) {
+        let (rival, third, _) = overtakers.find(|(turn, ..)| {
             overtakings[turn.process] += 1;
-        }
-        let rival = overtakings.iter().position(|&count| count > 2)?;
-        let names = [rival, waiter.process].map(|it| run.name(it));
-        let count = overtakings[rival];
-        Some(format!(
-            "{} overtook {} {count} times, which had waited since {:?}",
-            names[0], names[1], waiter.begun
-        ))
+            overtakings[turn.process] > 2
+        })?;
+        keeps_place(waiter, third.acquired).then(|| {
+            let [rival, name] = [rival.process, waiter.process].map(|it| run.name(it));
+            format!(
+                "{rival} overtook {name} three times, which had waited since {:?}",
+                waiter.begun
+            )
+        })
     })
 }
 

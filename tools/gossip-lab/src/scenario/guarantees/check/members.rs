@@ -11,8 +11,13 @@ use crate::scenario::guarantees::plan::{FORMED, Fault, FaultKind, Stop, Transpor
 pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "members/false-death",
-        sentence: Goal("Without a fault, no member is marked as dead, whatever the load."),
-        evaluate: no_death_without_a_fault,
+        sentence: Goal("Without a fault, no member is marked as dead."),
+        evaluate: |run| if run.plan.is_light() { no_death_without_a_fault(run) } else { Ok(0) },
+    },
+    Check {
+        name: "members/false-death-under-load",
+        sentence: Goal("A full link gets no member marked as dead."),
+        evaluate: |run| if run.plan.is_light() { Ok(0) } else { no_death_without_a_fault(run) },
     },
     Check {
         name: "members/tolerance",
@@ -34,14 +39,14 @@ pub(super) const CHECKS: &[Check] = &[
         sentence: Guarantee(
             "Every node detects a crash within seconds, unless it is a lone survivor.",
         ),
-        evaluate: |run| crashes_are_detected(run, false),
+        evaluate: crashes_are_detected,
     },
     Check {
         name: "members/detection-recovers",
         sentence: Goal(
             "Soon after a fault that filled no link, a crash is detected as fast as before.",
         ),
-        evaluate: |run| crashes_are_detected(run, true),
+        evaluate: detection_recovers,
     },
     Check {
         name: "members/latency-recovers",
@@ -70,6 +75,9 @@ const DETECTION: Duration = Duration::from_millis(6_500);
 
 /// An allowance for the detector's flap delay, which postpones the suspicion timeout of a member that has refuted.
 const FLAP_DELAY: Duration = Duration::from_secs(3);
+
+/// During a backoff, "crash detection then takes up to 16 times as long".
+const MAX_BACKOFF: u32 = 16;
 
 /// The time after a fault from which detection must be normal.
 const SOON: Duration = Duration::from_secs(3);
@@ -106,28 +114,19 @@ fn no_death_without_a_fault(run: &Run<'_>) -> Verdict {
 /// Covers the time until the faults add up to more than the detector tolerates.
 fn no_death_by_a_tolerated_fault(run: &Run<'_>) -> Verdict {
     let Some(first) = run.first_fault() else { return Ok(0) };
-    if !run.plan.is_light() {
-        return Ok(0);
-    }
-    let transport = run.plan.transport;
-    let longest_pause = Duration::from_secs(if transport == Transport::UdpAlone { 2 } else { 5 });
+    let accepts_connections = run.plan.transport != Transport::UdpAlone;
+    let longest_pause = Duration::from_secs(if accepts_connections { 5 } else { 2 });
     no_false_death(run, first, |_, _, at| {
         let faults = Vec::from_iter(run.faults_during(Duration::ZERO, at));
         if let [Fault { span, kind: FaultKind::Pause(_) }] = faults[..] {
             return span.end - span.start < longest_pause;
         }
-        let is_loss = faults.iter().all(|fault| matches!(fault.kind, FaultKind::Loss(_)));
-        // On streams, TCP turns loss into delay.
-        is_loss && transport != Transport::StreamsAlone
+        faults.iter().all(|fault| matches!(fault.kind, FaultKind::Loss(_)))
     })
 }
 
 fn no_death_of_a_bystander(run: &Run<'_>) -> Verdict {
     let Some(first) = run.first_fault() else { return Ok(0) };
-    // A path on which a heavy load fills a queue is not clear.
-    if !run.plan.is_light() {
-        return Ok(0);
-    }
     no_false_death(run, first, |one, other, at| {
         let has_paused = |it: usize| run.is_paused_during(it, run.process(it).started, at);
         let is_clear = run.is_clear(one, other, run.both_started(one, other), at);
@@ -135,19 +134,30 @@ fn no_death_of_a_bystander(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Checks the crashes that happen alone: either as the first fault, or soon after the earlier ones have ended.
-fn crashes_are_detected(run: &Run<'_>, is_after_a_fault: bool) -> Verdict {
-    let flap_delay = if is_after_a_fault { FLAP_DELAY } else { Duration::ZERO };
-    let limit = DETECTION + flap_delay + 10 * run.plan.rtt();
+fn crashes_are_detected(run: &Run<'_>) -> Verdict {
+    let normal = DETECTION + 10 * run.plan.rtt();
+    detection_meets(run, |at| {
+        // The end of any fault can start a backoff.
+        let may_back_off = run.may_back_off(at) || run.first_fault() < Some(at);
+        Some(if may_back_off { MAX_BACKOFF * normal } else { normal })
+    })
+}
+
+fn detection_recovers(run: &Run<'_>) -> Verdict {
+    let limit = DETECTION + FLAP_DELAY + 10 * run.plan.rtt();
+    detection_meets(run, |at| {
+        (run.first_fault() < Some(at) && !run.may_back_off(at)).then_some(limit)
+    })
+}
+
+/// Checks the crashes that happen alone, and for whose time there is a limit.
+fn detection_meets(run: &Run<'_>, limit_at: impl Fn(Duration) -> Option<Duration>) -> Verdict {
     let mut cases = Cases::default();
     for victim in run.processes() {
         let Some((at, Stop::Kill | Stop::PowerOff)) = run.process(victim).stopped else { continue };
+        let Some(limit) = limit_at(at) else { continue };
         let deadline = at + limit;
-        let follows_a_fault = run.first_fault() < Some(at);
-        if follows_a_fault != is_after_a_fault
-            || run.may_back_off(at)
-            || !crashes_alone(run, victim, at, deadline)
-        {
+        if !crashes_alone(run, victim, at, deadline) {
             continue;
         }
         for observer in run.processes().filter(|&it| must_detect(run, it, victim, at, deadline)) {

@@ -82,6 +82,12 @@ impl<'r> Run<'r> {
         latest.is_some_and(|change| change.process == process && change.listed == Listed::Live)
     }
 
+    /// Returns the process from whose files this one has started.
+    pub(super) fn restored_from(&self, process: usize) -> Option<usize> {
+        let Process { member, is_restored, .. } = *self.process(process);
+        (0..process).rfind(|&it| is_restored && self.process(it).member == member)
+    }
+
     pub(super) fn has_faults(&self) -> bool {
         !self.plan.faults.is_empty()
     }
@@ -121,8 +127,14 @@ impl<'r> Run<'r> {
 
     /// Returns whether two processes run, and no fault affects them or the path between them, during this time.
     pub(super) fn is_clear(&self, one: usize, other: usize, from: Duration, to: Duration) -> bool {
+        let run = [one, other].iter().all(|&process| self.process(process).runs(from, to));
+        run && !self.faults_during(from, to).any(|fault| self.affects(fault, one, other))
+    }
+
+    /// Returns whether a fault can keep the datagrams of two running processes from each other.
+    pub(super) fn affects(&self, fault: &Fault, one: usize, other: usize) -> bool {
         let [a, b] = [one, other].map(|process| self.process(process).member);
-        let affects = |fault: &Fault| match &fault.kind {
+        match &fault.kind {
             FaultKind::Loss(_) => true,
             FaultKind::Partition(members) => members.contains(&a) != members.contains(&b),
             &FaultKind::Cut(x, y) => (x, y) == (a, b) || (y, x) == (a, b),
@@ -131,9 +143,7 @@ impl<'r> Run<'r> {
                 self.plan.transport == Transport::StreamsAlone
             }
             FaultKind::Stop { .. } => false,
-        };
-        let run = [one, other].iter().all(|&process| self.process(process).runs(from, to));
-        run && !self.faults_during(from, to).any(affects)
+        }
     }
 
     /// Returns whether the guarantees allow a backoff at this time, because of congestion or heavy loss.

@@ -1,110 +1,22 @@
 //! Each check holds on a real run, and fails once a fault is planted in its history.
 
-use std::sync::LazyLock;
+mod excuses;
+mod samples;
+
 use std::time::Duration;
 
 use gossip_tokio::direct::{CallError, SendError};
 
+use self::samples::{
+    BUSY_CALLS, BUSY_KEYS, BUSY_TOPIC, CALM, CRASH, FAULTY, KEYS, REWRITES, Sample, idle, load,
+    seconds,
+};
 use super::{Check, Run, Sentence, Verdict};
 use crate::scenario::guarantees::history::{
-    Arrival, Gap, History, Listed, MemberChange, Process, Request, RequestError, Seen, Tenure,
+    Arrival, Effect, Gap, History, Listed, MemberChange, Read, Request, RequestError, Tenure, Write,
 };
-use crate::scenario::guarantees::plan::{
-    FORMED, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Seeds, Sites, Stop, Target,
-    Transport,
-};
+use crate::scenario::guarantees::plan::{LoadKind, Plan, Sites};
 use crate::scenario::guarantees::{Subject, cluster};
-
-const fn seconds(seconds: u64) -> Duration {
-    Duration::from_secs(seconds)
-}
-
-const CALL: LoadKind = LoadKind::Call {
-    to: Target::Server,
-    timeout: seconds(30),
-    work: Duration::ZERO,
-    is_download: false,
-};
-const SEND: LoadKind = LoadKind::Send { to: Target::Server, timeout: seconds(30) };
-
-fn group(at: Duration, count: usize) -> Group {
-    Group { at, count, spacing: Duration::ZERO, seeds: Seeds::Shared(1), has_gone_seed: false }
-}
-
-fn idle(members: usize) -> Plan {
-    Plan {
-        seed: 1,
-        transport: Transport::UdpWithStreams,
-        is_encrypted: false,
-        mtu: 1_200,
-        latency: Duration::from_millis(1),
-        jitter: Duration::ZERO,
-        host_link: Rate { mbit: 1.0, queue: Duration::from_millis(200) },
-        sites: None,
-        voters: 0,
-        founders: group(Duration::ZERO, members),
-        newcomers: None,
-        loads: Vec::new(),
-        faults: Vec::new(),
-    }
-}
-
-/// Returns a load of members 0 to 2.
-fn load(kind: LoadKind, until: u64, size: usize, rate: f64) -> Load {
-    Load { span: FORMED..seconds(until), kind, members: 0..3, size, rate, has_ramp: false }
-}
-
-fn fault(from: u64, to: u64, kind: FaultKind) -> Fault {
-    Fault { span: seconds(from)..seconds(to), kind }
-}
-
-fn crash(at: u64) -> Fault {
-    fault(at, at, FaultKind::Stop { members: vec![3], how: Stop::Kill, restart: None })
-}
-
-/// Returns a cluster of four with a light load of each kind. The calls need connections.
-fn working(until: u64) -> Plan {
-    let lease = LoadKind::Lease { hold: Duration::from_millis(300) };
-    let kinds = [LoadKind::Tag, LoadKind::Write, LoadKind::Publish, CALL, SEND, lease];
-    Plan {
-        voters: 3,
-        loads: kinds
-            .map(|kind| load(kind, until, if kind == CALL { 1_100 } else { 8 }, 0.5))
-            .into(),
-        ..idle(4)
-    }
-}
-
-type Sample = LazyLock<(Plan, History)>;
-
-fn sample(plan: Plan) -> (Plan, History) {
-    let history = cluster::run(&plan);
-    (plan, history)
-}
-
-static CALM: Sample =
-    LazyLock::new(|| sample(Plan { newcomers: Some(group(seconds(45), 1)), ..working(55) }));
-static CRASH: Sample = LazyLock::new(|| sample(Plan { faults: vec![crash(40)], ..idle(4) }));
-static FAULTY: Sample = LazyLock::new(|| {
-    let faults = vec![
-        fault(41, 42, FaultKind::Pause(3)),
-        fault(53, 53, FaultKind::ResetConnections),
-        crash(58),
-    ];
-    sample(Plan { faults, ..working(80) })
-});
-static BUSY_TOPIC: Sample = LazyLock::new(|| {
-    sample(Plan { loads: vec![load(LoadKind::Publish, 39, 1_000, 45.0)], ..idle(3) })
-});
-static BUSY_CALLS: Sample = LazyLock::new(|| {
-    let slow = LoadKind::Call {
-        to: Target::Server,
-        timeout: seconds(5),
-        work: seconds(1) / 2,
-        is_download: false,
-    };
-    sample(Plan { loads: vec![load(slow, 39, 8, 210.0)], ..idle(3) })
-});
 
 /// The time in `FAULTY` from which latency is measured again.
 const RECOVERED: Duration = seconds(70);
@@ -132,6 +44,16 @@ fn delay_after_recovery(history: &mut History, seen: fn(&mut History, usize) -> 
     }
 }
 
+/// Lets member 3 get a gap instead of its last message.
+fn replace_message_with_gap(history: &mut History, at: Duration) {
+    let arrival = history.processes[3].seen.messages.pop().unwrap();
+    let message = history.messages[arrival.operation];
+    let publisher = history.processes[message.process].id;
+    let sequence = message.sequence.unwrap();
+    let gap = Gap { at, load: message.load, publisher, sequences: sequence..=sequence };
+    history.processes[3].seen.gaps.push(gap);
+}
+
 fn fail_early(request: &mut Request) {
     request.ended = Some((request.begun, Err(RequestError::Call(CallError::Gone))));
 }
@@ -145,10 +67,35 @@ fn tenure(history: &mut History, turn: usize) -> &mut Tenure {
     history.turns[turn].tenure.as_mut().unwrap()
 }
 
+fn reads(history: &mut History) -> &mut Vec<Read> {
+    &mut history.processes[3].seen.reads
+}
+
+/// Lets member 3 read again a value that was followed by a write of some kind.
+fn revive(history: &mut History, is_successor: fn(&Write) -> bool) {
+    let writes = history.writes.clone();
+    let reads = reads(history);
+    let is_superseded = |read: &Read| {
+        let later = &writes[read.value? + 1..];
+        later.iter().rfind(|it| it.key == read.key).map(is_successor)
+    };
+    let old = *reads.iter().find(|it| is_superseded(it) == Some(true)).unwrap();
+    reads.push(Read { at: seconds(70), ..old });
+}
+
+fn expires_soon(write: &Write) -> bool {
+    write.effect == Effect::Set { ttl: Some(seconds(1)) }
+}
+
+fn ignore_removals(history: &mut History) {
+    reads(history).retain(|it| it.value.is_some());
+}
+
 /// Returns the sample to which a check applies, and a fault that it must notice.
 fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
     match check {
         "members/false-death" => (&CALM, |it| mark_as_dead(it, seconds(50))),
+        "members/false-death-under-load" => (&BUSY_CALLS, |it| mark_as_dead(it, HALF_TIME)),
         "members/tolerance" => (&FAULTY, |it| mark_as_dead(it, seconds(43))),
         "members/bystander" => (&FAULTY, |it| mark_as_dead(it, seconds(60))),
         "members/detection" => (&CRASH, delay_detection),
@@ -168,21 +115,41 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
 
         "keys/ready-early" => (&CALM, |it| it.processes[4].ready = Some(seconds(45))),
         "keys/ready-never" => (&CALM, |it| it.processes[4].ready = None),
+        "keys/ready-late" => (&CALM, |it| it.processes[1].ready = Some(seconds(11))),
+        "keys/ready-while-tags-change" => (&CALM, |it| it.processes[4].ready = Some(seconds(56))),
         "keys/barrier-early" => {
             (&CALM, |it| it.barriers[0].passed = Some(it.writes[it.barriers[0].write].at))
         }
         "keys/barrier-never" => (&CALM, |it| it.barriers[0].passed = None),
-        "keys/monotonic" => (&CALM, |it| it.processes[3].seen.writes.reverse()),
-        "keys/latency-recovers" => (&FAULTY, |it| {
-            delay_after_recovery(it, |it, process| &mut it.processes[process].seen.writes);
+        "keys/monotonic" => (&CALM, |it| revive(it, |write| !write.is_removal())),
+        "keys/resurrection" => (&REWRITES, |it| revive(it, Write::is_removal)),
+        // The stores still converge if all processes make this mistake.
+        "keys/last-writer-wins" => (&CALM, |it| {
+            for process in &mut it.processes {
+                process.seen.reads.retain(|it| it.value.is_some());
+            }
         }),
-        "keys/convergence" => (&CALM, |it| _ = it.processes[3].seen.writes.pop()),
+        "keys/expiry-uncovers" => (&KEYS, |it| revive(it, expires_soon)),
+        "keys/expiry" => (&KEYS, ignore_removals),
+        "keys/expiry-after-slow-transfer" => (&BUSY_KEYS, ignore_removals),
+        "keys/vanishing" => (&CALM, |it| {
+            let first = reads(it)[0];
+            reads(it).insert(1, Read { value: None, ..first });
+        }),
+        "keys/owner" => (&KEYS, ignore_removals),
+        "keys/restore" => (&KEYS, |it| it.processes[4].seen.reads.clear()),
+        "keys/latency-recovers" => (&FAULTY, |it| {
+            let reads = it.processes.iter_mut().flat_map(|it| &mut it.seen.reads);
+            for read in reads.filter(|it| it.at >= RECOVERED) {
+                read.at += seconds(1);
+            }
+        }),
+        "keys/convergence" => (&CALM, |it| _ = reads(it).pop()),
 
         "topics/order" => (&CALM, |it| it.processes[3].seen.messages.extend_from_within(..1)),
         "topics/silent-loss" => (&CALM, |it| _ = it.processes[3].seen.messages.pop()),
         "topics/loss" => (&CALM, |it| {
-            it.processes[3].seen.messages.pop();
-            it.processes[3].seen.gaps.push(Gap { load: 2, range: None });
+            replace_message_with_gap(it, seconds(60));
         }),
         "topics/goodput" => (&BUSY_TOPIC, |it| {
             for process in &mut it.processes {
@@ -225,6 +192,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         "leases/token" => (&CALM, |it| tenure(it, 9).token = 1),
         "leases/loss" => (&CALM, |it| tenure(it, 9).is_lost = true),
         "leases/starvation" => (&CALM, |it| it.turns[0].tenure = None),
+        "leases/starvation-under-load" => (&BUSY_KEYS, |it| it.turns[0].tenure = None),
         "leases/vacancy" => (&FAULTY, |it| it.turns.last_mut().unwrap().tenure = None),
         _ => panic!("{check} needs a planted fault"),
     }
@@ -242,71 +210,12 @@ fn each_check_detects_a_planted_fault() {
 }
 
 /// Returns the result of a check on a modified sample.
-fn verdict(name: &str, sample: &Sample, change: impl FnOnce(&mut History)) -> Verdict {
-    let (plan, history) = &**sample;
+fn verdict(name: &str, sample: &(Plan, History), change: impl FnOnce(&mut History)) -> Verdict {
+    let (plan, history) = sample;
     let mut history = history.clone();
     change(&mut history);
     let check = Check::of(Subject::All).find(|it| it.name == name).unwrap();
     (check.evaluate)(&Run::new(plan, &history))
-}
-
-#[test]
-fn death_before_the_first_fault_is_a_false_positive() {
-    let death_at = |at| verdict("members/false-death", &FAULTY, |it| mark_as_dead(it, seconds(at)));
-    assert!(death_at(40).is_err());
-    assert_eq!(death_at(42), Ok(0));
-}
-
-#[test]
-fn barrier_needs_the_writes_of_its_peers_too() {
-    let miss_the_peers = |History { processes, writes, barriers, .. }: &mut History| {
-        barriers.retain(|it| writes[it.write].process == 0);
-        processes[0].seen.writes.retain(|it| writes[it.operation].process == 0);
-    };
-    let violation = verdict("keys/barrier-early", &CALM, miss_the_peers).unwrap_err();
-    assert!(violation.contains("passed with the writes of"), "{violation}");
-}
-
-#[test]
-fn duplicate_call_is_excused_only_beyond_the_window_of_the_callee() {
-    let duplicate_beside = |others: usize, others_fail_at: u64| {
-        verdict("calls/duplicate", &BUSY_CALLS, |history| {
-            history.requests.truncate(1);
-            let ended = Some((seconds(others_fail_at), Err(RequestError::Call(CallError::Gone))));
-            let other = Request { ended, arrivals: Vec::new(), ..history.requests[0].clone() };
-            history.requests[0].arrivals.push(seconds(50));
-            history.requests.extend(vec![other; others]);
-        })
-    };
-    assert!(duplicate_beside(12_288, 45).is_ok());
-    assert!(duplicate_beside(12_287, 45).is_err());
-    assert!(duplicate_beside(12_288, 55).is_err(), "the others still wait at their caller");
-}
-
-#[test]
-fn restarted_node_without_seeds_may_be_ready_at_once_only_if_it_saved_no_peer() {
-    let restart_after = |time_with_peers: Duration| {
-        verdict("keys/ready-early", &CALM, |history| {
-            let stopped = seconds(50);
-            let first = &mut history.processes[0];
-            first.stopped = Some((stopped, Stop::PowerOff));
-            for change in &mut first.seen.members {
-                change.at = stopped - time_with_peers;
-            }
-            let started = seconds(51);
-            let second = Process {
-                started,
-                is_restored: true,
-                ready: Some(started),
-                stopped: None,
-                seen: Seen::default(),
-                ..first.clone()
-            };
-            history.processes.push(second);
-        })
-    };
-    assert!(restart_after(seconds(1)).is_ok());
-    assert!(restart_after(seconds(10)).is_err());
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, Success, Undisturbed, latency_recovers};
 use super::{Check, Run, Verdict, each};
-use crate::scenario::guarantees::history::Message;
+use crate::scenario::guarantees::history::{Gap, Message};
 use crate::scenario::guarantees::plan::LoadKind;
 
 pub(super) const CHECKS: &[Check] = &[
@@ -87,7 +87,15 @@ impl Expected {
     }
 }
 
+/// Returns the deliveries to the subscribers that were ready, which are the ones that a publisher waits for.
 fn expected(run: &Run<'_>) -> Vec<Expected> {
+    let mut all = owed(run);
+    all.retain(|it| run.process(it.subscriber).is_ready_by(it.message.begun - CUTOFF));
+    all
+}
+
+/// Returns the deliveries to all subscribers that had started.
+fn owed(run: &Run<'_>) -> Vec<Expected> {
     let mut arrivals = vec![BTreeMap::new(); run.history.messages.len()];
     for process in run.processes() {
         for arrival in &run.process(process).seen.messages {
@@ -98,7 +106,7 @@ fn expected(run: &Run<'_>) -> Vec<Expected> {
     for (&message, arrivals) in run.history.messages.iter().zip(arrivals) {
         let Some(sequence) = message.sequence else { continue };
         for subscriber in run.processes().filter(|&it| it != message.process) {
-            if !run.process(subscriber).is_ready_by(message.begun - CUTOFF) {
+            if message.begun < run.process(subscriber).started + CUTOFF {
                 continue;
             }
             let mut knowing = arrivals.keys().copied().chain([message.process]);
@@ -137,18 +145,17 @@ fn messages_are_in_order(run: &Run<'_>) -> Verdict {
 }
 
 fn losses_are_gaps(run: &Run<'_>) -> Verdict {
-    each(expected(run).into_iter().filter(|it| it.is_remembered), |expected| {
+    each(owed(run).into_iter().filter(|it| it.is_remembered), |expected| {
         let publisher = run.process(expected.message.process).id;
-        let mut gaps = run
-            .process(expected.subscriber)
-            .seen
-            .gaps
-            .iter()
-            .filter(|gap| gap.load == expected.message.load);
-        let covers = |(origin, first, last)| {
-            origin == publisher && (first..=last).contains(&expected.sequence)
+        let covers = |gap: &Gap| {
+            // An earlier gap belongs to an earlier generation of the publisher.
+            let is_current = gap.publisher == publisher && gap.at >= expected.message.begun;
+            is_current
+                && gap.load == expected.message.load
+                && gap.sequences.contains(&expected.sequence)
         };
-        let is_silent = expected.arrived.is_none() && !gaps.any(|gap| gap.range.is_none_or(covers));
+        let gaps = &run.process(expected.subscriber).seen.gaps;
+        let is_silent = expected.arrived.is_none() && !gaps.iter().any(covers);
         is_silent.then(|| format!("{}, nor a gap", expected.describe(run)))
     })
 }
@@ -175,7 +182,9 @@ fn goodput_holds(run: &Run<'_>) -> Verdict {
 }
 
 fn no_topic_starves(run: &Run<'_>) -> Verdict {
-    if run.plan.initial_burst_seconds() > LONGEST_FAIR_BURST_SECONDS {
+    let topics = run.plan.loads.iter().filter(|load| load.kind == LoadKind::Publish).count();
+    let is_delayed = topics > 1 && run.plan.initial_burst_seconds() > LONGEST_FAIR_BURST_SECONDS;
+    if is_delayed || !run.plan.carries_initial_bursts() {
         return Ok(0);
     }
     let Some(undisturbed) = undisturbed(run) else { return Ok(0) };

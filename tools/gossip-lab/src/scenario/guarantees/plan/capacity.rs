@@ -90,8 +90,10 @@ impl Plan {
         let remote_copies = self.remote_copies();
         let bytes_per_second = match load.kind {
             LoadKind::Publish => self.bottleneck(1.0, remote_copies),
-            LoadKind::Write if load.size > self.fragment() => self.bottleneck(1.0, remote_copies),
-            LoadKind::Write | LoadKind::Tag | LoadKind::Lease { .. } => {
+            LoadKind::Write(_) if load.size > self.fragment() => {
+                self.bottleneck(1.0, remote_copies)
+            }
+            LoadKind::Write(_) | LoadKind::Tag | LoadKind::Lease { .. } => {
                 self.bottleneck(COPIES_PER_WRITE, COPIES_PER_WRITE * peers)
             }
             LoadKind::Call { to, .. } | LoadKind::Send { to, .. } => match to {
@@ -132,7 +134,7 @@ impl Plan {
 
     /// Returns the seconds for which the bottleneck is busy with the copies of all writes.
     fn store_seconds(&self) -> f64 {
-        let writes = self.loads.iter().filter(|load| load.kind == LoadKind::Write);
+        let writes = self.loads.iter().filter(|load| load.kind.is_write());
         writes.map(|load| load.operations().ceil() * self.round_seconds(load)).sum()
     }
 
@@ -141,11 +143,7 @@ impl Plan {
         let loads = || self.loads.iter().filter(|load| is_counted(load));
         let utilization: f64 = loads().map(|load| self.utilization(load)).sum();
         let burst: f64 = loads().map(|load| self.round_seconds(load)).sum();
-        let is_restart =
-            |kind: &FaultKind| matches!(kind, FaultKind::Stop { restart: Some(_), .. });
-        let has_starts =
-            self.newcomers.is_some() || self.faults.iter().any(|it| is_restart(&it.kind));
-        let transfers = if has_starts { self.store_seconds() } else { 0.0 };
+        let transfers = if self.has_late_starts() { self.store_seconds() } else { 0.0 };
         utilization <= LIGHT && burst <= 0.1 && transfers <= 1.0
     }
 
@@ -187,7 +185,7 @@ impl Plan {
         let operation = match load.kind {
             // Backpressure holds back what exceeds the capacity.
             LoadKind::Publish => members * packets / self.utilization(load).max(1.0),
-            LoadKind::Write | LoadKind::Tag | LoadKind::Lease { .. } => {
+            LoadKind::Write(_) | LoadKind::Tag | LoadKind::Lease { .. } => {
                 members * (8.0 + packets / 2.0)
             }
             LoadKind::Call { .. } | LoadKind::Send { .. } => 3.0 + packets / 2.0,

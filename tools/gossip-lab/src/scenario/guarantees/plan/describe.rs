@@ -3,9 +3,11 @@
 use std::fmt::{self, Display, Formatter};
 use std::time::Duration;
 
+use gossip_tokio::Scope;
+
 use super::{
-    DEFAULT_MTU, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Restart, SERVER, Seeds, Stop,
-    Target, Transport,
+    DEFAULT_MTU, DeadSeed, Fault, FaultKind, Group, Load, LoadKind, Plan, Rate, Restart, SERVER,
+    Seeds, Stop, Target, Transport, Writes,
 };
 
 impl Display for Plan {
@@ -77,15 +79,19 @@ impl Plan {
                 format!("a chain from member 0, in which each is the seed of the next {fanout}")
             }
         };
-        let gone = if group.has_gone_seed { ", and one that is gone" } else { "" };
-        format!("start {members}{spacing}; seeds: {seeds}{gone}")
+        let dead = match group.dead_seed {
+            None => "",
+            Some(DeadSeed::Refusing) => ", and one that refuses connections",
+            Some(DeadSeed::Silent) => ", and one that is silent",
+        };
+        format!("start {members}{spacing}; seeds: {seeds}{dead}")
     }
 
     fn load(&self, load: &Load) -> String {
         let Load { members, size, rate, .. } = load;
         let what = match load.kind {
             LoadKind::Tag => "changes a tag".into(),
-            LoadKind::Write => format!("writes a key of {size} B"),
+            LoadKind::Write(writes) => format!("writes {size} B to {writes}"),
             LoadKind::Publish => format!("publishes {size} B"),
             LoadKind::Call { to, timeout, work, is_download } => {
                 let direction = if is_download { "for" } else { "with" };
@@ -117,6 +123,19 @@ fn range(first: usize, count: usize) -> String {
 impl Display for Rate {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "{} Mbit/s and a queue of {:?}", self.mbit, self.queue)
+    }
+}
+
+impl Display for Writes {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.scope == Scope::Own { "node-owned keys" } else { "shared keys" })?;
+        if let Some(turnover) = self.turnover {
+            write!(f, " (common names, a new one every {turnover:?})")?;
+        }
+        if let Some(ttl) = self.ttl {
+            write!(f, " (TTLs from {ttl:?})")?;
+        }
+        Ok(())
     }
 }
 

@@ -8,6 +8,8 @@ mod shrink;
 use std::ops::Range;
 use std::time::Duration;
 
+use gossip_tokio::Scope;
+
 pub(super) use self::shrink::shrink;
 
 /// The time of the first steps. By then the founders have been idle for ten seconds.
@@ -71,8 +73,16 @@ pub(super) struct Group {
     pub(super) count: usize,
     pub(super) spacing: Duration,
     pub(super) seeds: Seeds,
-    /// Whether each also names an address at which no node runs.
-    pub(super) has_gone_seed: bool,
+    /// An address that each names too, although no node runs there.
+    pub(super) dead_seed: Option<DeadSeed>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DeadSeed {
+    /// Its host refuses connections.
+    Refusing,
+    /// Its host has no power.
+    Silent,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,8 +109,8 @@ pub(super) struct Load {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LoadKind {
     Tag,
-    /// Sets, rewrites and removes shared keys, and waits for barriers.
-    Write,
+    /// Sets, rewrites and removes keys, and waits for barriers.
+    Write(Writes),
     /// Publishes on a topic of its own.
     Publish,
     /// The size is that of the response if `is_download`, and otherwise that of the call.
@@ -118,6 +128,15 @@ pub(super) enum LoadKind {
     Lease {
         hold: Duration,
     },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Writes {
+    pub(super) scope: Scope,
+    /// If set, all writers use the same few key names, one of which is replaced this often.
+    pub(super) turnover: Option<Duration>,
+    /// The TTL of half of the values.
+    pub(super) ttl: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -179,6 +198,12 @@ impl Plan {
         }
     }
 
+    /// Returns when the first and the last member of a member's group start.
+    pub(super) fn starts_around(&self, member: usize) -> Range<Duration> {
+        let (group, first) = self.group_of(member);
+        group.at..self.start_of(first + group.count - 1)
+    }
+
     pub(super) fn start_of(&self, member: usize) -> Duration {
         let (group, first) = self.group_of(member);
         group.at + group.spacing * (member - first) as u32
@@ -196,8 +221,8 @@ impl Plan {
         }
     }
 
-    pub(super) fn has_gone_seed(&self, member: usize) -> bool {
-        self.group_of(member).0.has_gone_seed
+    pub(super) fn dead_seed_of(&self, member: usize) -> Option<DeadSeed> {
+        self.group_of(member).0.dead_seed
     }
 
     pub(super) fn site_of(&self, member: usize) -> usize {
@@ -224,6 +249,12 @@ impl Plan {
             }
             _ => false,
         })
+    }
+
+    /// Returns whether a member starts after the founders, and so has to fetch the keys.
+    fn has_late_starts(&self) -> bool {
+        let is_restart = |it: &Fault| matches!(it.kind, FaultKind::Stop { restart: Some(_), .. });
+        self.newcomers.is_some() || self.faults.iter().any(is_restart)
     }
 
     /// Returns when the last member has started and the last fault has ended.
@@ -288,6 +319,10 @@ impl Load {
 }
 
 impl LoadKind {
+    pub(super) fn is_write(self) -> bool {
+        matches!(self, Self::Write(_))
+    }
+
     /// Returns the target and the timeout of a call or a send.
     pub(super) fn request(self) -> Option<(Target, Duration)> {
         match self {

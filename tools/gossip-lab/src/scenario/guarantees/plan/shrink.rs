@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use super::{DEFAULT_MTU, FaultKind, Group, LoadKind, Plan, Seeds, Transport};
+use gossip_tokio::Scope;
+
+use super::{DEFAULT_MTU, FaultKind, Group, LoadKind, Plan, Seeds, Transport, Writes};
 
 /// The most runs that shrinking may take.
 const MAX_RUNS: usize = 300;
@@ -50,6 +52,15 @@ impl Candidates<'_> {
         }
     }
 
+    /// Adds a change of a load, if that writes keys.
+    fn add_for_writes(&mut self, load: usize, change: fn(&mut Writes)) {
+        self.add(|plan| {
+            if let LoadKind::Write(writes) = &mut plan.loads[load].kind {
+                change(writes);
+            }
+        });
+    }
+
     /// Adds the same change for each of the two groups.
     fn add_for_groups(&mut self, change: fn(&mut Group)) {
         self.add(|plan| change(&mut plan.founders));
@@ -85,7 +96,7 @@ impl Plan {
         });
         candidates.add(|plan| plan.jitter = Duration::ZERO);
         candidates.add(|plan| plan.latency = Duration::from_millis(1));
-        candidates.add_for_groups(|group| group.has_gone_seed = false);
+        candidates.add_for_groups(|group| group.dead_seed = None);
         candidates.add_for_groups(|group| group.seeds = Seeds::Shared(1));
         candidates.add_for_groups(|group| group.spacing = Duration::ZERO);
         for index in 0..self.loads.len() {
@@ -93,6 +104,9 @@ impl Plan {
                 plan.loads[index].members.end = plan.loads[index].members.end.div_ceil(2);
             });
             candidates.add(|plan| plan.loads[index].has_ramp = false);
+            candidates.add_for_writes(index, |writes| writes.scope = Scope::Shared);
+            candidates.add_for_writes(index, |writes| writes.turnover = None);
+            candidates.add_for_writes(index, |writes| writes.ttl = None);
         }
         for index in 0..self.faults.len() {
             candidates.add(|plan| plan.faults[index].kind.drop_a_member());

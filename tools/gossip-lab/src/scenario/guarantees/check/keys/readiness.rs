@@ -4,17 +4,25 @@ use std::time::Duration;
 
 use gossip_tokio::files::Snapshot;
 
-use super::arrivals;
+use super::model::Model;
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Listed, Process};
-use crate::scenario::guarantees::plan::Stop;
+use crate::scenario::guarantees::plan::{Load, LoadKind, Stop};
 
 /// The default `join.timeout`, which bounds the wait for a seed that is still joining.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The time in which a node must become ready on a healthy network, besides thirty RTTs.
+const PROMPT: Duration = Duration::from_secs(10);
+
+/// The time after a fault in which members may still be marked as dead, or refute that.
+const AFTERMATH: Duration = Duration::from_secs(12);
+
 /// The existing keys are those that all ready processes had when the new one started.
 pub(super) fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
-    let arrivals = arrivals(run);
+    let model = Model::new(run);
+    let had = model.latest_arrivals();
+    let has = model.earliest_arrivals();
     let mut cases = Cases::default();
     for process in run.processes() {
         let started = run.process(process).started;
@@ -30,10 +38,10 @@ pub(super) fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
         }
         let mut existing = 0;
         let mut missing = 0;
-        for (number, write) in run.history.writes.iter().enumerate() {
-            if !write.is_removal && established.iter().all(|&it| arrivals[it][number] < started) {
+        for (write, &arrival) in has[process].iter().enumerate() {
+            if established.iter().all(|&it| had[it][write] < started) {
                 existing += 1;
-                missing += usize::from(arrivals[process][number] > ready);
+                missing += usize::from(arrival > ready);
             }
         }
         if existing > 0 {
@@ -100,12 +108,7 @@ fn has_met_cluster(run: &Run<'_>, process: usize, ready: Duration, established: 
 
 /// Returns whether a process starts from a snapshot that must name a peer.
 fn has_saved_peers(run: &Run<'_>, process: usize) -> bool {
-    let Process { member, is_restored, .. } = *run.process(process);
-    let previous = (0..process).rfind(|&it| run.process(it).member == member);
-    let Some(previous) = previous else { return false };
-    if !is_restored {
-        return false;
-    }
+    let Some(previous) = run.restored_from(process) else { return false };
     let saved = match run.process(previous).stopped.expect("it has restarted") {
         (at, Stop::PowerOff) => at - Snapshot::PERIOD,
         (at, _) => at,
@@ -124,5 +127,51 @@ pub(super) fn ready_completes(run: &Run<'_>) -> Verdict {
     each(run.survivors().filter(|&it| finds_cluster(it)), |process| {
         let is_waiting = run.process(process).ready.is_none();
         is_waiting.then(|| format!("{} is not ready at {:?}", run.name(process), run.plan.end()))
+    })
+}
+
+/// Examines the first start of each member, either while tags keep changing or while they do not.
+pub(super) fn ready_is_prompt(run: &Run<'_>, while_tags_change: bool) -> Verdict {
+    let mut cases = Cases::default();
+    for process in run.processes() {
+        let Process { member, started, ready, .. } = *run.process(process);
+        let group = run.plan.starts_around(member);
+        if started != run.plan.start_of(member) {
+            continue;
+        }
+        // Founders join before any load begins.
+        let is_founder = member < run.plan.founders.count;
+        let changes_tags = |load: &Load| load.kind == LoadKind::Tag;
+        let has_tags = !is_founder && run.plan.loads.iter().any(changes_tags);
+        let is_slowed = !is_founder && run.may_back_off(started);
+        // "If only some seeds are down, the node waits for them until `JoinConfig::timeout`."
+        let wait = run.plan.dead_seed_of(member).map_or(Duration::ZERO, |_| JOIN_TIMEOUT);
+        let deadline = group.end + wait + PROMPT + 30 * run.plan.rtt();
+        let until = ready.map_or(deadline, |ready| ready.min(deadline));
+        let is_disturbed =
+            run.faults_during(group.start.saturating_sub(AFTERMATH), until).next().is_some();
+        if has_tags != while_tags_change
+            || is_slowed
+            || is_disturbed
+            || !seeds_work(run, member, until)
+        {
+            continue;
+        }
+        cases.add((!run.process(process).is_ready_by(deadline)).then(|| {
+            let name = run.name(process);
+            let result = ready.map_or("never".to_owned(), |ready| format!("only at {ready:?}"));
+            format!("{name} started at {started:?}, and was ready {result}")
+        }));
+    }
+    cases.verdict()
+}
+
+/// Returns whether the seeds of a member, and theirs up to the founders, have been running until a time.
+fn seeds_work(run: &Run<'_>, member: usize, until: Duration) -> bool {
+    let founders = run.plan.founders.count;
+    run.plan.seeds_of(member).all(|seed| {
+        let mut processes = run.history.processes.iter();
+        let runs = processes.any(|it| it.member == seed && it.runs(run.plan.start_of(seed), until));
+        runs && (seed < founders || seeds_work(run, seed, until))
     })
 }

@@ -9,16 +9,18 @@ use crate::scenario::guarantees::plan::{FORMED, Fault, FaultKind, Plan, Restart,
 
 type DrawFault = fn(&mut Dice, &Plan) -> FaultKind;
 
-const FAULT_KINDS: [DrawFault; 9] = [
+const FAULT_KINDS: [DrawFault; 11] = [
     |dice, _| FaultKind::Loss(dice.scale(0.01, 0.3)),
     |dice, plan| FaultKind::Partition(vec![dice.member(plan)]),
-    |dice, plan| FaultKind::Partition(dice.some_members(plan)),
+    Dice::split,
     Dice::cut,
     |dice, plan| FaultKind::Pause(dice.member(plan)),
-    Dice::break_connections,
+    Dice::reset,
+    |_, _| FaultKind::ForgetConnections,
     |dice, plan| dice.stop(plan, Stop::Leave),
     |dice, plan| dice.stop(plan, Stop::Kill),
     |dice, plan| dice.stop(plan, Stop::PowerOff),
+    Dice::crash_all,
 ];
 
 impl Dice {
@@ -26,18 +28,24 @@ impl Dice {
     pub(super) fn add_faults(&mut self, plan: &mut Plan, outline: Outline) {
         let mut kinds: Vec<_> = (0..1 + self.below(3)).map(|_| self.pick(&FAULT_KINDS)).collect();
         // Requests depend on their connections.
-        if outline.subject == Subject::Calls && self.chance(0.4) {
-            kinds.push(Self::break_connections);
+        if outline.subject == Subject::Calls {
+            kinds.push(Self::reset);
+        }
+        // Writes conflict across a partition, and only files carry them through a crash of all members.
+        if outline.subject == Subject::Keys {
+            kinds.push(self.pick(&[Self::split, Self::split, Self::crash_all]));
         }
         let count = outline.faults;
-        let newcomers_turn = self.below(count + 1);
+        let joins_in_calm = self.chance(0.4);
+        let newcomers_turn = if joins_in_calm { 0 } else { self.below(count + 1) };
         let mut previous = FORMED + Duration::from_secs(5)..FORMED + Duration::from_secs(10);
         for turn in 0..=count {
             if turn == newcomers_turn
                 && let Some(newcomers) = &mut plan.newcomers
             {
                 newcomers.at = self.after(&previous);
-                previous = newcomers.at..newcomers.at;
+                let calm = Duration::from_secs(if joins_in_calm { 20 } else { 0 });
+                previous = newcomers.at + calm..newcomers.at + calm;
             }
             if turn < count {
                 let at = self.after(&previous);
@@ -72,14 +80,26 @@ impl Dice {
         Fault { span: at..at + duration, kind }
     }
 
+    fn split(&mut self, plan: &Plan) -> FaultKind {
+        FaultKind::Partition(self.some_members(plan))
+    }
+
+    fn crash_all(&mut self, plan: &Plan) -> FaultKind {
+        FaultKind::Stop {
+            members: (0..plan.members()).collect(),
+            how: self.pick(&[Stop::Kill, Stop::PowerOff]),
+            restart: Some(Restart::FromFiles),
+        }
+    }
+
     fn cut(&mut self, plan: &Plan) -> FaultKind {
         let one = self.member(plan);
         let distance = 1 + self.below(plan.members() - 1);
         FaultKind::Cut(one, (one + distance) % plan.members())
     }
 
-    fn break_connections(&mut self, _: &Plan) -> FaultKind {
-        self.pick(&[FaultKind::ResetConnections, FaultKind::ForgetConnections])
+    fn reset(&mut self, _: &Plan) -> FaultKind {
+        FaultKind::ResetConnections
     }
 
     fn stop(&mut self, plan: &Plan, how: Stop) -> FaultKind {

@@ -3,11 +3,15 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use gossip_tokio::Scope;
+
 use super::dice::round;
-use super::{Dice, LIGHT_BUDGET, Outline};
+use super::{Dice, LIGHT_BUDGET, Outline, UPDATE_BUDGET};
 use crate::scenario::guarantees::Subject;
 use crate::scenario::guarantees::plan::capacity::DATAGRAM_OVERHEAD;
-use crate::scenario::guarantees::plan::{FORMED, Load, LoadKind, Plan, Target, Transport};
+use crate::scenario::guarantees::plan::{
+    FORMED, FaultKind, Load, LoadKind, Plan, Target, Transport, Writes,
+};
 
 /// The smallest payload, which holds the number of its operation.
 const MIN_SIZE: usize = 8;
@@ -23,6 +27,11 @@ const OVERHEADS: [usize; 5] = [65, 82, 106, 147, DATAGRAM_OVERHEAD];
 const THRESHOLDS: [usize; 8] =
     [1_500, 8 << 10, 16 << 10, 32 << 10, 64 << 10, 256 << 10, 768 * 1_053, MAX_SIZE];
 
+/// Returns the span of a light load, which outlasts the faults.
+fn light_span(plan: &Plan) -> Range<Duration> {
+    FORMED..plan.last_change() + Duration::from_secs(25)
+}
+
 impl Dice {
     pub(super) fn add_loads(&mut self, plan: &mut Plan, outline: Outline) {
         let focus = outline.subject;
@@ -35,13 +44,19 @@ impl Dice {
             }
             _ => focus,
         };
+        let has_partition = plan.faults.iter().any(|it| matches!(it.kind, FaultKind::Partition(_)));
         for subject in Subject::EACH {
             let can_fill_links = !matches!(subject, Subject::Members | Subject::Leases);
             let is_heavy = subject == main || (can_fill_links && self.chance(0.05));
             let mut utilization = if is_heavy { outline.utilization } else { None };
             let count = match subject {
                 Subject::Topics | Subject::Calls if subject == focus => 1 + self.below(2),
-                _ => usize::from(subject == focus || utilization.is_some() || self.chance(0.2)),
+                _ if subject == focus || utilization.is_some() => 1,
+                // A newcomer must become ready although the member list keeps changing.
+                Subject::Members if outline.has_newcomers => usize::from(self.chance(0.8)),
+                // Writes conflict across a partition.
+                Subject::Keys if has_partition => 1,
+                _ => usize::from(self.chance(0.2)),
             };
             for _ in 0..count {
                 let load = match utilization {
@@ -54,10 +69,35 @@ impl Dice {
                 }
             }
         }
+        // A heavy load may end before the faults, and one load has only one kind of key.
+        if focus == Subject::Keys {
+            let load = self.light_load(plan, focus);
+            plan.loads.push(load);
+        }
+        let has_reset = plan.faults.iter().any(|it| it.kind == FaultKind::ResetConnections);
+        let has_connections = plan.transport != Transport::UdpAlone;
+        if outline.utilization.is_none() && has_connections && (has_reset || self.chance(0.5)) {
+            self.add_patient_requests(plan);
+        }
         if plan.loads.iter().any(|load| matches!(load.kind, LoadKind::Lease { .. })) {
             // The largest odd number of founders.
             let max_voters = plan.founders.count - (plan.founders.count + 1) % 2;
             plan.voters = self.pick(&[1, 3, 3, 5]).min(max_voters);
+        }
+    }
+
+    /// Adds calls and sends that use connections, and whose timeout can outlast a fault.
+    fn add_patient_requests(&mut self, plan: &mut Plan) {
+        let to = Target::Server;
+        let timeout = Duration::from_secs(30);
+        let call =
+            LoadKind::Call { to, timeout, work: Duration::ZERO, is_download: self.chance(0.5) };
+        for kind in [call, LoadKind::Send { to, timeout }] {
+            let span = light_span(plan);
+            let size = plan.mtu + self.below(plan.mtu);
+            let mut load = Load { span, kind, members: 0..1, size, rate: 0.0, has_ramp: false };
+            load.rate = round(self.scale(1.0, 5.0).min(0.01 * plan.capacity(&load)));
+            plan.loads.push(load);
         }
     }
 
@@ -68,18 +108,25 @@ impl Dice {
         span: Range<Duration>,
         utilization: f64,
     ) -> Load {
-        let mut load = self.load(plan, subject, span, 10.0);
+        // Goodput and fairness can only be measured on many operations.
+        let longest_round = self.pick(&[0.1, 10.0]);
+        let mut load = self.load(plan, subject, span, longest_round);
         load.rate = round(utilization * plan.capacity(&load));
         load.has_ramp = self.chance(0.5);
         load
     }
 
-    /// Draws a load that outlasts the faults.
     fn light_load(&mut self, plan: &Plan, subject: Subject) -> Load {
-        let span = FORMED..plan.last_change() + Duration::from_secs(25);
-        let mut load = self.load(plan, subject, span, 0.03);
-        load.rate = self.scale(1.0, 50.0).min(0.02 * plan.capacity(&load));
-        load.rate = round(load.rate * (LIGHT_BUDGET / plan.cost(&load)).min(1.0));
+        let mut load = self.load(plan, subject, light_span(plan), 0.03);
+        let mut utilization = 0.02_f64;
+        // The transfer of the store to a starting member must stay light too.
+        if subject == Subject::Keys && plan.has_late_starts() {
+            utilization = utilization.min(0.4 / load.duration().as_secs_f64());
+        }
+        load.rate = self.scale(1.0, 50.0).min(utilization * plan.capacity(&load));
+        let is_update = matches!(subject, Subject::Members | Subject::Keys);
+        let budget = if is_update { UPDATE_BUDGET } else { LIGHT_BUDGET };
+        load.rate = round(load.rate * (budget / plan.cost(&load)).min(1.0));
         load
     }
 
@@ -91,12 +138,16 @@ impl Dice {
         span: Range<Duration>,
         longest_round: f64,
     ) -> Load {
-        let members = match self.below(5) {
-            0 | 1 if subject != Subject::Leases => 0..1,
-            2 => 0..2 + self.below(plan.members() - 1),
+        let kind = self.load_kind(plan, subject);
+        let needs_rivals = matches!(
+            kind,
+            LoadKind::Lease { .. } | LoadKind::Write(Writes { turnover: Some(_), .. })
+        );
+        let members = match self.below(4) {
+            0 if !needs_rivals => 0..1,
+            1 => 0..2 + self.below(plan.members() - 1),
             _ => 0..plan.members(),
         };
-        let kind = self.load_kind(plan, subject);
         let mut load = Load { span, kind, members, size: MIN_SIZE, rate: 0.0, has_ramp: false };
         if !matches!(kind, LoadKind::Tag | LoadKind::Lease { .. }) {
             load.size = self.size(plan, kind);
@@ -115,7 +166,11 @@ impl Dice {
     fn load_kind(&mut self, plan: &Plan, subject: Subject) -> LoadKind {
         match subject {
             Subject::Members | Subject::All => LoadKind::Tag,
-            Subject::Keys => LoadKind::Write,
+            Subject::Keys => LoadKind::Write(Writes {
+                scope: if self.chance(0.3) { Scope::Own } else { Scope::Shared },
+                turnover: self.chance(0.75).then(|| self.millis(100, 3_000)),
+                ttl: self.chance(0.7).then(|| self.millis(200, 3_000)),
+            }),
             Subject::Topics => LoadKind::Publish,
             Subject::Leases => {
                 // Only a long hold needs renewals. The run waits until every member has had its last turn.

@@ -12,18 +12,22 @@ use std::time::Duration;
 use gossip_sim::raw::Random;
 
 use self::dice::Dice;
-use super::{DEFAULT_MTU, FORMED, Group, Plan, Rate, Seeds, Sites, Transport};
+use super::{DEFAULT_MTU, DeadSeed, FORMED, Group, Plan, Rate, Seeds, Sites, Transport};
 use crate::scenario::guarantees::Subject;
 
 /// The packets that a heavy load and a light one may cause, which bounds the CPU time of a run.
 const HEAVY_BUDGET: f64 = 200_000.0;
 const LIGHT_BUDGET: f64 = 10_000.0;
 
+/// The same for a light load of tags or keys, whose changes must follow each other closely enough to overlap.
+const UPDATE_BUDGET: f64 = 30_000.0;
+
 /// The choices that hold while a plan over the budget is drawn again, which would otherwise favour easy runs.
 #[derive(Clone, Copy)]
 struct Outline {
     subject: Subject,
     members: usize,
+    has_newcomers: bool,
     faults: usize,
     /// Whether a member crashes after those faults.
     has_last_crash: bool,
@@ -59,29 +63,41 @@ impl Dice {
         let subject = if subject == Subject::All { self.pick(&Subject::EACH) } else { subject };
         // Membership and joins depend on a cluster's size. Loads depend on the links, and cost more in a large one.
         let members = match subject {
-            Subject::Members | Subject::Keys => 2 + self.below(29),
+            Subject::Members | Subject::Keys if self.chance(0.5) => 2 + self.below(29),
+            Subject::Members | Subject::Keys => 2 + self.below(9),
             _ => self.scale(1.5, 30.4).round() as usize,
         };
-        let faults = if self.chance(0.4) { 0 } else { 1 + self.below(4) };
+        let newcomer_chance = match subject {
+            Subject::Members | Subject::Keys => 0.6,
+            Subject::Leases => 0.3,
+            _ => 0.1,
+        };
+        let has_newcomers = members > 2 && self.chance(newcomer_chance);
+        // Goodput shows only without faults, and conflicts between writes mostly with them.
+        let is_calm = self.chance(match subject {
+            Subject::Topics | Subject::Calls => 0.55,
+            Subject::Members | Subject::Keys => 0.25,
+            _ => 0.4,
+        });
+        let faults = if is_calm { 0 } else { 1 + self.below(4) };
         // Only a crash shows how fast detection is, and whether it has recovered.
         let has_last_crash =
             subject == Subject::Members && self.chance(if faults == 0 { 0.3 } else { 0.8 });
-        // Without a fault or a heavy load, little can go wrong. Readiness is tested by a large store.
+        // Without a fault or a heavy load, little can go wrong, except in a join. A large store tests readiness.
         let is_busy = self.chance(match (faults, subject) {
+            (0, _) if has_newcomers => 0.3,
             (0, _) if !has_last_crash => 0.9,
-            (_, Subject::Keys) => 0.7,
+            (_, Subject::Keys) => 0.4,
             _ => 0.25,
         });
         let utilization =
-            if self.chance(0.35) { self.scale(0.1, 1.0) } else { self.scale(1.0, 4.0) };
+            if self.chance(0.2) { self.scale(0.1, 1.0) } else { self.scale(1.0, 4.0) };
         let utilization = is_busy.then_some(utilization);
-        Outline { subject, members, faults, has_last_crash, utilization }
+        Outline { subject, members, has_newcomers, faults, has_last_crash, utilization }
     }
 
     fn cluster(&mut self, seed: u64, outline: Outline) -> Plan {
-        let Outline { subject, members, .. } = outline;
-        let has_newcomers =
-            members > 2 && self.chance(if subject == Subject::Keys { 0.8 } else { 0.2 });
+        let Outline { members, has_newcomers, .. } = outline;
         let founders =
             if has_newcomers { self.scale(2.0, members as f64 - 1.0) as usize } else { members };
         let transport = match self.below(5) {
@@ -133,6 +149,7 @@ impl Dice {
         } else {
             Seeds::Chained(self.pick(&[1, 3, count]))
         };
-        Group { at, count, spacing, seeds, has_gone_seed: self.chance(0.15) }
+        let dead_seed = self.pick(&[DeadSeed::Refusing, DeadSeed::Silent]);
+        Group { at, count, spacing, seeds, dead_seed: self.chance(0.2).then_some(dead_seed) }
     }
 }
