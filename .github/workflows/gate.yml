@@ -30,6 +30,7 @@ jobs:
           - names circles scripts formatting_and_lints documentation
           - bare_metal firmware
           - tests page walkthroughs
+          - guarantees
           - msrv
           - minimal_versions
           - other_lints
