@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::listener::{self, Published};
 use super::meter::{Cost, Meter};
-use super::tally::{Span, Tally};
+use super::tally::Tally;
 use super::{Conditions, Error, Outcome, nodes, probability};
 use gossip_sim::raw::Random;
 use gossip_sim::{Sim, local};
@@ -71,7 +71,6 @@ impl Broadcast {
         let Self { nodes, crash, join, conditions, .. } = *self;
         let mut sim = listener::cluster(conditions, seed, nodes, &conditions.config())?;
         let mut random = Random::new(seed, STREAM);
-        let begin = sim.now();
         let meter = Meter::set(&mut sim);
         let sent = if join > 0 {
             vec![self.publish_during_join(&mut sim, &mut random)?]
@@ -85,8 +84,7 @@ impl Broadcast {
         sim.run_for(MESSAGE_INTERVAL);
         let cost = meter.read(&mut sim);
         let survivors: Vec<usize> = sim.present().collect();
-        let span = Span { begin, end: sim.now() };
-        let mut tally = Tally::new(&sim, &survivors, &sent, span)?;
+        let mut tally = Tally::new(&sim, &survivors, &sent)?;
         let figures = self.figures(&tally, cost, survivors.len(), sent.len());
         Outcome::new(figures, tally.curve())
     }

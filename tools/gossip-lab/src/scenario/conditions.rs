@@ -118,14 +118,6 @@ pub(super) fn nodes(text: &str) -> Result<usize, String> {
     }
 }
 
-/// Parses a percentage.
-pub(super) fn percent(text: &str) -> Result<f64, String> {
-    match text.parse() {
-        Ok(percent) if (0.0..=100.0).contains(&percent) => Ok(percent),
-        _ => Err("must be from 0 to 100".into()),
-    }
-}
-
 pub(super) fn probability(text: &str) -> Result<f64, String> {
     match text.parse() {
         Ok(probability) if (0.0..=1.0).contains(&probability) => Ok(probability),

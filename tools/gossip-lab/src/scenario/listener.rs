@@ -1,6 +1,6 @@
 //! An application that records broadcasts, and helpers that publish them.
 
-use gossip_core::{Config, Event, Instant, NodeId, Order, Topic, TopicEvent};
+use gossip_core::{Config, Event, Instant, Order, Topic, TopicEvent};
 
 use super::{Conditions, Error};
 use gossip_sim::raw::Random;
@@ -23,22 +23,11 @@ pub(super) struct Received {
     pub(super) at: Instant,
 }
 
-/// A gap that a node reported.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Gap {
-    pub(super) origin: NodeId,
-    pub(super) first: u64,
-    pub(super) last: u64,
-    /// The number of messages that the node had reported before.
-    pub(super) after: usize,
-}
-
 /// A node that records what it receives on the lab's topic.
 #[derive(Default)]
 pub(super) struct Listener {
     /// All messages in the order of the reports.
     pub(super) received: Vec<Received>,
-    pub(super) gaps: Vec<Gap>,
 }
 
 impl Listener {
@@ -50,16 +39,9 @@ impl Listener {
 
 impl App for Listener {
     fn on_event(&mut self, cx: &mut Cx<'_>, event: &Event<u32>) {
-        match event {
-            Event::Topic(TopicEvent::Published { hops, payload, .. }) => {
-                let Some(number) = number(payload) else { return };
-                self.received.push(Received { number, hops: *hops, at: cx.now() });
-            }
-            &Event::Topic(TopicEvent::Gap { origin, first, last, .. }) => {
-                self.gaps.push(Gap { origin, first, last, after: self.received.len() });
-            }
-            _ => {}
-        }
+        let Event::Topic(TopicEvent::Published { hops, payload, .. }) = event else { return };
+        let Some(number) = number(payload) else { return };
+        self.received.push(Received { number, hops: *hops, at: cx.now() });
     }
 }
 
@@ -109,7 +91,6 @@ pub(super) fn draw(sim: &Sim, random: &mut Random) -> usize {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Published {
     pub(super) sender: usize,
-    pub(super) sequence: u64,
     pub(super) at: Instant,
 }
 
@@ -119,7 +100,7 @@ pub(super) fn publish(sim: &mut Sim, sender: usize, number: usize) -> Result<Pub
     payload[..4].copy_from_slice(&(number as u32).to_le_bytes());
     let at = sim.now();
     sim.command(sender, |node, now| node.publish(now, topic(), &payload, Order::Fifo))
-        .map(|sequence| Published { sender, sequence, at })
+        .map(|_| Published { sender, at })
         .map_err(|error| format!("node {sender}, message {number}: {error}"))
 }
 

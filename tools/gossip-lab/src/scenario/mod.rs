@@ -14,7 +14,6 @@ pub mod churn;
 mod conditions;
 pub mod crash;
 pub mod delivery;
-pub mod detect;
 pub mod flow;
 pub mod guarantees;
 pub mod join;
@@ -27,7 +26,6 @@ pub mod mass_crash;
 mod meter;
 mod parallel;
 pub mod partition;
-pub mod protocols;
 pub mod query;
 pub mod reconcile;
 pub mod recovery;
@@ -38,7 +36,6 @@ pub mod spread;
 pub mod state;
 mod statistics;
 pub mod store;
-pub mod stream;
 pub mod swarm;
 mod tally;
 pub mod trace;
@@ -47,7 +44,7 @@ pub mod zombie;
 pub mod zones;
 
 pub use conditions::{Conditions, OnOff, Preset};
-use conditions::{nodes, percent, probability, rate};
+use conditions::{nodes, probability, rate};
 pub use parallel::in_parallel;
 pub use transfer::{Limited, Limits};
 
@@ -71,14 +68,6 @@ pub enum Scenario {
     Zones(zones::Zones),
     /// Query latency, optionally with crashed members.
     Query(query::Query),
-    /// Effect of membership-only nodes on the full nodes in a cluster.
-    ///
-    /// `key_s`, `message_s` and `query_s` are the worst of 20 times to reach all full nodes. The full nodes also run as
-    /// a cluster of their own, and figures from that run are prefixed with `alone_`. Full nodes send more idle traffic
-    /// in a mixed cluster, because each probe of a membership-only node is followed by a ping to a full node.
-    Protocols(protocols::Protocols),
-    /// Latency and ordering of a steady stream of messages.
-    Stream(stream::Stream),
     /// Broadcast throughput at full load, optionally over limited links.
     ///
     /// Each datagram costs its sender and its receiver 3 µs. A run ends when every node has every message, or after a
@@ -106,8 +95,6 @@ pub enum Scenario {
     ///
     /// `clean_s` is the time until the survivors list only each other as live.
     MassCrash(mass_crash::MassCrash),
-    /// Distribution of failure detection times over many crashes.
-    Detect(detect::Detect),
     /// False positives and idle traffic under packet loss.
     Loss(loss::Loss),
     /// Simulation speed and memory use of an idle cluster (wall clock).
@@ -267,8 +254,6 @@ impl Scenario {
             Self::Broadcast(scenario) => scenario.run(seed),
             Self::Zones(scenario) => scenario.run(seed),
             Self::Query(scenario) => scenario.run(seed),
-            Self::Protocols(scenario) => scenario.run(seed),
-            Self::Stream(scenario) => scenario.run(seed),
             Self::Flow(scenario) => scenario.run(seed),
             Self::Delivery(scenario) => scenario.run(seed),
             Self::Reconcile(scenario) => scenario.run(seed),
@@ -276,7 +261,6 @@ impl Scenario {
             Self::Churn(scenario) => scenario.run(seed),
             Self::Crash(scenario) => scenario.run(seed),
             Self::MassCrash(scenario) => scenario.run(seed),
-            Self::Detect(scenario) => scenario.run(seed),
             Self::Loss(scenario) => scenario.run(seed),
             Self::Scale(scenario) => scenario.run(seed),
             Self::Trace(scenario) => scenario.run(seed),
@@ -305,7 +289,6 @@ impl Scenario {
             pool.entry(name).or_default().extend(numbers);
         }
         match self {
-            Self::Detect(_) => object(detect::Pooled::new(&pool)),
             Self::Loss(_) => object(loss::Pooled::new(&pool)),
             _ => Ok(Map::new()),
         }

@@ -12,7 +12,7 @@ use serde::Serialize;
 
 use super::listener::{self, Listener};
 use super::statistics::quantile;
-use super::tally::{Span, Tally};
+use super::tally::Tally;
 use super::{Conditions, Error, Outcome, nodes};
 use crate::wire::{self, kind};
 
@@ -142,7 +142,6 @@ impl Zones {
                 counter.fetch_add(copies.count() as u64, Ordering::Relaxed);
             }
         });
-        let begin = sim.now();
         let mut random = Random::new(seed, STREAM);
         let mut sent = Vec::new();
         for number in 0..self.messages as usize {
@@ -152,7 +151,7 @@ impl Zones {
         }
         sim.run_for(Duration::from_secs(5));
         let survivors: Vec<usize> = sim.present().collect();
-        let tally = Tally::new(sim, &survivors, &sent, Span { begin, end: sim.now() })?;
+        let tally = Tally::new(sim, &survivors, &sent)?;
         Ok((crossing.load(Ordering::Relaxed) as f64 / f64::from(self.messages), tally))
     }
 

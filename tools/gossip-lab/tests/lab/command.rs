@@ -27,21 +27,11 @@ fn each_scenario_prints_one_json_object_with_its_fields() {
             "crossing plain_crossing all_s plain_all_s missed rtt_error rtt_error_p90",
         ),
         ("query --nodes 20 --dead 2 --loss 0.1", "all_answers_s ended_s answered silent"),
-        (
-            "protocols --nodes 6 --light 3 --loss 0.05",
-            "key_s message_s query_s leave_s full_bytes_per_s light_bytes_per_s settled alone_key_s",
-        ),
         ("broadcast --nodes 20 --join 5", "nodes messages copies missed"),
-        (
-            "stream --nodes 20 --rate 50 --seconds 4 --crash 0.5 --loss 0.1",
-            "delay_s_p99 delay_s_max pause_s_median pause_s_max missed duplicates out_of_order gaps \
-             copies datagrams bytes",
-        ),
         (
             "flow --nodes 8 --payload 20000 --publishers 2 --total 1 --loss 0.01",
             "owed heard gaps mb_per_s small_p99_ms busy longest_stop_ms datagrams_per_delivery",
         ),
-        ("stream --nodes 20 --seconds 9 --churn 0.6 --random-senders", "messages missed gaps"),
         (
             "delivery cost --nodes 8 --messages 5 --loss 0.1",
             "datagrams bytes idle_bytes_before idle_bytes_after delay_s_p99 delay_s_max delivered",
@@ -55,11 +45,6 @@ fn each_scenario_prints_one_json_object_with_its_fields() {
         ("crash --nodes 8 --trials 2", "nodes first_notice_s last_notice_s spread"),
         ("crash --nodes 8 --preset wan --latency 20-150", "nodes first_notice_s last_notice_s"),
         ("mass-crash --nodes 8 --left 4", "nodes left clean_s"),
-        (
-            "detect --nodes 20 --crashes 3 --churn 20",
-            "nodes first_ping_intervals_mean first_ping_intervals_p999 first_death_s_median \
-             all_know_s_median all_know_s_max",
-        ),
         (
             "loss --nodes 8 --minutes 1 --loss 0.1 --trials 2",
             "nodes loss requests hours false_deaths_per_member_hour upper95 false_deaths suspicions",
@@ -195,7 +180,6 @@ fn invalid_arguments_print_a_one_line_error() {
         "crash --nodes 4 --svg -/-/-",
         "join --nodes 4 --svg no/such/folder/plot.svg",
         "mass-crash --nodes 4 --left 4",
-        "detect --nodes 4 --churn 101",
         "loss --minutes 1 --hours 1",
         "delivery cost --rate 0",
         "flow --payload 0",

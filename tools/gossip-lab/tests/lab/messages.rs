@@ -1,7 +1,7 @@
 //! Broadcasts in small clusters: cost, latency, order and gaps.
 
 use gossip_lab::scenario::delivery::{Case, Delivery};
-use gossip_lab::scenario::{Conditions, Outcome, Scenario, broadcast::Broadcast, stream::Stream};
+use gossip_lab::scenario::{Conditions, Outcome, Scenario, broadcast::Broadcast};
 
 use crate::figure;
 
@@ -47,27 +47,4 @@ fn isolated_member_recovers_all_messages() {
         assert_eq!(figure(&outcome, "delivered"), 600.0, "{:?}", outcome.figures);
         at_most(&outcome, &[("in_gaps", 0.0), ("silent", 0.0)]);
     }
-}
-
-#[test]
-fn stream_survives_loss_and_crash_of_half_the_nodes() {
-    let stream = Stream {
-        nodes: 100,
-        rate: 50,
-        seconds: 8,
-        random_senders: false,
-        crash: 0.5,
-        churn: 0.0,
-        conditions: Conditions::lan(0.05),
-    };
-    let scenario = Scenario::Stream(stream);
-    let longest_pauses = [1, 2, 3, 4, 5].map(|seed| {
-        let outcome = scenario.run(seed).unwrap();
-        at_most(&outcome, &[("pause_s_median", 0.1), ("delay_s_max", 1.0)]);
-        at_most(&outcome, &[("missed", 0.0), ("duplicates", 0.0), ("out_of_order", 0.0)]);
-        figure(&outcome, "pause_s_max")
-    });
-    // In about one run of twenty, some member pauses for longer.
-    let long = longest_pauses.iter().filter(|&&pause| pause > 0.5).count();
-    assert!(long <= 1, "{longest_pauses:?}");
 }
