@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::model::{Change, Model, Slot};
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Key, Listed};
-use crate::scenario::guarantees::plan::Stop;
+use crate::scenario::guarantees::plan::{Fault, FaultKind, Stop};
 
 /// The time in transit that the protocol allows for, because a record's age does not count it.
 const TRANSIT: Duration = Duration::from_secs(1);
@@ -145,11 +145,12 @@ pub(super) fn no_key_vanishes(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Examines either the values that took longer than [`SLOW`] to arrive on busy links, or all others.
+/// Examines either the values that a busy link or a paused relay held up for longer than [`SLOW`], or all others.
 pub(super) fn keys_expire_together(run: &Run<'_>, is_slow: bool) -> Verdict {
     let model = Model::new(run);
     let end = run.plan.end();
     let is_busy = !run.plan.is_light();
+    let is_pause = |fault: &Fault| matches!(fault.kind, FaultKind::Pause(_));
     let mut cases = Cases::default();
     for (process, slot) in model.slots() {
         let stopped = run.process(process).stopped.map_or(end, |(at, _)| at);
@@ -157,7 +158,9 @@ pub(super) fn keys_expire_together(run: &Run<'_>, is_slow: bool) -> Verdict {
             let Some(value) = change.value else { continue };
             let Some(expiry) = model.expiry(value) else { continue };
             let written = model.writes[value].at;
-            if is_slow != (is_busy && change.at > written + SLOW) {
+            let has_paused_relay = run.faults_during(written, change.at).any(is_pause);
+            let is_held_up = is_busy || has_paused_relay;
+            if is_slow != (is_held_up && change.at > written + SLOW) {
                 continue;
             }
             let deadline = expiry + TRANSIT;
