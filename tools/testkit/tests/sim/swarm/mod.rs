@@ -166,7 +166,8 @@ fn newcomer_neither_receives_nor_fetches_earlier_messages() {
     sim.publish(1, b"new").unwrap();
     assert_eq!(outcome(&mut sim, 2 * SECOND), (501 * 4 + 1, 0, 0));
     assert_eq!(events.try_iter().filter(|event| !matches!(event, Event::Contact(_))).count(), 1);
-    assert!(sim.command(5, |swarm, _| swarm.stats().broadcast.learned) < 40);
+    // Its requests allow 625 ms for an unknown RTT, which covers 62 of the old messages.
+    assert!(sim.command(5, |swarm, _| swarm.stats().broadcast.learned) <= 62 + 1);
 }
 
 #[test]
