@@ -31,6 +31,8 @@ impl Reach {
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Probing {
     Done,
+    /// The member has not reported, and runs a release older than 0.1.4.
+    OlderVersion,
     /// The member is a node embedded in an application. Agents still probe it.
     NotAnAgent,
     /// The member was built without topics, so it can neither probe nor be probed.

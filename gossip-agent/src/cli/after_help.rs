@@ -58,6 +58,7 @@ Notes in the output:
   not an agent    A node embedded in an application. Agents probe it with datagrams 81 bytes
                   below full size, and it responds with small ones. Links between two such
                   nodes are not probed.
+  older version   A member that runs a release older than 0.1.4, and did not report.
   no topics       A node built without topics, which can neither probe nor be probed.
   did not report  The member's report did not arrive within 8s, with `(no answer)` if the
                   member did not respond at all. Other agents still probe its links.";

@@ -68,6 +68,7 @@ fn note(reach: &Reach) -> Option<&'static str> {
     Some(match reach.probing {
         _ if reach.is_silent() => "not report (no answer)",
         Probing::Done => return None,
+        Probing::OlderVersion => "not probe (older version)",
         Probing::NotAnAgent => "not probe (not an agent)",
         Probing::NoTopics => "not probe and cannot be probed (no topics)",
         Probing::NotSampled => "not probe (not in the random sample of 101 members)",

@@ -46,6 +46,8 @@ pub(crate) async fn reachability(agent: &Agent) -> Result<Vec<Reach>, CommandErr
             Probing::NotAnAgent
         } else if !probers.contains(&id) {
             Probing::NotSampled
+        } else if member.is_outdated() {
+            Probing::OlderVersion
         } else {
             Probing::NoReport
         };

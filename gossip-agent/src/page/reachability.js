@@ -8,6 +8,7 @@ const MAX_NAMES = 8;
 
 /** What a member did not do, and why. */
 const NOTES = {
+  "older-version": "did not probe (older version)",
   "not-an-agent": "did not probe (not an agent)",
   "no-topics": "did not probe and cannot be probed (no topics)",
   "not-sampled": "did not probe (not in the random sample of 101 members)",

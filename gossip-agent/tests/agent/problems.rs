@@ -238,6 +238,7 @@ fn outdated_member_is_a_problem_until_it_is_upgraded() {
     };
     announce(1, 3);
     agent.until_problem("outdated-member", &format!("{address} runs a release older than 0.1.4"));
+    assert!(agent.get("/v1/reachability").to_string().contains(r#""probing":"older-version""#));
     announce(2, 3);
     announce(3, 4);
     wait_for("its end", || (!agent.run(&["info"]).1.contains("outdated-member")).then_some(()));
