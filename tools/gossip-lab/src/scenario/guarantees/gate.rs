@@ -4,7 +4,7 @@ use super::Report;
 
 /// The checks that the product still breaks in the gate's runs.
 pub(super) const FAILING: &[&str] = &[
-    "members/false-death-under-load",
+    "members/false-death-on-busy-streams",
     "keys/ready-while-tags-change",
     "keys/expiry-uncovers",
     "keys/expiry-after-slow-transfer",
@@ -28,7 +28,7 @@ impl Report {
             let name = check.name;
             let failures = coverage.failures;
             match (self.tolerated.contains(&name), failures) {
-                (false, 1..) => problems.push(format!("{name} fails in {failures} runs")),
+                (false, 1..) => problems.push(format!("{name} fails in {failures} of the runs")),
                 (true, 0) => problems.push(format!("{name} holds, so remove it from {}", file!())),
                 _ => {}
             }
@@ -62,7 +62,7 @@ mod tests {
         let broken = || Ok(Err("broken".into()));
         assert_eq!(problems(&[], Ok(Ok(1))), [""; 0]);
         assert_eq!(problems(&[NAME], broken()), [""; 0]);
-        assert_eq!(problems(&[], broken()), ["leases/token fails in 1 runs"]);
+        assert_eq!(problems(&[], broken()), ["leases/token fails in 1 of the runs"]);
         assert!(problems(&[NAME], Ok(Ok(1)))[0].starts_with("leases/token holds"));
     }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::Sentence::{Goal, Guarantee};
 use super::{Check, Run, Verdict, each};
-use crate::scenario::guarantees::history::{Tenure, Turn};
+use crate::scenario::guarantees::history::{Process, Tenure, Turn};
 use crate::scenario::guarantees::plan::Stop;
 
 pub(super) const CHECKS: &[Check] = &[
@@ -105,14 +105,18 @@ fn reaches_quorum(run: &Run<'_>, process: usize, from: Duration, to: Duration) -
 
 /// A lease lasts less than a duration from its last renewal, so only the end of a tenure can excuse its loss.
 fn holders_keep_their_lease(run: &Run<'_>) -> Verdict {
-    let tenures = tenures(run).into_iter().filter(|(turn, _, last_held)| {
+    let tenures = tenures(run).into_iter().filter(|(turn, tenure, last_held)| {
         let from = *last_held - DURATION;
         let to = *last_held + Tenure::STEP;
         // The duration "must be at least eight RTTs", and full queues lengthen the RTT.
         let is_too_slow = !run.plan.is_light() && DURATION < 8 * run.plan.loaded_rtt();
-        // A minority of the voters may have granted the lease to that rival. The others are still a quorum.
-        let has_quorum = if has_waiter_crashed(run, from - DURATION, to) {
+        let elected = tenure.acquired + ENQUEUE + run.plan.loaded_rtt();
+        let has_quorum = if has_waiter_crashed(run, from - DURATION, to.min(elected)) {
+            // In a split vote, a minority may have granted the lease to that rival. The others are still a quorum.
             reachable_voters(run, turn.process, from, to) == run.plan.voters
+        } else if has_waiter_crashed(run, from - DURATION, to) {
+            // Later, only a voter that has missed the holder's renewals can have granted it.
+            reaches_quorum(run, turn.process, from - DURATION, to)
         } else {
             reaches_quorum(run, turn.process, from, to)
         };
@@ -135,9 +139,16 @@ fn has_waiter_crashed(run: &Run<'_>, from: Duration, to: Duration) -> bool {
 fn waiters_take_turns(run: &Run<'_>) -> Verdict {
     let tenures = tenures(run);
     let enqueue = ENQUEUE + run.plan.loaded_rtt();
-    // A waiter may lose its place if a voter fails or returns, if its requests are lost, or if it is paused.
+    // The order may change if a voter fails or returns while the waiter or a rival enqueues. One that stays away changes
+    // nothing.
     let keeps_place = |waiter: &Turn, until: Duration| {
-        reachable_voters(run, waiter.process, waiter.begun, until) == run.plan.voters
+        let is_present = |process: &&Process| {
+            let has_stopped = process.stopped.is_some_and(|(at, _)| at + DURATION < waiter.begun);
+            process.member < run.plan.voters && process.started <= until && !has_stopped
+        };
+        let present = run.history.processes.iter().filter(is_present).count();
+        reachable_voters(run, waiter.process, waiter.begun, until) == present
+            && 2 * present > run.plan.voters
     };
     let waiters = run.history.turns.iter().filter(|it| keeps_place(it, it.begun + enqueue));
     each(waiters, |waiter| {

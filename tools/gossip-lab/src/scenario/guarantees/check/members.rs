@@ -12,12 +12,12 @@ pub(super) const CHECKS: &[Check] = &[
     Check {
         name: "members/false-death",
         sentence: Goal("Without a fault, no member is marked as dead."),
-        evaluate: |run| if run.plan.is_light() { no_death_without_a_fault(run) } else { Ok(0) },
+        evaluate: |run| if has_busy_streams(run) { Ok(0) } else { no_death_without_a_fault(run) },
     },
     Check {
-        name: "members/false-death-under-load",
-        sentence: Goal("A full link gets no member marked as dead."),
-        evaluate: |run| if run.plan.is_light() { Ok(0) } else { no_death_without_a_fault(run) },
+        name: "members/false-death-on-busy-streams",
+        sentence: Goal("Without UDP, a full link gets no member marked as dead."),
+        evaluate: |run| if has_busy_streams(run) { no_death_without_a_fault(run) } else { Ok(0) },
     },
     Check {
         name: "members/tolerance",
@@ -104,6 +104,10 @@ fn no_false_death(
     cases.verdict()
 }
 
+fn has_busy_streams(run: &Run<'_>) -> bool {
+    !run.plan.is_light() && run.plan.transport == Transport::StreamsAlone
+}
+
 fn no_death_without_a_fault(run: &Run<'_>) -> Verdict {
     let first_fault = run.first_fault().unwrap_or(Duration::MAX);
     let cases = no_false_death(run, FORMED, |_, _, at| at < first_fault)?;
@@ -116,8 +120,18 @@ fn no_death_by_a_tolerated_fault(run: &Run<'_>) -> Verdict {
     let Some(first) = run.first_fault() else { return Ok(0) };
     let accepts_connections = run.plan.transport != Transport::UdpAlone;
     let longest_pause = Duration::from_secs(if accepts_connections { 5 } else { 2 });
-    no_false_death(run, first, |_, _, at| {
-        let faults = Vec::from_iter(run.faults_during(Duration::ZERO, at));
+    no_false_death(run, first, |observer, victim, at| {
+        if ![observer, victim].iter().all(|&it| run.process(it).runs(at, at)) {
+            return false;
+        }
+        // The failure of a path or a pause elsewhere can also mislead the two, through the victim's other monitors.
+        let matters = |fault: &&Fault| match fault.kind {
+            FaultKind::Stop { .. } | FaultKind::ResetConnections | FaultKind::ForgetConnections => {
+                run.affects(fault, observer, victim)
+            }
+            _ => true,
+        };
+        let faults = Vec::from_iter(run.faults_during(Duration::ZERO, at).filter(matters));
         if let [Fault { span, kind: FaultKind::Pause(_) }] = faults[..] {
             return span.end - span.start < longest_pause;
         }

@@ -7,7 +7,7 @@ use gossip_tokio::files::Snapshot;
 use super::model::Model;
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
 use crate::scenario::guarantees::history::{Listed, Process};
-use crate::scenario::guarantees::plan::{Load, LoadKind, Stop};
+use crate::scenario::guarantees::plan::{LoadKind, Stop};
 
 /// The default `join.timeout`, which bounds the wait for a seed that is still joining.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -130,8 +130,13 @@ pub(super) fn ready_completes(run: &Run<'_>) -> Verdict {
     })
 }
 
+/// Tag changes per second, of all members together, between which the member lists still converge.
+const QUIET_TAG_RATE: f64 = 1.0;
+
 /// Examines the first start of each member, either while tags keep changing or while they do not.
 pub(super) fn ready_is_prompt(run: &Run<'_>, while_tags_change: bool) -> Verdict {
+    let tag_loads = run.plan.loads.iter().filter(|load| load.kind == LoadKind::Tag);
+    let tag_rate: f64 = tag_loads.map(|load| load.rate * load.active() as f64).sum();
     let mut cases = Cases::default();
     for process in run.processes() {
         let Process { member, started, ready, .. } = *run.process(process);
@@ -141,8 +146,7 @@ pub(super) fn ready_is_prompt(run: &Run<'_>, while_tags_change: bool) -> Verdict
         }
         // Founders join before any load begins.
         let is_founder = member < run.plan.founders.count;
-        let changes_tags = |load: &Load| load.kind == LoadKind::Tag;
-        let has_tags = !is_founder && run.plan.loads.iter().any(changes_tags);
+        let has_tags = !is_founder && tag_rate > QUIET_TAG_RATE;
         let is_slowed = !is_founder && run.may_back_off(started);
         // "If only some seeds are down, the node waits for them until `JoinConfig::timeout`."
         let wait = run.plan.dead_seed_of(member).map_or(Duration::ZERO, |_| JOIN_TIMEOUT);

@@ -145,7 +145,8 @@ pub(super) fn no_key_vanishes(run: &Run<'_>) -> Verdict {
     })
 }
 
-/// Examines either the values that a busy link or a paused relay held up for longer than [`SLOW`], or all others.
+/// If `is_slow`, examines only the values that a busy link or a paused relay held up for longer than [`SLOW`].
+/// Otherwise it examines all, and lets those values expire later by their time in transit.
 pub(super) fn keys_expire_together(run: &Run<'_>, is_slow: bool) -> Verdict {
     let model = Model::new(run);
     let end = run.plan.end();
@@ -159,14 +160,15 @@ pub(super) fn keys_expire_together(run: &Run<'_>, is_slow: bool) -> Verdict {
             let Some(expiry) = model.expiry(value) else { continue };
             let written = model.writes[value].at;
             let has_paused_relay = run.faults_during(written, change.at).any(is_pause);
-            let is_held_up = is_busy || has_paused_relay;
-            if is_slow != (is_held_up && change.at > written + SLOW) {
-                continue;
-            }
-            let deadline = expiry + TRANSIT;
+            let is_held_up = (is_busy || has_paused_relay) && change.at > written + SLOW;
+            let deadline = match (is_slow, is_held_up) {
+                (true, false) => continue,
+                (false, true) => expiry + TRANSIT + (change.at - written),
+                _ => expiry + TRANSIT,
+            };
             let until = slot.changes.get(index + 1).map_or(stopped, |next| next.at.min(stopped));
             // "A paused VM delays a key's expiry locally".
-            if deadline >= stopped || run.is_paused_during(process, written, until) {
+            if deadline >= stopped || run.is_paused_during(process, written, until.min(deadline)) {
                 continue;
             }
             cases.add((until > deadline).then(|| {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use gossip_tokio::direct::CallError;
 
-use super::samples::{BUSY_CALLS, CALM, CRASH, FAULTY, KEYS, Sample, load, seconds};
+use super::samples::{BUSY_CALLS, BUSY_KEYS, CALM, CRASH, FAULTY, KEYS, Sample, load, seconds};
 use super::{expires_soon, mark_as_dead, replace_message_with_gap, revive, verdict};
 use crate::scenario::guarantees::history::{
-    History, Listed, Process, Request, RequestError, Seen, Write,
+    History, Listed, Process, Request, RequestError, Seen, Tenure, Turn, Write,
 };
 use crate::scenario::guarantees::plan::{LoadKind, Plan, Stop};
 
@@ -21,8 +21,10 @@ fn overloaded(sample: &Sample) -> (Plan, History) {
 
 #[test]
 fn load_excuses_no_false_death() {
+    let mark = |history: &mut History| mark_as_dead(history, seconds(43));
+    assert!(verdict("members/false-death", &overloaded(&CALM), mark).is_err());
     for check in ["members/tolerance", "members/bystander"] {
-        assert!(verdict(check, &overloaded(&FAULTY), |it| mark_as_dead(it, seconds(43))).is_err());
+        assert!(verdict(check, &overloaded(&FAULTY), mark).is_err());
     }
 }
 
@@ -53,6 +55,33 @@ fn crash_of_another_member_excuses_no_lost_lease() {
         tenures.find(|it| it.acquired > seconds(58)).unwrap().is_lost = true;
     };
     assert!(verdict("leases/loss", &FAULTY, lose_after_the_crash).is_err());
+}
+
+#[test]
+fn crash_of_a_waiting_voter_excuses_a_lost_lease_only_after_a_split_vote() {
+    let loss_since = |acquired: u64| {
+        verdict("leases/loss", &CALM, |history| {
+            let last_held = Some(seconds(52));
+            let tenure = Tenure { token: 1, acquired: seconds(acquired), last_held, is_lost: true };
+            history.turns = vec![
+                Turn { process: 0, begun: seconds(35), tenure: Some(tenure) },
+                Turn { process: 1, begun: seconds(35), tenure: None },
+            ];
+            history.processes[1].stopped = Some((seconds(50), Stop::Kill));
+        })
+    };
+    assert_eq!(loss_since(50), Ok(0));
+    assert!(loss_since(40).is_err());
+}
+
+#[test]
+fn key_that_arrives_late_must_still_expire() {
+    assert!(
+        verdict("keys/expiry", &BUSY_KEYS, |history| {
+            history.processes[3].seen.reads.retain(|it| it.value.is_some());
+        })
+        .is_err()
+    );
 }
 
 #[test]

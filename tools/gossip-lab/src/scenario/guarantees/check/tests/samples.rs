@@ -84,6 +84,11 @@ fn sample(plan: Plan) -> (Plan, History) {
 
 pub(super) static CALM: Sample =
     LazyLock::new(|| sample(Plan { newcomers: Some(group(seconds(45), 1)), ..working(55) }));
+/// The tags change three times per second, and stop soon enough for the newcomer to be ready in time.
+pub(super) static TAGS: Sample = LazyLock::new(|| {
+    let loads = vec![load(LoadKind::Tag, 46, 8, 1.0)];
+    sample(Plan { newcomers: Some(group(seconds(45), 1)), loads, ..idle(4) })
+});
 pub(super) static CRASH: Sample =
     LazyLock::new(|| sample(Plan { faults: vec![crash(40)], ..idle(4) }));
 pub(super) static FAULTY: Sample = LazyLock::new(|| {
@@ -115,6 +120,10 @@ pub(super) static BUSY_KEYS: Sample = LazyLock::new(|| {
 });
 pub(super) static BUSY_TOPIC: Sample = LazyLock::new(|| {
     sample(Plan { loads: vec![load(LoadKind::Publish, 39, 1_000, 45.0)], ..idle(3) })
+});
+pub(super) static BUSY_STREAMS: Sample = LazyLock::new(|| {
+    let loads = vec![load(LoadKind::Publish, 39, 1_000, 45.0)];
+    sample(Plan { transport: Transport::StreamsAlone, loads, ..idle(3) })
 });
 pub(super) static BUSY_CALLS: Sample = LazyLock::new(|| {
     let slow = LoadKind::Call {

@@ -77,7 +77,7 @@ impl Dice {
         let has_reset = plan.faults.iter().any(|it| it.kind == FaultKind::ResetConnections);
         let has_connections = plan.transport != Transport::UdpAlone;
         if outline.utilization.is_none() && has_connections && (has_reset || self.chance(0.5)) {
-            self.add_patient_requests(plan);
+            self.add_long_timeout_requests(plan);
         }
         if plan.loads.iter().any(|load| matches!(load.kind, LoadKind::Lease { .. })) {
             // The largest odd number of founders.
@@ -87,7 +87,7 @@ impl Dice {
     }
 
     /// Adds calls and sends that use connections, and whose timeout can outlast a fault.
-    fn add_patient_requests(&mut self, plan: &mut Plan) {
+    fn add_long_timeout_requests(&mut self, plan: &mut Plan) {
         let to = Target::Server;
         let timeout = Duration::from_secs(30);
         let call =
