@@ -220,7 +220,8 @@ fn loss_of_the_only_peer_is_a_problem_until_it_is_forgotten() {
 fn outdated_member_is_a_problem_until_it_is_upgraded() {
     use testkit::forge::{Forge, Record, put_varint};
 
-    let agent = Agent::start("first", &[]);
+    // The forged member never responds, and must stay live all the same.
+    let agent = Agent::start("first", &["--max-pause=2m", "--connection-evidence=no"]);
     let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
     let address = socket.local_addr().unwrap();
     let mut encoded = vec![0, 127, 0, 0, 1];
@@ -238,11 +239,13 @@ fn outdated_member_is_a_problem_until_it_is_upgraded() {
     };
     announce(1, 3);
     agent.until_problem("outdated-member", &format!("{address} runs a release older than 0.1.4"));
-    assert!(agent.get("/v1/reachability").to_string().contains(r#""probing":"older-version""#));
+    let reachability = agent.get("/v1/reachability").to_string();
+    assert!(reachability.contains(r#""probing":"older-version""#), "{reachability}");
     announce(2, 3);
     announce(3, 4);
     wait_for("its end", || (!agent.run(&["info"]).1.contains("outdated-member")).then_some(()));
-    assert!(agent.run(&["members"]).1.contains(&address.to_string()));
+    let (_, members) = agent.run(&["members"]);
+    assert!(members.contains(&address.to_string()) && !members.contains("dead"), "{members}");
     agent.until_logged("older than 0.1.4");
     assert_eq!(agent.log().matches("older than 0.1.4").count(), 1);
 }
