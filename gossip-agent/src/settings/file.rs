@@ -170,7 +170,7 @@ mod tests {
             std::fs::write(file.path(), [bom.as_bytes(), b"name = \"Z\xfcrich\""].concat())
                 .unwrap();
             let error = gossip_tokio::Report(&read(file.path()).unwrap_err()).to_string();
-            assert!(error.ends_with("valid UTF-8"), "{error}");
+            assert!(error.ends_with("save it as UTF-8"), "{error}");
         }
     }
 

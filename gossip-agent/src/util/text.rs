@@ -42,12 +42,11 @@ pub(crate) fn to_utf8(input: impl Read) -> impl Read {
 
 /// Reads all of a text through [`to_utf8`].
 pub(crate) fn decode(input: impl Read) -> io::Result<String> {
-    let text = io::read_to_string(to_utf8(input))?;
+    let mut bytes = Vec::new();
+    to_utf8(input).read_to_end(&mut bytes)?;
     // UTF-32, and UTF-16 without a byte order mark, can pass for UTF-8 that has NUL characters.
-    if text.contains('\0') {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not text in UTF-8"));
-    }
-    Ok(text)
+    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
+    text.ok_or_else(|| io::Error::other("it is not valid UTF-8: save it as UTF-8"))
 }
 
 #[cfg(test)]
