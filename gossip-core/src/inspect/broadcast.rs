@@ -64,7 +64,9 @@ pub(super) fn asks(fields: &mut Fields<'_>, asks: Asks<'_>, origin: TakeOrigin) 
         fields.fixed("first sequence number", 8, first);
         fields.fixed("messages", 2, count);
     });
-    fields.varint("maximum age in ms", asks.max_age);
+    if asks.max_age < u32::MAX {
+        fields.varint("maximum age in ms", asks.max_age);
+    }
 }
 
 pub(super) fn heads(fields: &mut Fields<'_>, message: HeadsMessage<'_>, origin: TakeOrigin) {

@@ -52,7 +52,7 @@ impl<'a> BroadcastMessage<'a> {
                 Ok(Self::Received(items, Load(reader.byte().unwrap_or(0))))
             }
             HAVE => take(body).map(Self::Have),
-            ASK => take(body).map(Self::Ask),
+            ASK => Asks::read(body).map(Self::Ask),
             STABILITY_CHECK => take(body).map(Self::StabilityCheck),
             STABILITY_ANSWER => take(body).map(Self::StabilityAnswer),
             HEADS => heads::HeadsMessage::read(body).map(Self::Heads),
@@ -439,15 +439,21 @@ impl Ask {
 }
 
 /// The request for some holes of one origin, the lowest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Asks<'a> {
-    #[serde(borrow)]
     pub(crate) items: Items<'a, { Ask::SIZE }>,
     /// The sender needs only messages younger than this, in milliseconds.
     pub(crate) max_age: u32,
 }
 
-impl Asks<'_> {
+impl<'a> Asks<'a> {
+    /// Reads a request. Without a maximum age, any age will do.
+    pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
+        let mut reader = Reader(body);
+        let items = reader.value().ok_or(ReadError::Malformed)?;
+        Ok(Self { items, max_age: reader.varint32().unwrap_or(u32::MAX) })
+    }
+
     pub(crate) fn iter(self) -> impl Iterator<Item = Ask> {
         self.items.iter().map(Ask::from_bytes)
     }

@@ -350,10 +350,7 @@ pub fn put_ask(messages: &mut Vec<u8>, asks: &[((u32, u32), u64, u16)]) {
         body.extend(first.to_le_bytes());
         body.extend(count.to_le_bytes());
     }
-    let mut message = Vec::new();
-    put_bytes(&mut message, &body);
-    put_varint(&mut message, u32::MAX.into());
-    put_message(messages, kind::ASK, &message);
+    put_items(messages, kind::ASK, &body);
 }
 
 /// Appends an origin's stability check for all members, and the response to it.
