@@ -54,7 +54,8 @@ use crate::wait::Pending;
 /// # Examples
 ///
 /// ```no_run
-/// use gossip_driver::api::{Gossip, LeaseError};
+/// use gossip_driver::lease::LeaseError;
+/// use gossip_driver::Gossip;
 ///
 /// # async fn clean_up_a_little(_term: u64) {}
 /// async fn run(gossip: Gossip) -> Result<(), LeaseError> {
@@ -140,7 +141,8 @@ impl fmt::Debug for LeaseHandle {
 /// # Examples
 ///
 /// ```no_run
-/// # use gossip_driver::api::{Gossip, LeaseError};
+/// # use gossip_driver::lease::LeaseError;
+/// # use gossip_driver::Gossip;
 /// # fn write_with_token(_: u64) {}
 /// # async fn run(gossip: Gossip) -> Result<(), LeaseError> {
 /// let lease = gossip.lease("janitor").acquire().await?;

@@ -26,7 +26,8 @@ pub use gossip_core::{KeyRing, SealKey, Suite};
 /// # Examples
 ///
 /// ```no_run
-/// use gossip_driver::api::{Gossip, SealError, SealKey};
+/// use gossip_driver::seal::SealError;
+/// use gossip_driver::{Gossip, SealKey};
 ///
 /// fn rotate(nodes: &[Gossip], old: &SealKey, new: &SealKey) -> Result<(), SealError> {
 ///     nodes.iter().try_for_each(|node| node.seal().add(new.clone()))?;

@@ -55,7 +55,7 @@ const STRIPES: usize = 1024;
 /// use std::collections::HashMap;
 /// use std::sync::Mutex;
 ///
-/// use gossip_driver::api::Fence; // or gossip_tokio::Fence
+/// use gossip_driver::Fence; // or gossip_tokio::Fence
 ///
 /// struct Names {
 ///     cache: Mutex<HashMap<u32, String>>,

@@ -65,7 +65,8 @@ pub use crate::queues::keys::{KeyChange, KeyValue};
 /// # Examples
 ///
 /// ```no_run
-/// use gossip_driver::api::{CommandError, Gossip, KeyChange, Scope};
+/// use gossip_driver::keys::KeyChange;
+/// use gossip_driver::{CommandError, Gossip, Scope};
 ///
 /// async fn run(gossip: Gossip) -> Result<(), CommandError> {
 ///     gossip.keys().set(Scope::Own, "service/web", "10.0.0.1:80")?;
@@ -226,7 +227,7 @@ impl Keys<'_> {
     /// # Examples
     ///
     /// ```no_run
-    /// # use gossip_driver::api::{Gossip, Scope};
+    /// # use gossip_driver::{Gossip, Scope};
     /// # fn run(gossip: Gossip) {
     /// if let Err(error) = gossip.keys().set(Scope::Own, "load", "7") {
     ///     match gossip.keys().exceeded_limit(Scope::Own, "load", "7") {

@@ -255,7 +255,7 @@ impl<S> Builder<S> {
     /// # Examples
     ///
     /// ```no_run
-    /// use gossip_driver::api::KeyRing;
+    /// use gossip_driver::KeyRing;
     /// # fn run<S>(builder: gossip_driver::Builder<S>) -> Result<(), Box<dyn std::error::Error>> {
     /// // One key per line, with the primary key first.
     /// let ring: KeyRing = std::fs::read_to_string("/etc/orders.keys")?.parse()?;

@@ -322,7 +322,7 @@ impl Gossip {
     /// # Examples
     ///
     /// ```no_run
-    /// use gossip_driver::api::{Event, Gossip, MemberEvent, Update};
+    /// use gossip_driver::{Event, Gossip, MemberEvent, Update};
     ///
     /// async fn log_failures(gossip: &Gossip) {
     ///     let mut events = gossip.events();
@@ -483,7 +483,8 @@ impl Gossip {
     ///
     /// ```no_run
     /// # use std::time::Duration;
-    /// # use gossip_driver::api::{CallError, Gossip, NodeId};
+    /// # use gossip_driver::direct::CallError;
+    /// # use gossip_driver::{Gossip, NodeId};
     /// # async fn run(gossip: Gossip, owner: NodeId) -> Result<(), CallError> {
     /// let value = gossip.call(owner, "get", "user 7", Duration::from_secs(1)).await?;
     /// # Ok(())

@@ -33,7 +33,8 @@ pub use crate::queues::queries::QueryEnd;
 /// ```no_run
 /// use std::time::Duration;
 ///
-/// use gossip_driver::api::{CommandError, Gossip, QueryEnd};
+/// use gossip_driver::queries::QueryEnd;
+/// use gossip_driver::{CommandError, Gossip};
 ///
 /// async fn run(gossip: Gossip) -> Result<(), CommandError> {
 ///     let query = gossip.query("disk?").filter(|member| member.tag("zone") == Some("a"));
@@ -115,7 +116,7 @@ impl Query {
     /// [`Gossip::read`](crate::Gossip::read):
     ///
     /// ```no_run
-    /// # use gossip_driver::api::{CommandError, Gossip};
+    /// # use gossip_driver::{CommandError, Gossip};
     /// # fn run(gossip: Gossip) -> Result<(), CommandError> {
     /// let leaders = gossip.read(|node| {
     ///     let leads = |id: &_| node.keys().get(id, b"leads").is_some();

@@ -26,7 +26,7 @@ use crate::wait::{Queue, Reader, reader_methods};
 /// # Examples
 ///
 /// ```no_run
-/// use gossip_driver::api::{CommandError, Gossip};
+/// use gossip_driver::{CommandError, Gossip};
 ///
 /// async fn run(gossip: Gossip, free: Option<u64>) {
 ///     let mut questions = gossip.questions("disk?");

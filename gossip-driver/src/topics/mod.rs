@@ -40,7 +40,7 @@ pub use crate::queues::topics::{Message, TopicUpdate};
 /// # Examples
 ///
 /// ```no_run
-/// use gossip_driver::api::{CommandError, Gossip, TopicUpdate};
+/// use gossip_driver::{CommandError, Gossip, TopicUpdate};
 ///
 /// async fn run(gossip: Gossip) -> Result<(), CommandError> {
 ///     let deploy = gossip.topic("deploy");
@@ -115,7 +115,8 @@ impl TopicHandle {
     /// # Examples
     ///
     /// ```no_run
-    /// # use gossip_driver::api::{CommandError, Gossip, Order};
+    /// # use gossip_driver::topics::Order;
+    /// # use gossip_driver::{CommandError, Gossip};
     /// # fn run(gossip: Gossip) -> Result<(), CommandError> {
     /// let load = gossip.topic("load").order(Order::None);
     /// let sequence = load.publish(b"0.7").wait()?; // in async code: `.await?`

@@ -25,7 +25,8 @@ use crate::{Pending, Subscription, TopicHandle};
 /// # Examples
 ///
 /// ```no_run
-/// use gossip_driver::api::{Gossip, Message, PublishError, TopicUpdate};
+/// use gossip_driver::topics::{Message, PublishError};
+/// use gossip_driver::{Gossip, TopicUpdate};
 /// use serde::{Deserialize, Serialize};
 ///
 /// #[derive(Serialize, Deserialize)]
