@@ -110,7 +110,8 @@ fn old_members_relay_which_protocols_a_member_lacks() {
 
 #[test]
 fn reliable_send_is_retried() {
-    use present::{ConnectionOutcome, Delivery, Event, MessageEvent};
+    use present::events::ConnectionOutcome;
+    use present::{Delivery, Event, MessageEvent};
 
     for release in [OLD, CURRENT] {
         let mut cluster = Cluster::with_streams(&[release, CURRENT], Streams::Open);
