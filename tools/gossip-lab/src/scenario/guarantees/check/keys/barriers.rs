@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::model::{Arrivals, Model};
+use super::model::{Model, Times};
 use crate::scenario::guarantees::check::{Cases, Run, Verdict, each};
 use crate::scenario::guarantees::history::Write;
 
@@ -10,14 +10,14 @@ const QUORUM: usize = 3;
 
 /// When each process had a write together with all earlier ones of its writer.
 struct Prefixes {
-    arrivals: Arrivals,
+    arrivals: Times,
     writes_of: Vec<Vec<usize>>,
 }
 
 impl Prefixes {
     fn new(run: &Run<'_>) -> Self {
         let mut writes_of = vec![Vec::<usize>::new(); run.history.processes.len()];
-        let mut arrivals = Model::new(run).earliest_arrivals();
+        let mut arrivals = Model::new(run).arrivals().earliest;
         for (number, write) in run.history.writes.iter().enumerate() {
             if let Some(&previous) = writes_of[write.process].last() {
                 for times in &mut arrivals {

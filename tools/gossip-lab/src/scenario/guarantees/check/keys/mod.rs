@@ -106,7 +106,7 @@ pub(super) const CHECKS: &[Check] = &[
 ];
 
 fn writes_spread_again(run: &Run<'_>) -> Verdict {
-    let arrivals = &Model::new(run).earliest_arrivals();
+    let arrivals = &Model::new(run).arrivals().earliest;
     let writes = run.history.writes.iter().enumerate().filter(|(_, write)| !write.is_removal());
     let samples = writes.flat_map(|(number, write)| {
         let readers = run

@@ -16,7 +16,15 @@ pub(super) const NEVER: Duration = Duration::MAX;
 const ROUNDING: Duration = Duration::from_millis(10);
 
 /// For each process and write, the time from which the process had that write or a later one of its key.
-pub(super) type Arrivals = Vec<Vec<Duration>>;
+pub(super) struct Arrivals {
+    /// Before this time, the write had certainly not arrived. A write that has lapsed need not arrive.
+    pub(super) earliest: Times,
+    /// By this time, it had certainly arrived.
+    pub(super) latest: Times,
+}
+
+/// By process and write.
+pub(super) type Times = Vec<Vec<Duration>>;
 
 pub(super) struct Model<'r> {
     pub(super) run: &'r Run<'r>,
@@ -137,8 +145,12 @@ impl<'r> Model<'r> {
         self.expires_from(write).min(self.voided(write))
     }
 
-    /// Returns the times by which the writes had certainly arrived.
-    pub(super) fn latest_arrivals(&self) -> Arrivals {
+    pub(super) fn arrivals(&self) -> Arrivals {
+        let latest = self.latest_arrivals();
+        Arrivals { earliest: self.earliest_arrivals(&latest), latest }
+    }
+
+    fn latest_arrivals(&self) -> Times {
         let arrivals_at = |replica: &Replica| {
             let mut arrivals = vec![NEVER; self.writes.len()];
             for &(write, at) in replica.values().flat_map(|slot| &slot.proofs) {
@@ -150,10 +162,9 @@ impl<'r> Model<'r> {
         self.replicas.iter().map(arrivals_at).collect()
     }
 
-    /// Returns the times before which the writes had certainly not arrived. A write that has lapsed need not arrive.
-    pub(super) fn earliest_arrivals(&self) -> Arrivals {
+    fn earliest_arrivals(&self, latest: &Times) -> Times {
         let lapses = Vec::from_iter((0..self.writes.len()).map(|write| self.lapses_from(write)));
-        let mut all = self.latest_arrivals();
+        let mut all = latest.clone();
         for (arrivals, replica) in all.iter_mut().zip(&self.replicas) {
             for (number, write) in self.writes.iter().enumerate() {
                 let mut earliest = lapses[number];

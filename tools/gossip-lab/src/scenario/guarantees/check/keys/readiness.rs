@@ -20,9 +20,7 @@ const AFTERMATH: Duration = Duration::from_secs(12);
 
 /// The existing keys are those that all ready processes had when the new one started.
 pub(super) fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
-    let model = Model::new(run);
-    let had = model.latest_arrivals();
-    let has = model.earliest_arrivals();
+    let arrivals = Model::new(run).arrivals();
     let mut cases = Cases::default();
     for process in run.processes() {
         let started = run.process(process).started;
@@ -38,8 +36,8 @@ pub(super) fn ready_has_the_keys(run: &Run<'_>) -> Verdict {
         }
         let mut existing = 0;
         let mut missing = 0;
-        for (write, &arrival) in has[process].iter().enumerate() {
-            if established.iter().all(|&it| had[it][write] < started) {
+        for (write, &arrival) in arrivals.earliest[process].iter().enumerate() {
+            if established.iter().all(|&it| arrivals.latest[it][write] < started) {
                 existing += 1;
                 missing += usize::from(arrival > ready);
             }

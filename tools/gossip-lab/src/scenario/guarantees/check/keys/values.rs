@@ -211,8 +211,7 @@ fn knows_as_gone(run: &Run<'_>, observer: usize, process: usize) -> bool {
 /// A process that starts from its files must at once have the shared keys that its predecessor had saved.
 pub(super) fn saved_keys_survive(run: &Run<'_>) -> Verdict {
     let model = Model::new(run);
-    let had = model.latest_arrivals();
-    let has = model.earliest_arrivals();
+    let arrivals = model.arrivals();
     let mut cases = Cases::default();
     for process in run.processes() {
         let started = run.process(process).started;
@@ -223,8 +222,8 @@ pub(super) fn saved_keys_survive(run: &Run<'_>) -> Verdict {
         }
         let saved = last_save(run, previous);
         for (number, write) in model.writes.iter().enumerate() {
-            if write.key.owner.is_none() && had[previous][number] < saved {
-                cases.add((has[process][number] > started).then(|| {
+            if write.key.owner.is_none() && arrivals.latest[previous][number] < saved {
+                cases.add((arrivals.earliest[process][number] > started).then(|| {
                     format!("{} did not restore {}", run.name(process), model.describe(number))
                 }));
             }
