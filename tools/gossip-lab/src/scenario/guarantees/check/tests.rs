@@ -8,8 +8,8 @@ use std::time::Duration;
 use gossip_tokio::direct::{CallError, SendError};
 
 use self::samples::{
-    BUSY_CALLS, BUSY_KEYS, BUSY_STREAMS, BUSY_TOPIC, CALM, CRASH, FAULTY, KEYS, REWRITES, Sample,
-    TAGS, idle, load, seconds,
+    BUSY_CALLS, BUSY_KEYS, BUSY_STREAMS, BUSY_TOPIC, CALM, CRASH, FAULTY, KEYS, NEWCOMER, REWRITES,
+    Sample, TAGS, idle, load, seconds,
 };
 use super::{Check, Run, Sentence, Verdict};
 use crate::scenario::guarantees::history::{
@@ -116,6 +116,7 @@ fn planted(check: &str) -> (&'static Sample, fn(&mut History)) {
         "keys/ready-early" => (&CALM, |it| it.processes[4].ready = Some(seconds(45))),
         "keys/ready-never" => (&CALM, |it| it.processes[4].ready = None),
         "keys/ready-late" => (&CALM, |it| it.processes[1].ready = Some(seconds(11))),
+        "keys/newcomer-ready-late" => (&NEWCOMER, |it| it.processes[4].ready = Some(seconds(56))),
         "keys/ready-while-tags-change" => (&TAGS, |it| it.processes[4].ready = Some(seconds(56))),
         "keys/barrier-early" => {
             (&CALM, |it| it.barriers[0].passed = Some(it.writes[it.barriers[0].write].at))

@@ -7,7 +7,7 @@ mod values;
 
 use self::barriers::{barrier_completes, barrier_has_its_peers};
 use self::model::{Model, NEVER};
-use self::readiness::{ready_completes, ready_has_the_keys, ready_is_prompt};
+use self::readiness::{Start, ready_completes, ready_has_the_keys, ready_is_prompt};
 use self::values::Successor;
 use super::Sentence::{Goal, Guarantee};
 use super::progress::{Sample, latency_recovers};
@@ -26,13 +26,18 @@ pub(super) const CHECKS: &[Check] = &[
     Check { name: "keys/ready-never", sentence: Guarantee(READY), evaluate: ready_completes },
     Check {
         name: "keys/ready-late",
-        sentence: Goal("On a healthy network, a node is ready within seconds."),
-        evaluate: |run| ready_is_prompt(run, false),
+        sentence: Goal("On a healthy network, a new cluster is ready within seconds."),
+        evaluate: |run| ready_is_prompt(run, Start::Founder),
+    },
+    Check {
+        name: "keys/newcomer-ready-late",
+        sentence: Goal("On a healthy network, a newcomer is ready within seconds."),
+        evaluate: |run| ready_is_prompt(run, Start::Newcomer),
     },
     Check {
         name: "keys/ready-while-tags-change",
         sentence: Goal("Changing tags do not delay readiness."),
-        evaluate: |run| ready_is_prompt(run, true),
+        evaluate: |run| ready_is_prompt(run, Start::NewcomerWhileTagsChange),
     },
     Check {
         name: "keys/barrier-early",

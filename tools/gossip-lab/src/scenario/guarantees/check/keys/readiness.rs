@@ -131,8 +131,15 @@ pub(super) fn ready_completes(run: &Run<'_>) -> Verdict {
 /// Tag changes per second, of all members together, between which the member lists still converge.
 const QUIET_TAG_RATE: f64 = 1.0;
 
-/// Examines the first start of each member, either while tags keep changing or while they do not.
-pub(super) fn ready_is_prompt(run: &Run<'_>, while_tags_change: bool) -> Verdict {
+/// The situation in which a member first starts.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Start {
+    Founder,
+    Newcomer,
+    NewcomerWhileTagsChange,
+}
+
+pub(super) fn ready_is_prompt(run: &Run<'_>, examined: Start) -> Verdict {
     let tag_loads = run.plan.loads.iter().filter(|load| load.kind == LoadKind::Tag);
     let tag_rate: f64 = tag_loads.map(|load| load.rate * load.active() as f64).sum();
     let mut cases = Cases::default();
@@ -143,20 +150,21 @@ pub(super) fn ready_is_prompt(run: &Run<'_>, while_tags_change: bool) -> Verdict
             continue;
         }
         // Founders join before any load begins.
-        let is_founder = member < run.plan.founders.count;
-        let has_tags = !is_founder && tag_rate > QUIET_TAG_RATE;
-        let is_slowed = !is_founder && run.may_back_off(started);
+        let start = if member < run.plan.founders.count {
+            Start::Founder
+        } else if tag_rate > QUIET_TAG_RATE {
+            Start::NewcomerWhileTagsChange
+        } else {
+            Start::Newcomer
+        };
+        let is_slowed = start != Start::Founder && run.may_back_off(started);
         // "If only some seeds are down, the node waits for them until `JoinConfig::timeout`."
         let wait = run.plan.dead_seed_of(member).map_or(Duration::ZERO, |_| JOIN_TIMEOUT);
         let deadline = group.end + wait + PROMPT + 30 * run.plan.rtt();
         let until = ready.map_or(deadline, |ready| ready.min(deadline));
         let is_disturbed =
             run.faults_during(group.start.saturating_sub(AFTERMATH), until).next().is_some();
-        if has_tags != while_tags_change
-            || is_slowed
-            || is_disturbed
-            || !seeds_work(run, member, until)
-        {
+        if start != examined || is_slowed || is_disturbed || !seeds_work(run, member, until) {
             continue;
         }
         cases.add((!run.process(process).is_ready_by(deadline)).then(|| {

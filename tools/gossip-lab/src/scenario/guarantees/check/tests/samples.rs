@@ -84,6 +84,8 @@ fn sample(plan: Plan) -> (Plan, History) {
 
 pub(super) static CALM: Sample =
     LazyLock::new(|| sample(Plan { newcomers: Some(group(seconds(45), 1)), ..working(55) }));
+pub(super) static NEWCOMER: Sample =
+    LazyLock::new(|| sample(Plan { newcomers: Some(group(seconds(45), 1)), ..idle(4) }));
 /// The tags change three times per second, and stop soon enough for the newcomer to be ready in time.
 pub(super) static TAGS: Sample = LazyLock::new(|| {
     let loads = vec![load(LoadKind::Tag, 46, 8, 1.0)];

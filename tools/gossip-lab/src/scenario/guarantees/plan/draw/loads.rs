@@ -52,8 +52,8 @@ impl Dice {
             let count = match subject {
                 Subject::Topics | Subject::Calls if subject == focus => 1 + self.below(2),
                 _ if subject == focus || utilization.is_some() => 1,
-                // A newcomer must become ready although the member list keeps changing.
-                Subject::Members if outline.has_newcomers => usize::from(self.chance(0.8)),
+                // A newcomer must become ready whether or not the member list keeps changing.
+                Subject::Members if outline.has_newcomers => usize::from(self.chance(0.4)),
                 // Writes conflict across a partition.
                 Subject::Keys if has_partition => 1,
                 _ => usize::from(self.chance(0.2)),
