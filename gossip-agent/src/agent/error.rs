@@ -55,14 +55,14 @@ impl AgentError {
         let sources = successors(self.source(), |&error| error.source());
         let kind = sources.filter_map(|error| error.downcast_ref()).map(io::Error::kind).last();
         match (self, kind) {
+            // The agent's own errors, such as a misspelt address, say what to do.
+            (_, Some(ErrorKind::Other)) => "",
             (Self::Node(_), Some(ErrorKind::AddrInUse)) => {
                 "; check for a running agent with `gossip info`, or choose another port with \
                  --bind"
             }
             (Self::Http { .. }, Some(_)) => "; choose another address with --http",
-            (Self::Dns { .. }, Some(kind)) if kind != ErrorKind::Other => {
-                "; choose another address with --dns"
-            }
+            (Self::Dns { .. }, Some(_)) => "; choose another address with --dns",
             (Self::Socket { .. }, Some(ErrorKind::NotFound | ErrorKind::PermissionDenied)) => {
                 "; choose another path with --socket"
             }
@@ -71,5 +71,18 @@ impl AgentError {
             }
             _ => "",
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::util::net::resolve;
+
+    #[tokio::test]
+    async fn only_an_os_error_gets_advice() {
+        let advice = |source| AgentError::Http { address: String::new(), source }.advice();
+        assert_eq!(advice(resolve("127.0.0.01", 0).await.unwrap_err()), "");
+        assert!(advice(ErrorKind::AddrInUse.into()).ends_with("--http"));
     }
 }
