@@ -4,37 +4,40 @@ use std::fs::File;
 use std::path::Path;
 
 use serde::Deserialize;
+use toml::de::Error;
 use toml::{Deserializer, Spanned};
 
 use super::error::SettingsError;
 use super::options::AgentOptions;
 use crate::util::text::decode;
 
-/// The parser takes an unquoted word for a misspelt number or boolean, which hides the usual cause.
-const SYNTAX_ADVICE: &str = "; in TOML, strings need quotes, and a boolean is `true` or `false`";
+/// The Jaro similarity above which a setting is suggested for an unknown one.
+const MIN_SIMILARITY: f64 = 0.8;
 
 /// Reads the config file. An error names its line.
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
     let text = read_text(file)?;
-    let fault = |line, message| SettingsError::File { file: file.into(), line, message };
-    let line_of = |offset: usize| 1 + text.bytes().take(offset).filter(|&it| it == b'\n').count();
+    let before = |offset: usize| &text[..text.floor_char_boundary(offset)];
+    let fault = |offset, message| {
+        let line = before(offset).split('\n').count();
+        SettingsError::File { file: file.into(), line, message }
+    };
     if text.trim_start().starts_with('{') {
         let message = "the config file must be TOML, not JSON, as in cluster = \"orders\"";
-        return Err(fault(1, message.into()));
+        return Err(fault(0, message.into()));
     }
-    let invalid = |mut error: toml::de::Error, advice: &str| {
-        let line = line_of(error.span().map_or(0, |span| span.start));
-        // With its input, the error would quote the line, which may hold a secret.
-        error.set_input(None);
-        fault(line, without_value(&error.to_string().trim().replace('\n', " ")) + advice)
-    };
-    let document = Deserializer::parse(&text).map_err(|error| invalid(error, SYNTAX_ADVICE))?;
-    let settings = AgentOptions::deserialize(document).map_err(|error| invalid(error, ""))?;
+    let offset_of = |error: &Error| error.span().map_or(0, |span| span.start);
+    let document = Deserializer::parse(&text).map_err(|error| {
+        let offset = offset_of(&error);
+        fault(offset, explain_syntax(&error, before(offset)))
+    })?;
+    let settings = AgentOptions::deserialize(document)
+        .map_err(|error| fault(offset_of(&error), explain_entry(error)))?;
     // Tags are public, so a misplaced token would leak to all members.
     if let Some(tag) = settings.file_tags.keys().find(|tag| tag.get_ref() == "token") {
         let message = "`token`: use --tag to set a tag with this name; if you meant the setting, \
                        move it above [tags]";
-        return Err(fault(line_of(tag.span().start), message.into()));
+        return Err(fault(tag.span().start, message.into()));
     }
     Ok(settings)
 }
@@ -52,15 +55,52 @@ pub(super) fn read_text(file: &Path) -> Result<String, SettingsError> {
     text.map_err(|source| SettingsError::Unreadable { file: file.into(), source })
 }
 
-/// Removes the value, which may be a secret, from an error such as "invalid type: integer `5`, expected a string".
-fn without_value(message: &str) -> String {
-    match message.rsplit_once(", expected ") {
-        Some((found, expected)) if message.starts_with("invalid ") => {
-            let kind = found.split(['`', '"']).next().unwrap_or_default().trim_end();
-            format!("{kind}, expected {expected}")
-        }
-        _ => message.into(),
+/// Describes a syntax error, given the text before it.
+fn explain_syntax(error: &Error, before: &str) -> String {
+    let mut message = error.message().to_owned();
+    let line = before.rsplit('\n').next().unwrap_or_default();
+    let Some((key, value)) = line.split_once('=') else { return message };
+    // Anything else before `=` may be a part of a secret.
+    if AgentOptions::has_setting(key.trim()) {
+        message = format!("`{}`: {message}", key.trim());
     }
+    // The parser takes an unquoted word for a misspelt number or boolean.
+    if !value.contains(['"', '\'']) {
+        message += "; strings need quotes, and a boolean is `true` or `false`";
+    }
+    message
+}
+
+/// Describes an entry that has an unknown name or an invalid value.
+fn explain_entry(mut error: Error) -> String {
+    // With its input, the error would quote the line, which may hold a secret.
+    error.set_input(None);
+    let message = error.to_string().trim().replace('\n', " ");
+    let Some((found, expected)) = message.rsplit_once(", expected ") else { return message };
+    if let Some(unknown) = found.strip_prefix("unknown field ") {
+        return match most_similar(unknown, expected.trim_prefix("one of ")) {
+            Some(name) => format!("{found}: did you mean {name}?"),
+            None => format!("{found}: `gossip agent --help` lists the settings"),
+        };
+    }
+    if !found.starts_with("invalid ") {
+        return message;
+    }
+    // Serde quotes the value, as in "invalid type: integer `5`", and has its own terms for TOML's types.
+    let kind = found.split(['`', '"']).next().unwrap_or_default().trim_end();
+    let expected = expected
+        .replace("a string", "a string with quotes")
+        .replace("a sequence", "a list such as [\"a\"]")
+        .replace("a map", "a table such as { zone = \"a\" }")
+        .replace("usize", "a whole number");
+    format!("{kind}, expected {expected}")
+}
+
+/// Returns the one of the comma-separated names that is closest to an unknown name, if any is close.
+fn most_similar<'a>(unknown: &str, names: &'a str) -> Option<&'a str> {
+    let similarity = |name: &str| strsim::jaro(unknown.trim_matches('`'), name.trim_matches('`'));
+    let closest = names.split(", ").max_by(|a, b| similarity(a).total_cmp(&similarity(b)))?;
+    (similarity(closest) > MIN_SIMILARITY).then_some(closest)
 }
 
 #[cfg(test)]
@@ -77,24 +117,31 @@ mod tests {
     }
 
     #[test]
-    fn errors_name_line_and_field() {
-        let unknown = fault("name = \"a\"\nport = 5\n");
-        assert!(unknown.starts_with("line 2: unknown field `port`, expected"), "{unknown}");
-        assert_eq!(
-            fault("[tags] # last\njoin = [\"a:7946\"]\n"),
-            "line 2: invalid type: sequence, expected a string in `tags.join`"
-        );
-        assert_eq!(
-            fault("\n\nseal = \"often\"\n"),
-            "line 3: the encryption mode must be `plain`, `prefer` or `require` in `seal`"
-        );
+    fn errors_name_line_setting_and_remedy() {
+        for (text, ending) in [
+            ("port = 5", "`port`: `gossip agent --help` lists the settings"),
+            ("data_dir = \"a\"", "`data_dir`: did you mean `data-dir`?"),
+            ("nam = \"a\"", "`nam`: did you mean `name`?"),
+            ("tags.api = 8080", "expected a string with quotes in `tags.api`"),
+            ("join = \"a\"", "expected a list such as [\"a\"] in `join`"),
+            ("tags = [\"a=b\"]", "expected a table such as { zone = \"a\" } in `tags`"),
+            ("keys-max = \"5\"", "expected a whole number in `keys-max`"),
+            ("seal = \"often\"", "must be `plain`, `prefer` or `require` in `seal`"),
+        ] {
+            let error = fault(&format!("# Zürich\n{text}"));
+            assert!(error.starts_with("line 2: ") && error.ends_with(ending), "{error}");
+        }
     }
 
     #[test]
-    fn unquoted_value_gets_advice() {
-        for text in ["name = node1", "discover = no", "bind = 0.0.0.0:7946", "join = [10.0.0.1]"] {
-            let error = fault(text);
-            assert!(error.starts_with("line 1: ") && error.ends_with(SYNTAX_ADVICE), "{error}");
+    fn only_unquoted_value_gets_advice_on_quotes() {
+        for (name, value) in [("name", "node1"), ("discover", "no"), ("join", "[10.0.0.1]")] {
+            let error = fault(&format!("{name} = {value}"));
+            assert!(error.starts_with(&format!("line 1: `{name}`: ")), "{error}");
+            assert!(error.contains("need quotes"), "{error}");
+        }
+        for text in ["tcp = true\ntcp = true", "cluster: a", r#"key-file = "C:\keys""#] {
+            assert!(!fault(text).contains("need quotes"), "{text}");
         }
     }
 
@@ -108,6 +155,7 @@ mod tests {
             "token = \"271828",
             "token = [\"271828\"]",
             "token: 271828",
+            "a271828==",
             "token = \"271828\"\ntoken = \"271828\"",
             "tokn = \"271828\"",
             "[tags]\ntoken = 271828",
