@@ -120,7 +120,7 @@ fn no_death_by_a_tolerated_fault(run: &Run<'_>) -> Verdict {
     let Some(first) = run.first_fault() else { return Ok(0) };
     let accepts_connections = run.plan.transport != Transport::UdpAlone;
     let longest_pause = Duration::from_secs(if accepts_connections { 5 } else { 2 });
-    no_false_death(run, first, |observer, victim, at| {
+    let cases = no_false_death(run, first, |observer, victim, at| {
         if ![observer, victim].iter().all(|&it| run.process(it).runs(at, at)) {
             return false;
         }
@@ -136,7 +136,10 @@ fn no_death_by_a_tolerated_fault(run: &Run<'_>) -> Verdict {
             return span.end - span.start < longest_pause;
         }
         faults.iter().all(|fault| matches!(fault.kind, FaultKind::Loss(_)))
-    })
+    })?;
+    // Faults that concern only other members do not count as coverage.
+    let is_tolerable = |it: &Fault| matches!(it.kind, FaultKind::Loss(_) | FaultKind::Pause(_));
+    Ok(if run.plan.faults.iter().any(is_tolerable) { cases } else { 0 })
 }
 
 fn no_death_of_a_bystander(run: &Run<'_>) -> Verdict {

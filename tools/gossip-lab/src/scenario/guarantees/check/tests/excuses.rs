@@ -102,6 +102,12 @@ fn death_before_the_first_fault_is_a_false_positive() {
 }
 
 #[test]
+fn crash_alone_does_not_cover_the_tolerance_but_excuses_nothing() {
+    assert_eq!(verdict("members/tolerance", &CRASH, |_| ()), Ok(0));
+    assert!(verdict("members/tolerance", &CRASH, |it| mark_as_dead(it, seconds(43))).is_err());
+}
+
+#[test]
 fn barrier_needs_the_writes_of_its_peers_too() {
     let miss_the_peers = |History { processes, writes, barriers, .. }: &mut History| {
         barriers.retain(|it| writes[it.write].process == 0);
