@@ -40,7 +40,7 @@ fn read(path: &Path) -> CliResult<Vec<u8>> {
 pub(crate) fn read_text(path: &Path) -> CliResult<String> {
     // A file of this size is the wrong argument, not a value that the agent would refuse.
     let bytes = read(path).map_err(|error| CliError::Usage(error.to_string()))?;
-    decode(&bytes[..]).map_err(|error| unreadable(path, &error))
+    decode(&bytes).map_err(|error| unreadable(path, &error))
 }
 
 pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> CliError {

@@ -1,10 +1,10 @@
 //! The agent's config file.
 
-use std::fs::File;
+use std::fs;
 use std::path::Path;
 
 use serde::Deserialize;
-use toml::de::Error;
+use toml::de::{DeTable, Error};
 use toml::{Deserializer, Spanned};
 
 use super::error::SettingsError;
@@ -17,9 +17,8 @@ const MIN_SIMILARITY: f64 = 0.8;
 /// Reads the config file. An error names its line.
 pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
     let text = read_text(file)?;
-    let before = |offset: usize| &text[..text.floor_char_boundary(offset)];
-    let fault = |offset, message| {
-        let line = before(offset).split('\n').count();
+    let fault = |offset: usize, message| {
+        let line = 1 + text.bytes().take(offset).filter(|&it| it == b'\n').count();
         SettingsError::File { file: file.into(), line, message }
     };
     if text.trim_start().starts_with('{') {
@@ -27,19 +26,25 @@ pub(super) fn read(file: &Path) -> Result<AgentOptions, SettingsError> {
         return Err(fault(0, message.into()));
     }
     let offset_of = |error: &Error| error.span().map_or(0, |span| span.start);
-    let document = Deserializer::parse(&text).map_err(|error| {
+    let document = DeTable::parse(&text).map_err(|error| {
         let offset = offset_of(&error);
-        fault(offset, explain_syntax(&error, before(offset)))
+        fault(offset, explain_syntax(&error, line_at(&text, offset)))
     })?;
-    let settings = AgentOptions::deserialize(document)
-        .map_err(|error| fault(offset_of(&error), explain_entry(error)))?;
-    // Tags are public, so a misplaced token would leak to all members.
-    if let Some(tag) = settings.file_tags.keys().find(|tag| tag.get_ref() == "token") {
-        let message = "`token`: use --tag to set a tag with this name; if you meant the setting, \
-                       move it above [tags]";
-        return Err(fault(tag.span().start, message.into()));
+    let tags = document.get_ref().get("tags").and_then(|tags| tags.get_ref().as_table());
+    for (key, value) in tags.into_iter().flatten() {
+        let advice = match key.get_ref().as_ref() {
+            // Tags are public, so a misplaced token would leak to all members.
+            "token" => "use --tag to set a tag with this name",
+            name if AgentOptions::has_setting(name) && !value.get_ref().is_str() => {
+                "a tag's value must be a string with quotes"
+            }
+            _ => continue,
+        };
+        let message = format!("`{key}`: {advice}; if you meant the setting, move it above [tags]");
+        return Err(fault(key.span().start, message));
     }
-    Ok(settings)
+    AgentOptions::deserialize(Deserializer::from(document))
+        .map_err(|error| fault(offset_of(&error), explain_entry(error)))
 }
 
 /// Returns the tags that are named like a setting, and may be one that was written below `[tags]`.
@@ -51,32 +56,45 @@ pub(super) fn ambiguous_tags(file: &AgentOptions) -> Vec<String> {
 
 /// Reads a hand-written text file.
 pub(super) fn read_text(file: &Path) -> Result<String, SettingsError> {
-    let text = File::open(file).and_then(decode);
+    let text = fs::read(file).and_then(|bytes| decode(&bytes));
     text.map_err(|source| SettingsError::Unreadable { file: file.into(), source })
 }
 
-/// Describes a syntax error, given the text before it.
-fn explain_syntax(error: &Error, before: &str) -> String {
-    let mut message = error.message().to_owned();
-    let line = before.rsplit('\n').next().unwrap_or_default();
-    let Some((key, value)) = line.split_once('=') else { return message };
-    // Anything else before `=` may be a part of a secret.
-    if AgentOptions::has_setting(key.trim()) {
-        message = format!("`{}`: {message}", key.trim());
+fn line_at(text: &str, offset: usize) -> &str {
+    let start = text[..text.floor_char_boundary(offset)].rfind('\n').map_or(0, |end| end + 1);
+    text[start..].lines().next().unwrap_or_default()
+}
+
+/// Describes a syntax error in a line.
+fn explain_syntax(error: &Error, line: &str) -> String {
+    let message = match error.message().split(',').next() {
+        // The parser takes `no` for a misspelt `nan`, and an address for a malformed number.
+        Some("invalid float" | "invalid boolean") => {
+            "expected true, false, a number or a string with quotes"
+        }
+        _ => error.message(),
+    };
+    match line.split_once('=').map(|(key, _)| key.trim()) {
+        // Anything else before `=` may be a part of a secret.
+        Some(key) if AgentOptions::has_setting(key) => format!("`{key}`: {message}"),
+        _ => message.into(),
     }
-    // The parser takes an unquoted word for a misspelt number or boolean.
-    if !value.contains(['"', '\'']) {
-        message += "; strings need quotes, and a boolean is `true` or `false`";
-    }
-    message
 }
 
 /// Describes an entry that has an unknown name or an invalid value.
 fn explain_entry(mut error: Error) -> String {
-    // With its input, the error would quote the line, which may hold a secret.
+    // With its input, the error would quote the line, which may hold a secret. Without, it names the entry.
     error.set_input(None);
-    let message = error.to_string().trim().replace('\n', " ");
-    let Some((found, expected)) = message.rsplit_once(", expected ") else { return message };
+    let message = reword(error.message());
+    match error.to_string().trim_end().rsplit_once("\nin ") {
+        Some((_, entry)) => format!("{entry}: {message}"),
+        None => message,
+    }
+}
+
+/// Rewords serde's messages, which list all settings, quote the value, and have their own terms for TOML's types.
+fn reword(message: &str) -> String {
+    let Some((found, expected)) = message.rsplit_once(", expected ") else { return message.into() };
     if let Some(unknown) = found.strip_prefix("unknown field ") {
         return match most_similar(unknown, expected.trim_prefix("one of ")) {
             Some(name) => format!("{found}: did you mean {name}?"),
@@ -84,15 +102,16 @@ fn explain_entry(mut error: Error) -> String {
         };
     }
     if !found.starts_with("invalid ") {
-        return message;
+        return message.into();
     }
-    // Serde quotes the value, as in "invalid type: integer `5`", and has its own terms for TOML's types.
     let kind = found.split(['`', '"']).next().unwrap_or_default().trim_end();
-    let expected = expected
-        .replace("a string", "a string with quotes")
-        .replace("a sequence", "a list such as [\"a\"]")
-        .replace("a map", "a table such as { zone = \"a\" }")
-        .replace("usize", "a whole number");
+    let expected = match expected {
+        "a string" => "a string with quotes",
+        "a sequence" => "a list, as in join = [\"10.0.0.1\"]",
+        "a map" => "a table, as in tags = { zone = \"a\" }",
+        "usize" => "a positive integer without quotes",
+        other => other,
+    };
     format!("{kind}, expected {expected}")
 }
 
@@ -111,37 +130,40 @@ mod tests {
 
     fn fault(text: &str) -> String {
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), text).unwrap();
+        fs::write(file.path(), text).unwrap();
         let error = read(file.path()).unwrap_err().to_string();
         error.strip_prefix(&format!("{}, ", file.path().display())).unwrap().to_string()
     }
 
     #[test]
     fn errors_name_line_setting_and_remedy() {
-        for (text, ending) in [
-            ("port = 5", "`port`: `gossip agent --help` lists the settings"),
-            ("data_dir = \"a\"", "`data_dir`: did you mean `data-dir`?"),
-            ("nam = \"a\"", "`nam`: did you mean `name`?"),
-            ("tags.api = 8080", "expected a string with quotes in `tags.api`"),
-            ("join = \"a\"", "expected a list such as [\"a\"] in `join`"),
-            ("tags = [\"a=b\"]", "expected a table such as { zone = \"a\" } in `tags`"),
-            ("keys-max = \"5\"", "expected a whole number in `keys-max`"),
-            ("seal = \"often\"", "must be `plain`, `prefer` or `require` in `seal`"),
+        for (text, name, ending) in [
+            ("port = 5", "port", "`gossip agent --help` lists the settings"),
+            ("data_dir = \"a\"", "data_dir", "did you mean `data-dir`?"),
+            ("nam = \"a\"", "nam", "did you mean `name`?"),
+            ("tags.api = 8080", "tags.api", "expected a string with quotes"),
+            ("tags.usize = 1", "tags.usize", "expected a string with quotes"),
+            ("tags.join = [\"a\"]", "join", "move it above [tags]"),
+            ("join = \"a\"", "join", "as in join = [\"10.0.0.1\"]"),
+            ("tags = [\"a=b\"]", "tags", "as in tags = { zone = \"a\" }"),
+            ("keys-max = \"5\"", "keys-max", "without quotes"),
+            ("seal = \"often\"", "seal", "must be `plain`, `prefer` or `require`"),
+            ("tcp = true", "tcp", "duplicate key"),
         ] {
-            let error = fault(&format!("# Zürich\n{text}"));
+            let error = fault(&format!("tcp = true # Zürich\n{text}"));
             assert!(error.starts_with("line 2: ") && error.ends_with(ending), "{error}");
+            assert!(error.contains(&format!("`{name}`: ")), "{error}");
         }
     }
 
     #[test]
     fn only_unquoted_value_gets_advice_on_quotes() {
-        for (name, value) in [("name", "node1"), ("discover", "no"), ("join", "[10.0.0.1]")] {
-            let error = fault(&format!("{name} = {value}"));
-            assert!(error.starts_with(&format!("line 1: `{name}`: ")), "{error}");
-            assert!(error.contains("need quotes"), "{error}");
+        let unquoted = ["name = node1", "name = test", "tcp = no", "join = [\n10.0.0.1:1]"];
+        for text in unquoted {
+            assert!(fault(text).ends_with("a string with quotes"), "{text}");
         }
-        for text in ["tcp = true\ntcp = true", "cluster: a", r#"key-file = "C:\keys""#] {
-            assert!(!fault(text).contains("need quotes"), "{text}");
+        for text in ["keys-max = 1,000", "cluster: a", "name == \"a\"", r#"name = "C:\keys""#] {
+            assert!(!fault(text).contains("quote"), "{text}");
         }
     }
 
@@ -191,7 +213,7 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         for name in names.chain(others) {
             let text = format!("[tags]\nname = \"a\"\nzone = \"a\"\n{name} = \"x\"\n");
-            std::fs::write(file.path(), text).unwrap();
+            fs::write(file.path(), text).unwrap();
             assert_eq!(ambiguous_tags(&read(file.path()).unwrap()), [name]);
         }
     }
@@ -211,12 +233,11 @@ mod tests {
         let text = "\u{feff}name = \"Zürich\"\r\n";
         let utf16 = |to_bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(to_bytes).collect();
         for bytes in [Vec::from(text), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-            std::fs::write(file.path(), bytes).unwrap();
+            fs::write(file.path(), bytes).unwrap();
             assert_eq!(read(file.path()).unwrap().name.as_deref(), Some("Zürich"));
         }
         for bom in ["", "\u{feff}"] {
-            std::fs::write(file.path(), [bom.as_bytes(), b"name = \"Z\xfcrich\""].concat())
-                .unwrap();
+            fs::write(file.path(), [bom.as_bytes(), b"name = \"Z\xfcrich\""].concat()).unwrap();
             let error = gossip_tokio::Report(&read(file.path()).unwrap_err()).to_string();
             assert!(error.ends_with("save it as UTF-8"), "{error}");
         }
@@ -234,11 +255,11 @@ mod tests {
     #[test]
     fn packaged_file_has_real_settings() {
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("packaging/agent.toml");
-        let text = std::fs::read_to_string(file).unwrap();
+        let text = fs::read_to_string(file).unwrap();
         let is_setting = |line: &&str| line.contains(" = ") || line.starts_with('[');
         let settings = text.lines().filter_map(|line| line.strip_prefix("# ")).filter(is_setting);
         let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(file.path(), settings.collect::<Vec<_>>().join("\n")).unwrap();
+        fs::write(file.path(), settings.collect::<Vec<_>>().join("\n")).unwrap();
         assert!(!read(file.path()).unwrap().join.is_empty());
     }
 }

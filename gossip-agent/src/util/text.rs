@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::io::{self, BufReader, Read, Write};
 
 use console::style;
+use encoding_rs::UTF_8;
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
 /// Prints a line on standard error, ignoring write errors.
@@ -40,13 +41,15 @@ pub(crate) fn to_utf8(input: impl Read) -> impl Read {
     BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
 }
 
-/// Reads all of a text through [`to_utf8`].
-pub(crate) fn decode(input: impl Read) -> io::Result<String> {
-    let mut bytes = Vec::new();
-    to_utf8(input).read_to_end(&mut bytes)?;
+/// Decodes UTF-8, or UTF-16 that has a byte order mark.
+pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
+    let (text, _, is_malformed) = UTF_8.decode(bytes);
     // UTF-32, and UTF-16 without a byte order mark, can pass for UTF-8 that has NUL characters.
-    let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    text.ok_or_else(|| io::Error::other("it is not valid UTF-8: save it as UTF-8"))
+    if is_malformed || text.contains('\0') {
+        return Err(io::Error::other("it is not valid UTF-8: save it as UTF-8"));
+    }
+    // A tool that keeps the byte order mark as text saves a second one.
+    Ok(text.trim_start_matches('\u{feff}').into())
 }
 
 #[cfg(test)]
@@ -55,8 +58,18 @@ mod tests {
 
     #[test]
     fn utf16_needs_its_byte_order_mark() {
-        assert_eq!(decode(&b"\xff\xfea\0=\0"[..]).unwrap(), "a=");
-        assert!(decode(&b"a\0=\0"[..]).unwrap_err().to_string().contains("UTF-8"));
+        assert_eq!(decode(b"\xff\xfea\0=\0").unwrap(), "a=");
+        assert!(decode(b"a\0=\0").unwrap_err().to_string().contains("UTF-8"));
+    }
+
+    #[test]
+    fn utf16_with_an_appended_byte_is_refused() {
+        assert!(decode(b"\xff\xfea\0\n").unwrap_err().to_string().contains("UTF-8"));
+    }
+
+    #[test]
+    fn repeated_byte_order_mark_is_removed() {
+        assert_eq!(decode("\u{feff}\u{feff}a".as_bytes()).unwrap(), "a");
     }
 
     #[test]

@@ -35,7 +35,7 @@ pub(super) fn bytes(file: Vec<u8>) -> CliResult<Vec<u8>> {
     if !is_text && file.first().is_some_and(|first| *first < 0x20) {
         return Ok(file);
     }
-    let text = decode(&file[..]).map_err(|_| no_digits())?;
+    let text = decode(&file).map_err(|_| no_digits())?;
     if let Some(bytes) = dump(&text)? {
         return Ok(bytes);
     }
