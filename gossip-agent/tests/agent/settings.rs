@@ -19,7 +19,7 @@ fn errors_name_file_line_and_field() {
     let file = write_settings(dir.path(), "name = \"a\"\nlog-level = 5\n");
     let output = gossip(&["agent", "--config", &file]).output().unwrap();
     assert!(!output.status.success());
-    let fault = "line 2: invalid type: integer, expected a string in `log-level`";
+    let fault = "line 2: `log-level`: invalid type: integer, expected a string with quotes";
     assert_eq!(String::from_utf8(output.stderr).unwrap(), format!("error: {file}, {fault}\n"));
 }
 
