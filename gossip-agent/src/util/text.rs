@@ -43,9 +43,11 @@ pub(crate) fn to_utf8(input: impl Read) -> impl Read {
 
 /// Decodes UTF-8, or UTF-16 that has a byte order mark.
 pub(crate) fn decode(bytes: &[u8]) -> io::Result<String> {
-    let (text, _, is_malformed) = UTF_8.decode(bytes);
+    let (text, encoding, is_malformed) = UTF_8.decode(bytes);
+    // What `echo >>` appends to UTF-16 decodes to one run of such characters, which a comment would swallow.
+    let may_be_mixed = encoding != UTF_8 && text.ends_with(|c| c > '\u{ff}');
     // UTF-32, and UTF-16 without a byte order mark, can pass for UTF-8 that has NUL characters.
-    if is_malformed || text.contains('\0') {
+    if is_malformed || may_be_mixed || text.contains('\0') {
         return Err(io::Error::other("it is not valid UTF-8: save it as UTF-8"));
     }
     // A tool that keeps the byte order mark as text saves a second one.
@@ -63,8 +65,16 @@ mod tests {
     }
 
     #[test]
-    fn utf16_with_an_appended_byte_is_refused() {
-        assert!(decode(b"\xff\xfea\0\n").unwrap_err().to_string().contains("UTF-8"));
+    fn utf8_appended_to_utf16_is_refused() {
+        for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+            let file = Vec::from_iter("\u{feff}# 東京 é".encode_utf16().flat_map(to_bytes));
+            assert_eq!(decode(&file).unwrap(), "# 東京 é");
+            for tail in ["\n", "\nkey-file = 'k'\n", "\ntcp = true\n", "\ntcp = false"] {
+                let error = decode(&[&file, tail.as_bytes()].concat()).expect_err(tail);
+                assert!(error.to_string().contains("UTF-8"), "{error}");
+            }
+        }
+        assert_eq!(decode("東京".as_bytes()).unwrap(), "東京");
     }
 
     #[test]
