@@ -3,10 +3,11 @@
 //! Create a key with [`generate_key`], pass it to [`Builder::key_ring`](crate::Builder::key_ring), and rotate it with
 //! [`Seal`].
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::Engine;
 use crate::entropy::entropy;
+use crate::{Engine, NodeId};
 
 pub use gossip_core::security::{
     ParseKeyRingError, ParseSealKeyError, ParseSealKeyIdError, ParseSealModeError, SealError,
@@ -48,6 +49,14 @@ impl Seal<'_> {
     #[must_use]
     pub fn keys(self) -> Vec<SealKeyStatus> {
         self.0.read(|node| node.seal_keys())
+    }
+
+    /// Returns the other live members that accept each key, including keys that this node does not have.
+    ///
+    /// A rotation has finished once the old key is neither here nor in [`keys`](Self::keys).
+    #[must_use]
+    pub fn holders(self) -> BTreeMap<SealKeyId, Vec<NodeId>> {
+        self.0.read(|node| node.seal_key_holders())
     }
 
     /// Returns the encryption mode. Only [`SealMode::Require`] rejects all plaintext.

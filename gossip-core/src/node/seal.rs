@@ -1,12 +1,15 @@
 //! The encryption API of a node.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use sha2::{Digest, Sha256};
 
 use crate::membership::Membership;
 use crate::seal::Seal;
-use crate::{Address, Instant, Node, SealError, SealKey, SealKeyId, SealKeyStatus, SealMode};
+use crate::{
+    Address, Instant, Node, NodeId, SealError, SealKey, SealKeyId, SealKeyStatus, SealMode,
+};
 
 /// **Encryption** (`seal` in the API): managing the keyring. If encryption is not attached, commands return
 /// [`SealError::NotAttached`] and the keyring is empty.
@@ -15,6 +18,16 @@ impl<A: Address> Node<A> {
     #[must_use]
     pub fn seal_keys(&self) -> Vec<SealKeyStatus> {
         self.attached.seal.get().map_or(Vec::new(), |seal| seal.key_statuses(&self.membership))
+    }
+
+    /// Returns the other live members that accept each encryption key, including keys that this node does not have.
+    ///
+    /// A rotation has finished once the old key is neither here nor in [`seal_keys`](Self::seal_keys). Members without
+    /// a [key-value store](crate::NodeBuilder::keys) cannot announce their keys, as [`SealKeyStatus::missing`]
+    /// explains.
+    #[must_use]
+    pub fn seal_key_holders(&self) -> BTreeMap<SealKeyId, Vec<NodeId>> {
+        self.attached.seal.get().map(|seal| seal.key_holders(&self.membership)).unwrap_or_default()
     }
 
     /// Returns the current encryption mode, which is [`SealMode::Plain`] if the keyring is empty.

@@ -24,7 +24,13 @@ impl<'a> Announcement<'a> {
 
     /// Returns whether the member accepts a key.
     pub(crate) fn accepts(self, id: SealKeyId) -> bool {
-        self.0.get(1..).is_some_and(|ids| ids.as_chunks().0.contains(&id.0))
+        self.key_ids().any(|accepted| accepted == id)
+    }
+
+    /// Iterates over the ids of the keys that the member accepts.
+    pub(super) fn key_ids(self) -> impl Iterator<Item = SealKeyId> {
+        let (ids, _) = self.0.get(1..).unwrap_or_default().as_chunks();
+        ids.iter().copied().map(SealKeyId)
     }
 
     /// Returns whether the member needs the announcements of others: it has several keys, or accepts plaintext.

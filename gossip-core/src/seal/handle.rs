@@ -1,10 +1,11 @@
 //! Encryption as a protocol on top of membership: the rotation of keys, and the checks before a step of it.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use super::key::SealKey;
 use super::message::KeyShare;
-use super::ring::{SealError, SealMode};
+use super::ring::{MAX_KEYS, SealError, SealMode};
 use super::{Announcement, KeyringEntry, Seal};
 use crate::events::seal::SealEvent;
 use crate::id::SealKeyId;
@@ -43,6 +44,21 @@ impl Seal {
             missing: self.members_lacking(base, entry.key.id()).map(Member::id).collect(),
         };
         self.secrets.iter().enumerate().map(status).collect()
+    }
+
+    pub(crate) fn key_holders<A: Address>(
+        &self,
+        base: &Membership<A>,
+    ) -> BTreeMap<SealKeyId, Vec<NodeId>> {
+        let mut holders = BTreeMap::<_, Vec<_>>::new();
+        for member in live_peers(base) {
+            let record = |key| holders.entry(key).or_default().push(member.id());
+            match Announcement::of(&base.state.table, &member.id) {
+                Some(announced) => announced.key_ids().take(MAX_KEYS).for_each(record),
+                None => self.implicit_key().into_iter().for_each(record),
+            }
+        }
+        holders
     }
 
     /// Returns the mode, which is [`SealMode::Plain`] if the keyring is empty.

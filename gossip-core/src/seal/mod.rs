@@ -153,7 +153,7 @@ impl Seal {
             rotation: Rotation::default(),
             learns: ring.learns,
             newest: None,
-            removed: VecDeque::new(),
+            removed: ring.retired.into(),
             session: Session::new(entropy, process),
             datagrams: Windows::new(max_members, max_evicted, secret),
             requests: Windows::new(max_members.min(MAX_REQUESTERS), max_evicted, secret),

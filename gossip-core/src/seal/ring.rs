@@ -84,6 +84,7 @@ pub struct KeyRing {
     pub(super) mode: SealMode,
     pub(super) is_automatic: bool,
     pub(super) learns: bool,
+    pub(super) retired: Vec<SealKeyId>,
 }
 
 impl KeyRing {
@@ -122,6 +123,15 @@ impl KeyRing {
         Self { learns: true, ..self }
     }
 
+    /// Names keys that a [learning](Self::learning) node must not accept from other members, the most recent first.
+    ///
+    /// A node remembers the last 32 keys that it removed, but only until it stops. Pass their ids at the next start, or
+    /// a member that missed the rotation can distribute one of them again.
+    #[must_use]
+    pub fn retired(self, ids: impl IntoIterator<Item = SealKeyId>) -> Self {
+        Self { retired: ids.into_iter().collect(), ..self }
+    }
+
     /// Makes the node promote a key that is added at runtime automatically.
     ///
     /// The node promotes the key once all other live members have accepted it for two probe intervals. A node that is
@@ -135,6 +145,12 @@ impl KeyRing {
     #[must_use]
     pub fn keys(&self) -> &[SealKey] {
         &self.keys
+    }
+
+    /// Returns `true` if the keyring keeps outsiders out: it has a key, and its mode is [`SealMode::Require`].
+    #[must_use]
+    pub fn rejects_plaintext(&self) -> bool {
+        !self.keys.is_empty() && self.mode == SealMode::Require
     }
 }
 
@@ -199,7 +215,7 @@ pub enum SealError {
     Primary,
     /// Some live members have announced none of this node's other keys. If the key were removed, they could no longer
     /// decrypt this node's packets.
-    #[error("this may be the only key shared with {}: add another key there first", LiveMembers(*members, *first))]
+    #[error("this may be the only key shared with {}: {WAIT_OR_FORCE}", LiveMembers(*members, *first))]
     LastCommonKey {
         /// The number of affected members.
         members: usize,
@@ -208,7 +224,7 @@ pub enum SealError {
     },
     /// Some live members have not announced the key. If it were promoted, they could no longer decrypt this node's
     /// packets.
-    #[error("the key is not yet accepted by {}: add it there first", LiveMembers(*members, *first))]
+    #[error("the key is not yet accepted by {}: {WAIT_OR_FORCE}", LiveMembers(*members, *first))]
     NotAccepted {
         /// The number of affected members.
         members: usize,
@@ -232,6 +248,10 @@ pub enum SealError {
     #[error("this node was built without encryption: add `.seal()` to its builder")]
     NotAttached,
 }
+
+/// The advice for a rotation that a member blocks. That member may be the very one that the rotation excludes.
+const WAIT_OR_FORCE: &str = "wait until all members that you trust have the new key, and force the change to exclude \
+                             any others";
 
 /// A number of members, and the id of one of them.
 struct LiveMembers(usize, NodeId);
@@ -262,8 +282,10 @@ mod tests {
         assert_eq!(
             [1, 2].map(|members| format!("{}", SealError::NotAccepted { members, first })),
             [
-                "the key is not yet accepted by the live member 00000007: add it there first",
-                "the key is not yet accepted by 2 live members, including 00000007: add it there first",
+                format!("the key is not yet accepted by the live member 00000007: {WAIT_OR_FORCE}"),
+                format!(
+                    "the key is not yet accepted by 2 live members, including 00000007: {WAIT_OR_FORCE}"
+                ),
             ]
         );
     }
