@@ -6,6 +6,7 @@
 
 mod ambiguous_host;
 mod cause;
+mod insecure;
 
 use std::fmt::{self, Display};
 use std::io;
@@ -19,6 +20,7 @@ pub use gossip_core::{CommandError, ConfigError};
 
 pub use self::ambiguous_host::AmbiguousHost;
 pub use self::cause::NotReadyCause;
+pub use self::insecure::{Insecure, PlaintextCause};
 
 /// An error that prevents a node or swarm member from starting.
 #[derive(thiserror::Error)]
@@ -55,6 +57,9 @@ pub enum Error {
     /// could reach.
     #[error("{0}; set a reachable address with `advertise`")]
     Address(AddressError),
+    /// The bind or advertise address is not loopback, and the node would accept plaintext there.
+    #[error(transparent)]
+    Insecure(#[from] Insecure),
     /// The node was started outside a tokio runtime. Only `gossip-tokio` returns this error.
     #[error(
         "no tokio runtime found: start the node inside a runtime, for example under `#[tokio::main]`"
@@ -152,6 +157,9 @@ pub enum SetAddressError {
     /// The new address cannot be advertised.
     #[error(transparent)]
     Address(#[from] AddressError),
+    /// The new address is not loopback, and the node accepts plaintext.
+    #[error(transparent)]
+    Insecure(#[from] Insecure),
     /// The node rejected the change.
     #[error(transparent)]
     Command(#[from] CommandError),

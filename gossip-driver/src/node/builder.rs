@@ -15,17 +15,19 @@ use super::start::{Start, StartOver};
 /// Configures and starts a node.
 ///
 /// Create a builder with your adapter's `bind` function, chain the options you need, and call [`start`](Self::start).
-/// Most applications set [`cluster`](Self::cluster), [`seeds`](Self::seeds) and [`key_ring`](Self::key_ring).
+/// Most applications set [`cluster`](Self::cluster), [`seeds`](Self::seeds) and [`key_ring`](Self::key_ring). Without a
+/// keyring or TLS, a node starts only on loopback, unless it is [`insecure`](Self::insecure).
 ///
 /// `S` is the type that `start` returns, which depends on the adapter.
 ///
 /// # Examples
 ///
 /// ```no_run
-/// # fn run<S>(builder: gossip_driver::Builder<S>) {
+/// # fn run<S>(builder: gossip_driver::Builder<S>, ring: gossip_driver::KeyRing) {
 /// // `builder` is the result of `gossip_tokio::bind("0.0.0.0")`, for example.
 /// let starting = builder
 ///     .cluster("orders")
+///     .key_ring(ring)
 ///     .name("web-1")
 ///     .tags([("zone", "eu-west/a")])
 ///     .seeds(["seed.example.org"])
@@ -79,8 +81,8 @@ impl<S> Builder<S> {
     /// is unavailable, it logs a warning and retries with backoff. An [unbound](Self::unbound) node ignores this
     /// option.
     ///
-    /// **Anyone on the LAN can find the node or respond to it**, so set a [`key_ring`](Self::key_ring). An answer is
-    /// only an untrusted seed. A search yields at most 16, all in the node's own subnets, and the node tries them for
+    /// An answer is only an untrusted seed: encryption still decides who joins. A search yields at most 16 seeds, all
+    /// in the node's own subnets, and the node tries them for
     /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). It searches again after that, less often the
     /// more peers it has, so that partitions heal.
     ///
@@ -111,6 +113,7 @@ impl<S> Builder<S> {
     /// Fails with an [`Error`](crate::Error) if:
     ///
     /// - an address or seed is malformed, or the bind or advertise address does not resolve;
+    /// - the node would [accept plaintext](crate::error::Insecure) on an address other than loopback;
     /// - the port is in use, or the advertised address is one that peers could never reach;
     /// - an option is out of range or incompatible with the transport;
     /// - the snapshot or keys file cannot be read or written;
@@ -232,8 +235,7 @@ impl<S> Builder<S> {
 
     /// Sets how a node with a [transport](Self::over) uses UDP during a migration.
     ///
-    /// The default is [`UdpMode::Off`]. In any other mode the node accepts traffic that TLS does not protect. See
-    /// [`UdpMode`] for the migration steps.
+    /// The default is [`UdpMode::Off`]. See [`UdpMode`] for the migration steps.
     pub fn udp(mut self, mode: UdpMode) -> Self {
         self.options.udp = Some(mode);
         self
@@ -245,8 +247,7 @@ impl<S> Builder<S> {
     /// Enables encryption with the given keyring.
     ///
     /// The node encrypts and authenticates everything it sends, and ignores traffic that none of the keys can decrypt.
-    /// Without a keyring, anyone on the network can read the traffic, and anyone who knows the cluster name can join or
-    /// forge it.
+    /// A node needs a keyring or TLS to bind or advertise an address other than loopback.
     ///
     /// The node never writes encryption keys to disk, so pass them at every start. Use
     /// [`generate_key`](crate::seal::generate_key) to create a key and [`Gossip::seal`](crate::Gossip::seal) to rotate
@@ -266,6 +267,16 @@ impl<S> Builder<S> {
     #[doc(alias = "encryption")]
     pub fn key_ring(mut self, keys: impl Into<KeyRing>) -> Self {
         self.options.key_ring = keys.into();
+        self
+    }
+
+    /// Permits plaintext on addresses other than loopback, where anyone who can connect can join, read and write.
+    ///
+    /// Use this on a network that you trust, or during a migration: with a [`SealMode`](crate::seal::SealMode) other
+    /// than `Require`, or with TLS and a [`UdpMode`] other than `Off`. It only permits, so a node with a keyring or TLS
+    /// still uses them. An [unbound](Self::unbound) node does not need it.
+    pub fn insecure(mut self) -> Self {
+        self.options.is_insecure = true;
         self
     }
 
@@ -407,6 +418,8 @@ impl<S> Builder<S> {
             name: None,
             meta: Vec::new(),
             key_ring: KeyRing::default(),
+            has_tls: false,
+            is_insecure: false,
             #[cfg(feature = "signed")]
             identity: None,
             config: Config::default(),

@@ -19,6 +19,7 @@ use crate::queues::lease_status::LeaseStatus;
 use crate::resolver::parse_seeds;
 use crate::seeds::SeedOutcome;
 use crate::sockets::address::advertisable;
+use crate::sockets::exposure;
 use crate::{
     Engine, Error, Events, Keys, Member, Node, Pending, Query, Seal, TopicHandle, Warning, Watch,
 };
@@ -167,10 +168,15 @@ impl Gossip {
     /// # Errors
     ///
     /// - [`SetAddressError::Address`] if the address cannot be advertised.
+    /// - [`SetAddressError::Insecure`] if it is not loopback, and the node started with neither encryption nor
+    ///   [`insecure`](crate::Builder::insecure).
     /// - [`SetAddressError::Command`] with [`CommandError::Stopped`] if the node has stopped.
     pub fn set_address(&self, address: SocketAddr) -> Result<(), SetAddressError> {
         let address = advertisable(address)?;
-        self.engine().shared.lock().local_address.is_explicit = true;
+        let mut state = self.engine().shared.lock();
+        exposure::check(state.local_address.plaintext, [&address])?;
+        state.local_address.is_explicit = true;
+        drop(state);
         Ok(self.engine().command_node(|node, now| node.set_address(now, address))?)
     }
 }

@@ -21,6 +21,8 @@ pub struct Options {
     pub(crate) name: Option<String>,
     pub(crate) meta: Vec<u8>,
     pub(crate) key_ring: KeyRing,
+    pub(crate) has_tls: bool,
+    pub(crate) is_insecure: bool,
     #[cfg(feature = "signed")]
     pub(crate) identity: Option<Identity>,
     pub(crate) config: Config,
@@ -54,6 +56,13 @@ impl Options {
         self
     }
 
+    /// Declares that the node's transport is mutual TLS, which needs no keyring. This is for adapters.
+    #[must_use]
+    pub fn over_tls(mut self) -> Self {
+        self.has_tls = true;
+        self
+    }
+
     /// Sets the [wall clock](crate::Builder::wall_clock), unless the application has set it. This is for adapters.
     #[cfg(feature = "test-util")]
     #[must_use]
@@ -67,6 +76,9 @@ impl Options {
 ///
 /// To migrate a running cluster from UDP to `Tcp` or `Tls`, add the transport and do three rolling restarts: with
 /// `Send`, then `Receive`, then `Off`. Finish each round before starting the next.
+///
+/// `Send` and `Receive` accept traffic that TLS does not protect, so they need a [keyring](crate::Builder::key_ring) or
+/// [`insecure`](crate::Builder::insecure).
 ///
 /// Reverse the order to go back to UDP. A migration from `Tcp` to `Tls` goes through UDP, and switching to a custom
 /// transport requires restarting all nodes at once.

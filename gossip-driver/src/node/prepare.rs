@@ -15,7 +15,7 @@ use crate::connections::budget::IdleBudget;
 use crate::engine::State;
 use crate::engine::driven::{Driven, DriverGuard};
 use crate::entropy::Randomness;
-use crate::error::{AddressError, TransportError};
+use crate::error::{AddressError, PlaintextCause, TransportError};
 use crate::files::keys_writer::KeysWriter;
 use crate::files::snapshot_writer::SnapshotWriter;
 use crate::files::{KeysFile, Snapshot};
@@ -25,6 +25,7 @@ use crate::resolver::{
     with_default_port,
 };
 use crate::sockets::address::{LocalAddress, advertisable};
+use crate::sockets::exposure;
 use crate::wait::Notifier;
 use crate::{Engine, Error, Gossip, Node, Options, Pending, clock, sockets, trace};
 
@@ -129,7 +130,7 @@ impl Options {
         resolve_and_prepare(self, needs_thread, Self::resolve, prepare_at)
     }
 
-    /// Resolves the bind and advertise addresses, and adds the default port to the seeds.
+    /// Resolves and checks the bind and advertise addresses, and adds the default port to the seeds.
     fn resolve(&self) -> Result<Addresses, Error> {
         let seeds = parse_seeds(&self.seeds)?;
         let bind = resolve_named(&self.bind, DEFAULT_PORT)?;
@@ -145,7 +146,22 @@ impl Options {
             // Such a node could neither be found nor find a peer.
             return Err(Error::Address(AddressError::Unspecified(*address)));
         }
+        exposure::check(self.plaintext_cause(), bind.iter().chain(advertise.iter().flatten()))?;
         Ok(Addresses { bind, advertise, seeds })
+    }
+
+    /// Returns why the node accepts plaintext, unless it does not or the application has permitted it.
+    fn plaintext_cause(&self) -> Option<PlaintextCause> {
+        // An unbound node has no socket: the application's transport decides who connects.
+        if self.is_insecure || !self.is_bound || self.key_ring.rejects_plaintext() {
+            None
+        } else if self.has_tls {
+            (self.udp.unwrap_or_default() != UdpMode::Off).then_some(PlaintextCause::UdpMode)
+        } else if self.key_ring.keys().is_empty() {
+            Some(PlaintextCause::NoKeyring)
+        } else {
+            Some(PlaintextCause::SealMode)
+        }
     }
 
     /// Returns the configured id, or the id derived from the signing key.
@@ -221,6 +237,7 @@ impl Options {
         let (mut local_address, address) =
             self.local_address(local_addr, advertise.as_deref(), &seeds);
         local_address.sends_udp = mode == UdpMode::Send;
+        local_address.plaintext = self.plaintext_cause();
         let address = advertisable(address).map_err(Error::Address)?;
         let (before, error) = match &self.snapshot {
             Some(path) => Snapshot::recover(path)?,
@@ -410,7 +427,8 @@ mod tests {
 
     #[test]
     fn host_name_that_resolves_to_loopback_is_not_advertised() {
-        let builder = Builder::new("0.0.0.0:0", |options| options).advertise("localhost");
+        let builder =
+            Builder::new("0.0.0.0:0", |options| options).insecure().advertise("localhost");
         let prepared = builder.start().prepare().wait().unwrap();
         let default_route =
             LocalAddress::new(prepared.udp.local_addr().unwrap(), false).initial_address(&[]);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gossip_core::{Address, Instant};
 
-use crate::error::AddressError;
+use crate::error::{AddressError, PlaintextCause};
 use crate::sockets::route::default_source;
 
 /// The constructor of an error.
@@ -44,12 +44,14 @@ pub(crate) struct LocalAddress {
     pub(crate) sends_udp: bool,
     /// Whether the application has chosen the address, which turns off address detection.
     pub(crate) is_explicit: bool,
+    /// Set if the node may advertise only loopback.
+    pub(crate) plaintext: Option<PlaintextCause>,
     next_check: Instant,
 }
 
 impl LocalAddress {
     pub(crate) fn new(bound: SocketAddr, is_explicit: bool) -> Self {
-        Self { bound, sends_udp: true, is_explicit, next_check: Instant::ORIGIN }
+        Self { bound, sends_udp: true, is_explicit, plaintext: None, next_check: Instant::ORIGIN }
     }
 
     /// Returns the address to begin with. It is loopback as long as there is no route to another machine.

@@ -3,6 +3,7 @@
 pub(crate) mod address;
 pub(crate) mod batch;
 pub(crate) mod dial;
+pub(crate) mod exposure;
 #[cfg(target_os = "linux")]
 mod interfaces;
 pub(crate) mod offload;

@@ -11,6 +11,7 @@ use gossip_core::{KeyRing, NodeId};
 
 use crate::Error;
 use crate::entropy::Randomness;
+use crate::error::PlaintextCause;
 use crate::node::prepare::random_id;
 
 /// The options that a [`Builder`] passes to an adapter, for a member with its own socket.
@@ -46,6 +47,7 @@ pub(super) struct Settings {
     pub(super) key_ring: KeyRing,
     #[cfg(feature = "signed")]
     pub(super) identity: Option<Identity>,
+    is_insecure: bool,
     pub(super) config: Config,
     pub(super) seeds: Vec<String>,
     pub(super) backlog: usize,
@@ -61,6 +63,18 @@ impl Settings {
         }
         let id = self.id.map_or_else(|| random_id(&mut Randomness::default()), Ok)?;
         Ok(*self.id.insert(id))
+    }
+
+    /// Returns why the member accepts plaintext, unless it does not or the application has permitted it.
+    pub(super) fn plaintext_cause(&self) -> Option<PlaintextCause> {
+        // A signed swarm is public by design.
+        #[cfg(feature = "signed")]
+        if self.identity.is_some() {
+            return None;
+        }
+        // The core refuses a swarm's keyring in any mode that accepts plaintext.
+        let is_plain = self.key_ring.keys().is_empty();
+        (is_plain && !self.is_insecure).then_some(PlaintextCause::NoKeyring)
     }
 }
 
@@ -140,10 +154,20 @@ impl<S: 'static> Builder<S> {
     /// Enables encryption with the given keyring.
     ///
     /// The member encrypts and authenticates everything it sends, and ignores traffic that none of the keys can
-    /// decrypt. Without a keyring, anyone who knows the swarm's name can read its messages and publish to it.
+    /// decrypt. A member needs a keyring or an `identity` to bind an address other than loopback.
     #[doc(alias = "encryption")]
     pub fn key_ring(mut self, keys: impl Into<KeyRing>) -> Self {
         self.settings.key_ring = keys.into();
+        self
+    }
+
+    /// Permits unsigned plaintext on addresses other than loopback, where anyone who knows the swarm's name can read
+    /// its messages and publish as any member.
+    ///
+    /// It only permits, so a member with a keyring or an identity still uses them. A [`sibling`](super::Swarm::sibling)
+    /// does not inherit it.
+    pub fn insecure(mut self) -> Self {
+        self.settings.is_insecure = true;
         self
     }
 
@@ -201,8 +225,9 @@ impl<S: 'static> Builder<S> {
     /// # Errors
     ///
     /// Fails with an [`Error`] if an address or seed is malformed, the bind address does not resolve, the port is in
-    /// use, a setting is out of range, or the adapter's runtime is missing. A [`sibling`](super::Swarm::sibling) also
-    /// fails if its name is taken or the socket is closed.
+    /// use, a setting is out of range, the member would [accept plaintext](crate::error::Insecure) beyond loopback, or
+    /// the adapter's runtime is missing. A [`sibling`](super::Swarm::sibling) also fails if its name is taken or the
+    /// socket is closed.
     pub fn start(self) -> S {
         (self.start)(self.settings)
     }

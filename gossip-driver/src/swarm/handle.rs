@@ -15,6 +15,7 @@ use super::events::Events;
 use super::member::Member;
 use super::{Contact, Core};
 use crate::shared::publish::Publish;
+use crate::sockets::exposure;
 use crate::{Driven, Error, Pending};
 
 /// A handle to a running swarm member.
@@ -62,6 +63,7 @@ impl Drop for StopOnDrop {
 
 impl Swarm {
     pub(super) fn start(engine: Arc<SwarmEngine>, settings: Settings) -> Result<Self, Error> {
+        exposure::check(settings.plaintext_cause(), [&engine.link().local_addr])?;
         let seeds = settings.seeds.clone();
         let member = Member::new(engine.link(), settings)?;
         engine.add(&member)?;

@@ -47,8 +47,8 @@ impl Tcp {
     ///
     /// The node then applies no per-source limit and trusts the address that each peer advertises.
     ///
-    /// Anyone who can connect and knows the cluster name can then make the node dial any address. Have the proxy
-    /// authenticate peers, or enable [encryption](gossip_driver::Builder::key_ring).
+    /// If the node is [`insecure`](gossip_driver::Builder::insecure), anyone who can connect and knows the cluster name
+    /// can then make it dial any address, so have the proxy authenticate peers.
     ///
     /// Each member needs an address that routes only to it, such as its pod IP, so a load balancer can only be a seed.
     /// The proxy must treat the port as opaque TCP, and must not add a PROXY protocol header.

@@ -143,7 +143,7 @@ impl StartOver<Tokio, Tls> for Starting {
         Box::pin(async {
             let name = ServerName::try_from(tls.name.clone());
             let name = name.map_err(|_| TransportError::ServerName(tls.name.clone()))?;
-            node::spawn(options, |prepared| {
+            node::spawn(options.over_tls(), |prepared| {
                 let accepts_plain = prepared.mode != UdpMode::Off;
                 Ok(BoundTls { tcp: tls.tcp.open(prepared)?, tls, name, accepts_plain })
             })
