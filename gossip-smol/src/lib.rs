@@ -41,7 +41,7 @@
 //!
 //! # Feature flags
 //!
-//! Only `signal` is enabled by default.
+//! `seal-ring` and `signal` are enabled by default.
 //!
 //! - `signal`: `Gossip::leave_on_signal`, which leaves on SIGTERM or Ctrl-C.
 //! - `metrics`: publishes the node's [`metrics`] through version 0.25 of the crate of the same name.
@@ -51,6 +51,7 @@
 //! - `mdns`: `Builder::discover`, which finds seeds on the LAN.
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
+//!   Without one, set `default-features = false` to get the portable cipher.
 //! - `signed`: signed mode, in which members sign their updates and messages.
 
 mod driver;

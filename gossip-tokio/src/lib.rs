@@ -89,7 +89,7 @@
 //!
 //! # Feature flags
 //!
-//! Only `signal` is enabled by default.
+//! `seal-ring` and `signal` are enabled by default.
 //!
 //! - `signal`: `Gossip::leave_on_signal`, which leaves on SIGTERM or Ctrl-C.
 //! - `metrics`: publishes the node's [`metrics`] through version 0.25 of the crate of the same name.
@@ -99,6 +99,7 @@
 //! - `mdns`: `Builder::discover`, which finds seeds on the LAN.
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
+//!   Without one, set `default-features = false` to get the portable cipher.
 //! - `signed`: signed mode, in which members sign their updates and messages.
 //! - `tls`: the `Tls` transport, using rustls.
 //! - `test-util`: `testing::Network`, an in-memory network for repeatable tests. It enables tokio's `test-util`.
@@ -155,7 +156,8 @@ pub type Starting = Pin<Box<dyn Future<Output = Result<Gossip, Error>> + Send>>;
 
 /// Returns a builder for a node that listens on `address`, over both UDP and TCP.
 ///
-/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port.
+/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port. Any host other than loopback
+/// needs a [`key_ring`](gossip_driver::Builder::key_ring) or TLS.
 ///
 /// With `0.0.0.0` or `::`, the node advertises the local address that routes to its peers. Behind a NAT, or with a
 /// link-local IPv6 address, set [`advertise`](gossip_driver::Builder::advertise).
