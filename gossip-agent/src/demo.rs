@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::agent::spawn_background_tasks;
 use crate::api::{self, Access, server};
-use crate::api_types::WRITE_TIMEOUT;
+use crate::api_types::{self, WRITE_TIMEOUT};
 use crate::cli::Demo;
 use crate::state::Agent;
 use crate::state::leases::Leases;
@@ -102,7 +102,12 @@ async fn show(size: usize, address: &str) -> Result<(), DemoError> {
         return Err(DemoError::Exposed(page));
     }
     let first = start(0, None, None).await?;
-    let routes = api::router(Arc::clone(&first), Access::Loopback);
+    first.http.get_or_init(|| api_types::Http {
+        address: page,
+        token: None,
+        monitoring_token: None,
+    });
+    let routes = api::router(Arc::clone(&first), Access::Http);
     let left = first.gossip.stopped();
     let serving =
         tokio::spawn(server::serve(listener, routes, Some(WRITE_TIMEOUT), first.gossip.stopped()));

@@ -3,12 +3,14 @@
 use std::error::Error as _;
 use std::io::{self, ErrorKind};
 use std::iter::successors;
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use gossip_tokio::error::{Insecure, PlaintextCause};
+
 use super::tls::TlsError;
 use crate::settings::error::SettingsError;
+use crate::state::keyring::KeyringError;
 
 /// A reason why an agent cannot run.
 #[derive(Debug, thiserror::Error)]
@@ -29,8 +31,14 @@ pub(crate) enum AgentError {
     Http { address: String, source: io::Error },
     #[error("cannot start the DNS server at {address}")]
     Dns { address: String, source: io::Error },
-    #[error("{address} is reachable from other hosts: set --token, or use 127.0.0.1")]
-    NoToken { address: SocketAddr },
+    #[error(transparent)]
+    Keyring(#[from] KeyringError),
+    #[error(
+        "refusing to accept plaintext on {}, where anyone could join the cluster\n\n{}",
+        .0.address,
+        ways_forward(.0.cause)
+    )]
+    Insecure(Insecure),
     #[error("a system call failed")]
     System(#[from] io::Error),
     #[error("the node stopped unexpectedly: see the log for the cause")]
@@ -43,9 +51,11 @@ impl AgentError {
         match self {
             // The name may resolve on a later attempt.
             Self::Refused { source: gossip_tokio::Error::Resolve { .. }, .. } => ExitCode::FAILURE,
-            Self::Settings(_) | Self::Tls(_) | Self::Refused { .. } | Self::NoToken { .. } => {
-                ExitCode::from(2)
-            }
+            Self::Settings(_)
+            | Self::Tls(_)
+            | Self::Refused { .. }
+            | Self::Keyring(_)
+            | Self::Insecure(_) => ExitCode::from(2),
             _ => ExitCode::FAILURE,
         }
     }
@@ -70,6 +80,40 @@ impl AgentError {
                 "; choose another directory with --data-dir"
             }
             _ => "",
+        }
+    }
+}
+
+/// Says how to encrypt, and how to permit plaintext.
+fn ways_forward(cause: PlaintextCause) -> &'static str {
+    match cause {
+        PlaintextCause::NoKeyring => {
+            "\
+To encrypt, create one key, copy it to every machine, and start each agent with it:
+
+    gossip seal generate > gossip.key
+    gossip agent --key-file gossip.key
+
+To permit plaintext on a network that you trust, or to rejoin a plaintext cluster:
+
+    gossip agent --insecure
+
+These are also the variables GOSSIP_KEY_FILE and GOSSIP_INSECURE=yes, and the config entries `key-file` and
+`insecure = true`. Agents on one machine need neither with --bind 127.0.0.1."
+        }
+        PlaintextCause::SealMode => {
+            "\
+The modes `plain` and `prefer` accept plaintext. Once all members encrypt:
+
+    gossip agent --key-file gossip.key --seal require
+
+Until then, add --insecure (or GOSSIP_INSECURE=yes, or `insecure = true` in the config file)."
+        }
+        PlaintextCause::UdpMode => {
+            "\
+TLS does not protect UDP. Once all members send over TLS, set --udp off.
+
+Until then, add --insecure (or GOSSIP_INSECURE=yes, or `insecure = true` in the config file)."
         }
     }
 }

@@ -11,6 +11,7 @@ mod node;
 mod reload;
 #[cfg_attr(not(feature = "tls"), path = "tls/disabled.rs")]
 mod tls;
+mod tokens;
 
 use std::fs::File;
 use std::future::pending;
@@ -41,6 +42,7 @@ use crate::diagnostics;
 use crate::settings::Settings;
 use crate::settings::options::{AgentOptions, LogFormat, Udp};
 use crate::settings::transport::Transport;
+use crate::state::keyring::Keyring;
 use crate::state::leases::Leases;
 use crate::state::reload_requests::ReloadResult;
 use crate::state::{Agent, watcher};
@@ -108,7 +110,7 @@ async fn serve(
     let unix = socket::listen(&settings.socket)
         .map_err(|source| AgentError::Socket { path: settings.socket.clone(), source })?;
     let http = match &settings.http {
-        Some(address) => Some(listeners::open_http(address, settings.token.as_deref()).await?),
+        Some(address) => Some(listeners::open_http(address).await?),
         None => None,
     };
     let dns = match &settings.dns {
@@ -116,9 +118,10 @@ async fn serve(
         None => None,
     };
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
-    let gossip = node::start(&settings, certificates.as_ref(), runtime).await?;
+    let (keyring, ring) = Keyring::open(&settings)?;
+    let gossip = node::start(&settings, &ring, certificates.as_ref(), runtime).await?;
     log_transport(&settings, certificates.as_ref());
-    for text in settings.warnings() {
+    for text in settings.warnings().into_iter().chain(keyring.warnings()) {
         tracing::warn!("{text}");
     }
     let leases = Leases::new(settings.seat, settings.lease_duration);
@@ -128,15 +131,19 @@ async fn serve(
         transport.map(|transport| api_types::Transport { certificate_expiry, ..transport });
     let agent =
         Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), transport, leases);
+    *agent.keyring() = keyring;
     let stopped = || agent.gossip.stopped();
     let mut servers = JoinSet::new();
     let routes = router(Arc::clone(&agent), Access::Socket);
     servers.spawn(server::serve(unix, routes, None, stopped()));
     tracing::info!("the control socket is {}", settings.socket.display());
-    if let Some((listener, access)) = http {
-        tracing::info!("the HTTP interface is http://{}", listener.local_addr()?);
+    if let Some(listener) = http {
+        let address = listener.local_addr()?;
+        agent.http.get_or_init(|| tokens::choose(&settings, address));
+        tracing::info!("the HTTP interface is http://{address}");
+        tracing::info!("`gossip ui` prints the link to the web UI");
         let listener = listener.tap_io(|stream| drop(stream.set_nodelay(true)));
-        let routes = router(Arc::clone(&agent), access);
+        let routes = router(Arc::clone(&agent), Access::Http);
         servers.spawn(server::serve(listener, routes, Some(WRITE_TIMEOUT), stopped()));
     }
     if let Some(server) = dns {

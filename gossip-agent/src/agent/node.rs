@@ -8,7 +8,7 @@ use std::path::Path;
 
 use gossip_tokio::error::ConfigError;
 use gossip_tokio::lease::LeaseError;
-use gossip_tokio::{Builder, Error, Gossip, Options, Starting, Tags, Tcp, UdpMode};
+use gossip_tokio::{Builder, Error, Gossip, KeyRing, Options, Starting, Tags, Tcp, UdpMode};
 use tokio::runtime::Handle;
 
 use super::error::AgentError;
@@ -20,6 +20,7 @@ use crate::settings::transport::Transport;
 /// Starts the node on a runtime. An invalid seed is skipped if there are others.
 pub(super) async fn start(
     settings: &Settings,
+    ring: &KeyRing,
     certificates: Option<&Certificates>,
     runtime: &Handle,
 ) -> Result<Gossip, AgentError> {
@@ -27,7 +28,7 @@ pub(super) async fn start(
     let tags = first_tags(settings)?;
     loop {
         let builder = gossip_tokio::bind(&settings.bind).tags(tags.iter());
-        let mut builder = configure(builder, settings).seeds(&seeds);
+        let mut builder = configure(builder, settings, ring).seeds(&seeds);
         if settings.discover {
             builder = builder.discover();
         }
@@ -69,14 +70,17 @@ pub(super) fn remove_invalid_seed(seeds: &mut Vec<String>, name: &str) -> bool {
 }
 
 /// Prepares the node as for a start, and drops it before it sends anything.
-pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
+pub(super) async fn check(settings: &Settings, ring: &KeyRing) -> Result<(), AgentError> {
     let prepare: fn(Options) -> Starting = match settings.transport {
+        Some(Transport { tls: Some(_), .. }) => {
+            |options| Box::pin(async { Ok(options.over_tls().prepare_streams().await?.handle) })
+        }
         Some(_) => |options| Box::pin(async { Ok(options.prepare_streams().await?.handle) }),
         None => |options| Box::pin(async { Ok(options.prepare().await?.handle) }),
     };
     let prepare_at = |address: &str| {
         let builder = Builder::new(address, prepare).tags(settings.initial_tags());
-        configure(builder, settings).seeds(&settings.join).start()
+        configure(builder, settings, ring).seeds(&settings.join).start()
     };
     let result = match prepare_at(&settings.bind).await {
         // An agent is probably running on that address.
@@ -89,16 +93,17 @@ pub(super) async fn check(settings: &Settings) -> Result<(), AgentError> {
 }
 
 /// Sets all options but the tags, the seeds, discovery, the streams and the files of the node.
-fn configure(builder: Builder, settings: &Settings) -> Builder {
-    let mut builder = builder.cluster(&settings.cluster).config(settings.config());
+fn configure(builder: Builder, settings: &Settings, ring: &KeyRing) -> Builder {
+    let mut builder =
+        builder.cluster(&settings.cluster).config(settings.config()).key_ring(ring.clone());
     if let Some(address) = &settings.advertise {
         builder = builder.advertise(address);
     } else if settings.join.is_empty() && is_wildcard(&settings.bind) {
         // The library rejects such a node as a mistake. An agent logs its port and detects its own address.
         builder = builder.advertise("localhost");
     }
-    if let Some(keys) = &settings.keys {
-        builder = builder.key_ring(keys.clone());
+    if settings.insecure {
+        builder = builder.insecure();
     }
     if let Some(transport) = &settings.transport {
         builder = builder.udp(match transport.udp {
@@ -121,6 +126,7 @@ fn attribute_to_setting(settings: &Settings, error: Error) -> AgentError {
             name if Some(name) == settings.advertise.as_ref() => "advertise",
             _ => "join",
         },
+        Error::Insecure(refusal) => return AgentError::Insecure(*refusal),
         Error::Address(_) => "advertise",
         // `Settings::read` has validated the configuration.
         Error::Config(_) => "tags",

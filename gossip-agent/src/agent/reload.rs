@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gossip_tokio::seal::SealMode;
-use gossip_tokio::{Error, KeyRing, Report};
+use gossip_tokio::{Error, Report};
 use humantime::format_duration;
 
 use super::handlers::Handlers;
@@ -18,7 +17,7 @@ use crate::settings::health::HealthSettings;
 use crate::settings::options::AgentOptions;
 use crate::settings::transport::TlsSettings;
 use crate::state::Agent;
-use crate::state::reload_requests::ReloadResult;
+use crate::state::reload_requests::{Outcome, ReloadResult};
 use crate::util::text::sanitize;
 
 /// The parts of an agent that a reload can change.
@@ -32,9 +31,6 @@ pub(super) struct Reloader {
     pub(super) certificates: Option<Certificates>,
 }
 
-/// A change that an agent made, or a reason why it did not.
-type Outcome = Result<String, String>;
-
 impl Reloader {
     /// Reads the settings again, and returns and logs what changed. An error in them changes nothing.
     pub(super) fn reload(&mut self) -> ReloadResult {
@@ -46,14 +42,16 @@ impl Reloader {
         let known = self.settings.warnings();
         let mut reloaded = Reloaded { warnings: new.warnings(), ..Reloaded::default() };
         reloaded.warnings.retain(|warning| !known.contains(warning));
-        for warning in &reloaded.warnings {
-            tracing::warn!("{warning}");
-        }
         for outcome in self.apply(new) {
             match outcome {
                 Ok(change) => reloaded.applied.push(change),
                 Err(reason) => reloaded.not_applied.push(reason),
             }
+        }
+        // These are repeated, because the operator may believe that the key file is the whole keyring.
+        reloaded.warnings.extend(self.agent.keyring().warnings());
+        for warning in &reloaded.warnings {
+            tracing::warn!("{warning}");
         }
         let summary = sanitize(&reloaded.to_string());
         if reloaded.not_applied.is_empty() {
@@ -76,12 +74,12 @@ impl Reloader {
         if self.settings.join != new.join {
             outcomes.push(self.change_seeds(new.join));
         }
-        if let Some(keys) = new.keys {
-            outcomes.extend(self.change_keys(&keys));
-            outcomes.extend(self.change_mode(new.seal));
+        if let Some(mode) = new.seal {
+            outcomes.extend(self.agent.keyring().reload(&self.agent, &new.keys, mode));
             self.settings.key_file = new.key_file;
-            self.settings.keys = Some(keys);
+            self.settings.keys = new.keys;
         }
+        outcomes.extend(self.agent.save_keyring().err().map(Err));
         if self.settings.handlers != new.handlers {
             self.handlers.replace(&self.agent, &new.handlers);
             outcomes.push(Ok(format!("handlers replaced ({})", new.handlers.len())));
@@ -184,50 +182,6 @@ impl Reloader {
         }
         self.settings.join = new;
         Ok(format!("seeds set to {}", seeds.join(", ")))
-    }
-
-    /// Adds new encryption keys and promotes the first. Removing a key can cut off members, so it needs a command.
-    fn change_keys(&self, new: &KeyRing) -> Vec<Outcome> {
-        let seal = self.agent.gossip.seal();
-        let mut outcomes = Vec::new();
-        let held = |id| seal.keys().iter().any(|status| status.key.id() == id);
-        for key in new.keys().iter().filter(|key| !held(key.id())) {
-            outcomes.push(match seal.add(key.clone()) {
-                Ok(()) => Ok(format!("encryption key {} added", key.id())),
-                Err(error) => Err(format!("encryption key {} not added: {error}", key.id())),
-            });
-        }
-        let primary = seal.keys().first().map(|status| status.key.id());
-        if let Some(first) = new.keys().first().map(|key| key.id())
-            && primary != Some(first)
-        {
-            outcomes.push(match seal.promote(first) {
-                Ok(()) => Ok(format!("encryption key {first} promoted to primary")),
-                Err(error) => Err(format!(
-                    "encryption key {first} not promoted yet: {}",
-                    self.agent.describe_seal_error(error)
-                )),
-            });
-        }
-        let is_old = |id| !new.keys().iter().any(|key| key.id() == id);
-        for id in seal.keys().iter().map(|status| status.key.id()).filter(|id| is_old(*id)) {
-            outcomes.push(Err(format!(
-                "encryption key {id} is still installed: run `gossip seal remove {id}`"
-            )));
-        }
-        outcomes
-    }
-
-    /// Applies the encryption mode, which a command may have changed since the last reload.
-    fn change_mode(&self, mode: SealMode) -> Option<Outcome> {
-        let seal = self.agent.gossip.seal();
-        let old = seal.mode();
-        (old != mode).then(|| match seal.set_mode(mode) {
-            Ok(()) => Ok(format!("`seal` set to {mode}")),
-            Err(error) => {
-                Err(format!("`seal` is still {old}: {}", self.agent.describe_seal_error(error)))
-            }
-        })
     }
 }
 

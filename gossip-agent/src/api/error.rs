@@ -68,8 +68,11 @@ impl ApiError {
     pub(super) fn from_seal_error(agent: &Agent, error: SealError) -> Self {
         let (status, advice) = match error {
             SealError::Unknown(_) => (StatusCode::NOT_FOUND, ": see `gossip seal list`"),
-            SealError::NotAccepted { .. } | SealError::NotSealing { .. } => {
-                (StatusCode::CONFLICT, ", or force the change and lose contact")
+            SealError::NotAccepted { .. } | SealError::LastCommonKey { .. } => {
+                (StatusCode::CONFLICT, " (--force)")
+            }
+            SealError::NotSealing { .. } => {
+                (StatusCode::CONFLICT, ", or force the change and lose contact (--force)")
             }
             _ => (StatusCode::CONFLICT, ""),
         };

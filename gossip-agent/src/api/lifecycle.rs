@@ -24,7 +24,7 @@ pub(super) struct Criteria {
 /// is ready immediately if it has no seeds other than itself. It then stays ready until it leaves, even if it is
 /// isolated or loses its last peer. Health checks do not affect readiness.
 ///
-/// Returns 503 with the reason in `error` if the agent is not ready. Like every API route, this one requires the token.
+/// Returns 503 with the reason in `error` if the agent is not ready. The monitoring token opens this route.
 #[utoipa::path(get, path = "/v1/ready", params(Criteria), responses((status = 200, body = Ready)))]
 pub(super) async fn ready(
     State(agent): AgentState,

@@ -45,6 +45,7 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
     let routes = [
         routes!(metrics::metrics),
         routes!(openapi::describe),
+        routes!(access::show_http),
         routes!(members::info),
         routes!(selection::members),
         routes!(members::forget),
@@ -79,12 +80,15 @@ fn routes() -> OpenApiRouter<Arc<Agent>> {
 
 /// Returns the service for requests that `access` admits, and the web UI for all.
 pub(crate) fn router(agent: Arc<Agent>, access: Access) -> Router {
-    let admit = move |request, next| access::check(access.clone(), request, next);
-    Router::from(routes())
-        .fallback(unknown_route)
-        .method_not_allowed_fallback(wrong_method)
-        .layer(middleware::from_fn(admit))
-        .layer(middleware::from_fn(with_timeout))
+    let api =
+        Router::from(routes()).fallback(unknown_route).method_not_allowed_fallback(wrong_method);
+    let api = match access {
+        Access::Socket => api,
+        Access::Http => {
+            api.layer(middleware::from_fn_with_state(Arc::clone(&agent), access::check))
+        }
+    };
+    api.layer(middleware::from_fn(with_timeout))
         .layer(middleware::map_request(drain::drain_on_drop))
         .layer(DefaultBodyLimit::max(input::MAX_BODY))
         .with_state(agent)

@@ -26,9 +26,10 @@ const OVERVIEW: &str = "\
 The agent serves this API on its Unix control socket, and over TCP if `--http` is set. There is no TLS. See \
 docs/agent/http.md for an introduction.
 
-**Authentication.** If the agent has a token, every API request over TCP must carry `Authorization: Bearer TOKEN`, or \
-it fails with 401. Without a token, the agent listens only on a loopback address, and returns 403 for a cross-origin \
-request or a `Host` header that does not name the local machine. The Unix socket needs no token.
+**Authentication.** Every API request over TCP must carry `Authorization: Bearer TOKEN`, or it fails with 401. \
+`gossip token` prints the token. `gossip token --monitoring` prints one that opens only `/metrics`, `/v1/targets` and \
+`/v1/ready`. The Unix socket needs no token. Nor does a loopback address of an agent with `--insecure` and no \
+configured token, which returns 403 for a cross-origin request or a `Host` header that does not name the local machine.
 
 **Requests.** Bodies are limited to 1 MiB, and JSON bodies need no `Content-Type`. Unknown JSON fields are rejected \
 with 400. So are unknown query parameters, except on `/v1/events`, `/v1/ready` and routes that have no parameters. \

@@ -2,14 +2,16 @@
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::StatusCode;
 use gossip_tokio::seal::{SealKeyId, SealKeyStatus, SealMode};
-use gossip_tokio::{SealKey, Suite};
+use gossip_tokio::{NodeId, SealKey, Suite};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::error::{ApiError, ApiResult};
 use super::input::{AgentState, Input, Name, Options};
-use crate::api_types::{self, NewSealKey, Seal, SealMode as NewMode};
+use crate::api_types::{self, NewSealKey, PeerKey, Seal, SealMode as NewMode};
+use crate::state::Agent;
 
 /// The path parameter that names an encryption key.
 #[derive(Deserialize, IntoParams)]
@@ -30,12 +32,18 @@ pub(super) struct Force {
 
 /// List the encryption keys
 ///
-/// Returns the encryption mode and the keyring, without key material.
+/// Returns the encryption mode, the keyring and the keys that only other members accept, without key material.
 #[utoipa::path(get, path = "/v1/seal", responses((status = 200, body = Seal)))]
 pub(super) async fn show(State(agent): AgentState) -> Json<Seal> {
+    Json(describe(&agent))
+}
+
+fn describe(agent: &Agent) -> Seal {
     let now = agent.gossip.now();
-    let seal = agent.gossip.seal();
-    let describe = |status: SealKeyStatus| api_types::SealKey {
+    let (mode, statuses, mut holders) =
+        agent.gossip.read(|node| (node.seal_mode(), node.seal_keys(), node.seal_key_holders()));
+    let names = |ids: &[NodeId]| ids.iter().map(|id| agent.name(id)).collect();
+    let describe_key = |status: SealKeyStatus| api_types::SealKey {
         id: status.key.id().to_string(),
         suite: match status.key.suite() {
             Suite::XChaCha20Poly1305 => "xchacha20-poly1305".into(),
@@ -44,15 +52,30 @@ pub(super) async fn show(State(agent): AgentState) -> Json<Seal> {
         primary: status.is_primary,
         shareable: status.key.is_shareable(),
         last_used_s: status.last_used.map(|at| now.saturating_duration_since(at).as_secs_f64()),
-        missing: status.missing.iter().map(|id| agent.name(id)).collect(),
+        missing: names(&status.missing),
+        accepted_by: names(&holders.remove(&status.key.id()).unwrap_or_default()),
     };
-    let keys = seal.keys().into_iter().map(describe).collect();
-    Json(Seal { mode: seal.mode().to_string(), keys })
+    let keys = statuses.into_iter().map(describe_key).collect();
+    let peer_keys =
+        holders.iter().map(|(id, ids)| PeerKey { id: id.to_string(), accepted_by: names(ids) });
+    Seal {
+        mode: mode.to_string(),
+        keys,
+        peer_keys: peer_keys.collect(),
+        persistent: agent.keyring().is_persistent(),
+    }
+}
+
+/// Saves a change, and returns the keyring.
+fn save(agent: &Agent) -> ApiResult<Json<Seal>> {
+    agent.save_keyring().map_err(|text| ApiError::new(StatusCode::INSUFFICIENT_STORAGE, text))?;
+    Ok(Json(describe(agent)))
 }
 
 /// Add an encryption key
 ///
-/// Changes only the running agent. Add the key to the key file as well, or it is lost on restart.
+/// Like every change to the keyring, it is saved in the agent's data directory, if there is one. Returns 507 if the
+/// change was made, but could not be saved.
 #[utoipa::path(
     post,
     path = "/v1/seal/keys",
@@ -68,7 +91,7 @@ pub(super) async fn add(
     let changed = agent.gossip.seal().add(if shareable { key.shareable() } else { key });
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, "added an encryption key");
-    Ok(show(State(agent)).await)
+    save(&agent)
 }
 
 /// Make an encryption key the primary key
@@ -90,13 +113,13 @@ pub(super) async fn promote(
     let changed = if force { seal.force_promote(id) } else { seal.promote(id) };
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(key = %id, force, "promoted an encryption key to primary");
-    Ok(show(State(agent)).await)
+    save(&agent)
 }
 
 /// Remove an encryption key
 ///
 /// Returns 409 for the primary key. Unless `force` is set, it also returns 409 for a key that may be the only one
-/// shared with a live member.
+/// shared with a live member. The key stays removed even if the key file lists it.
 #[utoipa::path(
     delete,
     operation_id = "remove_seal_key",
@@ -113,8 +136,9 @@ pub(super) async fn remove(
     let seal = agent.gossip.seal();
     let changed = if force { seal.force_remove(id) } else { seal.remove(id) };
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
+    agent.keyring().on_removed(id);
     tracing::info!(key = %id, force, "removed an encryption key");
-    Ok(show(State(agent)).await)
+    save(&agent)
 }
 
 /// Set the encryption mode
@@ -136,7 +160,7 @@ pub(super) async fn set_mode(
     let changed = if force { seal.force_mode(mode) } else { seal.set_mode(mode) };
     changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
     tracing::info!(%mode, force, "changed the encryption mode");
-    Ok(show(State(agent)).await)
+    save(&agent)
 }
 
 fn parse(id: &str) -> ApiResult<SealKeyId> {

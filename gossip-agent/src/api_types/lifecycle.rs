@@ -19,7 +19,7 @@ pub(crate) struct Reloaded {
     pub(crate) applied: Vec<String>,
     /// The changes that were not applied, with reasons. The next reload retries them.
     pub(crate) not_applied: Vec<String>,
-    /// Warnings that are new with this configuration.
+    /// Warnings that are new with this configuration, and keys about which the key file and the keyring disagree.
     pub(crate) warnings: Vec<String>,
 }
 

@@ -5,6 +5,7 @@
 
 mod diagnostics;
 mod health;
+mod http;
 mod keys;
 pub(crate) mod lease;
 mod lifecycle;
@@ -22,6 +23,7 @@ use utoipa::{ToResponse, ToSchema};
 
 pub(crate) use self::diagnostics::*;
 pub(crate) use self::health::{CheckStatus, HealthCheck, Problem};
+pub(crate) use self::http::{Http, SOCKET_HEADER};
 pub(crate) use self::keys::*;
 pub(crate) use self::lifecycle::{Ready, Reloaded};
 pub(crate) use self::messages::*;

@@ -21,6 +21,19 @@ pub(crate) struct SealKey {
     pub(crate) last_used_s: Option<f64>,
     /// The names of the live members that have not advertised this key.
     pub(crate) missing: Vec<String>,
+    /// The names of the other live members that accept this key.
+    #[serde(default)]
+    #[schema(required)]
+    pub(crate) accepted_by: Vec<String>,
+}
+
+/// An encryption key that only other members accept.
+#[derive(Serialize, Deserialize, ToSchema)]
+pub(crate) struct PeerKey {
+    /// The key id.
+    pub(crate) id: String,
+    /// The names of the live members that accept this key.
+    pub(crate) accepted_by: Vec<String>,
 }
 
 /// An agent's encryption mode and keyring.
@@ -30,6 +43,14 @@ pub(crate) struct Seal {
     pub(crate) mode: String,
     /// The keyring, primary key first.
     pub(crate) keys: Vec<SealKey>,
+    /// The keys that live members accept, but this agent does not have. Empty once a rotation has finished.
+    #[serde(default)]
+    #[schema(required)]
+    pub(crate) peer_keys: Vec<PeerKey>,
+    /// Whether changes survive a restart, which needs a data directory.
+    #[serde(default)]
+    #[schema(required)]
+    pub(crate) persistent: bool,
 }
 
 /// An encryption key to add.

@@ -9,9 +9,10 @@ Exit status:
 
 pub(super) const AGENT: &str = "\
 Examples:
-  gossip agent --cluster orders --data-dir /var/lib/gossip --join 10.0.0.1,10.0.0.2
-  gossip agent --tag api=8080 --health api=http://127.0.0.1:8080/healthz
-  gossip agent --handler 'query:uptime=uptime' --http 127.0.0.1:7980
+  gossip seal generate > gossip.key
+  gossip agent --key-file gossip.key --cluster orders --data-dir data --join 10.0.0.1,10.0.0.2
+  gossip agent --key-file gossip.key --tag api=8080 --health api=http://127.0.0.1:8080/healthz
+  gossip agent --bind 127.0.0.1 --handler 'query:uptime=uptime' --http 127.0.0.1:7980
   gossip agent --config /etc/gossip/agent.toml --check";
 
 pub(super) const MEMBERS: &str = "\
@@ -50,8 +51,16 @@ To rotate a key, finish each step on all machines before starting the next:
   1. Add the new key below the old one in the key file, and run `gossip reload`.
   2. Wait until `gossip seal list` shows that no member is missing it.
   3. Move the new key to the top of the file, and run `gossip reload`.
-  4. Wait until `gossip seal list` shows that the old key has been unused for a few minutes.
-  5. Delete the old key from the file, and run `gossip seal remove ID`.";
+  4. Delete the old key from the file, and run `gossip reload`.
+  5. Check that `gossip seal list` no longer shows the old key.
+
+To exclude a running machine, give the new key only to the others. Start step 3 with
+`gossip seal promote NEW --force`, and step 4 with `gossip seal remove OLD --force`.";
+
+pub(super) const TOKEN: &str = "\
+Examples:
+  export GOSSIP_TOKEN=$(gossip token)
+  gossip token --monitoring > /etc/prometheus/gossip.token";
 
 pub(super) const REACHABILITY: &str = "\
 Notes in the output:

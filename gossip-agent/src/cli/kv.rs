@@ -45,7 +45,7 @@ pub(crate) enum Kv {
         #[command(flatten)]
         common: ClientOptions,
     },
-    /// Restore shared keys from an export
+    /// Restore shared keys from an export of gossip or Consul
     ///
     /// Nothing is written unless the whole file is valid and fits within the agent's limits. Keys in the file overwrite
     /// existing ones, and other keys remain. Each key gets the TTL that it had left at the export. The agent must be

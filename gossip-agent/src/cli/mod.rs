@@ -20,7 +20,7 @@ use crate::settings::options::AgentOptions;
 ///
 /// Run `gossip agent` on each machine. The other commands talk to the local agent over its Unix socket, which only the
 /// agent's user and root can open. To use another agent, set --agent or GOSSIP_AGENT to its socket path or HTTP
-/// address, and --token or GOSSIP_TOKEN to its token.
+/// address. Over HTTP, set GOSSIP_TOKEN to its token, unless it is your own agent on this machine.
 ///
 /// Run `gossip COMMAND -h` for a summary of a command, or `gossip COMMAND --help` for its full reference.
 #[derive(Parser)]
@@ -118,7 +118,7 @@ pub(crate) enum Command {
     ///
     /// The agent rereads its config file, key file and TLS files. It applies changes to seeds, tags, health checks,
     /// handlers, encryption keys, the encryption mode, certificates and the log level. All other settings need a
-    /// restart. A reload never removes an encryption key: use `gossip seal remove` for that.
+    /// restart. An encryption key that the key file no longer lists is removed, unless that would cut off a live member.
     ///
     /// Flags and environment variables still override the file. A tag set with `gossip tags` keeps its value until the
     /// file changes that tag.
@@ -179,8 +179,8 @@ pub(crate) enum Command {
     /// Manage gossip encryption keys
     ///
     /// An agent encrypts with its primary key, and decrypts with any key in its keyring, which holds up to eight keys.
-    /// These commands change only the running agent and never write the key file, so update that file as well. Unless
-    /// you pass --force, the agent rejects a change that would cut off a live member.
+    /// These commands change one agent, which saves the changes in its data directory and never writes the key file.
+    /// Unless you pass --force, the agent rejects a change that would cut off a live member.
     #[command(subcommand, after_long_help = after_help::SEAL)]
     Seal(Seal),
     /// Alias for `seal`
@@ -253,6 +253,15 @@ pub(crate) enum Command {
     /// Shows members, events and traffic. Press `?` for the key bindings and `q` to quit. With --json, it prints one
     /// snapshot per second and needs no terminal.
     Top(ClientOptions),
+    /// Print the link to the agent's web UI
+    ///
+    /// The link contains the token, so keep it private. The agent must run with --http.
+    Ui(ClientOptions),
+    /// Print the token of the agent's HTTP API
+    ///
+    /// The exit status is 1 if the agent has no token, because it runs without --http or with --insecure.
+    #[command(after_long_help = after_help::TOKEN)]
+    Token(Token),
     /// Decode captured datagrams field by field
     ///
     /// Reads the UDP datagrams in a packet capture, or a single datagram or sequence of stream frames as raw bytes or a
@@ -469,13 +478,17 @@ pub(crate) struct Query {
 pub(crate) enum Seal {
     /// Generate an encryption key and print it
     ///
+    /// If the output is a file, the command makes it private. A group other than your own keeps its read access.
+    ///
     /// No agent is needed. Keys from `openssl rand -base64 32` and from `serf keygen` (0.8.4 or later) also work.
     Generate {
         /// Generate an AES-256-GCM-SIV key, which is faster on most servers
         #[arg(long)]
         aes: bool,
     },
-    /// List the keyring, with each key's last use and the members that are missing it
+    /// List the keys that any live member accepts, with their last use and the members that have or lack them
+    ///
+    /// A rotation has finished once the old key is no longer listed.
     ///
     /// While a cluster has only one key, members do not advertise it, and the list assumes that they all have it.
     List(ClientOptions),
@@ -497,13 +510,13 @@ pub(crate) enum Seal {
     Promote(KeyChoice),
     /// Remove a key from the keyring
     ///
-    /// Fails for the primary key, and for a key that may be the only one shared with a live member. Also delete the key
-    /// from the key file, or the next reload or restart adds it back.
+    /// Fails for the primary key, and for a key that may be the only one shared with a live member. The key stays removed
+    /// even if the key file lists it, until `gossip seal add` restores it.
     Remove(KeyChoice),
     /// Set the encryption mode
     ///
-    /// To encrypt a running cluster, add a key on every agent, then set `prefer` on every agent, then `require`. Going
-    /// back to an earlier mode needs a restart.
+    /// To encrypt a running cluster, add a key on every agent, then set `prefer` on every agent, then `require`. The
+    /// mode lasts until the setting `seal` changes. Going back to an earlier mode needs that and a restart.
     Mode {
         /// `plain` sends plaintext, `prefer` encrypts to members that have a key, `require` also rejects plaintext
         #[arg(value_name = "plain|prefer|require")]
@@ -521,9 +534,21 @@ pub(crate) enum Seal {
 pub(crate) struct KeyChoice {
     /// Key id, as shown by `gossip seal list`
     pub(crate) id: String,
-    /// Proceed even if this cuts off live members
+    /// Proceed even if this cuts off live members, such as one that you want to exclude
     #[arg(long)]
     pub(crate) force: bool,
+    #[command(flatten)]
+    pub(crate) common: ClientOptions,
+}
+
+/// The options of `gossip token`.
+#[derive(Args)]
+pub(crate) struct Token {
+    /// Print the token that opens only /metrics, /v1/targets and /v1/ready
+    ///
+    /// It is derived from the agent's token, so agents that share one also share the other.
+    #[arg(long)]
+    pub(crate) monitoring: bool,
     #[command(flatten)]
     pub(crate) common: ClientOptions,
 }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use clap::builder::Resettable;
 use clap::error::{ContextKind, ContextValue};
-use clap::{Arg, Command, CommandFactory, FromArgMatches};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Command, CommandFactory, FromArgMatches};
 
 use super::Cli;
 use crate::util::env::env_var;
+use crate::util::text::print_stderr;
 
 /// Commands of Serf and Consul that have another name here, each with a tip.
 const RENAMED: [(&str, &str); 5] = [
@@ -24,10 +26,40 @@ const MAX_QUERY_TIMEOUT: Duration = Duration::from_mins(10);
 impl Cli {
     /// Parses this process's command line, and exits if it is invalid.
     pub(crate) fn read() -> Self {
-        let mut command = with_trimmed_env(Self::command());
-        let matches = command.try_get_matches_from_mut(std::env::args_os());
-        let cli = matches.and_then(|matches| Self::from_arg_matches(&matches));
+        let command = Self::command();
+        // The quotes may be the reason why parsing fails.
+        warn_of_quoted_variables(&command);
+        let matches = with_trimmed_env(command).try_get_matches();
+        let cli = matches.and_then(|matches| Self::from_matches(&matches));
         cli.unwrap_or_else(|error| with_tip(error).exit())
+    }
+
+    fn from_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let mut cli = Self::from_arg_matches(matches)?;
+        if let (super::Command::Agent(options), Some((_, matches))) =
+            (&mut cli.command, matches.subcommand())
+        {
+            options.has_token_flag =
+                matches.value_source("token") == Some(ValueSource::CommandLine);
+        }
+        Ok(cli)
+    }
+}
+
+/// Reports the variables of the chosen subcommand that are enclosed in quotes, which `docker run --env-file` keeps.
+fn warn_of_quoted_variables(mut command: &Command) {
+    for word in std::env::args_os().skip(1) {
+        let Some(subcommand) = command.find_subcommand(word) else { break };
+        command = subcommand;
+    }
+    for name in command.get_arguments().filter_map(Arg::get_env) {
+        let value = env_var(name).unwrap_or_default();
+        if matches!(value.as_encoded_bytes(), [b'"', .., b'"'] | [b'\'', .., b'\'']) {
+            print_stderr(format_args!(
+                "warning: the quotes around {} are part of its value: remove them where it is set",
+                name.display()
+            ));
+        }
     }
 }
 

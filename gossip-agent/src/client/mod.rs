@@ -1,6 +1,7 @@
 //! Requests to an agent: HTTP over its control socket or over TCP, with JSON in and out.
 
 mod error;
+mod local;
 mod messages;
 
 use std::fmt::{self, Display};
@@ -114,6 +115,10 @@ impl Client {
         Ok(Self { address, token })
     }
 
+    pub(crate) fn address(&self) -> &Address {
+        &self.address
+    }
+
     /// Sends a GET request and parses the JSON response.
     pub(crate) async fn get<T: DeserializeOwned>(&self, path: &str) -> CliResult<T> {
         self.request_json(Method::GET, path, Body::None).await
@@ -196,6 +201,14 @@ impl Client {
 
     async fn send(&self, method: Method, path: &str, body: Body) -> CliResult<Response<Incoming>> {
         let request = self.prepare(method, path, body)?;
+        let response = self.transmit(request.clone()).await?;
+        match self.local_agent(&response).await {
+            Some(local) => local.transmit(request).await,
+            None => Ok(response),
+        }
+    }
+
+    async fn transmit(&self, request: Request<Full<Bytes>>) -> CliResult<Response<Incoming>> {
         match &self.address {
             Address::Http(host) => self.exchange(TcpStream::connect(host), request).await,
             Address::Socket(path) => self.exchange(UnixStream::connect(path), request).await,

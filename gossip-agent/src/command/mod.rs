@@ -13,6 +13,7 @@ mod output;
 mod reachability;
 mod seal;
 mod selection;
+mod token;
 mod top;
 
 use std::process::ExitCode;
@@ -62,6 +63,8 @@ async fn execute(command: Command) -> CliResult<ExitCode> {
         Command::Kv(command) => kv::run(command).await,
         Command::Seal(command) | Command::Keys(command) => seal::run(command).await,
         Command::Top(common) => top::run(&common).await,
+        Command::Ui(common) => token::ui(&common).await,
+        Command::Token(options) => token::print(&options).await,
         Command::Decode(decode) => decode::run(&decode),
         Command::Completions { shell } => help::completions(shell),
         Command::Man => help::manual(),

@@ -10,8 +10,9 @@ use serde::Serialize;
 use crate::api_types::{Bytes, Info, Member, Problem};
 use crate::cli::ClientOptions;
 use crate::client::CliResult;
+use crate::util::file::make_private;
 use crate::util::prose::count;
-use crate::util::text::sanitize;
+use crate::util::text::{print_stderr, sanitize};
 
 /// The gap between table columns.
 const COLUMN_GAP: usize = 2;
@@ -47,6 +48,14 @@ pub(crate) fn print_json(value: &impl Serialize) -> CliResult {
 /// Reports a success that has no other result.
 pub(super) fn done(common: &ClientOptions, text: &str) -> CliResult {
     if common.json { print_json(&serde_json::json!({ "done": true })) } else { print_line(text) }
+}
+
+/// Prints a secret. If standard output is a file, it first makes the file private, which a shell's `>` does not.
+pub(super) fn print_secret(secret: impl std::fmt::Display) -> CliResult {
+    if let Err(error) = make_private(std::io::stdout()) {
+        print_stderr(format_args!("warning: cannot make the output file private: {error}"));
+    }
+    print_line(secret)
 }
 
 /// Prints a list as the only field of a JSON object, so that fields can be added later.

@@ -5,6 +5,8 @@ import { sentence } from "./dom.js";
 const IDLE_TIMEOUT = 45_000; // the agent sends keep-alives more often than this
 const TOKEN_KEY = "gossip-token";
 let token = loadToken();
+takeTokenFromLink();
+addEventListener("hashchange", () => takeTokenFromLink() && location.reload());
 
 /** A failed request. `status` is the HTTP status, if the agent responded. */
 export class Failure extends Error {
@@ -20,6 +22,15 @@ function loadToken() {
   } catch {
     return ""; // storage is switched off
   }
+}
+
+/** Takes the token from a link of `gossip ui`, and removes it from the address bar. Returns whether there was one. */
+function takeTokenFromLink() {
+  const linked = new URLSearchParams(location.hash.slice(1)).get("token");
+  if (linked === null) return false;
+  setToken(linked);
+  history.replaceState(null, "", location.pathname + location.search);
+  return true;
 }
 
 export function setToken(value) {

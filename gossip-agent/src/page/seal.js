@@ -13,12 +13,12 @@ const MODES = {
 };
 
 export async function refreshSeal() {
-  const [{ mode, keys }, { transport }] = await Promise.all([getJson("/v1/seal"), getJson("/v1/info")]);
+  const [{ mode, keys, peer_keys: peerKeys }, { transport }] = await Promise.all([getJson("/v1/seal"), getJson("/v1/info")]);
   const [state, risk] = protection(mode, transport);
   setText(find("seal"), state);
   find("seal").dataset.state = risk ? "suspect" : "";
   const risks = risk ? [{ text: risk, isRisk: true }] : [];
-  const notes = mode === "plain" ? risks : [...risks, ...keys.map(describe)];
+  const notes = mode === "plain" ? risks : [...risks, ...keys.map(describe), ...peerKeys.map(describePeerKey)];
   fill(find("seal-notes"), notes, () => notes.map(({ text, isRisk }) => el("p", { "data-state": isRisk && "suspect" }, text)));
 }
 
@@ -32,7 +32,14 @@ function protection(mode, transport) {
 
 function describe({ id, primary, missing, last_used_s: used }) {
   const use = primary ? "" : used === undefined ? ", not used yet" : `, last used ${duration(used)} ago`;
-  const others = missing.length > NAMES ? [...missing.slice(0, NAMES), `${missing.length - NAMES} others`] : missing;
-  const gap = missing.length ? `, missing on ${list(others)}` : "";
+  const gap = missing.length ? `, missing on ${someOf(missing)}` : "";
   return { text: `key ${id}${use}${gap}`, isRisk: missing.length > 0 };
+}
+
+function describePeerKey({ id, accepted_by: holders }) {
+  return { text: `key ${id}, accepted only by ${someOf(holders)}`, isRisk: true };
+}
+
+function someOf(names) {
+  return list(names.length > NAMES ? [...names.slice(0, NAMES), `${names.length - NAMES} others`] : names);
 }

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gossip_tokio::seal::ParseKeyRingError;
-
 use super::health_check::ParseCheckError;
+use crate::util::key_file::KeyFileError;
 
 /// An error in the settings.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +40,17 @@ pub(crate) enum SettingsError {
     #[error("invalid `health`: an agent runs at most {limit} checks")]
     TooManyChecks { limit: usize },
     #[error("invalid key file {}", file.display())]
-    Keys { file: PathBuf, source: ParseKeyRingError },
+    Keys { file: PathBuf, source: KeyFileError },
+    #[error("`{0}` is empty: name a file, or remove the setting")]
+    NoFile(&'static str),
+    #[error("the token file {} is empty", .0.display())]
+    EmptyToken(PathBuf),
+    #[error(
+        "every local user can see --token with `ps`: use --token-file or GOSSIP_TOKEN instead, or add --insecure"
+    )]
+    TokenFlag,
+    #[error("invalid `http`: expected HOST:PORT, without a user or password; clients send a token")]
+    HttpCredentials,
     #[error("`seal` has no effect without encryption keys: set `key-file` as well")]
     NoKeys,
     #[error("`{0}` has no effect without streams: set `tcp` or the TLS settings as well")]

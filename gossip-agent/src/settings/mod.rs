@@ -12,6 +12,7 @@ mod limits;
 pub(crate) mod options;
 mod table;
 pub(crate) mod tags_file;
+mod token;
 pub(crate) mod transport;
 mod warnings;
 
@@ -23,7 +24,7 @@ use std::time::Duration;
 use gossip_core::config::KeysConfig;
 use gossip_core::lease::{Leases, Seat};
 use gossip_tokio::seal::SealMode;
-use gossip_tokio::{Config, KeyRing};
+use gossip_tokio::{Config, SealKey};
 
 use self::error::SettingsError;
 use self::file::read_text;
@@ -31,9 +32,10 @@ use self::handler::Handler;
 use self::health::HealthSettings;
 use self::options::{AgentOptions, LogFormat, Profile};
 use self::tags_file::TagsFile;
+use self::token::Token;
 use self::transport::{TlsSettings, Transport};
 use crate::util::env::expand_tilde;
-use crate::util::socket_path;
+use crate::util::{key_file, socket_path};
 
 /// The range of `max-pause`.
 const MAX_PAUSE: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_hours(1);
@@ -66,10 +68,12 @@ pub(crate) struct Settings {
     pub(crate) datagram_budget: usize,
     pub(crate) limits: KeysConfig,
     pub(crate) key_file: Option<PathBuf>,
-    /// The keyring from the key file, with `learn_keys` and `seal` applied.
-    pub(crate) keys: Option<KeyRing>,
+    /// The keys in the key file, the primary one first.
+    pub(crate) keys: Vec<SealKey>,
     pub(crate) learn_keys: bool,
-    pub(crate) seal: SealMode,
+    /// `None` without a key file.
+    pub(crate) seal: Option<SealMode>,
+    pub(crate) insecure: bool,
     /// `None` for the default: UDP, and plain TCP for reliable delivery.
     pub(crate) transport: Option<Transport>,
     pub(crate) data_dir: Option<PathBuf>,
@@ -77,7 +81,7 @@ pub(crate) struct Settings {
     pub(crate) lease_duration: Duration,
     pub(crate) socket: PathBuf,
     pub(crate) http: Option<String>,
-    pub(crate) token: Option<String>,
+    pub(crate) token: Option<Token>,
     /// Whether the file has a token.
     pub(crate) has_file_token: bool,
     pub(crate) dns: Option<String>,
@@ -95,6 +99,8 @@ impl Settings {
         let profile = options.profile.or(file.profile).unwrap_or(Profile::Lan);
         let limits = limits::read(options, &file, preset(profile).keys)?;
         let health = HealthSettings::read(options, &file)?;
+        let insecure = options.insecure.or(file.insecure).unwrap_or(false);
+        let token = Token::read(options, &file, insecure)?;
         let options = options.clone();
         let ambiguous_tags = file::ambiguous_tags(&file);
         let file_tags = file.file_tags.into_iter().map(|(key, value)| (key.into_inner(), value));
@@ -103,13 +109,17 @@ impl Settings {
         let tags_file = tags_file.map(|path| TagsFile::read(expand_tilde(path), tags.clone()));
         let join = addresses(options.join);
         let mode = options.seal.or(file.seal);
-        let key_file = options.key_file.or(file.key_file).map(expand_tilde);
+        let key_file = named_file("key-file", options.key_file.or(file.key_file))?;
         if mode.is_some() && key_file.is_none() {
             return Err(SettingsError::NoKeys);
         }
-        let seal = mode.unwrap_or_default();
-        let learn_keys = options.learn_keys.or(file.learn_keys).unwrap_or(false);
-        let keys = key_file.as_deref().map(read_keys).transpose()?.map(|keys| keys.mode(seal));
+        let seal = key_file.is_some().then(|| mode.unwrap_or_default());
+        let keys = key_file.as_deref().map(read_keys).transpose()?.unwrap_or_default();
+        let http = address([options.http, file.http]);
+        // Every later message would quote the address.
+        if http.as_ref().is_some_and(|address| address.contains('@')) {
+            return Err(SettingsError::HttpCredentials);
+        }
         let log_level =
             first_non_empty([options.log_level, file.log_level]).unwrap_or_else(|| "info".into());
         if log_level.parse::<tracing::Level>().is_err() {
@@ -154,9 +164,10 @@ impl Settings {
             datagram_budget: read_datagram_budget(profile, datagram_budget)?,
             limits,
             key_file,
-            keys: keys.map(|keys| if learn_keys { keys.learning() } else { keys }),
-            learn_keys,
+            keys,
+            learn_keys: options.learn_keys.or(file.learn_keys).unwrap_or(false),
             seal,
+            insecure,
             transport,
             data_dir: data_dir.map(expand_tilde),
             seat: options.seat.or(file.seat),
@@ -165,9 +176,9 @@ impl Settings {
                 .socket
                 .or(file.socket)
                 .map_or_else(socket_path::default_path, expand_tilde),
-            http: address([options.http, file.http]),
+            http,
             has_file_token: file.token.is_some(),
-            token: read_token([options.token, file.token]),
+            token,
             dns: address([options.dns, file.dns]),
             handlers: if options.handlers.is_empty() { file.handlers } else { options.handlers },
             log_format: options.log_format.or(file.log_format).unwrap_or(LogFormat::Text),
@@ -178,6 +189,11 @@ impl Settings {
     /// Returns the tags with which an agent starts.
     pub(crate) fn initial_tags(&self) -> BTreeMap<String, String> {
         self.tags_file.as_ref().map_or_else(|| self.tags.clone(), TagsFile::tags)
+    }
+
+    /// Returns the configured token of the HTTP API.
+    pub(crate) fn token(&self) -> Option<&str> {
+        self.token.as_ref().map(|token| &*token.secret)
     }
 
     /// Returns the TLS settings, if the agent uses TLS.
@@ -280,14 +296,21 @@ fn split_tags(list: &str) -> Vec<String> {
     tags
 }
 
-fn read_keys(file: &Path) -> Result<KeyRing, SettingsError> {
-    let keys = read_text(file)?.parse();
-    keys.map_err(|source| SettingsError::Keys { file: file.into(), source })
+/// Returns the path of a file of secrets. An empty one is a mistake, which must not count as no file.
+fn named_file(
+    setting: &'static str,
+    path: Option<PathBuf>,
+) -> Result<Option<PathBuf>, SettingsError> {
+    match path {
+        Some(path) if path == Path::new("") => Err(SettingsError::NoFile(setting)),
+        path => Ok(path.map(expand_tilde)),
+    }
 }
 
-/// Returns the token without the trailing newline that a secrets file may have.
-fn read_token(texts: [Option<String>; 2]) -> Option<String> {
-    first_non_empty(texts).map(|token| token.trim_end().to_owned())
+fn read_keys(file: &Path) -> Result<Vec<SealKey>, SettingsError> {
+    let ring = key_file::parse(&read_text(file)?);
+    let ring = ring.map_err(|source| SettingsError::Keys { file: file.into(), source })?;
+    Ok(ring.keys().to_vec())
 }
 
 fn host_name() -> String {
@@ -451,7 +474,7 @@ mod tests {
         let file = "bind = \" \"\njoin = [\"a, \", \"\"]\nhttp = \"\"\ntoken = \"secret\\n\"\n";
         let settings = read(&["--join", " ,", "--token", ""], file).unwrap();
         assert_eq!((&*settings.bind, &*settings.join), ("0.0.0.0:7946", &["a".to_owned()][..]));
-        assert_eq!((settings.http, settings.token.as_deref()), (None, Some("secret")));
+        assert_eq!((settings.http.as_deref(), settings.token()), (None, Some("secret")));
     }
 
     #[test]
@@ -463,7 +486,7 @@ mod tests {
     fn unusable_token_is_kept_with_warning() {
         for (token, is_usable) in [("schlüssel", false), ("a\nb", false), ("a\tb c~", true)] {
             let settings = read(&["--token", token], "").unwrap();
-            assert_eq!(settings.token.as_deref(), Some(token));
+            assert_eq!(settings.token(), Some(token));
             let warns = settings.warnings().iter().any(|text| text.contains("printable ASCII"));
             assert_eq!(warns, !is_usable, "{token}");
         }

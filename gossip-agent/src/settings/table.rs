@@ -42,6 +42,7 @@ impl Settings {
         let checks = health.probes.iter().map(|(tag, probe)| format!("{tag} ({})", probe.kind()));
         let streams = self.transport.as_ref();
         let tls = self.tls();
+        let token_file = self.token.as_ref().and_then(|token| token.file.as_deref());
         vec![
             ("cluster", Restart, text(&self.cluster)),
             ("name", Reload, Text(sanitize(&self.tags["name"]))),
@@ -59,7 +60,8 @@ impl Settings {
             ("max-pause", Restart, optional(self.max_pause.map(format_duration))),
             ("key-file", RestartToUnset, self.key_file.as_deref().map_or(Unset, Path)),
             ("learn-keys", Restart, yes_or_no(self.learn_keys)),
-            ("seal", Reload, optional(self.keys.is_some().then_some(self.seal))),
+            ("seal", Reload, optional(self.seal)),
+            ("insecure", Restart, yes_or_no(self.insecure)),
             ("transport", Reload, streams.map_or(text("UDP"), |it| text(it.describe()))),
             ("tcp", Restart, yes_or_no(streams.is_some() && tls.is_none())),
             ("tls-ca", Reload, tls.map_or(Unset, |tls| Path(&tls.ca))),
@@ -77,7 +79,8 @@ impl Settings {
             ("lease-duration", Restart, text(format_duration(self.lease_duration))),
             ("socket", Restart, Path(&self.socket)),
             ("http", Restart, optional(self.http.as_ref())),
-            ("token", Restart, self.token.as_deref().map_or(Unset, Secret)),
+            ("token-file", Restart, token_file.map_or(Unset, Path)),
+            ("token", Restart, self.token().map_or(Unset, Secret)),
             ("dns", Restart, optional(self.dns.as_ref())),
             ("handlers", Reload, list(self.handlers.iter().map(|it| it.triggers.clone()))),
             ("isolation-timeout", Restart, optional(self.isolation_timeout.map(format_duration))),
@@ -166,13 +169,13 @@ mod tests {
             "health" => ["['a=exec:true']", "['a=tcp:a:1']"],
             "handlers" => ["['isolated=true']", "['warning=true']"],
             "profile" => ["'wan'", "'local'"],
-            "key-file" => ["'DIR/a'", "'DIR/b'"],
+            "key-file" | "token-file" => ["'DIR/a'", "'DIR/b'"],
             "seal" => ["'plain'", "'prefer'"],
             "udp" => ["'send'", "'receive'"],
             "seat" => ["'0/3'", "'1/3'"],
             "log-format" => ["'json'", "'text'"],
             "log-level" => ["'warn'", "'debug'"],
-            "tcp" | "discover" | "learn-keys" | "behind-proxy" => ["true", "false"],
+            "tcp" | "discover" | "insecure" | "learn-keys" | "behind-proxy" => ["true", "false"],
             "connection-evidence" => ["false", "true"],
             _ if name == "datagram-budget" || name.starts_with("keys-") => ["2000", "3000"],
             _ => ["'7s'", "'8s'"],

@@ -5,13 +5,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use axum::http::HeaderValue;
-use gossip_tokio::seal::SealMode;
 use humantime::format_duration;
 
 use super::Settings;
 use super::handler::{Handler, duplicate_queries};
-use super::options::Udp;
-use crate::util::net::is_loopback;
 
 /// The permission bit that makes a file world-readable.
 const READABLE: u32 = 0o004;
@@ -34,32 +31,11 @@ impl Settings {
             let data = file.and_then(|file| file.metadata().ok());
             data.is_some_and(|data| data.permissions().mode() & READABLE != 0)
         };
-        let has_no_keys = self.keys.is_none();
-        let is_exposed = has_no_keys && !is_loopback(&self.bind);
-        let udp_beside_tls = self.transport.as_ref().filter(|it| it.tls.is_some()).map(|it| it.udp);
         let rules = [
             (is_empty, "the config file is empty"),
             (
                 self.cluster.trim() != self.cluster,
                 "`cluster` begins or ends with whitespace, which is part of the name",
-            ),
-            (
-                is_exposed && self.tls().is_none(),
-                "without `key-file`, anyone on the network can read and forge the traffic",
-            ),
-            (
-                is_exposed && udp_beside_tls == Some(Udp::Send),
-                "until `udp` is `off`, anyone on the network can read and forge the traffic, despite TLS",
-            ),
-            (
-                is_exposed && udp_beside_tls == Some(Udp::Receive),
-                "until `udp` is `off`, anyone on the network can join and forge traffic, despite TLS",
-            ),
-            (
-                self.discover
-                    && (has_no_keys || self.seal != SealMode::Require)
-                    && udp_beside_tls != Some(Udp::Off),
-                "with `discover`, anyone on the LAN can find and join the cluster until encryption is required",
             ),
             (
                 self.health.probes.contains_key("port"),
@@ -71,7 +47,10 @@ impl Settings {
                 "while the check of `zone` fails, the member has no zone: check a service's tag \
                  instead",
             ),
-            (has_no_keys && self.learn_keys, "`learn-keys` has no effect without `key-file`"),
+            (
+                self.keys.is_empty() && self.learn_keys,
+                "`learn-keys` has no effect without `key-file`",
+            ),
             (
                 is_readable(self.key_file.as_ref()),
                 "the key file is world-readable: run `chmod o-r` on it",
@@ -85,11 +64,11 @@ impl Settings {
                 "the config file contains the token and is world-readable: run `chmod o-r` on it",
             ),
             (
-                self.http.is_some() && self.token.is_none(),
-                "without `token`, any local user can control the agent over HTTP",
+                is_readable(self.token.as_ref().and_then(|token| token.file.as_ref())),
+                "the token file is world-readable: run `chmod o-r` on it",
             ),
             (
-                self.token.as_deref().is_some_and(|token| !fits_header(token)),
+                self.token().is_some_and(|token| !fits_header(token)),
                 "`token` is not printable ASCII, so the HTTP API rejects every request: use \
                  letters and digits",
             ),

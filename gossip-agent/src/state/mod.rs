@@ -3,6 +3,7 @@
 pub(crate) mod cache;
 pub(crate) mod events;
 pub(crate) mod health;
+pub(crate) mod keyring;
 pub(crate) mod leases;
 pub(crate) mod problems;
 pub(crate) mod reload_requests;
@@ -12,7 +13,7 @@ pub(crate) mod watcher;
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use gossip_tokio::error::NotReadyCause;
@@ -22,6 +23,7 @@ use tokio::sync::{Notify, Semaphore};
 
 use self::cache::{MemberCache, fingerprint};
 use self::events::{Events, event};
+use self::keyring::Keyring;
 use self::leases::Leases;
 use self::problems::observed::Observed;
 use self::reload_requests::ReloadRequests;
@@ -42,6 +44,8 @@ pub(crate) struct Agent {
     pub(crate) cluster: String,
     /// The path of the control socket.
     pub(crate) socket: PathBuf,
+    /// Set before the agent serves HTTP.
+    pub(crate) http: OnceLock<api_types::Http>,
     /// `None` if the node uses no streams.
     transport: Mutex<Option<api_types::Transport>>,
     pub(crate) started: Instant,
@@ -55,6 +59,7 @@ pub(crate) struct Agent {
     pub(crate) measuring: tokio::sync::Mutex<()>,
     tags: Mutex<OwnTags>,
     tags_file: Mutex<Option<TagsFile>>,
+    keyring: Mutex<Keyring>,
     cache: Mutex<MemberCache>,
     observed: Mutex<Observed>,
     /// Whether a shutdown was requested.
@@ -81,6 +86,7 @@ impl Agent {
             gossip,
             cluster,
             socket,
+            http: OnceLock::new(),
             transport: Mutex::new(transport),
             started: Instant::now(),
             events: Events::new(),
@@ -90,6 +96,7 @@ impl Agent {
             measuring: tokio::sync::Mutex::default(),
             tags,
             tags_file: Mutex::default(),
+            keyring: Mutex::default(),
             cache: Mutex::default(),
             observed: Mutex::default(),
             is_stopping: AtomicBool::new(false),
@@ -173,6 +180,17 @@ impl Agent {
 
     pub(crate) fn tags_file(&self) -> MutexGuard<'_, Option<TagsFile>> {
         lock(&self.tags_file)
+    }
+
+    /// Records the node's keyring, and saves it if the agent has a data directory. It blocks until the disk has it.
+    pub(crate) fn save_keyring(&self) -> Result<(), String> {
+        let result = self.keyring().save(self.gossip.seal());
+        self.observed().unsaved_keyring = result.clone().err();
+        result
+    }
+
+    pub(crate) fn keyring(&self) -> MutexGuard<'_, Keyring> {
+        lock(&self.keyring)
     }
 
     /// Changes the agent's tags or their checks, and notifies the members if that changes what they should see.

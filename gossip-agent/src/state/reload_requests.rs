@@ -9,6 +9,9 @@ use crate::api_types::Reloaded;
 /// The changes of a reload, or the reason why the settings are invalid.
 pub(crate) type ReloadResult = Result<Reloaded, String>;
 
+/// A change that a reload made, or the reason why it did not.
+pub(crate) type Outcome = Result<String, String>;
+
 /// A reload request, which receives the result.
 pub(crate) type Request = oneshot::Sender<ReloadResult>;
 

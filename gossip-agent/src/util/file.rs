@@ -1,9 +1,12 @@
-//! Atomic writes of text files.
+//! Atomic writes of text files, and the permissions of files with secrets.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::fd::AsFd;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
+
+use rustix::process::getegid;
 
 /// Replaces a file with a text and a newline. After an error or a crash, it holds either the old or the new content.
 /// Only its owner may read a new file.
@@ -19,6 +22,18 @@ pub(crate) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
     written.and_then(|()| fs::rename(&new, &path)).inspect_err(|_| drop(fs::remove_file(&new)))?;
     // This persists the rename, on file systems that support it.
     let _ = File::open(path.with_file_name("")).and_then(|directory| directory.sync_all());
+    Ok(())
+}
+
+/// Takes away other users' access to a regular file. Terminals and pipes stay as they are.
+pub(crate) fn make_private(file: impl AsFd) -> io::Result<()> {
+    let file = File::from(file.as_fd().try_clone_to_owned()?);
+    let data = file.metadata()?;
+    // Someone has chosen any other group, so that a service can read the file.
+    let denied = if data.gid() == getegid().as_raw() { 0o077 } else { 0o027 };
+    if data.is_file() && data.mode() & denied != 0 {
+        file.set_permissions(Permissions::from_mode(data.mode() & !denied))?;
+    }
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 
 pub(crate) mod env;
 pub(crate) mod file;
+pub(crate) mod key_file;
 #[cfg(test)]
 pub(crate) mod mutations;
 pub(crate) mod net;

@@ -108,8 +108,8 @@ impl Script<'_> {
         let options = Options {
             command: vec!["sh".into(), "-c".into(), self.shell_line().into()],
             env: self.env,
-            // Only the agent may notify the service manager.
-            env_remove: &["NOTIFY_SOCKET"],
+            // Only the agent may notify the service manager, and a script's output may reach other members.
+            env_remove: &["NOTIFY_SOCKET", "GOSSIP_TOKEN"],
             stdio: [job_stdin.as_fd(), job_stdout.as_fd(), job_stderr.as_fd()],
             deadline: None,
         };

@@ -14,6 +14,7 @@ use super::output::{print_json, print_line};
 use crate::cli::Decode;
 use crate::client::{CliError, CliResult};
 use crate::util::env::expand_tilde;
+use crate::util::key_file;
 use crate::util::text::sanitize;
 
 /// Number of bytes that a line shows.
@@ -38,7 +39,7 @@ pub(super) fn run(options: &Decode) -> CliResult {
     let ring = match &options.key_file {
         Some(file) => {
             let wrong = |error| CliError::Usage(format!("{}: {error}", file.display()));
-            read_text(&expand_tilde(file.clone()))?.parse().map_err(wrong)?
+            key_file::parse(&read_text(&expand_tilde(file.clone()))?).map_err(wrong)?
         }
         None => KeyRing::default(),
     };

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use hyper::Method;
 
-use super::export_file;
+use super::export_file::{self, Import};
 use crate::api_types::{ImportProgress, Info, KeyChange, KeyValue, SharedKey};
 use crate::cli::ClientOptions;
 use crate::client::{Body, CliError, CliResult, Client, url_encode};
@@ -46,7 +46,13 @@ fn is_stdout(path: &Path) -> bool {
 }
 
 pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
-    let keys = export_file::read(open(path)?).map_err(|error| unreadable(path, &error))?;
+    let Import { keys, flagged } =
+        export_file::read(open(path)?).map_err(|error| unreadable(path, &error))?;
+    if flagged > 0 {
+        print_stderr(format!(
+            "warning: Consul's flags are not imported; keys that have some: {flagged}"
+        ));
+    }
     let total = keys.len();
     let client = connect(common).await?;
     let mut progress = client.stream(Method::POST, "/v1/kv-import", Body::json(&keys)).await?;

@@ -1,10 +1,14 @@
-//! The file format of `gossip kv export`.
+//! The file format of `gossip kv export`, and that of `consul kv export`, which can be imported too.
 //!
-//! It is one JSON object, so a truncated file is invalid wherever it was cut, and line endings do not matter.
+//! Each is one JSON value, so a truncated file is invalid wherever it was cut, and line endings do not matter.
 
+use std::fmt;
 use std::io::{self, Read};
 
-use serde::{Deserialize, Serialize};
+use base64ct::{Base64, Encoding};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{Error as _, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::api_types::{MAX_IMPORT_LEN, SharedKey};
 use crate::util::text::to_utf8;
@@ -24,22 +28,72 @@ enum Format {
     V1,
 }
 
+/// An element of the array that Consul exports.
+#[derive(Deserialize)]
+struct ConsulEntry {
+    key: String,
+    /// A number that Consul stores beside the value. It also tells this form from a list whose values are not base64.
+    flags: u64,
+    /// In base64.
+    value: String,
+}
+
+/// The keys to import.
+#[derive(Default)]
+pub(super) struct Import {
+    pub(super) keys: Vec<SharedKey>,
+    /// The number of Consul's keys with flags, which have no counterpart here.
+    pub(super) flagged: usize,
+}
+
+impl<'de> Deserialize<'de> for Import {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Self::default())
+    }
+}
+
+impl<'de> Visitor<'de> for Import {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object or an array")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, object: A) -> Result<Self, A::Error> {
+        let export = Export::deserialize(MapAccessDeserializer::new(object))?;
+        Ok(Self { keys: export.keys, ..self })
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(mut self, mut array: A) -> Result<Self, A::Error> {
+        while let Some(ConsulEntry { key, flags, value }) = array.next_element()? {
+            let value = Base64::decode_vec(&value)
+                .map_err(|_| A::Error::custom(format!("the value of `{key}` is not base64")))?;
+            self.flagged += usize::from(flags != 0);
+            self.keys.push(SharedKey {
+                key: key.as_bytes().into(),
+                value: value[..].into(),
+                ttl_ms: None,
+            });
+        }
+        Ok(self)
+    }
+}
+
 pub(super) fn write(keys: Vec<SharedKey>) -> String {
     serde_json::to_string_pretty(&Export { format: Format::V1, keys }).expect("keys are JSON")
 }
 
-pub(super) fn read(input: impl Read) -> io::Result<Vec<SharedKey>> {
+pub(super) fn read(input: impl Read) -> io::Result<Import> {
     // The input may be endless.
     let input = to_utf8(input.take(MAX_IMPORT_LEN as u64));
-    let export: Export = serde_json::from_reader(input).map_err(|error| {
+    serde_json::from_reader(input).map_err(|error| {
         let cause = if error.is_eof() {
             "it is truncated, empty or larger than 2 GiB"
         } else {
-            "it is not a valid export in UTF-8, or needs a newer release of gossip"
+            "it is not a valid export of gossip or Consul in UTF-8, or needs a newer release of gossip"
         };
         io::Error::other(format!("{cause}: {error}"))
-    })?;
-    Ok(export.keys)
+    })
 }
 
 #[cfg(test)]
@@ -54,7 +108,7 @@ mod tests {
 
     #[test]
     fn stored_file_is_written_again_unchanged() {
-        assert_eq!(write(read(STORED.as_bytes()).unwrap()), STORED.trim_end());
+        assert_eq!(write(read(STORED.as_bytes()).unwrap().keys), STORED.trim_end());
     }
 
     #[test]
@@ -65,12 +119,41 @@ mod tests {
         }
     }
 
+    #[test]
+    fn export_of_consul_is_decoded() {
+        let file = r#"[
+            {"key": "shop/", "flags": 0, "value": ""},
+            {"key": "shop/limit", "flags": 7, "value": "NTAw", "namespace": "default"},
+            {"key": "shop/logo", "flags": 0, "value": "/wA="}
+        ]"#;
+        let Import { keys, flagged } = read(file.as_bytes()).unwrap();
+        let decode = |it: SharedKey| (it.key.decode().unwrap(), it.value.decode().unwrap());
+        let expected = [("shop/", &b""[..]), ("shop/limit", b"500"), ("shop/logo", b"\xff\0")];
+        assert_eq!(
+            Vec::from_iter(keys.into_iter().map(decode)),
+            expected.map(|(key, value)| (key.into(), value.into()))
+        );
+        assert_eq!(flagged, 1);
+    }
+
+    #[test]
+    fn other_array_is_refused() {
+        for (file, reason) in [
+            (r#"[{"key": "a", "value": "text"}]"#, "missing field `flags`"),
+            (r#"[{"key": "a", "flags": 0, "value": "a b"}]"#, "the value of `a` is not base64"),
+            (r#"[{"key": "a", "flags": 0, "value": ""}"#, "it is truncated"),
+        ] {
+            let error = read(file.as_bytes()).err().expect("an error").to_string();
+            assert!(error.contains(reason), "{error}");
+        }
+    }
+
     proptest! {
         #[test]
         fn any_file_is_refused_or_survives_a_round_trip(file in mutations(Just(STORED.to_owned()))) {
-            if let Ok(keys) = read(&file[..]) {
+            if let Ok(Import { keys, .. }) = read(&file[..]) {
                 let expected = to_value(&keys)?;
-                let again = read(write(keys).as_bytes())?;
+                let again = read(write(keys).as_bytes())?.keys;
                 prop_assert_eq!(to_value(again)?, expected);
             } else {
                 prop_assert!(file != STORED.as_bytes(), "a valid file was refused");

@@ -42,7 +42,8 @@ pub(crate) struct AgentOptions {
     pub(crate) name: Option<String>,
     /// Address to listen on for other nodes, over UDP and TCP [default: 0.0.0.0:7946]
     ///
-    /// The default is IPv4 only. Use `[::]` to serve both IPv4 and IPv6.
+    /// The default is IPv4 only. Use `[::]` to serve both IPv4 and IPv6. Any address but loopback needs --key-file, TLS
+    /// or --insecure.
     #[arg(long, env = "GOSSIP_BIND", value_name = "HOST:PORT")]
     pub(crate) bind: Option<String>,
     /// Address that other nodes use to reach this node. Only needed behind a NAT or proxy
@@ -77,8 +78,8 @@ pub(crate) struct AgentOptions {
     pub(crate) join: Vec<String>,
     /// Find seeds with the same --cluster on the LAN, by mDNS
     ///
-    /// Anyone on the LAN can then find this agent, so set --key-file or TLS too. mDNS uses UDP port 5353, on the
-    /// interfaces that --bind or --interface selects. An agent that finds no seed within 2.5s founds the cluster.
+    /// mDNS uses UDP port 5353, on the interfaces that --bind or --interface selects. An agent that finds no seed
+    /// within 2.5s founds the cluster.
     #[arg(long, env = "GOSSIP_DISCOVER")]
     pub(crate) discover: Option<bool>,
     /// Cluster name, empty by default. Nodes ignore traffic from other clusters
@@ -199,9 +200,16 @@ pub(crate) struct AgentOptions {
     /// File with the cluster's encryption keys, one per line
     ///
     /// The first key encrypts, and all keys decrypt. Lines that start with `#` are comments. Create a key with `gossip
-    /// seal generate`. Without a key file or TLS, anyone on the network can read and forge traffic.
+    /// seal generate`. Serf's keyring file, a JSON array, also works.
     #[arg(long, env = "GOSSIP_KEY_FILE", value_name = "FILE")]
     pub(crate) key_file: Option<PathBuf>,
+    /// Permit plaintext beyond loopback, HTTP without a token on loopback, and the --token flag
+    ///
+    /// Without encryption, anyone who can reach the agent can join, read and write keys, and run handlers. Use this on
+    /// a network that you trust, or during a migration with --seal or --udp. It only permits: a key file, TLS or a
+    /// token still applies.
+    #[arg(long, env = "GOSSIP_INSECURE")]
+    pub(crate) insecure: Option<bool>,
     /// Accept encryption keys distributed with `gossip seal add --shareable`
     ///
     /// This also lets anyone who steals one key install others.
@@ -210,7 +218,8 @@ pub(crate) struct AgentOptions {
     /// Encryption mode, if there is a key file [default: require]
     ///
     /// `plain` sends plaintext but can decrypt. `prefer` encrypts to members that have a key, and still accepts
-    /// plaintext from the rest. `require` sends and accepts only encrypted traffic.
+    /// plaintext from the rest. `require` sends and accepts only encrypted traffic. The first two are for migrations,
+    /// and need --insecure.
     #[arg(long, env = "GOSSIP_SEAL", value_name = "plain|prefer|require")]
     #[serde(deserialize_with = "de::parse_some")]
     pub(crate) seal: Option<SealMode>,
@@ -249,7 +258,7 @@ pub(crate) struct AgentOptions {
     /// How to use UDP alongside --tcp or TLS [default: off]
     ///
     /// To move a running cluster to streams, do three rolling restarts: with `send`, then `receive`, then `off`. The
-    /// agent accepts traffic without TLS until this is `off`.
+    /// first two accept traffic without TLS, so they need --key-file or --insecure.
     #[arg(long, env = "GOSSIP_UDP", value_name = "MODE")]
     pub(crate) udp: Option<Udp>,
     /// With --tcp or TLS, expect a proxy or sidecar that hides the source address of incoming connections
@@ -258,7 +267,7 @@ pub(crate) struct AgentOptions {
     /// proxy's address. The proxy must pass TCP through unchanged, without the PROXY protocol.
     #[arg(long, env = "GOSSIP_BEHIND_PROXY")]
     pub(crate) behind_proxy: Option<bool>,
-    /// Directory that persists the node's id, known peers and shared keys across restarts
+    /// Directory that persists the node's id, known peers, shared keys, keyring changes and token across restarts
     ///
     /// Without it, the agent joins as a new member on every start. Shared keys are saved every five seconds. Never copy
     /// the directory to a second running agent.
@@ -287,14 +296,25 @@ pub(crate) struct AgentOptions {
     /// Address for the HTTP API, metrics and web UI. Disabled by default
     ///
     /// The default port is 7980, and /v1/openapi.json describes the API. There is no TLS, so prefer a loopback address
-    /// with an SSH tunnel or a proxy. Any other address requires --token.
+    /// with an SSH tunnel or a proxy.
+    ///
+    /// Requests need a token. Unless you configure one, the agent generates it, and keeps it in --data-dir if that is
+    /// set. `gossip token` prints it, and `gossip ui` prints a link to the web UI.
     #[arg(long, env = "GOSSIP_HTTP", value_name = "HOST:PORT")]
     pub(crate) http: Option<String>,
-    /// Bearer token that HTTP API requests must carry
+    /// File with the bearer token for the HTTP API, in printable ASCII. Overrides GOSSIP_TOKEN
+    #[arg(long, env = "GOSSIP_TOKEN_FILE", value_name = "FILE")]
+    pub(crate) token_file: Option<PathBuf>,
+    /// Bearer token for the HTTP API, in printable ASCII
     ///
-    /// It must be printable ASCII. Without a token, any local user can control the agent over HTTP.
+    /// Set it in the environment or the config file. The flag needs --insecure, because every local user can see it.
+    /// Handlers and health checks do not inherit the variable.
     #[arg(long, env = "GOSSIP_TOKEN", hide_env_values = true)]
     pub(crate) token: Option<String>,
+    /// Whether `token` came from the command line.
+    #[arg(skip)]
+    #[serde(skip)]
+    pub(crate) has_token_flag: bool,
     /// Address for the DNS server. Disabled by default
     ///
     /// The default port is 8600. The server has A, AAAA and SRV records, with a TTL of 1s, for members that are up or

@@ -169,6 +169,7 @@ impl Causes {
             );
         }
         self.add_any("file-unwritable", observed.unsaved_tags);
+        self.add_any("file-unwritable", observed.unsaved_keyring);
         self.add_any("certificate-expiring", observed.certificate_warning);
         self.add_any("tls-files-invalid", observed.tls_failure);
         let tags = agent.own_tags();

@@ -15,6 +15,8 @@ pub(crate) struct Observed {
     pub(crate) tls_failure: Option<String>,
     /// Why the last change of tags is not in the `tags-file`.
     pub(crate) unsaved_tags: Option<String>,
+    /// Why the last change of the keyring is not in the data directory.
+    pub(crate) unsaved_keyring: Option<String>,
     /// The number of events that handlers and API clients have missed.
     pub(crate) dropped_events: u64,
     /// Which reader has missed events last, and when.

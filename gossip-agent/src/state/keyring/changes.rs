@@ -1,0 +1,78 @@
+//! How the keyring differs from the settings.
+//!
+//! Only differences are kept, so a key that leaves the key file cannot come back from here, and the data directory holds
+//! no copy of the file's secrets.
+
+use gossip_tokio::SealKey;
+use gossip_tokio::seal::{SealKeyId, SealMode};
+
+/// Number of retired keys to remember, as many as the node does.
+const MAX_RETIRED: usize = 32;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Changes {
+    /// The keys that the key file listed when it was last applied, and any that it dropped but are still installed.
+    pub(super) listed: Vec<SealKeyId>,
+    /// The installed keys that the key file does not list.
+    pub(super) added: Vec<SealKey>,
+    /// The keys that a command removed, most recent first. Only a command brings them back.
+    pub(super) removed: Vec<SealKeyId>,
+    /// The keys that the key file dropped, most recent first. Other members cannot bring them back.
+    pub(super) retired: Vec<SealKeyId>,
+    /// The primary key, which lasts while the key file starts with `configured_primary`.
+    pub(super) primary: Option<SealKeyId>,
+    pub(super) configured_primary: Option<SealKeyId>,
+    /// The mode, which lasts while the setting is `configured_mode`. `None` without keys.
+    pub(super) mode: Option<SealMode>,
+    pub(super) configured_mode: Option<SealMode>,
+}
+
+impl Changes {
+    /// Returns the keys, primary key first, and the mode that result from a key file and the setting `seal`.
+    pub(super) fn apply(
+        &self,
+        file: &[SealKey],
+        configured_mode: Option<SealMode>,
+    ) -> (Vec<SealKey>, SealMode) {
+        let listed = file.iter().filter(|key| !self.removed.contains(&key.id()));
+        let added = self.added.iter().filter(|key| !file.contains(key));
+        let mut keys = Vec::from_iter(listed.chain(added).cloned());
+        if file.first().map(SealKey::id) == self.configured_primary {
+            keys.sort_by_key(|key| Some(key.id()) != self.primary);
+        }
+        let mode = if configured_mode == self.configured_mode {
+            self.mode.or(configured_mode)
+        } else {
+            // Keys that remain without a key file keep their mode, so that the agent does not fall back to plaintext.
+            configured_mode.or(self.mode)
+        };
+        (keys, mode.unwrap_or(SealMode::Plain))
+    }
+
+    /// Records what the key file lists now, and retires the keys that it has dropped unless they are still installed.
+    pub(super) fn list(&mut self, file: &[SealKey], installed: &[SealKey]) {
+        let before = std::mem::replace(&mut self.listed, file.iter().map(SealKey::id).collect());
+        for id in before.into_iter().filter(|id| !contains(file, *id)) {
+            if contains(installed, id) {
+                self.listed.push(id);
+            } else {
+                self.retired.insert(0, id);
+            }
+        }
+        self.retired.truncate(MAX_RETIRED);
+    }
+
+    /// Records the node's keys, primary key first, and its mode.
+    pub(super) fn record(&mut self, installed: &[SealKey], mode: SealMode) {
+        let is_added = |key: &&SealKey| !self.listed.contains(&key.id());
+        self.added = installed.iter().filter(is_added).cloned().collect();
+        self.removed.retain(|id| !contains(installed, *id));
+        self.retired.retain(|id| !contains(installed, *id));
+        self.primary = installed.first().map(SealKey::id);
+        self.mode = self.primary.is_some().then_some(mode);
+    }
+}
+
+pub(super) fn contains(keys: &[SealKey], id: SealKeyId) -> bool {
+    keys.iter().any(|key| key.id() == id)
+}
