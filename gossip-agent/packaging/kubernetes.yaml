@@ -5,6 +5,7 @@
 #     kubectl apply --server-side -f gossip-agent/packaging/kubernetes.yaml
 #     kubectl exec gossip-0 -- gossip members
 #
+# Give Prometheus the output of `kubectl exec gossip-0 -- gossip token --monitoring`, which all three agents accept.
 # To use `gossip lease`, make the agents voters as described in docs/agent/leases.md.
 apiVersion: v1
 kind: Service
@@ -56,8 +57,7 @@ spec:
             - {name: GOSSIP_ISOLATION_TIMEOUT, value: 30s} # a pod that reaches no peer then presumes them dead
             - {name: GOSSIP_KEY_FILE, value: /keys/keys}
             - {name: GOSSIP_HTTP, value: "0.0.0.0:7980"} # "[::]:7980" in an IPv6 cluster
-            - name: GOSSIP_TOKEN
-              valueFrom: {secretKeyRef: {name: gossip, key: token}}
+            - {name: GOSSIP_TOKEN_FILE, value: /keys/token}
           ports:
             - {containerPort: 7946, protocol: UDP}
             - {containerPort: 7946, protocol: TCP}
@@ -84,7 +84,7 @@ spec:
         - name: keys
           secret:
             secretName: gossip
-            items: [{key: keys, path: keys}]
+            items: [{key: keys, path: keys}, {key: token, path: token}]
             defaultMode: 0440
   volumeClaimTemplates:
     - metadata: {name: data}
