@@ -132,6 +132,8 @@ async fn serve(
     let agent =
         Agent::new(gossip, settings.cluster.clone(), settings.socket.clone(), transport, leases);
     *agent.keyring() = keyring;
+    // A full disk must not stop the agent.
+    drop(agent.save_keyring());
     let stopped = || agent.gossip.stopped();
     let mut servers = JoinSet::new();
     let routes = router(Arc::clone(&agent), Access::Socket);

@@ -183,9 +183,15 @@ impl Agent {
     }
 
     /// Records the node's keyring, and saves it if the agent has a data directory. It blocks until the disk has it.
+    ///
+    /// A failure is also logged, and listed as a problem.
     pub(crate) fn save_keyring(&self) -> Result<(), String> {
         let result = self.keyring().save(self.gossip.seal());
-        self.observed().unsaved_keyring = result.clone().err();
+        let failure = result.clone().err();
+        let known = std::mem::replace(&mut self.observed().unsaved_keyring, failure.clone());
+        if let Some(text) = failure.filter(|text| Some(text) != known.as_ref()) {
+            tracing::warn!(target: LOG_TARGET, "{text}");
+        }
         result
     }
 

@@ -20,11 +20,9 @@ pub(crate) async fn watch(agent: Arc<Agent>) {
     let max_keys = agent.gossip.read(|node| node.config().keys.max) as usize;
     let mut events = agent.gossip.events_with_capacity(max_keys + OTHER_EVENTS);
     while let Some(update) = events.next().await {
-        // The node may have learned a key. A snapshot follows the start, and lost events.
-        if matches!(update, Update::Snapshot(_) | Update::Event(Event::Seal(_)))
-            && let Err(text) = agent.save_keyring()
-        {
-            tracing::warn!("{text}");
+        // The node may have learned a key. After lost events, there is only a snapshot.
+        if matches!(update, Update::Snapshot(_) | Update::Event(Event::Seal(_))) {
+            drop(agent.save_keyring());
         }
         match update {
             Update::Snapshot(members) => reconcile(&agent, &members),
