@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Checks the web UI in Chromium: five members, a failure, its reason and the return; then scenes on a stage,
-and a problem of real agents.
+and a problem, tokens and encryption keys of real agents.
 
     tests/page/check.py GOSSIP [PICTURES]
 
@@ -14,6 +14,7 @@ import sys
 from browser import Browser
 from problems import check_problems
 from scenes import check_scenes
+from security import check_security
 
 TILES = "document.querySelectorAll('#zones button[data-state=%s]').length"
 EVENT = "[...document.querySelectorAll('#events li')].some((line) => line.dataset.kind === '%s')"
@@ -71,6 +72,7 @@ def main():
             check(browser, address, folder)
             check_scenes(browser, folder)
             check_problems(browser, program, folder)
+            check_security(browser, program)
             fail_on_errors(browser)
     finally:
         demo.terminate()

@@ -32,6 +32,11 @@ def web_ui(agent: subprocess.Popen[str]) -> str:
     raise AssertionError("the agent has ended without an address")
 
 
+def link(program: str, address: str) -> str:
+    """Returns the link with the token of the agent at an address."""
+    return subprocess.check_output([program, "ui", "--agent", address], text=True).strip()
+
+
 def check_problems(browser: Browser, program: str, pictures: str | None) -> None:
     with ExitStack() as cleanup:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
@@ -41,7 +46,7 @@ def check_problems(browser: Browser, program: str, pictures: str | None) -> None
             return spawn(cleanup, [program, "agent", *common, "--name", name, "--seat", seat, *options])
 
         address = web_ui(voter("anna", "0/3", "--http", "127.0.0.1:0"))
-        browser.open(address)
+        browser.open(link(program, address))
         advice = "needs 2 of 3 voters.*Next step: see the voters with gossip lease"
         browser.wait(f"/{advice}/s.test({QUORUM})", 30, "the page explains the quorum")
         browser.wait(f"{HEALTH} === '1 problem' && document.title.startsWith('(!)')", 5, "the summary warns")

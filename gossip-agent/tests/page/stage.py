@@ -26,7 +26,7 @@ class Stage(ThreadingHTTPServer):
     def __init__(self, members, events=(), port=0):
         super().__init__(("127.0.0.1", port), Request)
         self.members, self.events, self.keys, self.checks = members, list(events), [], []
-        self.seal = {"mode": "plain", "keys": []}
+        self.seal = {"mode": "plain", "keys": [], "peer_keys": []}
         self.refusal = None
         self.isolated, self.reachability = False, []
         self.problems, self.evidence = [], {}
