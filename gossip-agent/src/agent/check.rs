@@ -1,17 +1,27 @@
 //! `gossip agent --check`: validates and prints the settings.
 
-use std::io::{self, Write};
+use std::io::{self, ErrorKind, Write};
 
 use super::error::AgentError;
 use super::tls::Certificates;
 use super::{listeners, node};
 use crate::settings::Settings;
-use crate::state::keyring::Keyring;
+use crate::state::keyring::{Keyring, KeyringError};
+use crate::util::text::print_stderr;
 
 /// Looks for errors that would stop an agent with these settings, and prints the settings without secrets.
 pub(crate) async fn check(settings: &Settings) -> Result<(), AgentError> {
     let mut certificates = settings.tls().map(Certificates::load).transpose()?;
-    let (keyring, ring) = Keyring::open(settings)?;
+    let (keyring, ring) = match Keyring::open(settings, settings.data_dir.as_deref()) {
+        // Other users than the agent's may check its settings.
+        Err(KeyringError::Unreadable { file, source })
+            if source.kind() == ErrorKind::PermissionDenied =>
+        {
+            print_stderr(format_args!("warning: {} was not checked: {source}", file.display()));
+            Keyring::open(settings, None)?
+        }
+        opened => opened?,
+    };
     node::check(settings, &ring).await?;
     if let Some(address) = &settings.http {
         listeners::check_http(address).await?;

@@ -118,7 +118,7 @@ async fn serve(
         None => None,
     };
     let _lock = settings.data_dir.as_deref().map(lock_data_dir).transpose()?;
-    let (keyring, ring) = Keyring::open(&settings)?;
+    let (keyring, ring) = Keyring::open(&settings, settings.data_dir.as_deref())?;
     let gossip = node::start(&settings, &ring, certificates.as_ref(), runtime).await?;
     log_transport(&settings, certificates.as_ref());
     for text in settings.warnings().into_iter().chain(keyring.warnings()) {

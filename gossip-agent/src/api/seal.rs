@@ -62,7 +62,7 @@ fn describe(agent: &Agent) -> Seal {
         mode: mode.to_string(),
         keys,
         peer_keys: peer_keys.collect(),
-        persistent: agent.keyring().is_persistent(),
+        persistent: Some(agent.keyring().is_persistent()),
     }
 }
 
@@ -135,7 +135,10 @@ pub(super) async fn remove(
     let id = parse(&id)?;
     let seal = agent.gossip.seal();
     let changed = if force { seal.force_remove(id) } else { seal.remove(id) };
-    changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
+    // Removing a key that the key file has dropped keeps an outdated file from restoring it.
+    if !agent.keyring().is_retired(id) {
+        changed.map_err(|error| ApiError::from_seal_error(&agent, error))?;
+    }
     agent.keyring().on_removed(id);
     tracing::info!(key = %id, force, "removed an encryption key");
     save(&agent)

@@ -47,10 +47,9 @@ pub(crate) struct Seal {
     #[serde(default)]
     #[schema(required)]
     pub(crate) peer_keys: Vec<PeerKey>,
-    /// Whether changes survive a restart, which needs a data directory.
-    #[serde(default)]
-    #[schema(required)]
-    pub(crate) persistent: bool,
+    /// Whether changes survive a restart, which needs a data directory. Absent in 0.1.4, where they never do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) persistent: Option<bool>,
 }
 
 /// An encryption key to add.

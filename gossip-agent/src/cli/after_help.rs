@@ -54,13 +54,14 @@ To rotate a key, finish each step on all machines before starting the next:
   4. Delete the old key from the file, and run `gossip reload`.
   5. Check that `gossip seal list` no longer shows the old key.
 
-To exclude a running machine, give the new key only to the others. Start step 3 with
-`gossip seal promote NEW --force`, and step 4 with `gossip seal remove OLD --force`.";
+To exclude a running machine, take these steps only on the others, without --learn-keys.
+Start step 3 with `gossip seal promote NEW --force`, and step 4 with
+`gossip seal remove ID --force` for every key but the new one.";
 
 pub(super) const TOKEN: &str = "\
 Examples:
   export GOSSIP_TOKEN=$(gossip token)
-  gossip token --monitoring > /etc/prometheus/gossip.token";
+  gossip token --monitoring | install -m 640 -g prometheus /dev/stdin /etc/prometheus/token";
 
 pub(super) const REACHABILITY: &str = "\
 Notes in the output:

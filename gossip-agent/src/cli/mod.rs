@@ -118,7 +118,7 @@ pub(crate) enum Command {
     ///
     /// The agent rereads its config file, key file and TLS files. It applies changes to seeds, tags, health checks,
     /// handlers, encryption keys, the encryption mode, certificates and the log level. All other settings need a
-    /// restart. An encryption key that the key file no longer lists is removed, unless that would cut off a live member.
+    /// restart. An encryption key that the key file no longer lists is retired, unless that would cut off a live member.
     ///
     /// Flags and environment variables still override the file. A tag set with `gossip tags` keeps its value until the
     /// file changes that tag.
@@ -255,11 +255,12 @@ pub(crate) enum Command {
     Top(ClientOptions),
     /// Print the link to the agent's web UI
     ///
-    /// The link contains the token, so keep it private. The agent must run with --http.
+    /// The agent must run with --http. The link contains the token, so an output file is made private.
     Ui(ClientOptions),
     /// Print the token of the agent's HTTP API
     ///
-    /// The exit status is 1 if the agent has no token, because it runs without --http or with --insecure.
+    /// An output file is made private. The exit status is 1 if the agent has no token, because it runs without --http
+    /// or with --insecure.
     #[command(after_long_help = after_help::TOKEN)]
     Token(Token),
     /// Decode captured datagrams field by field

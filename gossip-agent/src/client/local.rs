@@ -7,7 +7,6 @@ use std::os::unix::ffi::OsStringExt;
 use hyper::body::Incoming;
 use hyper::{Method, Response, StatusCode};
 use percent_encoding::percent_decode;
-use tokio::net::lookup_host;
 
 use super::{Address, Body, Client};
 use crate::api_types::{Http, SOCKET_HEADER};
@@ -18,24 +17,22 @@ impl Client {
     ///
     /// Repeating the request there proves as much as the token, and sends no secret to whoever has the port.
     pub(super) async fn local_agent(&self, response: &Response<Incoming>) -> Option<Self> {
-        let Address::Http(host) = &self.address else { return None };
-        if self.token.is_some() || response.status() != StatusCode::UNAUTHORIZED {
+        let peer: SocketAddr = *response.extensions().get()?;
+        let needs_token = self.token.is_none() && response.status() == StatusCode::UNAUTHORIZED;
+        // Another machine must not make this one open a socket.
+        if !needs_token || !peer.ip().is_loopback() {
             return None;
         }
         let socket = match response.headers().get(SOCKET_HEADER) {
             Some(path) => OsString::from_vec(percent_decode(path.as_bytes()).collect()).into(),
             None => socket_path::find(),
         };
-        let mut targets =
-            lookup_host(host).await.ok()?.filter(|it| it.ip().is_loopback()).peekable();
-        // Another machine must not make this one open a socket.
-        targets.peek()?;
         let local = Self { address: Address::Socket(socket), token: None };
         let request = local.prepare(Method::GET, "/v1/http", Body::None).ok()?;
         let body = local.read(local.transmit(request).await.ok()?).await.ok()?;
         let http: Http = local.parse(&body).ok()?;
         // The address may be a tunnel to another agent, whose socket has the same path.
-        targets.any(|target| listens_on(http.address, target)).then_some(local)
+        listens_on(http.address, peer).then_some(local)
     }
 }
 

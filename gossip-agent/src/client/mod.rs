@@ -208,10 +208,19 @@ impl Client {
         }
     }
 
+    /// Sends a request once. Over TCP, the response's extensions have the peer's address.
     async fn transmit(&self, request: Request<Full<Bytes>>) -> CliResult<Response<Incoming>> {
         match &self.address {
-            Address::Http(host) => self.exchange(TcpStream::connect(host), request).await,
-            Address::Socket(path) => self.exchange(UnixStream::connect(path), request).await,
+            Address::Http(host) => {
+                let stream = self.connect(TcpStream::connect(host)).await?;
+                let peer = stream.peer_addr().map_err(|_| self.closed_error())?;
+                let mut response = self.exchange(stream, request).await?;
+                response.extensions_mut().insert(peer);
+                Ok(response)
+            }
+            Address::Socket(path) => {
+                self.exchange(self.connect(UnixStream::connect(path)).await?, request).await
+            }
         }
     }
 
@@ -254,19 +263,22 @@ impl Client {
         request.body(Full::new(bytes)).map_err(refused)
     }
 
-    async fn exchange<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
+    async fn connect<S>(&self, connecting: impl Future<Output = io::Result<S>>) -> CliResult<S> {
+        let address = || self.address.clone();
+        match timeout(CONNECT_TIMEOUT, connecting).await {
+            Ok(Ok(stream)) => Ok(stream),
+            Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
+                Err(CliError::Forbidden { address: address() })
+            }
+            _ => Err(CliError::NoAgent { address: address() }),
+        }
+    }
+
+    async fn exchange(
         &self,
-        connecting: impl Future<Output = io::Result<S>>,
+        stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
         request: Request<Full<Bytes>>,
     ) -> CliResult<Response<Incoming>> {
-        let address = || self.address.clone();
-        let stream = match timeout(CONNECT_TIMEOUT, connecting).await {
-            Ok(Ok(stream)) => stream,
-            Ok(Err(error)) if error.kind() == io::ErrorKind::PermissionDenied => {
-                return Err(CliError::Forbidden { address: address() });
-            }
-            _ => return Err(CliError::NoAgent { address: address() }),
-        };
         let (mut sender, connection) =
             http1::handshake(TokioIo::new(stream)).await.map_err(|_| self.closed_error())?;
         tokio::spawn(connection);

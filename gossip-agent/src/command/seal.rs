@@ -109,11 +109,12 @@ async fn send(
     text: &str,
 ) -> CliResult {
     let seal: api_types::Seal = Client::new(common)?.request_json(method, path, body).await?;
-    if !seal.persistent {
-        print_stderr(
-            "warning: the change is temporary, because the agent has no data directory: make it in the key file \
-             or the settings as well",
-        );
+    if seal.persistent != Some(true) {
+        let reason = if seal.persistent.is_some() { "has no data directory" } else { "runs 0.1.4" };
+        print_stderr(format_args!(
+            "warning: the change is temporary, because the agent {reason}: make it in the key file or the settings \
+             as well"
+        ));
     }
     done(common, text)
 }

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use serde_json::json;
 
-use super::output::print_secret;
+use super::output::{print_line, print_secret};
 use crate::api_types::Http;
 use crate::cli::{ClientOptions, Token};
 use crate::client::{Address, CliError, CliResult, Client, url_encode};
@@ -26,9 +26,10 @@ pub(super) async fn ui(common: &ClientOptions) -> CliResult {
         Address::Socket(_) => reachable(http.address).to_string(),
     };
     // A browser does not send the fragment, so the token reaches no proxy's log.
-    let fragment = http.token.map(|token| format!("#token={}", url_encode(&token)));
+    let fragment = http.token.as_ref().map(|token| format!("#token={}", url_encode(token)));
     let url = format!("http://{host}/{}", fragment.unwrap_or_default());
-    if common.json { print_secret(json!({ "url": url })) } else { print_secret(url) }
+    let line = if common.json { json!({ "url": url }).to_string() } else { url };
+    if http.token.is_some() { print_secret(line) } else { print_line(line) }
 }
 
 /// Returns the address at which this machine reaches a listener.

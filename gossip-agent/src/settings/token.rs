@@ -33,7 +33,9 @@ impl Token {
 
     /// Returns a token without the trailing newline that a file of secrets may have.
     fn of(options: &AgentOptions) -> Result<Option<Self>, SettingsError> {
-        let Some(file) = named_file("token-file", options.token_file.clone())? else {
+        let file = named_file("token-file", options.token_file.clone())?;
+        // A flag overrides a variable.
+        let Some(file) = file.filter(|_| !options.has_token_flag) else {
             let text = first_non_empty([options.token.clone()]);
             return Ok(text.map(|text| Self { secret: text.trim_end().into(), file: None }));
         };

@@ -247,7 +247,7 @@ fn cache_busting_parameter_is_ignored() {
 
 #[test]
 fn metrics_have_the_format_that_the_client_accepts() {
-    let agent = Agent::start("a\"b", &["--http", "127.0.0.1:0"]);
+    let agent = Agent::start("a\"b", &["--http", "127.0.0.1:0", "--insecure"]);
     let open_metrics = "Accept: application/openmetrics-text\r\n";
     for (accept, format, info, is_open) in [
         ("", "text/plain; version=0.0.4", "gossip_node_info gauge", false),

@@ -88,7 +88,7 @@ fn voter_that_discovers_its_cluster_is_ready_only_once_it_votes() {
 }
 
 #[test]
-fn agents_with_different_encryption_keys_stay_apart_and_one_without_warns() {
+fn agents_with_different_encryption_keys_stay_apart() {
     let Some(lan) = Lan::new(0) else { return };
     let hosts = [lan.host(1), lan.host(2), lan.host(3)];
     let dir = tempfile::tempdir().unwrap();
@@ -100,8 +100,6 @@ fn agents_with_different_encryption_keys_stay_apart_and_one_without_warns() {
     let agents = [with_key(&hosts[0], "B"), with_key(&hosts[1], "C"), hosts[2].agent(&[])];
     agents.iter().for_each(until_ready);
     assert_eq!(agents.each_ref().map(members), [1, 1, 1]);
-    let warns = agents.each_ref().map(|agent| agent.log().contains("with `discover`, anyone"));
-    assert_eq!(warns, [false, false, true]);
     for agent in &agents {
         agent.until_problem("seed-failed", "no answer in time");
         agent.until_logged("cannot join through any seed");
@@ -263,7 +261,7 @@ fn daemon_ends_with_its_node() {
     let has_socket = || host.run("ss --udp --all --numeric").contains(":5353");
     host.enter(|| {
         Runtime::new().unwrap().block_on(async {
-            let node = gossip_tokio::bind("0.0.0.0:0").discover().start().await.unwrap();
+            let node = gossip_tokio::bind("0.0.0.0:0").insecure().discover().start().await.unwrap();
             node.ready(TIMEOUT).await.unwrap();
             assert!(has_socket());
             node.shutdown().await;

@@ -64,7 +64,7 @@ fn key_shows_its_remaining_ttl() {
 
 #[test]
 fn conditional_write_is_refused() {
-    let agent = Agent::start("first", &["--http", "127.0.0.1:0"]);
+    let agent = Agent::start("first", &["--http", "127.0.0.1:0", "--insecure"]);
     kv(&agent, &["set", "a", "1"]);
     let date = "If-Unmodified-Since: Thu, 01 Jan 1970 00:00:00 GMT";
     for header in ["If-None-Match: *", "If-Match: \"7\"", date] {

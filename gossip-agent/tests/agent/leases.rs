@@ -56,7 +56,7 @@ fn agent_leaves_only_after_its_promises() {
 
 #[test]
 fn invalid_requests_are_refused() {
-    let agent = Agent::start("first", &["--http", "127.0.0.1:0", "--token", "secret"]);
+    let agent = Agent::start("first", &["--http", "127.0.0.1:0"]);
     for method in ["GET", "POST", "PUT", "DELETE"] {
         assert_eq!(http(&agent.http(), method, "/v1/leases/job", "").status, 401, "{method}");
     }

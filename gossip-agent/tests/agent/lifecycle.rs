@@ -75,7 +75,7 @@ fn wait_outlasts_an_agent_that_has_not_started() {
 
 #[test]
 fn wait_reports_a_wrong_token_at_once() {
-    let agent = Agent::start("first", &["--http", "127.0.0.1:0", "--token", "right"]);
+    let agent = Agent::start("first", &["--http", "127.0.0.1:0"]);
     let arguments = ["wait", "--timeout", "1h", "--token", "wrong", "--agent", &agent.http()];
     let (status, text) = outcome(&mut gossip(&arguments));
     assert!(status == 1 && text.contains("token"), "{status}: {text}");

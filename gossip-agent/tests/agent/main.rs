@@ -13,6 +13,7 @@ mod handlers;
 mod health;
 mod isolation;
 mod key_limits;
+mod keyring;
 mod keys;
 mod leased_commands;
 mod leases;
@@ -20,6 +21,7 @@ mod lifecycle;
 #[cfg(feature = "tls")]
 mod openssl;
 mod packaging;
+mod plaintext;
 mod problems;
 mod reachability;
 mod running;

@@ -93,7 +93,7 @@ fn check_prints_settings_or_their_error() {
     };
     let (status, text) = check(&format!("key-file = {keys:?}\nhttp = \"127.0.0.1\"\n"));
     assert_eq!(status, 0, "{text}");
-    for line in ["seal       require", "the key file is world-readable", "control the agent"] {
+    for line in ["seal       require", "the key file is world-readable"] {
         assert!(text.contains(line), "{line} is missing: {text}");
     }
     assert!(!text.contains(KEYS[0]), "{text}");
@@ -102,7 +102,10 @@ fn check_prints_settings_or_their_error() {
             "join = [\"127.0.0.1\", \"b:99999\"]\n",
             "error: invalid `join`: invalid address `b:99999`",
         ),
-        ("http = \"0.0.0.0\"\n", "error: 0.0.0.0:7980 is reachable from other hosts"),
+        (
+            "http = \"http://me:secret@127.0.0.1\"\n",
+            "error: invalid `http`: expected HOST:PORT, without",
+        ),
         (&format!("[tags]\na = \"{}\"\n", "x".repeat(600)), "512"),
     ] {
         let (status, text) = check(text);
@@ -292,9 +295,34 @@ fn check_and_the_reload_log_escape_tags() {
     let agent = Agent::start("a", &["--config", &file]);
     write_settings(dir.path(), "[tags]\nzone = \"a\\nb\\u202ec\"\n");
     let escaped = r"a\nb\u{202e}c";
-    let (_, table) = outcome(&mut gossip(&["agent", "--check", "--config", &file]));
+    let (_, table) = outcome(&mut gossip(&["agent", "--check", "--insecure", "--config", &file]));
     assert!(table.contains(escaped), "{table}");
     agent.reload();
     let line = agent.until_logged("tag zone set to");
     assert!(line.contains(escaped), "{line}");
+}
+
+#[test]
+fn variable_with_quotes_is_reported_without_its_value() {
+    let check = |name, value| {
+        outcome(gossip(&["agent", "--check", "--bind", "127.0.0.1:0"]).env(name, value)).1
+    };
+    for (name, value) in [
+        ("GOSSIP_CLUSTER", "\"orders\""),
+        ("GOSSIP_TAGS", "'role=web,zone=a'\r"),
+        ("GOSSIP_TOKEN", "\"271828\""),
+        // These two also cause an error.
+        ("GOSSIP_INSECURE", "\"yes\""),
+        ("GOSSIP_KEY_FILE", "\"keys\""),
+    ] {
+        let text = check(name, value);
+        assert!(
+            text.contains(&format!("the quotes around {name} are part of its value")),
+            "{text}"
+        );
+        assert!(!text.contains("271828"), "{text}");
+    }
+    for (name, value) in [("GOSSIP_CLUSTER", "o'rders'"), ("GOSSIP_AGENT", "\"unused\"")] {
+        assert!(!check(name, value).contains("quotes"), "{name}");
+    }
 }

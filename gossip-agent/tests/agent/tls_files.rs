@@ -221,17 +221,20 @@ fn wrong_name_is_explained() {
 }
 
 #[test]
-fn warnings_take_tls_into_account() {
+fn tls_needs_no_key_file_once_udp_is_off() {
     let Some(pki) = Pki::new() else { return };
     pki.member("a", "ca");
     let check =
         |udp| check(&pki, ["ca.pem", "a.pem", "a.key"], &["--bind", "0.0.0.0:0", "--udp", udp]).1;
     let text = check("off");
     assert!(text.contains("\ntransport  TLS streams, udp off\n"), "{text}");
-    assert!(!text.contains("forge") && !text.contains("`tls-key` is world-readable"), "{text}");
+    assert!(!text.contains("`tls-key` is world-readable"), "{text}");
     for udp in ["send", "receive"] {
         let text = check(udp);
-        assert!(text.contains("until `udp` is `off`") && !text.contains("without `key-file`"));
+        assert!(
+            text.contains("refusing to accept plaintext") && text.contains("--udp off"),
+            "{text}"
+        );
     }
     fs::set_permissions(pki.path("a.key"), Permissions::from_mode(0o644)).unwrap();
     assert!(check("off").contains("`tls-key` is world-readable"));

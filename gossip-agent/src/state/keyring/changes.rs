@@ -28,6 +28,26 @@ pub(super) struct Changes {
 }
 
 impl Changes {
+    /// Treats the added keys as dropped by the key file, if that has only keys that are new to the agent.
+    ///
+    /// Such a file replaces the keyring. It may have listed the added keys while the agent did not read it.
+    pub(super) fn drop_added_if_replaced(&mut self, file: &[SealKey]) {
+        let is_known = |key: &SealKey| {
+            self.listed.contains(&key.id())
+                || self.removed.contains(&key.id())
+                || self.added.contains(key)
+        };
+        if !file.is_empty() && !file.iter().any(is_known) {
+            self.listed.extend(self.added.drain(..).map(|key| key.id()));
+        }
+    }
+
+    /// Returns the retired keys that a key file lists again.
+    pub(super) fn restored_by(&self, file: &[SealKey]) -> Vec<SealKeyId> {
+        let is_restored = |id: &SealKeyId| self.retired.contains(id) && !self.removed.contains(id);
+        file.iter().map(SealKey::id).filter(is_restored).collect()
+    }
+
     /// Returns the keys, primary key first, and the mode that result from a key file and the setting `seal`.
     pub(super) fn apply(
         &self,

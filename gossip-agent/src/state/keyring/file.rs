@@ -9,6 +9,7 @@ use std::str::FromStr;
 use gossip_tokio::SealKey;
 use serde::{Deserialize, Serialize};
 
+use super::KeyringError;
 use super::changes::Changes;
 use crate::util::file::replace_file;
 
@@ -42,13 +43,12 @@ struct SavedKey {
 }
 
 /// Reads the file, which need not exist yet.
-pub(super) fn read(path: &Path) -> io::Result<Changes> {
+pub(super) fn read(path: &Path) -> Result<Changes, KeyringError> {
     match fs::read(path) {
         // The parser's message could quote a secret.
-        Ok(json) => decode(&json)
-            .ok_or_else(|| io::Error::other("it is damaged, or needs a newer release of gossip")),
+        Ok(json) => decode(&json).ok_or_else(|| KeyringError::Damaged(path.into())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Changes::default()),
-        Err(error) => Err(error),
+        Err(source) => Err(KeyringError::Unreadable { file: path.into(), source }),
     }
 }
 

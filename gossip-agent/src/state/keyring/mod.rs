@@ -5,9 +5,9 @@ mod file;
 mod reload;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use gossip_tokio::seal::{SealError, SealKeyId};
+use gossip_tokio::seal::SealKeyId;
 use gossip_tokio::{KeyRing, Seal};
 
 use self::changes::Changes;
@@ -16,16 +16,25 @@ use crate::settings::Settings;
 /// The reason why an agent has no usable keyring.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum KeyringError {
+    #[error("cannot read the saved keyring {}", file.display())]
+    Unreadable { file: PathBuf, source: io::Error },
     // Starting without the file could bring back a removed key.
-    #[error("cannot read the saved keyring {}: {reason}; restore it, or delete it to use only the key file", file.display())]
-    Unreadable { file: PathBuf, reason: io::Error },
+    #[error(
+        "the saved keyring {} is damaged, or needs a newer release of gossip: restore it, or delete it to use only \
+         the key file",
+        .0.display()
+    )]
+    Damaged(PathBuf),
     #[error(
         "`gossip seal remove` has removed every key in the key file: put the cluster's current key there, or \
          delete `keyring` in the data directory to restore them"
     )]
     AllRemoved,
-    #[error("the key file and the keys from `gossip seal add` do not fit in one keyring: {0}")]
-    TooMany(SealError),
+    #[error(
+        "the key file and the saved keyring together have more than eight keys: shorten the key file, or delete \
+         `keyring` in the data directory"
+    )]
+    TooMany,
 }
 
 /// The changes to the keyring, and their file.
@@ -36,18 +45,21 @@ pub(crate) struct Keyring {
     path: Option<PathBuf>,
     /// What the file holds.
     saved: Changes,
+    /// The retired keys that the last start or reload has installed again.
+    restored: Vec<SealKeyId>,
 }
 
 impl Keyring {
     /// Reads the saved changes, and applies them to the settings. Also returns the keyring to start the node with.
-    pub(crate) fn open(settings: &Settings) -> Result<(Self, KeyRing), KeyringError> {
-        let path = settings.data_dir.as_ref().map(|directory| directory.join("keyring"));
-        let saved = match &path {
-            Some(file) => file::read(file)
-                .map_err(|reason| KeyringError::Unreadable { file: file.clone(), reason })?,
-            None => Changes::default(),
-        };
+    pub(crate) fn open(
+        settings: &Settings,
+        data_dir: Option<&Path>,
+    ) -> Result<(Self, KeyRing), KeyringError> {
+        let path = data_dir.map(|directory| directory.join("keyring"));
+        let saved = path.as_deref().map(file::read).transpose()?.unwrap_or_default();
+        let restored = saved.restored_by(&settings.keys);
         let mut changes = saved.clone();
+        changes.drop_added_if_replaced(&settings.keys);
         let (keys, mode) = changes.apply(&settings.keys, settings.seal);
         if keys.is_empty() && !settings.keys.is_empty() {
             return Err(KeyringError::AllRemoved);
@@ -59,12 +71,12 @@ impl Keyring {
         let ring = if keys.is_empty() {
             KeyRing::default()
         } else {
-            KeyRing::new(keys).map_err(KeyringError::TooMany)?.mode(mode)
+            KeyRing::new(keys).or(Err(KeyringError::TooMany))?.mode(mode)
         };
         let ring = ring.retired(changes.removed.iter().chain(&changes.retired).copied());
         let ring =
             if settings.learn_keys && !settings.keys.is_empty() { ring.learning() } else { ring };
-        Ok((Self { changes, path, saved }, ring))
+        Ok((Self { changes, path, saved, restored }, ring))
     }
 
     /// Returns whether changes survive a restart.
@@ -72,8 +84,14 @@ impl Keyring {
         self.path.is_some()
     }
 
+    /// Returns whether a command has removed a key, or the key file has dropped it.
+    pub(crate) fn is_retired(&self, id: SealKeyId) -> bool {
+        self.changes.removed.contains(&id) || self.changes.retired.contains(&id)
+    }
+
     /// Records that a command has removed a key.
     pub(crate) fn on_removed(&mut self, id: SealKeyId) {
+        self.changes.removed.retain(|removed| *removed != id);
         self.changes.removed.insert(0, id);
     }
 
@@ -85,6 +103,12 @@ impl Keyring {
             warnings.push(format!(
                 "encryption key {id} is in the key file, but was removed: delete it there, or restore it with \
                  `gossip seal add`"
+            ));
+        }
+        for id in &self.restored {
+            warnings.push(format!(
+                "encryption key {id} was retired, and is accepted again because the key file lists it: check \
+                 whether that file is outdated"
             ));
         }
         // Without a key file, there is nothing to disagree with.

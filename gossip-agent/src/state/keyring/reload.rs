@@ -21,6 +21,8 @@ impl Keyring {
         let seal = agent.gossip.seal();
         let installed = || Vec::from_iter(seal.keys().into_iter().map(|status| status.key));
         self.record(seal);
+        self.restored = self.changes.restored_by(file);
+        self.changes.drop_added_if_replaced(file);
         let (keys, mode) = self.changes.apply(file, Some(configured_mode));
         let Some(primary) = keys.first().map(SealKey::id) else {
             return vec![Err(KeyringError::AllRemoved.to_string())];
@@ -72,7 +74,7 @@ impl Step {
         let (done, command) = match self {
             Self::Add => ("added", "add"),
             Self::Promote => ("promoted to primary", "promote"),
-            Self::Remove => ("removed", "remove"),
+            Self::Remove => ("retired", "remove"),
         };
         let Err(error) = result else { return Ok(format!("encryption key {id} {done}")) };
         let reason = match error {

@@ -63,12 +63,12 @@ impl Host {
         String::from_utf8(self.0.run(line).unwrap()).unwrap()
     }
 
-    /// Returns `gossip agent` with these options, without the environment variables and signal state of the caller.
+    /// Returns `gossip agent --insecure` with these options, without the environment variables and signal state of the caller.
     pub(super) fn command(&self, options: &[&str]) -> Command {
         signals::reset_for_children();
         let mut command = self.0.command(env!("CARGO_BIN_EXE_gossip"));
         let path = std::env::var_os("PATH").unwrap_or_default();
-        command.arg("agent").args(options).env_clear().env("PATH", path);
+        command.args(["agent", "--insecure"]).args(options).env_clear().env("PATH", path);
         command
     }
 
