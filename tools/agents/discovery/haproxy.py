@@ -51,7 +51,7 @@ class LoadBalancer:
 
 def haproxy(setup: Setup, report: Report) -> None:
     """HAProxy keeps 40 services for a minute and through its agent's restart, and drops a killed one within 5 s."""
-    with new_cluster(setup, 1, CLUSTER, "--dns=127.0.0.1:8600") as cluster:
+    with new_cluster(setup, 1, CLUSTER, "--dns=127.0.0.1:8600", with_keyring=True) as cluster:
         cluster.add_members(SERVICES, CLUSTER, f"--tag=api={PORT}", f"--health=api=tcp:127.0.0.1:{PORT}")
         resolver, *backends = cluster.agents
         services = [

@@ -25,7 +25,7 @@ exec avahi-daemon --no-chroot --no-drop-root --no-rlimits
 
 def mdns(setup: Setup, report: Report) -> None:
     """Five agents with --discover form a cluster within 5 s, another stays apart, and Avahi lists them all."""
-    with new_cluster(setup, 0) as cluster:
+    with new_cluster(setup, 0, with_keyring=True) as cluster:
         orders = new_agents(cluster, NODES, "orders")
         billing = new_agents(cluster, 2, "billing")
         agents = orders + billing

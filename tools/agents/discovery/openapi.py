@@ -9,7 +9,7 @@ from ..testbed.system import run
 
 def openapi(setup: Setup, report: Report) -> None:
     """openapi-spec-validator accepts /v1/openapi.json."""
-    with new_cluster(setup, 1) as cluster:
+    with new_cluster(setup, 1, with_keyring=True) as cluster:
         cluster.start()
         document = cluster.agents[0].call("GET", "/v1/openapi.json")
     file = setup.folder / "openapi.json"

@@ -29,11 +29,12 @@ SERF_EVENT = re.compile(r"serf: EventMember(Join|Failed|Leave)[^:]*: (\S+)")
 
 
 class Gossip(Agent):
-    """A gossip agent without a data directory, which draws a new ID at each start."""
+    """A gossip agent without a data directory, which draws a new ID at each start. Like Serf, it sends plaintext."""
 
     def __init__(self, program: Path, host: Host, folder: Path, seeds: list[Host]) -> None:
         super().__init__(host, folder, program, [f"--join={','.join(map(address_of, seeds))}", "--cluster=incidents"])
         self.data_dir = None
+        self.insecure = True
 
     def parse(self, line: str) -> Event | None:
         if not line.startswith("{"):

@@ -4,7 +4,7 @@ import shutil
 import time
 from contextlib import ExitStack
 
-from ..testbed.agent import Agent
+from ..testbed.agent import Agent, new_key_file
 from ..testbed.cluster import Setup
 from ..testbed.network import Network
 from ..testbed.report import Report
@@ -21,6 +21,7 @@ def scaling(setup: Setup, report: Report) -> None:
     """Five agents scale down to zero and up again on new addresses, and each has all keys once it is ready."""
     with ExitStack() as cleanup:
         network = Network(cleanup)
+        key_file = new_key_file(setup.agent, setup.folder)
         stopped: list[Agent] = []
         keys: dict[str, str] = {}
         incomplete = []
@@ -28,7 +29,8 @@ def scaling(setup: Setup, report: Report) -> None:
         for cycle in range(CYCLES):
             agents: list[Agent] = []
             for index in range(AGENTS):
-                agent = Agent(network.add_host(), setup.folder, setup.agent, ["--cluster=orders"])
+                flags = ["--cluster=orders", f"--key-file={key_file}"]
+                agent = Agent(network.add_host(), setup.folder, setup.agent, flags)
                 agents.append(agent)
                 agent.flags.append(f"--join={agents[0].address}")
                 if stopped:

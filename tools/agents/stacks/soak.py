@@ -6,8 +6,8 @@ from functools import partial
 from pathlib import Path
 from time import monotonic, sleep
 
-from ..testbed.agent import PORT
-from ..testbed.system import Failure, concurrently, run, wait_until
+from ..testbed.agent import PORT, new_key_file
+from ..testbed.system import Failure, concurrently, wait_until
 from .lan import ABSENT_IP, Lan
 from .members import Device, Peer
 
@@ -24,9 +24,7 @@ class Soak:
         self._device = device
         self._folder = folder
         self._lan = Lan(name, cleanup)
-        self._key_file = folder / "keyring"
-        self._key_file.touch(mode=0o600)
-        self._key_file.write_text(run(program, "seal", "generate"))
+        self._key_file = new_key_file(program, folder)
         self._seeds = [f"{ip}:{PORT}" for ip in (ABSENT_IP, self._lan.near[0].ip, self._lan.near[1].ip)]
         self._agents = [Peer(host, folder, program, self._key_file, self._seeds) for host in self._lan.hosts]
         # Three of the device's neighbours, one of which is a seed.

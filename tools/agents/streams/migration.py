@@ -35,6 +35,7 @@ def migration(setup: Setup, report: Report) -> None:
                 agent.leave()
                 neighbour.set_key(missed, mode)
                 agent.program, agent.flags = setup.agent, [*tls_flags[agent], f"--udp={mode}"]
+                agent.insecure = mode != "off"
                 agent.start()
                 cluster.wait_until_converged()
             report.none(f"--udp {mode}: members that lack one of {len(keys)} keys", members_without(keys, agents))

@@ -19,6 +19,17 @@ def address_of(host: Host) -> str:
     return f"{host.ip}:{PORT}"
 
 
+def write_secret(file: Path, secret: str) -> Path:
+    """Writes a file that only its owner can read, and returns its path."""
+    file.touch(mode=0o600)
+    file.write_text(secret)
+    return file
+
+
+def new_key_file(program: Path, folder: Path) -> Path:
+    return write_secret(folder / "keys", run(program, "seal", "generate"))
+
+
 class Agent:
     """An agent on a host of its own. Its data directory makes it the same member after a restart."""
 
@@ -36,17 +47,20 @@ class Agent:
         self.socket = self.folder / "socket"
         self.log = self.folder / "log"
         self.data_dir: Path | None = self.folder / "data"
+        self.insecure = False
         self._event_streams: list[Subscription] = []
 
     def __str__(self) -> str:
         return self.name
 
     def command(self) -> list[str]:
+        # 0.1.4 ignores the environment variable, but rejects the flag.
+        environment = ["env", "GOSSIP_INSECURE=yes"] if self.insecure else []
         identity = [f"--name={self.name}", f"--bind={self.bind}", f"--advertise={self.address}"]
         files = [f"--socket={self.socket}"]
         if self.data_dir:
             files.append(f"--data-dir={self.data_dir}")
-        return [str(self.program), "agent", *identity, *files, "--log-format=json", *self.flags]
+        return [*environment, str(self.program), "agent", *identity, *files, "--log-format=json", *self.flags]
 
     def spawn(self) -> None:
         """Starts the process without waiting for it."""

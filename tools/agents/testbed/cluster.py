@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import mkdtemp
 
-from .agent import Agent
+from .agent import Agent, new_key_file
 from .certificates import Authority
 from .network import Network
 from .system import wait_for
@@ -25,15 +25,18 @@ class Setup:
 
 
 class Cluster:
-    """Agents with the default profile, each on its own host. The first is the seed."""
+    """Agents with the default profile, each on its own host. The first is the seed.
 
-    def __init__(self, setup: Setup, transport: str, cleanup: ExitStack) -> None:
+    Without a keyring or TLS, they run with `insecure`."""
+
+    def __init__(self, setup: Setup, transport: str, with_keyring: bool, cleanup: ExitStack) -> None:
         self.setup = setup
         self.transport = transport
         self.folder = Path(mkdtemp(prefix=f"{transport}-", dir=setup.folder))
         self.network = Network(cleanup)
         self.authority = Authority(self.folder / "authority")
         self.agents: list[Agent] = []
+        self._key_file = new_key_file(setup.agent, self.folder) if with_keyring else None
 
     def transport_flags(self) -> list[str]:
         """Returns the flags of one member; over TLS each has its own certificate."""
@@ -43,7 +46,12 @@ class Cluster:
 
     def new_agent(self, flags: list[str]) -> Agent:
         """Returns an agent on a new host. It has not started, and is not a member."""
-        return Agent(self.network.add_host(), self.folder, self.setup.agent, flags)
+        agent = Agent(self.network.add_host(), self.folder, self.setup.agent, flags)
+        if self._key_file:
+            agent.flags = [*flags, f"--key-file={self._key_file}"]
+        else:
+            agent.insecure = self.transport != "tls"
+        return agent
 
     def add_members(self, size: int, *flags: str) -> None:
         for _ in range(size):
@@ -77,9 +85,11 @@ class Cluster:
 
 
 @contextmanager
-def new_cluster(setup: Setup, size: int, *flags: str, transport: str | None = None) -> Iterator[Cluster]:
+def new_cluster(
+    setup: Setup, size: int, *flags: str, transport: str | None = None, with_keyring: bool = False
+) -> Iterator[Cluster]:
     """Yields a cluster that has not started, and removes its processes and namespaces afterwards."""
     with ExitStack() as cleanup:
-        cluster = Cluster(setup, transport or setup.transport, cleanup)
+        cluster = Cluster(setup, transport or setup.transport, with_keyring, cleanup)
         cluster.add_members(size, *flags)
         yield cluster
