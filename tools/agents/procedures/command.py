@@ -14,7 +14,20 @@ from .controls import controls
 from .deployment import Deployment, deploy
 from .evidence import timestamp
 from .invariants import Invariants
-from .procedures import reload, replace_ca, replace_machines, restart, rotate_certificates, rotate_key, upgrade
+from .outsiders import compromise, try_access, try_stranger, verify_exclusion
+from .procedures import (
+    delete_stolen_key,
+    encrypt,
+    permit_plaintext,
+    reload,
+    replace_ca,
+    replace_machines,
+    restart,
+    revoke_stolen_key,
+    rotate_certificates,
+    rotate_key,
+    upgrade,
+)
 from .scaling import scaling
 
 
@@ -32,6 +45,36 @@ def tls(setup: Setup, report: Report) -> None:
         rehearse(deployment, procedures, report)
 
 
+def plaintext(setup: Setup, report: Report) -> None:
+    """A plaintext cluster upgrades and becomes encrypted, and then keeps out a stranger."""
+    with deploy(setup, setup.released_agent, "udp", with_keyring=False) as deployment:
+        before = try_stranger(deployment)
+        report.check(all(before), f"The control: a stranger joins the plaintext cluster. {before}")
+        rehearse(deployment, [permit_plaintext, upgrade, encrypt, restart], report)
+        after = try_stranger(deployment)
+        report.check(not any(after), f"A stranger cannot join the encrypted cluster. {after}")
+
+
+def stolen_key(setup: Setup, report: Report) -> None:
+    """A new key excludes a running machine, also after restarts with and without the old key in the key files."""
+    procedures = [
+        revoke_stolen_key,
+        verify_exclusion,
+        restart,
+        verify_exclusion,
+        delete_stolen_key,
+        restart,
+        verify_exclusion,
+    ]
+    with deploy(setup, setup.agent, "udp") as deployment:
+        # It is neither a voter, a seed nor a contender.
+        thief = deployment.machines[3]
+        compromise(deployment, thief)
+        before = try_access(deployment, thief)
+        report.check(all(before), f"The control: {thief} has access with the stolen key. {before}")
+        rehearse(deployment, procedures, report)
+
+
 def rehearse(deployment: Deployment, procedures: Sequence[Callable[[Deployment], None]], report: Report) -> None:
     invariants = Invariants(deployment)
     with invariants.observing():
@@ -44,7 +87,7 @@ def rehearse(deployment: Deployment, procedures: Sequence[Callable[[Deployment],
         report.check(evidence.holds(), f"{invariant.__doc__} {evidence}")
 
 
-SCENARIOS = controls, udp, tls, scaling
+SCENARIOS = controls, udp, tls, plaintext, stolen_key, scaling
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

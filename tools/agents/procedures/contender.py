@@ -12,25 +12,25 @@ RESTART_SECONDS = 3
 
 
 class Contender:
-    """Runs the job or waits for its lease. `exits` has the program and exit status of each CLI that ended."""
+    """Runs the job or waits for its lease. `exits` has the exit status of each CLI that ended."""
 
     def __init__(self, machine: Machine, journal: Path, lease: str) -> None:
         self.machine = machine
-        self.exits: list[tuple[Path, int]] = []
+        self.exits: list[int] = []
         job = [sys.executable, str(JOB), str(journal), machine.name]
         self._arguments = ["lease", lease, f"--agent={machine.socket}", "--", *job]
         self._start()
 
     def _start(self) -> None:
         self._restart_at: float | None = None
-        self._program = self.machine.program
-        self.process = self.machine.host.spawn(self._program, *self._arguments, log=self.machine.folder / "lease.log")
+        log = self.machine.folder / "lease.log"
+        self.process = self.machine.host.spawn(self.machine.program, *self._arguments, log=log)
 
     def supervise(self) -> None:
         if self.process.poll() is None:
             return
         if self._restart_at is None:
-            self.exits.append((self._program, self.process.returncode))
+            self.exits.append(self.process.returncode)
             self._restart_at = time.monotonic() + RESTART_SECONDS
         elif time.monotonic() >= self._restart_at and self.machine.is_ready():
             self._start()

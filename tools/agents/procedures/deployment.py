@@ -18,11 +18,14 @@ SEATS = ["0/3", "1/3", "2/3", None, None]
 
 
 class Deployment:
-    """`key`, `authority` and `settings` are what a new machine gets."""
+    """`key`, `authority` and `settings` are what a new machine gets.
 
-    def __init__(self, setup: Setup, transport: str, cleanup: ExitStack) -> None:
+    `machines` are the trusted ones. The `excluded` machines keep running, but take no part in the procedures."""
+
+    def __init__(self, setup: Setup, transport: str, with_keyring: bool, cleanup: ExitStack) -> None:
         self.setup = setup
         self.transport = transport
+        self.with_keyring = with_keyring
         self.network = Network(cleanup)
         self.key = self.generate_key()
         self.authority = Authority(setup.folder / "authority")
@@ -33,6 +36,7 @@ class Deployment:
         }
         self.machines: list[Machine] = []
         self.retired: list[Machine] = []
+        self.excluded: list[Machine] = []
         self.contenders: list[Contender] = []
         self._journal = setup.folder / "journal"
         self._journal.touch()
@@ -43,7 +47,9 @@ class Deployment:
     def add_machine(self, program: Path, seat: str | None) -> Machine:
         """Installs a machine, whose agent is still to be configured and started."""
         machine = Machine(self.network.add_host(), self.setup.folder, program, seat)
-        machine.write_keyring(self.key)
+        if self.with_keyring:
+            machine.write_keyring(self.key)
+            machine.use_key_file()
         if self.transport == "tls":
             machine.trust(self.authority)
             machine.install_certificate(self.authority)
@@ -57,6 +63,10 @@ class Deployment:
         machine.host.cleanup.enter_context(machine.host.unplugged())
         self.machines.remove(machine)
         self.retired.append(machine)
+
+    def distrust(self, machine: Machine) -> None:
+        self.machines.remove(machine)
+        self.excluded.append(machine)
 
     def add_contender(self, machine: Machine, lease: str = "job") -> None:
         self.contenders.append(Contender(machine, self._journal, lease))
@@ -104,10 +114,10 @@ class Deployment:
 
 
 @contextmanager
-def deploy(setup: Setup, program: Path, transport: str) -> Iterator[Deployment]:
+def deploy(setup: Setup, program: Path, transport: str, with_keyring: bool = True) -> Iterator[Deployment]:
     """Yields a running deployment, and removes its processes and namespaces afterwards."""
     with ExitStack() as cleanup:
-        deployment = Deployment(setup, transport, cleanup)
+        deployment = Deployment(setup, transport, with_keyring, cleanup)
         deployment.start(program)
         with repeating(deployment.supervise, 0.05):
             yield deployment

@@ -60,12 +60,11 @@ class Invariants:
         return evidence
 
     def standby(self) -> Evidence:
-        """An upgraded standby outlasts its agent's restart."""
+        """A standby outlasts its agent's restart."""
         evidence = Evidence()
         for contender in self.deployment.contenders:
-            for program, status in contender.exits:
-                if program == self.deployment.setup.agent:
-                    evidence.expect(status == LEASE_LOST, f"exit status {status} on {contender.machine}")
+            for status in contender.exits:
+                evidence.expect(status == LEASE_LOST, f"exit status {status} on {contender.machine}")
         return evidence
 
     def writes(self) -> Evidence:
@@ -81,12 +80,13 @@ class Invariants:
         return evidence
 
     def members(self) -> Evidence:
-        """No member is reported as dead."""
+        """No trusted member is reported as dead."""
         evidence = Evidence()
+        excluded = {machine.name for machine in self.deployment.excluded}
         for machine in self.deployment.machines + self.deployment.retired:
             if not machine.reported("up"):
                 raise Failure(f"{machine} logged no membership changes")
-            dead = machine.reported("failed")
+            dead = [name for name in machine.reported("failed") if name not in excluded]
             evidence.expect(not dead, f"{machine} reported {', '.join(dead)}")
         return evidence
 

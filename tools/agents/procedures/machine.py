@@ -7,7 +7,7 @@ from http.client import HTTPException
 from pathlib import Path
 
 from ..testbed import service
-from ..testbed.agent import Agent
+from ..testbed.agent import Agent, write_secret
 from ..testbed.api import Json, Refused
 from ..testbed.certificates import CLUSTER_NAME, Authority, Credentials
 from ..testbed.network import Host
@@ -22,13 +22,12 @@ class Machine(Agent):
     def __init__(self, host: Host, folder: Path, program: Path, seat: str | None) -> None:
         super().__init__(host, folder, program, [])
         self.seat = seat
-        self.key_file = self.folder / "keyring"
-        self.key_file.touch(mode=0o600)
+        self.key_file = self.folder / "keys"
         self.tls = Credentials(self.folder / "ca.pem", self.folder / "cert.pem", self.folder / "key.pem", CLUSTER_NAME)
         self.service = host.spawn(*service.command(SERVICE_PORT, self.name), log=self.folder / "service.log")
         self._config = self.folder / "agent.toml"
         self._stops: list[tuple[float, float]] = []
-        self.flags = [f"--config={self._config}", f"--key-file={self.key_file}", f"--dns={host.ip}:53"]
+        self.flags = [f"--config={self._config}", f"--dns={host.ip}:53"]
         if seat:
             self.flags.append(f"--seat={seat}")
 
@@ -36,7 +35,17 @@ class Machine(Agent):
         self._config.write_text("".join(f"{name} = {json.dumps(value)}\n" for name, value in settings.items()))
 
     def write_keyring(self, *keys: str) -> None:
-        self.key_file.write_text("\n".join(keys))
+        write_secret(self.key_file, "\n".join(keys))
+
+    def use_key_file(self) -> None:
+        self.flags.append(f"--key-file={self.key_file}")
+
+    def seal(self) -> Json:
+        return dict(json.loads(self.cli("seal", "list", "--json")))
+
+    def key_ids(self) -> list[str]:
+        """Returns the ids of this agent's encryption keys, the primary key first."""
+        return [key["id"] for key in self.seal()["keys"]]
 
     def trust(self, *authorities: Authority) -> None:
         self.tls.ca.write_text("".join(authority.certificate.read_text() for authority in authorities))

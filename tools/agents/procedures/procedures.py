@@ -1,17 +1,17 @@
 """The procedures of docs/agent, step by step. Between two steps, they wait only where the manual does."""
 
-import json
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from ..testbed.api import Json
 from ..testbed.certificates import Authority
-from ..testbed.system import Failure, wait_for
+from ..testbed.system import Failure, wait_for, wait_until
 from .deployment import Deployment
 from .machine import SERVICE_PORT, Machine
 
-# The manual says several minutes. A shorter wait only makes the test stricter.
-KEY_UNUSED_SECONDS = 5
+# How an agent refuses a mode until the previous step has propagated.
+TOO_EARLY = ("not yet accepted by", "encryption is still off")
 
 
 def restart(deployment: Deployment, program: Path | None = None) -> None:
@@ -25,6 +25,27 @@ def restart(deployment: Deployment, program: Path | None = None) -> None:
 def upgrade(deployment: Deployment) -> None:
     """A restart with the new binary."""
     restart(deployment, deployment.setup.agent)
+
+
+def permit_plaintext(deployment: Deployment) -> None:
+    """CHANGELOG.md, the first step for a plaintext cluster."""
+    for machine in deployment.machines:
+        machine.insecure = True
+
+
+def encrypt(deployment: Deployment) -> None:
+    """encryption.md, "Encrypt a running cluster". Its last step applies at the next restart."""
+    machines = deployment.machines
+    for machine in machines:
+        machine.write_keyring(deployment.key)
+        machine.cli("seal", "add", str(machine.key_file))
+    for mode in "prefer", "require":
+        for machine in machines:
+            wait_until(f"the mode {mode} on {machine}", partial(try_mode, machine, mode))
+    for machine in machines:
+        machine.use_key_file()
+        machine.insecure = False
+    deployment.with_keyring = True
 
 
 def replace_machines(deployment: Deployment) -> None:
@@ -53,25 +74,27 @@ def reload(deployment: Deployment) -> None:
 
 def rotate_key(deployment: Deployment) -> None:
     """encryption.md, "Rotate an encryption key"."""
-    machines = deployment.machines
     old = deployment.key
-    new = deployment.generate_key()
-    for machine in machines:
-        machine.write_keyring(old, new)
-        machine.cli("reload")
-    wait_for("the new key", machines, lambda machine: not keyring(machine)[1]["missing"])
-    old_id, new_id = (key["id"] for key in keyring(machines[0]))
-    for machine in machines:
-        machine.write_keyring(new, old)
-        machine.cli("reload")
-    wait_for("an unused key", machines, lambda machine: keyring(machine)[1]["last_used_s"] >= KEY_UNUSED_SECONDS)
-    for machine in machines:
-        machine.write_keyring(new)
-        machine.cli("seal", "remove", old_id)
-    for machine in machines:
-        if [key["id"] for key in keyring(machine)] != [new_id]:
-            raise Failure(f"{machine} should have only the key {new_id}: {keyring(machine)}")
-    deployment.key = new
+    _, new_id = add_key(deployment)
+    reload_keys(deployment, deployment.key, old)
+    reload_keys(deployment, deployment.key)
+    wait_for_only_key(deployment, new_id)
+
+
+def revoke_stolen_key(deployment: Deployment) -> None:
+    """encryption.md, "Replace a stolen key", steps 1 to 4."""
+    old_id, new_id = add_key(deployment)
+    for machine in deployment.machines:
+        machine.cli("seal", "promote", new_id, "--force")
+    for machine in deployment.machines:
+        machine.cli("seal", "remove", old_id, "--force")
+
+
+def delete_stolen_key(deployment: Deployment) -> None:
+    """encryption.md, "Replace a stolen key", steps 5 and 6."""
+    new_id = deployment.machines[0].key_ids()[0]
+    reload_keys(deployment, deployment.key)
+    wait_for_only_key(deployment, new_id)
 
 
 def rotate_certificates(deployment: Deployment) -> None:
@@ -96,9 +119,40 @@ def reconfigure(deployment: Deployment, changes: Json) -> None:
         machine.cli("reload")
 
 
-def keyring(machine: Machine) -> list[Json]:
-    """Returns the encryption keys, the primary key first."""
-    return list(json.loads(machine.cli("seal", "list", "--json"))["keys"])
+def try_mode(machine: Machine, mode: str) -> bool:
+    """Sets the encryption mode. Returns false if the agent asks for a retry."""
+    try:
+        machine.cli("seal", "mode", mode)
+    except Failure as error:
+        if any(reason in str(error) for reason in TOO_EARLY):
+            return False
+        raise
+    return True
+
+
+def add_key(deployment: Deployment) -> tuple[str, str]:
+    """Adds a new `key` below the old one, and waits until only excluded machines lack it. Returns both ids."""
+    old = deployment.key
+    deployment.key = deployment.generate_key()
+    reload_keys(deployment, old, deployment.key)
+    excluded = {machine.name for machine in deployment.excluded}
+    wait_for("the new key", deployment.machines, lambda machine: set(machine.seal()["keys"][1]["missing"]) == excluded)
+    old_id, new_id = deployment.machines[0].key_ids()
+    return old_id, new_id
+
+
+def reload_keys(deployment: Deployment, *keys: str) -> None:
+    for machine in deployment.machines:
+        machine.write_keyring(*keys)
+        machine.cli("reload")
+
+
+def wait_for_only_key(deployment: Deployment, key_id: str) -> None:
+    def lists_only_that(machine: Machine) -> bool:
+        seal = machine.seal()
+        return [key["id"] for key in seal["keys"] + seal["peer_keys"]] == [key_id]
+
+    wait_for(f"`seal list` to show only the key {key_id}", deployment.machines, lists_only_that)
 
 
 def change_tls_files(deployment: Deployment, change: Callable[[Machine], None]) -> None:
