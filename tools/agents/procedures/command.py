@@ -50,7 +50,7 @@ def plaintext(setup: Setup, report: Report) -> None:
     with deploy(setup, setup.released_agent, "udp", with_keyring=False) as deployment:
         before = try_stranger(deployment)
         report.check(all(before), f"The control: a stranger joins the plaintext cluster. {before}")
-        rehearse(deployment, [permit_plaintext, upgrade, encrypt, restart], report)
+        rehearse(deployment, [permit_plaintext, upgrade, encrypt], report)
         after = try_stranger(deployment)
         report.check(not any(after), f"A stranger cannot join the encrypted cluster. {after}")
 

@@ -34,7 +34,7 @@ def permit_plaintext(deployment: Deployment) -> None:
 
 
 def encrypt(deployment: Deployment) -> None:
-    """encryption.md, "Encrypt a running cluster". Its last step applies at the next restart."""
+    """encryption.md, "Encrypt a running cluster"."""
     machines = deployment.machines
     for machine in machines:
         machine.write_keyring(deployment.key)
@@ -46,6 +46,7 @@ def encrypt(deployment: Deployment) -> None:
         machine.use_key_file()
         machine.insecure = False
     deployment.with_keyring = True
+    restart(deployment)
 
 
 def replace_machines(deployment: Deployment) -> None:
@@ -75,23 +76,24 @@ def reload(deployment: Deployment) -> None:
 def rotate_key(deployment: Deployment) -> None:
     """encryption.md, "Rotate an encryption key"."""
     old = deployment.key
-    _, new_id = add_key(deployment)
+    new_id = add_key(deployment)
     reload_keys(deployment, deployment.key, old)
     reload_keys(deployment, deployment.key)
     wait_for_only_key(deployment, new_id)
 
 
 def revoke_stolen_key(deployment: Deployment) -> None:
-    """encryption.md, "Replace a stolen key", steps 1 to 4."""
-    old_id, new_id = add_key(deployment)
+    """encryption.md, "Replace a stolen key", steps 2 to 5. No trusted agent runs with `--learn-keys`."""
+    new_id = add_key(deployment)
     for machine in deployment.machines:
         machine.cli("seal", "promote", new_id, "--force")
     for machine in deployment.machines:
-        machine.cli("seal", "remove", old_id, "--force")
+        for key_id in set(machine.key_ids()) - {new_id}:
+            machine.cli("seal", "remove", key_id, "--force")
 
 
 def delete_stolen_key(deployment: Deployment) -> None:
-    """encryption.md, "Replace a stolen key", steps 5 and 6."""
+    """encryption.md, "Replace a stolen key", steps 6 and 7."""
     new_id = deployment.machines[0].key_ids()[0]
     reload_keys(deployment, deployment.key)
     wait_for_only_key(deployment, new_id)
@@ -130,15 +132,14 @@ def try_mode(machine: Machine, mode: str) -> bool:
     return True
 
 
-def add_key(deployment: Deployment) -> tuple[str, str]:
-    """Adds a new `key` below the old one, and waits until only excluded machines lack it. Returns both ids."""
+def add_key(deployment: Deployment) -> str:
+    """Adds a new `key` below the old one, and waits until only excluded machines lack it. Returns its id."""
     old = deployment.key
     deployment.key = deployment.generate_key()
     reload_keys(deployment, old, deployment.key)
     excluded = {machine.name for machine in deployment.excluded}
     wait_for("the new key", deployment.machines, lambda machine: set(machine.seal()["keys"][1]["missing"]) == excluded)
-    old_id, new_id = deployment.machines[0].key_ids()
-    return old_id, new_id
+    return deployment.machines[0].key_ids()[1]
 
 
 def reload_keys(deployment: Deployment, *keys: str) -> None:
