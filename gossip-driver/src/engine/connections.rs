@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use gossip_core::{Address, Status};
+use socket2::Socket;
 
 use super::{Engine, State};
 use crate::connections::admission::{Closed, ConnectionStats, Peers};
@@ -86,12 +87,13 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Returns an error if the socket cannot be created or configured.
+    /// Returns an error if the socket cannot be created or configured, or would carry plaintext to another machine
+    /// without [permission](crate::Builder::insecure).
     pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
         let uses_default = leaves_host(to) && self.with_outbound(|pool, _| pool.choose_source(to));
         let bound = self.local_addr().ip();
         let sources: &[_] = if uses_default { &[bound] } else { &[self.advertised().ip(), bound] };
-        let socket = dial::open(sources, to)?;
+        let socket = self.open_socket(sources, to)?;
         limit_delay(&socket);
         Ok(socket.into())
     }
@@ -104,7 +106,8 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Returns an error if the socket cannot be created or configured.
+    /// Returns an error if the socket cannot be created or configured, or would carry plaintext to another machine
+    /// without [permission](crate::Builder::insecure).
     pub fn request_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
         let advertised = self.advertised().ip();
         let bound = self.local_addr().ip();
@@ -118,7 +121,17 @@ impl Engine {
         } else {
             &[bound]
         };
-        Ok(dial::open(sources, to)?.into())
+        Ok(self.open_socket(sources, to)?.into())
+    }
+
+    /// Opens the socket for a dial. Unlike a datagram from loopback, a connection can reach another machine.
+    fn open_socket(&self, sources: &[IpAddr], to: SocketAddr) -> io::Result<Socket> {
+        let is_confined = self.shared.lock().local_address.plaintext.is_some();
+        if is_confined && leaves_host(to) {
+            let text = "refusing to send plaintext to another machine: encrypt, or set `insecure`";
+            return Err(io::Error::new(ErrorKind::PermissionDenied, text));
+        }
+        dial::open(sources, to)
     }
 
     /// Logs an error of the listener, and emits a [`Warning`] if the process is out of file descriptors.

@@ -436,6 +436,20 @@ mod tests {
     }
 
     #[test]
+    fn plaintext_node_on_loopback_dials_another_machine_only_if_insecure() {
+        let builder = || Builder::new("127.0.0.1:0", |options| options);
+        for (builder, is_permitted) in [(builder(), false), (builder().insecure(), true)] {
+            let prepared = builder.start().prepare().wait().unwrap();
+            let engine = prepared.guard.engine();
+            // These sockets are never connected.
+            for open in [Engine::request_socket, Engine::stream_socket] {
+                assert!(open(engine, "127.0.0.1:1".parse().unwrap()).is_ok());
+                assert_eq!(open(engine, "192.0.2.1:1".parse().unwrap()).is_ok(), is_permitted);
+            }
+        }
+    }
+
+    #[test]
     fn start_warns_of_implausible_epoch() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("snapshot");

@@ -44,7 +44,7 @@ pub(crate) struct LocalAddress {
     pub(crate) sends_udp: bool,
     /// Whether the application has chosen the address, which turns off address detection.
     pub(crate) is_explicit: bool,
-    /// Set if the node may advertise only loopback.
+    /// Set if the node may advertise only loopback, and dial only its own machine.
     pub(crate) plaintext: Option<PlaintextCause>,
     next_check: Instant,
 }
