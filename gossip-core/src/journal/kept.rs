@@ -20,24 +20,6 @@ use crate::wire::Rest;
 pub(crate) const KEPT_OVERHEAD: usize = 112;
 const _: () = assert!(size_of::<KeptMessage>() <= KEPT_OVERHEAD);
 
-/// A message's order, and whether it is batched. A second byte would add a word to each retained message.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Flags(u8);
-
-impl Flags {
-    pub(crate) fn new(order: Order, is_batched: bool) -> Self {
-        Self(u8::from(order == Order::Fifo) | u8::from(is_batched) << 1)
-    }
-
-    pub(crate) fn order(self) -> Order {
-        if self.0 & 1 == 0 { Order::None } else { Order::Fifo }
-    }
-
-    fn is_batched(self) -> bool {
-        self.0 & 2 != 0
-    }
-}
-
 /// Whether a member has forwarded a message to the members for which it is responsible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ForwardState {
@@ -76,7 +58,9 @@ pub(crate) struct KeptMessage {
     pub(crate) published: i64,
     pub(crate) received: Instant,
     pub(crate) topic: Topic,
-    pub(crate) flags: Flags,
+    pub(crate) order: Order,
+    /// See [`MessageCopy::is_batched`].
+    pub(crate) is_batched: bool,
     pub(crate) fragment: Option<Fragment>,
     pub(crate) hops: u8,
     pub(crate) forward_state: ForwardState,
@@ -95,7 +79,8 @@ impl KeptMessage {
             published: published_at(now, copy.age.into()),
             received: now,
             topic: copy.topic,
-            flags: Flags::new(copy.order, copy.is_batched),
+            order: copy.order,
+            is_batched: copy.is_batched,
             fragment: copy.fragment,
             hops: copy.hops,
             forward_state: if matches!(copy.part, Part::Span(_)) {
@@ -116,10 +101,10 @@ impl KeptMessage {
             recent: self.recent,
             age: self.age(now),
             hops: self.hops.saturating_add(1),
-            order: self.flags.order(),
+            order: self.order,
             topic: self.topic,
             fragment: self.fragment,
-            is_batched: self.flags.is_batched(),
+            is_batched: self.is_batched,
             part,
             payload: &self.payload,
             continuation_count: self.continuation_count,
@@ -140,7 +125,7 @@ impl KeptMessage {
     /// Returns the packet that represents a copy in congestion control.
     pub(crate) fn packet<T>(&self, origin: OriginName, now: Instant, route: T) -> Packet<T> {
         let id = PacketId { origin: origin.short, sequence: self.sequence as u32, level: 0 };
-        let class = Class::new(self.fragment.is_some(), self.flags.is_batched());
+        let class = Class::new(self.fragment.is_some(), self.is_batched);
         Packet::new(now, id, self.payload.len(), class, self.base(), route)
     }
 

@@ -2,6 +2,8 @@
 
 pub(crate) mod heads;
 
+use core::num::NonZeroU32;
+
 use serde::ser::SerializeTuple;
 use serde::{Deserialize, Serialize, Serializer};
 use smallvec::SmallVec;
@@ -162,10 +164,21 @@ pub(crate) struct Fragment {
     /// This fragment's sequence number minus the first fragment's. It exceeds `index` if other messages came between.
     pub(crate) distance: u64,
     pub(crate) index: u32,
-    pub(crate) count: u32,
+    /// The number of fragments. Its niche saves a word in each retained message.
+    pub(crate) count: NonZeroU32,
 }
 
 impl Fragment {
+    /// Creates the fragment `index` of `count`, which must be greater.
+    pub(crate) fn new(distance: u64, index: u32, count: u32) -> Self {
+        Self { distance, index, count: NonZeroU32::new(count).expect("count exceeds index") }
+    }
+
+    /// Returns the number of fragments that follow this one.
+    pub(crate) fn remaining(self) -> u32 {
+        self.count.get() - 1 - self.index
+    }
+
     /// Returns whether this is a continuation: any fragment but the first of its payload.
     pub(crate) fn continues(self) -> bool {
         self.index > 0
@@ -255,7 +268,7 @@ impl<'a> MessageCopy<'a> {
             if index >= count || count > MAX_FRAGMENTS || u64::from(index) > distance {
                 return None;
             }
-            Some(Fragment { distance, index, count })
+            Some(Fragment::new(distance, index, count))
         } else {
             None
         };

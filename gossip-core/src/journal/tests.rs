@@ -177,7 +177,7 @@ fn message(sequence: u64) -> MessageCopy<'static> {
 /// Returns a fragment of message 3, which takes the sequence numbers 3 to 7.
 fn fragment(sequence: u64) -> MessageCopy<'static> {
     let distance = sequence - 3;
-    let fragment = Some(Fragment { distance, index: distance as u32, count: 5 });
+    let fragment = Some(Fragment::new(distance, distance as u32, 5));
     let continuation_count = ContinuationCount { total: distance, recent: distance };
     MessageCopy { fragment, predecessor: distance + 1, continuation_count, ..message(sequence) }
 }

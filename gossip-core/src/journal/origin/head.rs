@@ -66,7 +66,7 @@ impl Origin {
         let announced = self.peer_head.as_ref().map_or(0, |peer_head| {
             let fragment =
                 MessageCopy::take(&mut Reader(&peer_head.proof)).and_then(|it| it.fragment);
-            peer_head.head.sequence + fragment.map_or(0, |it| u64::from(it.count - 1 - it.index))
+            peer_head.head.sequence + fragment.map_or(0, |it| u64::from(it.remaining()))
         });
         announced.max(self.head.sequence).max(self.seen.highest())
     }

@@ -76,7 +76,7 @@ impl Origin {
             // The payload after the hole began before it.
             (_, Some((base, after))) if base < lost.first => after.index.saturating_sub(1),
             // The payload before the hole lacks its end.
-            (Some((_, before)), _) => before.count - 1 - before.index,
+            (Some((_, before)), _) => before.remaining(),
             _ => 0,
         };
         if lost.len() <= missing_fragments.into() {

@@ -140,7 +140,7 @@ impl LargePayload {
 
     fn next_fragment(&mut self, now: Instant, sequence: u64) -> Piece {
         let Buffered { topic, order, ref payload, fragment_size, pieces, .. } = self.message;
-        let fragment = Fragment { distance: sequence - self.base, index: self.sent, count: pieces };
+        let fragment = Fragment::new(sequence - self.base, self.sent, pieces);
         let from = self.sent as usize * fragment_size;
         let payload = payload[from..payload.len().min(from + fragment_size)].into();
         self.sent += 1;

@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use super::Piece;
 use crate::Instant;
-use crate::journal::kept::{Flags, ForwardState, KeptMessage, published_at};
+use crate::journal::kept::{ForwardState, KeptMessage, published_at};
 use crate::journal::message::{ContinuationCount, Fragment};
 use crate::journal::origin::Origin;
 use crate::journal::seen::SequenceInfo;
@@ -69,7 +69,8 @@ impl Numbering {
             published: published_at(now, 0),
             received: now,
             topic,
-            flags: Flags::new(order, is_batched),
+            order,
+            is_batched,
             fragment,
             hops: 0,
             forward_state: ForwardState::NotForwarded,

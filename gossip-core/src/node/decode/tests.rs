@@ -394,7 +394,7 @@ fn vector_copy() {
 
 #[test]
 fn vector_copy_of_fragment() {
-    let fragment = Fragment { distance: 8, index: 7, count: 900 };
+    let fragment = Fragment::new(8, 7, 900);
     let part = Part::Pulled;
     let continuation_count = ContinuationCount { total: 10, recent: 8 };
     let copy = MessageCopy {
@@ -713,7 +713,7 @@ fn every_message<'a>(
         payload: bytes,
         continuation_count: ContinuationCount::default(),
     };
-    let fragment = Fragment { distance: sequence - 1, index: 0, count: 2 };
+    let fragment = Fragment::new(sequence - 1, 0, 2);
     let fragment = MessageCopy { fragment: Some(fragment), part: Part::Pulled, ..whole };
     let stamp = ClockReading(flag.then_some(sequence));
     [

@@ -56,7 +56,7 @@ impl<A: Address> Swarm<A> {
         let len = kept.payload.len();
         // The last fragment may be shorter than the others, so it says nothing about them.
         let least = match kept.fragment {
-            Some(it) if it.index + 1 < it.count => len.saturating_mul(it.count as usize - 1) + 1,
+            Some(it) if it.remaining() > 0 => len.saturating_mul(it.count.get() as usize - 1) + 1,
             _ => len,
         };
         let origin = self.journal.window.get(&origin);

@@ -161,7 +161,7 @@ fn vectors_of_signed_copy_and_head() {
     let origin = Author::new(id, 0, GENERATION, Some(&proofs));
     let copy = MessageCopy {
         predecessor: 8,
-        fragment: Some(Fragment { distance: 7, index: 7, count: 900 }),
+        fragment: Some(Fragment::new(7, 7, 900)),
         part: Part::Answer,
         continuation_count: ContinuationCount { total: 10, recent: 8 },
         ..copy(&origin)

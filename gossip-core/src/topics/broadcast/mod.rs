@@ -218,7 +218,7 @@ impl Broadcast {
             return;
         };
         // Later fragments have revealed the same hole to the span's members, so they fetch this fragment themselves.
-        let is_inner = kept.fragment.is_some_and(|it| it.index + 1 < it.count);
+        let is_inner = kept.fragment.is_some_and(|it| it.remaining() > 0);
         if is_inner {
             return;
         }

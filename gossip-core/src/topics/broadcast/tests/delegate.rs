@@ -117,7 +117,7 @@ fn part_of_a_silent_member_is_reassigned() {
 #[test]
 fn small_message_is_forwarded_for_two_spans_and_a_fragment_for_one() {
     let part = Part::Span(Span::All(Range { first: ShortId(0), last: ShortId(u32::MAX) }));
-    let first = Fragment { distance: 0, index: 0, count: 2 };
+    let first = Fragment::new(0, 0, 2);
     for (fragment, sent) in [(None, [FANOUT, FANOUT, 0]), (Some(first), [FANOUT, 0, 0])] {
         let mut bench = Bench::new(30);
         let copy = MessageCopy { part, fragment, ..bench.copy(1) };

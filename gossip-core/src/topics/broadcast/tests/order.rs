@@ -7,7 +7,7 @@ use crate::journal::message::MAX_SEQUENCE;
 
 /// Returns a fragment of a payload that began `distance` messages before.
 fn fragment<'a>(copy: MessageCopy<'a>, distance: u64, index: u32, count: u32) -> MessageCopy<'a> {
-    let fragment = Some(Fragment { distance, index, count });
+    let fragment = Some(Fragment::new(distance, index, count));
     // All fragments name the message before the payload.
     MessageCopy { fragment, predecessor: 0, ..copy }
 }

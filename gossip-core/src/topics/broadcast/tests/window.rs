@@ -91,7 +91,7 @@ fn expiry_empties_the_window_and_stops_the_timers() {
 
 /// Returns a copy from member 1 that is a fragment of its first payload, which has three.
 fn fragment(bench: &Bench, sequence: u64, index: u32) -> MessageCopy<'static> {
-    let fragment = Some(Fragment { distance: sequence - 1, index, count: 3 });
+    let fragment = Some(Fragment::new(sequence - 1, index, 3));
     MessageCopy {
         fragment,
         predecessor: 0,
