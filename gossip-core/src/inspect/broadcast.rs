@@ -134,7 +134,7 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeO
     fields.varint("recent messages", recent);
     fields.varint("age in ms", age);
     fields.fixed("hops", 1, hops);
-    fields.hash("topic", copy.topic.0);
+    fields.hash("topic", copy.topic.short);
     if let Some(Fragment { distance, index, count }) = copy.fragment {
         fields.varint("distance to the first fragment", distance);
         fields.varint("index", index);
@@ -154,7 +154,12 @@ pub(super) fn copy(fields: &mut Fields<'_>, copy: MessageCopy<'_>, origin: TakeO
     }
     if !fields.rest().is_empty() {
         fields.varint("surplus", copy.continuation_count.total);
+    }
+    if copy.continuation_count.total != 0 {
         fields.varint("surplus of the recent ones", copy.continuation_count.recent);
+    }
+    if copy.topic.check != 0 {
+        fields.hash("topic check", copy.topic.check);
     }
 }
 

@@ -125,7 +125,7 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
         Read::Query(QueryMessage::Question(it)) => {
             let query::Question { id, topic, spread, timeout, payload, call } = it;
             fields.hash("question", id);
-            fields.hash("topic", topic.0);
+            fields.hash("topic", topic.short);
             fields.varint("spread of the answers in ms", spread);
             fields.varint("timeout in ms", timeout);
             fields.bytes("payload", payload);
@@ -133,6 +133,11 @@ fn describe(fields: &mut Fields<'_>, kind: u8, message: Read<'_, SocketAddr>) {
                 fields.fixed("call", 1, true);
                 fields.hash("target tag", target_tag);
                 fields.fixed("slot", 1, slot);
+            } else if topic.check != 0 {
+                fields.fixed("call", 1, false);
+            }
+            if topic.check != 0 {
+                fields.hash("topic check", topic.check);
             }
         }
         Read::Query(QueryMessage::Answer(query::Answer { id, declined, payload })) => {

@@ -19,8 +19,8 @@ use super::{Host, Journal};
 pub(crate) struct Sender<P> {
     /// `None` if the datagram does not identify its sender.
     pub(crate) peer: Option<P>,
-    /// Whether the sender's age reports need no confirmation. This holds for the origin, for this member's only peer,
-    /// and for everyone in unsigned mode, where an attacker could forge the whole message anyway.
+    /// Whether the sender's ages and topic checks need no confirmation. This holds for the origin, for this member's
+    /// only peer, and for everyone in unsigned mode, where an attacker could forge the whole message anyway.
     pub(crate) is_trusted: bool,
     pub(crate) is_origin: bool,
 }

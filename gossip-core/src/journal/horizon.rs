@@ -105,7 +105,7 @@ impl<P: Copy + Eq> Journal<P> {
         // time.
         if horizon.warned < horizon.deliver_since {
             horizon.warned = now.as_signed_micros();
-            for &topic in &self.topics {
+            for topic in self.topics.iter() {
                 self.report_gap(host, None, topic, 0, 0);
             }
         }

@@ -49,7 +49,7 @@ impl ForwardState {
 #[derive(Clone, Debug)]
 pub(crate) struct KeptMessage {
     pub(crate) sequence: u64,
-    /// The sequence number of the previous message on this topic, or zero.
+    /// The sequence number of the previous message with this topic's short hash, or zero.
     pub(crate) predecessor: u64,
     /// See [`MessageCopy::recent`].
     pub(crate) recent: u64,
@@ -58,6 +58,8 @@ pub(crate) struct KeptMessage {
     pub(crate) published: i64,
     pub(crate) received: Instant,
     pub(crate) topic: Topic,
+    /// Whether the topic's check came from a [trusted](super::Sender::is_trusted) sender. No signature covers it.
+    pub(crate) is_check_trusted: bool,
     pub(crate) order: Order,
     /// See [`MessageCopy::is_batched`].
     pub(crate) is_batched: bool,
@@ -79,6 +81,7 @@ impl KeptMessage {
             published: published_at(now, copy.age.into()),
             received: now,
             topic: copy.topic,
+            is_check_trusted: true,
             order: copy.order,
             is_batched: copy.is_batched,
             fragment: copy.fragment,
@@ -111,7 +114,7 @@ impl KeptMessage {
         }
     }
 
-    /// Returns the full wire encoding: the copy, its signature and its continuation count.
+    /// Returns the full wire encoding: the copy, its signature and its trailer.
     pub(crate) fn signed_copy(
         &self,
         origin: OriginName,
@@ -119,7 +122,8 @@ impl KeptMessage {
         part: Part,
     ) -> impl Serialize {
         let signature = self.signature.as_deref().map_or(&[][..], |signature| signature);
-        (self.copy(origin, now, part), Rest(signature), self.continuation_count)
+        let copy = self.copy(origin, now, part);
+        (copy, Rest(signature), copy.trailer())
     }
 
     /// Returns the packet that represents a copy in congestion control.
@@ -133,8 +137,10 @@ impl KeptMessage {
     pub(crate) fn proof(&self, origin: OriginName) -> Vec<u8> {
         let Some(signature) = self.signature.as_deref() else { return Vec::new() };
         let copy = self.copy(origin, Instant::ORIGIN, Part::Pulled);
-        let copy = MessageCopy { age: 0, hops: 0, payload: &digest(&self.payload), ..copy };
-        postcard::to_vec(&(copy, Rest(signature), self.continuation_count)).unwrap_or_default()
+        // The check is unsigned, and so proves nothing.
+        let topic = Topic::from_short(self.topic.short);
+        let copy = MessageCopy { age: 0, hops: 0, topic, payload: &digest(&self.payload), ..copy };
+        postcard::to_vec(&(copy, Rest(signature), copy.trailer())).unwrap_or_default()
     }
 
     pub(crate) fn age(&self, now: Instant) -> u32 {

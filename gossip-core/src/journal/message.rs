@@ -195,24 +195,39 @@ pub(crate) struct ContinuationCount {
     pub(crate) recent: u64,
 }
 
-impl ContinuationCount {
-    /// Reads the bytes after a copy's payload, skipping any signature. The count is absent if it is zero.
-    fn read(trailer: &[u8]) -> Self {
-        let mut reader = Reader(trailer.get(size_of::<Signature>()..).unwrap_or(trailer));
-        let mut count = || reader.varint().unwrap_or(0);
-        let total = count();
-        Self { total, recent: count().min(total) }
+/// The fields that follow a copy's payload and any signature. Zeros at the end are omitted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Trailer {
+    continuation_count: ContinuationCount,
+    topic_check: u32,
+}
+
+impl Trailer {
+    /// Reads the bytes after a copy's payload, skipping any signature.
+    fn read(bytes: &[u8]) -> Self {
+        let mut reader = Reader(bytes.get(size_of::<Signature>()..).unwrap_or(bytes));
+        let total = reader.varint().unwrap_or(0);
+        // The recent continuations are among the total, so a total of zero implies their count.
+        let recent = if total == 0 { 0 } else { reader.varint().unwrap_or(0).min(total) };
+        let topic_check = reader.fixed32().unwrap_or(0);
+        Self { continuation_count: ContinuationCount { total, recent }, topic_check }
     }
 }
 
-impl Serialize for ContinuationCount {
+impl Serialize for Trailer {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { total, recent } = self;
-        if *total == 0 {
-            serializer.serialize_unit()
-        } else {
-            (total, recent).serialize(serializer)
+        let Self { continuation_count: ContinuationCount { total, recent }, topic_check } = *self;
+        let mut tuple = serializer.serialize_tuple(3)?;
+        if total != 0 || topic_check != 0 {
+            tuple.serialize_element(&total)?;
         }
+        if total != 0 {
+            tuple.serialize_element(&recent)?;
+        }
+        if topic_check != 0 {
+            tuple.serialize_element(&topic_check.to_le_bytes())?;
+        }
+        tuple.end()
     }
 }
 
@@ -221,7 +236,7 @@ impl Serialize for ContinuationCount {
 pub(crate) struct MessageCopy<'a> {
     pub(crate) origin: OriginName,
     pub(crate) sequence: u64,
-    /// The distance in sequence numbers to the previous message on this topic, or zero if there is none.
+    /// The distance in sequence numbers to the previous message with this topic's short hash, or zero if there is none.
     pub(crate) predecessor: u64,
     /// How many of the preceding sequence numbers the origin still offered when it published this one.
     pub(crate) recent: u64,
@@ -241,6 +256,7 @@ pub(crate) struct MessageCopy<'a> {
 impl<'a> MessageCopy<'a> {
     /// Maximum encoded size, excluding the payload and the signature. The terms are the origin, the flags, three
     /// numbers, the age, the hops, the topic, the fragment, the span, the payload's length and the continuation count.
+    /// The topic's check needs no term: only a first fragment has one, and its distance and index are 10 bytes shorter.
     pub(crate) const OVERHEAD: usize = 4 + 4 + 1 + 3 * 9 + 5 + 1 + 4 + (9 + 3 + 3) + 8 + 3 + 2 * 9;
 
     /// Reads a copy, or returns `None` if it is malformed. Unknown trailing bytes are ignored.
@@ -260,7 +276,7 @@ impl<'a> MessageCopy<'a> {
         let recent = distance()?;
         let age = reader.varint32()?;
         let hops = reader.byte()?;
-        let topic = Topic(reader.fixed32()?);
+        let short = reader.fixed32()?;
         let fragment = if has(FRAGMENT) {
             let distance = reader.varint().filter(|distance| *distance < sequence)?;
             let index = reader.varint32()?;
@@ -282,7 +298,7 @@ impl<'a> MessageCopy<'a> {
         let len = usize::try_from(reader.varint()?).ok()?;
         let payload = reader.slice(len)?;
         let order = if has(FIFO) { Order::Fifo } else { Order::None };
-        let continuation_count = ContinuationCount::read(reader.0);
+        let Trailer { continuation_count, topic_check } = Trailer::read(reader.0);
         Some(Self {
             origin,
             sequence,
@@ -291,13 +307,17 @@ impl<'a> MessageCopy<'a> {
             age,
             hops,
             order,
-            topic,
+            topic: Topic { short, check: topic_check },
             fragment,
             is_batched: has(BATCHED),
             part,
             payload,
             continuation_count,
         })
+    }
+
+    pub(crate) fn trailer(&self) -> Trailer {
+        Trailer { continuation_count: self.continuation_count, topic_check: self.topic.check }
     }
 
     pub(crate) fn class(&self) -> Class {
@@ -311,12 +331,22 @@ impl<'a> MessageCopy<'a> {
     }
 
     /// Returns the fields that the origin signs along with the payload. Relays never change them.
+    ///
+    /// The topic's check is not among them, because members of 0.1.4 could not verify the signature.
     pub(crate) fn signed(&self) -> impl Serialize + use<> {
         let Self { sequence, predecessor, recent, topic, .. } = *self;
         let fragment = self.fragment.map(|part| (part.distance, part.index, part.count));
         let is_ordered = self.order == Order::Fifo;
         let generation_tag = self.origin.generation_tag.to_le_bytes();
-        (generation_tag, sequence, predecessor, recent, is_ordered, topic, fragment)
+        (
+            generation_tag,
+            sequence,
+            predecessor,
+            recent,
+            is_ordered,
+            topic.short.to_le_bytes(),
+            fragment,
+        )
     }
 
     fn flags(&self) -> u8 {
@@ -335,7 +365,7 @@ impl Serialize for MessageCopy<'_> {
         let mut tuple = serializer.serialize_tuple(6)?;
         tuple.serialize_element(&(self.flags(), self.origin))?;
         tuple.serialize_element(&(self.sequence, self.predecessor, self.recent))?;
-        tuple.serialize_element(&(self.age, self.hops, self.topic))?;
+        tuple.serialize_element(&(self.age, self.hops, self.topic.short.to_le_bytes()))?;
         if let Some(Fragment { distance, index, count }) = self.fragment {
             tuple.serialize_element(&(distance, index, count))?;
         }

@@ -10,7 +10,7 @@ use super::*;
 use crate::id::ShortId;
 use crate::util::log::Prefix;
 
-const TOPIC: Topic = Topic(1);
+const TOPIC: Topic = Topic::from_short(1);
 const ORIGIN: Name = Name { short: ShortId(1), generation_tag: 1 };
 const PEER: Sender<u8> = Sender { peer: Some(2), is_trusted: true, is_origin: false };
 

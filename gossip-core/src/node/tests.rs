@@ -33,6 +33,8 @@ mod attacks;
 mod bundles;
 #[cfg(feature = "signed")]
 mod cluster;
+#[cfg(feature = "signed")]
+mod colliding_topics;
 mod fairness;
 mod hidden_difference;
 #[cfg(feature = "signed")]

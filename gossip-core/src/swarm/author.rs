@@ -63,5 +63,5 @@ pub(super) fn sign(proofs: &Proofs, copy: &MessageCopy<'_>) -> Box<Signature> {
 
 /// Returns the fields that the origin signs with the payload.
 fn signed_fields(copy: &MessageCopy<'_>) -> impl Serialize {
-    (copy.origin.short, copy.signed(), copy.continuation_count)
+    (copy.origin.short, copy.signed(), copy.trailer())
 }

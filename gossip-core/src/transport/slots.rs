@@ -79,7 +79,7 @@ impl Usage {
     }
 
     pub(crate) fn flow(self) -> Flow {
-        (self.to, self.class)
+        (self.to, self.class.into())
     }
 }
 

@@ -57,7 +57,7 @@ const FIRST_SAMPLES: u32 = 3;
 const LATENCY_NOISE: Duration = Duration::from_millis(20);
 
 /// A member, and the topic or class of the operations.
-pub(crate) type Flow = (NodeId, u32);
+pub(crate) type Flow = (NodeId, u64);
 
 /// An operation that counts towards a window.
 #[derive(Clone, Debug, PartialEq, Eq)]

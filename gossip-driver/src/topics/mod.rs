@@ -25,7 +25,6 @@ pub use crate::queues::topics::{Message, TopicUpdate};
 /// A handle for publishing and subscribing to a topic, returned by [`Gossip::topic`](crate::Gossip::topic).
 ///
 /// Each message is broadcast to all members and delivered to their subscribers, including those on the publishing node.
-/// Topic names are hashed to four bytes, so there is a small chance that two topics collide.
 ///
 /// The handle is cheap to clone, and does not keep the node running.
 ///

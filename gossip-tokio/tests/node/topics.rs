@@ -1,12 +1,13 @@
-//! Backpressure and lag of topics and events.
+//! Backpressure, lag and separation of topics and events.
 
 use futures_util::future::join_all;
 use gossip_core::CommandError;
+use gossip_driver::direct::CallError;
 use gossip_driver::topics::{DecodeError, Message, PublishError};
 use gossip_driver::{Event, MemberEvent, Subscription, TopicUpdate, Update};
 
 use crate::net::{Net, probeless_config};
-use crate::wait::{done, until, update};
+use crate::wait::{TIMEOUT, done, until, update};
 
 #[tokio::test(start_paused = true)]
 async fn busy_publisher_waits() {
@@ -156,4 +157,36 @@ async fn typed_topic_carries_values() {
     done(nodes[0].shutdown()).await;
     let stopped = PublishError::Command(CommandError::Stopped);
     assert_eq!(done(topic.publish(&deploy)).await, Err(stopped));
+}
+
+#[tokio::test(start_paused = true)]
+async fn topics_with_the_same_short_hash_stay_apart() {
+    const NAMES: [&str; 2] = ["tenant-15336", "tenant-32048"];
+    let net = Net::new();
+    let nodes = net.cluster(2).await;
+    let mut subscriptions = NAMES.map(|name| nodes[1].topic(name).subscribe());
+    for name in NAMES {
+        done(nodes[0].topic(name).publish(name)).await.unwrap();
+    }
+    for (subscription, name) in subscriptions.iter_mut().zip(NAMES) {
+        match done(subscription.next()).await {
+            Some(TopicUpdate::Message(message)) => assert_eq!(&*message.payload, name.as_bytes()),
+            other => panic!("{other:?}"),
+        }
+    }
+    assert!(subscriptions.iter_mut().all(|subscription| subscription.try_next().is_none()));
+
+    let [own, other] = NAMES;
+    let mut questions = nodes[1].questions(own);
+    tokio::spawn(async move {
+        while let Some(question) = questions.next().await {
+            question.answer(own).unwrap();
+        }
+    });
+    // The larger call needs a stream.
+    for len in [1, 1 << 20] {
+        let call = |name| nodes[0].call(nodes[1].id(), name, vec![7; len], TIMEOUT);
+        assert_eq!(done(call(other)).await, Err(CallError::Declined));
+        assert_eq!(done(call(own)).await.unwrap(), own.as_bytes());
+    }
 }

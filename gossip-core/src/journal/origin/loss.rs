@@ -44,10 +44,11 @@ impl Origin {
         before.zip(after).is_none_or(|(before, after)| before + 1 != after)
     }
 
-    /// Returns whether `lost` may contain messages on a topic. A later message whose predecessor is below `lost` rules
-    /// that out.
-    pub(crate) fn may_include_topic(&self, lost: Span, topic: Topic) -> bool {
-        let next = self.kept.tail(lost.last.saturating_add(1)).find(|kept| kept.topic == topic);
+    /// Returns whether `lost` may contain messages with a short hash. A later message whose predecessor is below `lost`
+    /// rules that out.
+    pub(crate) fn may_include_topic(&self, lost: Span, short: u32) -> bool {
+        let next =
+            self.kept.tail(lost.last.saturating_add(1)).find(|kept| kept.topic.short == short);
         next.is_none_or(|next| next.predecessor >= lost.first)
     }
 

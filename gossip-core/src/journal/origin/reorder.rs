@@ -59,7 +59,7 @@ impl Origin {
             let is_next = if is_single_topic {
                 position == 0 && entry.predecessor <= self.seen.floor()
             } else {
-                self.is_predecessor_done(entry.predecessor, entry.topic)
+                self.is_predecessor_done(entry.predecessor, entry.short_topic)
             };
             let is_ready = entry.missing == 0 && !entry.is_held;
             if !entry.is_delivered && is_ready && (is_next || entry.order == Order::None) {
@@ -73,7 +73,8 @@ impl Origin {
                 self.queue.remove(position);
                 continue;
             }
-            let ends_scan = |start: &KeptMessage| start.topic == entry.topic || position == limit;
+            let ends_scan =
+                |start: &KeptMessage| start.topic.short == entry.short_topic || position == limit;
             if is_single_topic || self.get(from).is_some_and(ends_scan) {
                 break;
             }
@@ -83,12 +84,12 @@ impl Origin {
     }
 
     /// Returns whether a message's predecessor no longer blocks it.
-    fn is_predecessor_done(&self, predecessor: u64, topic: Topic) -> bool {
+    fn is_predecessor_done(&self, predecessor: u64, short_topic: u32) -> bool {
         if predecessor == 0 {
             return true;
         }
         let before = self.get(predecessor);
-        if before.is_some_and(|kept| kept.topic != topic) {
+        if before.is_some_and(|kept| kept.topic.short != short_topic) {
             // The origin has forgotten the real predecessor, so every earlier message must be done.
             let first = self.queue.front().map_or(u64::MAX, |entry| entry.base);
             return self.seen.floor() >= predecessor && first > predecessor;
@@ -97,7 +98,7 @@ impl Origin {
         let mut earlier = self.queue.iter().take_while(|entry| entry.base <= predecessor);
         self.seen.contains(predecessor)
             && self.queue_index(before.map_or(predecessor, KeptMessage::base)).is_err()
-            && (before.is_some() || earlier.all(|entry| entry.topic != topic))
+            && (before.is_some() || earlier.all(|entry| entry.short_topic != short_topic))
     }
 
     /// Returns the kept fragments of a message.
@@ -131,7 +132,11 @@ impl Origin {
                 (self.number(entry), Payload::Joined(joined))
             }
         };
-        CompleteMessage { topic: entry.topic, number, age, hops, payload }
+        let first = self.get(entry.base);
+        let topic =
+            Topic { short: entry.short_topic, check: first.map_or(0, |kept| kept.topic.check) };
+        let is_check_trusted = first.is_some_and(|kept| kept.is_check_trusted);
+        CompleteMessage { topic, is_check_trusted, number, age, hops, payload }
     }
 
     /// Returns the message number, which counts whole messages.
@@ -146,7 +151,11 @@ impl Origin {
         let entry = self.dequeue(base)?;
         let last = self.fragments_of(entry).rev().find_map(|kept| self.provable(kept));
         self.raise_head(last.unwrap_or_default());
-        Some((entry.topic, self.number(entry)))
+        // Without a trusted check, the payload may belong to any topic with its short hash.
+        let first = self.get(base).filter(|kept| kept.is_check_trusted);
+        let topic =
+            Topic { short: entry.short_topic, check: first.map_or(0, |kept| kept.topic.check) };
+        Some((topic, self.number(entry)))
     }
 
     /// Removes a message from the reorder queue. Returns its entry if it was still to be delivered.

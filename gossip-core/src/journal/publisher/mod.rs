@@ -141,6 +141,8 @@ impl LargePayload {
     fn next_fragment(&mut self, now: Instant, sequence: u64) -> Piece {
         let Buffered { topic, order, ref payload, fragment_size, pieces, .. } = self.message;
         let fragment = Fragment::new(sequence - self.base, self.sent, pieces);
+        // Receivers need the check only once per payload.
+        let topic = if fragment.continues() { Topic::from_short(topic.short) } else { topic };
         let from = self.sent as usize * fragment_size;
         let payload = payload[from..payload.len().min(from + fragment_size)].into();
         self.sent += 1;
@@ -278,25 +280,25 @@ impl Publisher {
         Some(number)
     }
 
-    /// Returns whether a message may leave now. A small one must not overtake a payload on its own topic, and only one
-    /// payload is fragmented at a time.
+    /// Returns whether a message may leave now. A small one must not overtake a payload with its topic's short hash,
+    /// which is its predecessor, and only one payload is fragmented at a time.
     fn may_start(&self, topic: Topic, pieces: usize, room: Room) -> bool {
         match pieces {
             1 => {
                 room.small.is_some()
-                    && self.large().is_none_or(|large| large.message.topic != topic)
+                    && self.large().is_none_or(|large| large.message.topic.short != topic.short)
             }
             _ => room.first_fragment && self.large.is_none(),
         }
     }
 
-    /// Returns whether a small message may overtake the buffered large payloads, because none is on its topic.
+    /// Returns whether a small message may overtake the buffered large payloads, because none has its short hash.
     fn may_overtake(&self, topic: Topic) -> bool {
         let buffered = self.large().map(|large| &large.message).into_iter().chain(&self.queue);
         let mut payloads = buffered.filter(|message| message.pieces > 1);
         self.has_fragments()
             && self.urgent < MAX_URGENT
-            && payloads.all(|message| message.topic != topic)
+            && payloads.all(|message| message.topic.short != topic.short)
     }
 
     /// Returns the next piece for which there is room.

@@ -21,8 +21,8 @@ pub(crate) struct Numbering {
     pub(crate) last: u64,
     /// The number of continuations up to `last`.
     pub(crate) continuation_count: u64,
-    /// The last sequence number on each topic, in ascending order.
-    topics: Vec<(Topic, u64)>,
+    /// The last sequence number for each topic's short hash, in ascending order.
+    topics: Vec<(u32, u64)>,
     /// The highest sequence number on any topic that was evicted from `topics`.
     forgotten: u64,
 }
@@ -69,6 +69,7 @@ impl Numbering {
             published: published_at(now, 0),
             received: now,
             topic,
+            is_check_trusted: true,
             order,
             is_batched,
             fragment,
@@ -81,17 +82,17 @@ impl Numbering {
 
     /// Returns the last sequence number on a topic, or zero. For an evicted topic it returns an upper bound.
     pub(super) fn last_on(&self, topic: Topic) -> u64 {
-        let known = self.topics.iter().rfind(|(known, _)| *known == topic);
+        let known = self.topics.iter().rfind(|(known, _)| *known == topic.short);
         known.map_or(self.forgotten, |(_, sequence)| *sequence)
     }
 
     /// Records the topic of the last number, and forgets the least recently used topic if there are too many.
     fn record_last_on(&mut self, topic: Topic) {
-        if let Some(index) = self.topics.iter().rposition(|(known, _)| *known == topic) {
+        if let Some(index) = self.topics.iter().rposition(|(known, _)| *known == topic.short) {
             self.topics.remove(index);
         } else if self.topics.len() == MAX_TOPICS {
             self.forgotten = self.topics.remove(0).1;
         }
-        self.topics.push((topic, self.last));
+        self.topics.push((topic.short, self.last));
     }
 }

@@ -57,16 +57,21 @@ fn messages_are_sent_intact_with_the_numbers_that_push_returned() {
                 next_fragment: c > 60,
             };
             let payload = vec![step as u8; [0, 1, 10, 11, 45][usize::from(len % 5)]];
-            let offer = offer(["a", "b"][usize::from(topic % 2)], &payload);
+            // The last two have the same short hash.
+            let topic = ["a", "tenant-15336", "tenant-32048"][usize::from(topic % 3)];
+            let offer = offer(topic, &payload);
             accepted.push((publisher.push(NOW, offer, room, true).unwrap(), payload));
             sent.extend(send(&mut publisher, room, 1 + usize::from(max % 6)));
         }
         sent.extend(send(&mut publisher, OPEN, usize::MAX));
         let reassemble = |first: &KeptMessage| {
-            let before =
-                sent.iter().rfind(|it| it.topic == first.topic && it.base() < first.base());
+            let before = sent
+                .iter()
+                .rfind(|it| it.topic.short == first.topic.short && it.base() < first.base());
             assert_eq!(first.predecessor, before.map_or(0, |it| it.sequence));
             let pieces = sent.iter().filter(|piece| piece.base() == first.sequence);
+            let with_check = pieces.clone().filter(|piece| piece.topic.check != 0);
+            assert!(with_check.map(|piece| piece.sequence).eq([first.sequence]));
             (first.number(), pieces.flat_map(|piece| piece.payload.to_vec()).collect())
         };
         let firsts = sent.iter().filter(|piece| piece.base() == piece.sequence);

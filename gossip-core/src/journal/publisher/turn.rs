@@ -36,7 +36,7 @@ impl Turn {
     /// Adds a message if it fits. A topic leaves more credit than it has used, so a busy one cannot lock out the rest.
     pub(super) fn admit(&mut self, topic: Topic, len: usize) -> bool {
         let bytes = len + OVERHEAD;
-        let used = &mut self.used[topic.0 as usize % BUCKETS];
+        let used = &mut self.used[topic.short as usize % BUCKETS];
         let fits = self.topic != Some(topic) && *used + 2 * bytes < self.credit;
         if fits {
             self.credit -= bytes;

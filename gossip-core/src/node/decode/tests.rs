@@ -373,7 +373,7 @@ fn copy() -> MessageCopy<'static> {
         age: 12,
         hops: 2,
         order: Order::Fifo,
-        topic: Topic::new("deploy"),
+        topic: Topic::from_short(Topic::new("deploy").short),
         fragment: None,
         is_batched: false,
         part: Part::Span(Span::All(part)),
@@ -383,13 +383,39 @@ fn copy() -> MessageCopy<'static> {
 }
 
 fn check_copy(vector: &str, copy: MessageCopy<'static>) {
-    let body = (copy, copy.continuation_count);
+    let body = (copy, copy.trailer());
     check_put(vector, COPY, &body, Message::Broadcast(BroadcastMessage::Copy(copy)));
 }
 
 #[test]
 fn vector_copy() {
     check_copy(include_str!("../../../tests/vectors/copy.hex"), copy());
+}
+
+#[test]
+fn vector_copy_with_check() {
+    let copy = MessageCopy { topic: Topic::new("deploy"), ..copy() };
+    check_copy(include_str!("../../../tests/vectors/copy_with_check.hex"), copy);
+}
+
+/// The fragment size does not allow for the check, which has to fit where a continuation has larger numbers.
+#[test]
+fn check_fits_into_the_overhead_of_a_copy() {
+    let most = (1 << 62) - 1;
+    let copy = MessageCopy {
+        sequence: most + 1,
+        predecessor: most,
+        recent: most,
+        age: u32::MAX,
+        topic: Topic::new("deploy"),
+        fragment: Some(Fragment::new(0, 0, 1 << 16)),
+        payload: &[0; 60_000],
+        continuation_count: ContinuationCount { total: most, recent: most },
+        ..copy()
+    };
+    let bytes = postcard::to_vec(&(copy, copy.trailer())).unwrap();
+    assert!(bytes.len() <= MessageCopy::OVERHEAD + copy.payload.len());
+    assert_eq!(MessageCopy::read(&bytes), Some(copy));
 }
 
 #[test]
@@ -475,7 +501,7 @@ fn vector_stability_answer() {
 #[test]
 fn vector_question() {
     let vector = include_str!("../../../tests/vectors/question.hex");
-    let topic = Topic::new("deploy");
+    let topic = Topic::from_short(Topic::new("deploy").short);
     let question =
         Question { id: NONCE, topic, spread: 20, timeout: 1_000, payload: b"v?", call: None };
     check_put(vector, QUESTION, &question, Message::Query(QueryMessage::Question(question)));
@@ -484,10 +510,27 @@ fn vector_question() {
 #[test]
 fn vector_call() {
     let vector = include_str!("../../../tests/vectors/call.hex");
-    let topic = Topic::new("deploy");
+    let topic = Topic::from_short(Topic::new("deploy").short);
     let call = Some(Call { target_tag: 0x4847_4645, slot: 3 });
     let question = Question { id: NONCE, topic, spread: 0, timeout: 1_000, payload: b"v?", call };
     check_put(vector, QUESTION, &question, Message::Query(QueryMessage::Question(question)));
+}
+
+#[test]
+fn vectors_of_question_and_call_with_check() {
+    let topic = Topic::new("deploy");
+    let question =
+        Question { id: NONCE, topic, spread: 20, timeout: 1_000, payload: b"v?", call: None };
+    let call = Some(Call { target_tag: 0x4847_4645, slot: 3 });
+    for (vector, body) in [
+        (include_str!("../../../tests/vectors/question_with_check.hex"), question),
+        (
+            include_str!("../../../tests/vectors/call_with_check.hex"),
+            Question { spread: 0, call, ..question },
+        ),
+    ] {
+        check_put(vector, QUESTION, &body, Message::Query(QueryMessage::Question(body)));
+    }
 }
 
 #[test]
@@ -634,7 +677,7 @@ fn put(writer: &mut Writer<'_>, message: &Message<'_, SocketAddr>) -> bool {
         Message::Store(KeysMessage::Import(body)) => writer.put(IMPORT, body),
         Message::Store(KeysMessage::ImportStatus(body)) => writer.put(IMPORT_STATUS, body),
         Message::Broadcast(BroadcastMessage::Copy(copy)) => {
-            writer.put(COPY, &(copy, copy.continuation_count))
+            writer.put(COPY, &(copy, copy.trailer()))
         }
         Message::Broadcast(BroadcastMessage::Received(body, load)) => {
             writer.put(RECEIVED, &(body, load))
@@ -702,7 +745,7 @@ fn every_message<'a>(
         age: target_tag,
         hops: target_tag as u8,
         order: if flag { Order::Fifo } else { Order::None },
-        topic: Topic(nonce),
+        topic: Topic { short: nonce, check: digest },
         fragment: None,
         is_batched: false,
         part: if flag {
@@ -842,7 +885,7 @@ fn every_message<'a>(
         Message::Query(QueryMessage::Question(Question {
             call: Some(Call { target_tag: u32::MAX, slot: 127 }),
             id: nonce,
-            topic: Topic(digest),
+            topic: Topic { short: digest, check: nonce },
             spread: target_tag,
             timeout: digest,
             payload: bytes,

@@ -3,7 +3,7 @@
 use super::*;
 use crate::{Event, Order, Topic, TopicEvent};
 
-const NEWS: Topic = Topic(7);
+const NEWS: Topic = Topic::from_short(7);
 
 /// Returns two nodes that know each other and have nothing to say.
 fn pair(budgets: [usize; 2]) -> [Node<u32>; 2] {

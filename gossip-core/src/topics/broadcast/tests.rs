@@ -20,8 +20,8 @@ use crate::membership::testing::{World, claim, id};
 use crate::transport::draft::{BroadcastDraft, Draft};
 
 /// A topic to which the node subscribes, and one to which it does not.
-const TOPIC: Topic = Topic(7);
-const OTHER: Topic = Topic(9);
+const TOPIC: Topic = Topic::from_short(7);
+const OTHER: Topic = Topic::from_short(9);
 
 /// How long a message waits for its predecessors.
 const HOLD: Duration = Duration::from_secs(2);

@@ -85,7 +85,7 @@ impl Queries {
         // A call to this node itself is never retried, so its payload need not be stored.
         let is_local = to == cx.table.local().member.id;
         // Probes take seconds to raise the RTO. Until then, spurious retries would fill the link.
-        let queueing_delay = self.windows.queueing_delay(cx.now, (to, topic.0));
+        let queueing_delay = self.windows.queueing_delay(cx.now, (to, topic.to_bits()));
         let response_timeout =
             cx.timeout().max(queueing_delay.min(timeout / 8).min(MAX_QUEUEING_DELAY));
         let plan = Plan {
@@ -155,7 +155,7 @@ impl Queries {
         let leaves_slots = topic_calls < CALLS_PER_FREE_SLOT * slots.count_zeros() as usize
             && (topic_calls < SHARE_PER_TOPIC || 2 * total_calls < config.queues.max_pending);
         if !(has_share || leaves_slots)
-            || topic_calls >= self.windows.size(now, (to, topic.0))
+            || topic_calls >= self.windows.size(now, (to, topic.to_bits()))
             || (is_large && topic_bytes >= MAX_BYTES_PER_TOPIC)
         {
             return Err(Bottleneck::Topic);

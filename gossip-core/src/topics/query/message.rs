@@ -2,11 +2,12 @@
 
 use core::time::Duration;
 
-use serde::{Deserialize, Serialize};
+use serde::ser::SerializeTuple;
+use serde::{Deserialize, Serialize, Serializer};
 
 use crate::journal::topic::Topic;
 use crate::wire::kind::{ANSWER, QUESTION};
-use crate::wire::{ReadError, take};
+use crate::wire::{Bytes, ReadError, Reader, take};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum QueryMessage<'a> {
@@ -25,25 +26,21 @@ impl<'a> QueryMessage<'a> {
 }
 
 /// A query. Each receiver responds or declines.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Question<'a> {
     /// A random number that the response echoes.
-    #[serde(with = "postcard::fixint::le")]
     pub(crate) id: u32,
     pub(crate) topic: Topic,
     /// Milliseconds over which the receivers spread their responses.
     pub(crate) spread: u32,
     /// The remaining timeout in milliseconds. Zero cancels an earlier query.
     pub(crate) timeout: u32,
-    #[serde(serialize_with = "crate::wire::serialize_bytes")]
     pub(crate) payload: &'a [u8],
-    /// Omitted unless this is a call.
-    #[serde(skip_serializing_if = "Option::is_none", skip_deserializing)]
     pub(crate) call: Option<Call>,
 }
 
 /// The fields that a call adds to a query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Call {
     /// The receiver's generation, as in a ping. After a restart, it must not mistake a retransmission for a new call.
     #[serde(with = "postcard::fixint::le")]
@@ -53,24 +50,47 @@ pub(crate) struct Call {
 }
 
 impl<'a> Question<'a> {
-    /// Maximum encoded size, excluding the payload and [`Call`].
+    /// Maximum encoded size, excluding the payload, [`Call`] and the topic's check.
     pub(crate) const OVERHEAD: usize = 4 + 4 + 5 + 5 + 3;
 
     pub(crate) fn read(body: &'a [u8]) -> Result<Self, ReadError> {
-        let (question, rest) = postcard::take_from_bytes(body).or(Err(ReadError::Malformed))?;
-        let call = match *rest {
-            [1, a, b, c, d, slot, ..] => {
-                Some(Call { target_tag: u32::from_le_bytes([a, b, c, d]), slot })
-            }
-            _ => None,
-        };
-        Ok(Self { call, ..question })
+        let mut reader = Reader(body);
+        let (id, short, spread, timeout, payload) = reader.value().ok_or(ReadError::Malformed)?;
+        let [id, short] = [id, short].map(u32::from_le_bytes);
+        let call: Option<Option<Call>> = reader.value();
+        // The check follows the optional call, so it is absent if that is.
+        let check = call.and_then(|_| reader.fixed32()).unwrap_or(0);
+        Ok(Self {
+            id,
+            topic: Topic { short, check },
+            spread,
+            timeout,
+            payload,
+            call: call.flatten(),
+        })
     }
 
     /// Returns the cancellation of a query. It uses a reserved topic, so it reaches no application even on an older
     /// node that treats it as a new query.
     pub(crate) const fn cancellation(id: u32) -> Self {
         Self { id, topic: Topic::QUERIES, spread: 0, timeout: 0, payload: &[], call: None }
+    }
+}
+
+impl Serialize for Question<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Self { id, topic, spread, timeout, payload, call } = *self;
+        let mut tuple = serializer.serialize_tuple(4)?;
+        tuple.serialize_element(&[id, topic.short].map(u32::to_le_bytes))?;
+        tuple.serialize_element(&(spread, timeout, Bytes(payload)))?;
+        // Empty fields at the end are omitted.
+        if call.is_some() || topic.check != 0 {
+            tuple.serialize_element(&call)?;
+        }
+        if topic.check != 0 {
+            tuple.serialize_element(&topic.check.to_le_bytes())?;
+        }
+        tuple.end()
     }
 }
 

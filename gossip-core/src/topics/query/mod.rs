@@ -37,7 +37,7 @@ use shedding::Shedder;
 
 use crate::events::query::{QueryEvent, QueryId};
 use crate::journal::Host;
-use crate::journal::topic::Topic;
+use crate::journal::topic::{Topic, TopicSet};
 use crate::member::Group;
 use crate::membership::cached_timer::Timer;
 use crate::membership::context::Context;
@@ -90,8 +90,8 @@ pub(crate) struct Queries {
     timed_out: Vec<(u32, Operation)>,
     incoming: IncomingQueries,
     shedder: Shedder,
-    /// The topics on which the application accepts queries, sorted.
-    topics: Vec<Topic>,
+    /// The topics on which the application accepts queries.
+    topics: TopicSet,
     /// The ids of the queries and cancellations that are waiting to be broadcast.
     unpublished: Vec<u32>,
 }
@@ -121,21 +121,17 @@ impl Queries {
             timed_out: Vec::new(),
             incoming: IncomingQueries::new(max_pending, secret),
             shedder: Shedder::default(),
-            topics: Vec::new(),
+            topics: TopicSet::default(),
             unpublished: Vec::new(),
         }
     }
 
     pub(crate) fn accept(&mut self, topic: Topic) {
-        if let Err(index) = self.topics.binary_search(&topic) {
-            self.topics.insert(index, topic);
-        }
+        self.topics.insert(topic);
     }
 
     pub(crate) fn refuse(&mut self, topic: Topic) {
-        if let Ok(index) = self.topics.binary_search(&topic) {
-            self.topics.remove(index);
-        }
+        self.topics.remove(topic);
     }
 
     /// Starts a query. `response_timeout` is the time to wait before a retransmission.

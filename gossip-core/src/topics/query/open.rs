@@ -122,7 +122,11 @@ impl OpenQuery {
     /// Describes a call, for its window.
     pub(super) fn operation(&self) -> Option<Operation> {
         let &OpenCall { to, topic, concurrent, .. } = self.call()?;
-        Some(Operation { flow: (to, topic.0), concurrent, awaited: self.started..self.deadline() })
+        Some(Operation {
+            flow: (to, topic.to_bits()),
+            concurrent,
+            awaited: self.started..self.deadline(),
+        })
     }
 
     /// Records that the callee has received a large call. Retries then only poll for the response, with an empty

@@ -15,7 +15,7 @@ use crate::time::millis;
 use crate::transport::draft::QueryDraft;
 use crate::transport::requests::RequestKind;
 use crate::transport::slots::{Traffic, Usage};
-use crate::{Address, CommandError, Event, Instant, NodeId};
+use crate::{Address, CommandError, Event, Instant, NodeId, Topic};
 
 /// Maximum delay of a response, regardless of the spread that the requester asks for.
 const MAX_SPREAD: Duration = Duration::from_secs(5);
@@ -53,6 +53,8 @@ impl Queries {
             Outcome::Over => return true,
         }
         let local = cx.table.local().member.id;
+        // Lease queries have limits of their own, even if they come without a check.
+        let topic = if topic.matches(Topic::LEASES) { Topic::LEASES } else { topic };
         let flow =
             Flow { from, topic, is_call: call.is_some(), is_large: payload.len() > MAX_SMALL };
         let query = QueuedQuery {
@@ -108,7 +110,8 @@ impl Queries {
         self.incoming.admit(cx.now, &query);
         cx.stats.query.questions += 1;
         let QueuedQuery { id: question, flow: Flow { from, topic, .. }, payload, .. } = query;
-        if self.topics.binary_search(&topic).is_ok() {
+        // A query has only one response, so without a check it goes to the first topic that matches.
+        if let Some(topic) = self.topics.matching(topic).next() {
             let payload = payload.unwrap_or_default();
             cx.emit(Event::Query(QueryEvent::Asked { question, topic, from, payload }));
         } else {

@@ -211,7 +211,7 @@ fn flood_of_calls_leaves_room_for_other_topics_and_queries() {
     let mut world = World::new(Config::lan(), 20);
     let mut queries = queries();
     let taken = [1, 2].map(|flood| {
-        let topic = Topic(flood);
+        let topic = Topic::from_short(flood);
         queries.accept(topic);
         for number in 1_024 * flood..1_024 * (flood + 1) {
             let call = Some(Call { target_tag: world.table.local_tag(), slot: number as u8 % 128 });
@@ -304,7 +304,8 @@ fn flood_of_large_calls_leaves_room_for_other_topics() {
         call(&mut world, &mut queries, 1, number, number as u8, payload);
     }
     let call = Some(Call { target_tag: world.table.local_tag(), slot: 0 });
-    let question = Question { id: 0, topic: Topic(1), spread: 0, timeout: 9, payload, call };
+    let question =
+        Question { id: 0, topic: Topic::from_short(1), spread: 0, timeout: 9, payload, call };
     assert!(queries.on_question(&mut world.cx(), id(2), question));
 }
 

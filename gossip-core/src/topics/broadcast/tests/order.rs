@@ -330,7 +330,8 @@ fn message_of_a_forgotten_topic_names_a_predecessor() {
     let mut bench = Bench::new(3);
     let mut publish = |number: u32| {
         let cx = &mut bench.world.cx();
-        let sequence = bench.broadcast.publish(cx, Topic(100 + number), b"", Order::Fifo).unwrap();
+        let sequence =
+            bench.broadcast.publish(cx, Topic::from_short(100 + number), b"", Order::Fifo).unwrap();
         for member in 1..=3 {
             let copy_ack = CopyAck { origin: cx.table.local().short, sequence: sequence as u32 };
             bench.broadcast.on_copy_acks(cx, id(member), Load::NONE, [copy_ack].into_iter());
