@@ -372,7 +372,8 @@ fn joined(config: &Config) -> Net {
 }
 
 fn topic_of(number: usize) -> Topic {
-    Topic::new(["news", "cache", "other"][number])
+    // The last two have the same short hash.
+    Topic::new(["news", "tenant-15336", "tenant-32048"][number])
 }
 
 /// Returns the number of a topic.
