@@ -30,8 +30,8 @@ const TICK: Duration = Duration::from_millis(5);
 /// A `repair.bytes_per_second` below this indicates a low-bandwidth link, and then also limits large payloads.
 const SLOW_LINK_RATE: u32 = 1 << 20;
 
-/// The bytes of unconfirmed small messages that flow control allows even with a tiny window: 36 messages at most.
-const MIN_SMALL_CREDIT: usize = 4 << 10;
+/// The bytes of unconfirmed small messages that flow control allows even with a tiny window: 32 messages at most.
+const MIN_SMALL_CREDIT: usize = 3_584;
 
 /// The largest window whose small messages all fit into the send buffer, where they can wait for credit.
 const MAX_BUFFERED_WINDOW: usize = 64 << 10;
