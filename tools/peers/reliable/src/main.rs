@@ -77,7 +77,8 @@ impl TlsArgs {
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<()> {
     let args = Args::parse();
-    let builder = gossip_tokio::bind(&args.bind).seeds(&args.send_to);
+    // Plain UDP and TCP are among the transports to measure.
+    let builder = gossip_tokio::bind(&args.bind).insecure().seeds(&args.send_to);
     let gossip = match &args.tls {
         Some(tls) => builder.over(tls.load()?).start().await?,
         None if args.tcp => builder.over(Tcp::new()).start().await?,

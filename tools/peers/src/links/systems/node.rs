@@ -15,7 +15,8 @@ pub(in crate::links) struct Node {
 
 impl Endpoint for Node {
     async fn start(index: u8) -> Result<Self, Error> {
-        let node = gossip_tokio::bind(address(index)).config(Config::lan()).start().await?;
+        let builder = gossip_tokio::bind(address(index)).insecure();
+        let node = builder.config(Config::lan()).start().await?;
         let topic = node.topic(TOPIC);
         let messages = topic.subscribe();
         if index != PUBLISHER {

@@ -24,7 +24,7 @@ fn config() -> Config {
 impl Endpoint for Swarm {
     async fn start(index: u8) -> Result<Self, Error> {
         let seed = (index != PUBLISHER).then(|| address(PUBLISHER));
-        let builder = gossip_tokio::swarm(address(index)).name(TOPIC).seeds(seed);
+        let builder = gossip_tokio::swarm(address(index)).insecure().name(TOPIC).seeds(seed);
         let swarm = builder.config(config()).start().await?;
         Ok(Self { events: swarm.events(), swarm })
     }
