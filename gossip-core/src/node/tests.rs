@@ -45,6 +45,8 @@ mod replays;
 mod requests;
 mod retries;
 #[cfg(feature = "signed")]
+mod rotation;
+#[cfg(feature = "signed")]
 mod signed;
 mod small_frames;
 mod time;
