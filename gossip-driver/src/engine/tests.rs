@@ -43,7 +43,7 @@ fn start(
     address: &str,
     set: impl FnOnce(Builder<Options>) -> Builder<Options>,
 ) -> (SocketAddr, Prepared) {
-    let builder = paused::builder().cluster("orders");
+    let builder = paused::builder().cluster("orders").insecure();
     let prepared = set(builder.advertise(address)).start().prepare().wait().unwrap();
     (address.parse().unwrap(), prepared)
 }

@@ -77,6 +77,22 @@ async fn server_that_asks_for_no_certificate_accepts_nobody() {
 }
 
 #[tokio::test]
+async fn tls_on_all_addresses_keeps_strangers_out() {
+    let authority = Authority::new("orders");
+    // `insecure` only permits plaintext, so it changes nothing here.
+    for switch in [std::convert::identity, Builder::insecure] {
+        let builder = gossip_tokio::bind("0.0.0.0:0").cluster("tls").advertise("127.0.0.1");
+        let node = switch(builder).over(valid(&authority)).start().await.unwrap();
+        let address = *node.local().address();
+        let mut events = node.events();
+        let _stranger = bind().over(Tcp::new()).seeds([address]).start().await.unwrap();
+        assert_eq!(refusal(&mut events).await.1, "the peer does not use TLS");
+        assert_eq!(node.stats().traffic.datagrams_received, 0);
+        assert!(UdpSocket::bind(address).is_ok(), "the node has no UDP socket");
+    }
+}
+
+#[tokio::test]
 async fn tls_mismatch_between_peers_is_reported() {
     let authority = Authority::new("orders");
     let tls = || bind().over(valid(&authority));

@@ -21,6 +21,7 @@
 mod adapter;
 mod connect;
 pub mod faults;
+mod hosts;
 mod listener;
 mod logs;
 #[cfg(doctest)]

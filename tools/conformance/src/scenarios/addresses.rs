@@ -16,7 +16,7 @@ pub(super) fn dual_stack_socket_reaches_ipv4(adapter: Adapter) {
     if !has_ipv6() {
         return;
     }
-    let dual = adapter.bind(with_own_port("[::]")).advertise("127.0.0.1:0").start().unwrap();
+    let dual = adapter.bind(with_own_port("[::]")).insecure().advertise("127.0.0.1:0").start().unwrap();
     let other = adapter.node(1).start().unwrap();
     joins(&dual, &other);
     until(&other, |node| node.live_peer_count() == 1);
@@ -52,15 +52,15 @@ pub(super) fn ipv6_cluster_works(adapter: Adapter) {
 
 /// This is also the one scenario in which the system chooses the ports.
 pub(super) fn node_on_all_addresses_is_reached(adapter: Adapter) {
-    let seed = adapter.bind("0.0.0.0:0").advertise("localhost").start().unwrap();
+    let seed = adapter.bind("0.0.0.0:0").insecure().advertise("localhost").start().unwrap();
     assert_eq!(seed.local().address().port(), seed.local_addr().port());
     let local = format!("127.0.0.1:{}", seed.local_addr().port());
-    let node = adapter.bind("0.0.0.0:0").seeds([local]).start().unwrap();
+    let node = adapter.bind("0.0.0.0:0").insecure().seeds([local]).start().unwrap();
     assert!(!node.local().address().ip().is_unspecified());
     assert!(done(node.settled()));
     assert_eq!(node.live_peer_count(), 1);
 
-    let given = adapter.bind("0.0.0.0:0").advertise("127.0.0.1:0").start().unwrap();
+    let given = adapter.bind("0.0.0.0:0").insecure().advertise("127.0.0.1:0").start().unwrap();
     let address = *given.local().address();
     assert_eq!(address, format!("127.0.0.1:{}", given.local_addr().port()).parse().unwrap());
     joins(&given, &node);
@@ -73,7 +73,7 @@ pub(super) fn node_on_all_addresses_is_reached(adapter: Adapter) {
 pub(super) fn node_replies_from_called_address(adapter: Adapter) {
     let ping = first_datagram(|seed| adapter.node(1).seeds([seed]).start().unwrap());
     for wildcard in wildcards() {
-        let seed = adapter.bind(with_own_port(wildcard)).advertise("127.0.0.1:0").start().unwrap();
+        let seed = adapter.bind(with_own_port(wildcard)).insecure().advertise("127.0.0.1:0").start().unwrap();
         replies_from_called_address(seed.local_addr().port(), &ping);
     }
 }
@@ -82,7 +82,7 @@ pub(super) fn node_replies_from_called_address(adapter: Adapter) {
 pub(super) fn nodes_join_at_unadvertised_addresses(adapter: Adapter) {
     for wildcard in wildcards() {
         let [one, other] = [(); 2].map(|()| {
-            adapter.bind(with_own_port(wildcard)).advertise("127.0.0.1:0").start().unwrap()
+            adapter.bind(with_own_port(wildcard)).insecure().advertise("127.0.0.1:0").start().unwrap()
         });
         let pairs = [(&one, &other), (&other, &one)];
         for (from, to) in pairs {
@@ -107,7 +107,7 @@ fn on_second_address(adapter: Adapter) -> impl Iterator<Item = Gossip> {
     let specific = cfg!(target_os = "linux").then_some("127.0.0.2");
     wildcards().chain(specific).map(move |host| {
         adapter
-            .bind(with_own_port(host))
+            .bind(with_own_port(host)).insecure()
             .advertise(SECOND)
             .config(probeless_config())
             .start()
@@ -169,7 +169,7 @@ const UNREACHABLE: [&str; 4] =
 pub(super) fn unreachable_address_is_refused(adapter: Adapter) {
     for address in UNREACHABLE {
         let error =
-            adapter.bind(with_own_port("127.0.0.1")).advertise(address).start().unwrap_err();
+            adapter.bind(with_own_port("127.0.0.1")).insecure().advertise(address).start().unwrap_err();
         assert!(matches!(error, Error::Address(_)), "{error}");
         assert!(error.to_string().contains(address), "{error}");
     }

@@ -40,7 +40,7 @@ pub(super) fn members_follow_address_change(adapter: Adapter) {
     }
     let stays = adapter.node(1).start().unwrap();
     let moves =
-        adapter.bind(with_own_port("0.0.0.0")).id(id(2)).advertise("127.0.0.1:0").start().unwrap();
+        adapter.bind(with_own_port("0.0.0.0")).insecure().id(id(2)).advertise("127.0.0.1:0").start().unwrap();
     joins(&moves, &stays);
 
     let there = SocketAddr::new(ELSEWHERE, moves.local_addr().port());

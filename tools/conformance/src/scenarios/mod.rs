@@ -110,6 +110,13 @@ scenarios! {
     encryption {
         sealed_nodes_tell_wrong_keys
     }
+    exposure {
+        keyring_keeps_strangers_out
+        loopback_needs_no_permission
+        plaintext_is_advertised_only_if_permitted
+        plaintext_is_bound_only_if_permitted
+        plaintext_leaves_loopback_only_if_permitted
+    }
     snapshots {
         node_rejoins_through_snapshot
     }

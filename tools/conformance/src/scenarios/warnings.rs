@@ -66,7 +66,7 @@ pub(super) fn start_is_logged_once(adapter: Adapter) {
     let log = Log::of(id);
     let (_socket, nobody) = silent();
     let node =
-        adapter.bind(with_own_port("0.0.0.0")).id(id).epoch(epoch(7)).advertise("127.0.0.1:0");
+        adapter.bind(with_own_port("0.0.0.0")).insecure().id(id).epoch(epoch(7)).advertise("127.0.0.1:0");
     let node = node.cluster("named").seeds([nobody]).start().unwrap();
     done(node.shutdown());
     let line = log.has_once(Level::INFO, "started");

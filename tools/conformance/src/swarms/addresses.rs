@@ -13,7 +13,8 @@ use crate::wait::done;
 pub fn seed_sends_from_called_address(start: Start) {
     let ping = first_datagram(|seed| member(start).seeds([seed]).start().unwrap());
     for wildcard in wildcards() {
-        let seed = Builder::new(with_own_port(wildcard), start).name("chat").start().unwrap();
+        let seed =
+            Builder::new(with_own_port(wildcard), start).insecure().name("chat").start().unwrap();
         replies_from_called_address(seed.local_addr().port(), &ping);
 
         let called = SocketAddr::from(([127, 0, 0, 2], seed.local_addr().port()));

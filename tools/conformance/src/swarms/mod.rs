@@ -1,6 +1,7 @@
 //! The scenarios of swarms, and what they share.
 
 mod addresses;
+mod exposure;
 mod isolation;
 mod lifecycle;
 mod messages;
@@ -13,6 +14,7 @@ use gossip_driver::swarm::{Builder, Config, Event, Events, Options, Swarm, Updat
 use gossip_driver::{Error, Warning};
 
 pub use self::addresses::*;
+pub use self::exposure::*;
 pub use self::isolation::*;
 pub use self::lifecycle::*;
 pub use self::messages::*;
@@ -35,6 +37,8 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("leaver_flushes_its_messages", leaver_flushes_its_messages),
     ("mismatches_are_warned_of_once", mismatches_are_warned_of_once),
     ("names_work_like_addresses", names_work_like_addresses),
+    ("plaintext_is_bound_only_if_permitted", plaintext_is_bound_only_if_permitted),
+    ("protected_member_keeps_strangers_out", protected_member_keeps_strangers_out),
     ("publisher_waits_for_peer", publisher_waits_for_peer),
     ("publisher_waits_for_room", publisher_waits_for_room),
     ("seed_sends_from_called_address", seed_sends_from_called_address),

@@ -44,7 +44,7 @@ pub(crate) fn run(number: usize) -> ExitCode {
 }
 
 fn join(advertised: &str, seed: &str) -> Gossip {
-    let builder = Builder::new("0.0.0.0:0", adapters::ALL[0]).config(Config::local());
+    let builder = Builder::new("0.0.0.0:0", adapters::ALL[0]).insecure().config(Config::local());
     builder.advertise(advertised).seeds([seed]).start().expect("the node starts")
 }
 
@@ -61,12 +61,13 @@ fn greet(transport: &str, advertised: &str, seed: &str) -> Gossip {
 /// Starts a node that gossips over `udp` or `tcp`.
 pub(crate) fn start_over(transport: &str, builder: gossip_tokio::Builder) -> Gossip {
     let builder = if transport == "tcp" { builder.over(gossip_tokio::Tcp::new()) } else { builder };
-    adapters::RUNTIME.block_on(async { builder.start().await }).expect("the node starts")
+    adapters::RUNTIME.block_on(async { builder.insecure().start().await }).expect("the node starts")
 }
 
 fn start(number: usize) -> Gossip {
     let start = adapters::ALL[number % adapters::ALL.len()];
-    let builder = Builder::new(format!("{}:7946", address(number)), start).id(id(number));
+    let builder =
+        Builder::new(format!("{}:7946", address(number)), start).insecure().id(id(number));
     let node = builder.start().expect("the node starts");
     let mut events = node.events();
     thread::spawn(move || events.iter().for_each(|update| report_members(&update)));

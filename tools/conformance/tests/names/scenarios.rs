@@ -22,6 +22,7 @@ pub(crate) const ALL: &[(&str, Scenario)] = &[
     ("name_without_answer_delays_no_other", name_without_answer_delays_no_other),
     ("start_that_was_given_up_holds_no_port", start_that_was_given_up_holds_no_port),
     ("node_on_all_addresses_follows_its_way", node_on_all_addresses_follows_its_route),
+    ("plaintext_is_exposed_only_if_permitted", plaintext_is_exposed_only_if_permitted),
 ];
 
 /// Timeout of a wait, far longer than a busy machine needs.
@@ -34,7 +35,7 @@ fn start(start: Start, ip: &str, seeds: &[&str]) -> Gossip {
     config.join.reconnect_interval = Duration::from_millis(100);
     config.join.timeout = JOIN_TIMEOUT;
     let builder = Builder::new(format!("{ip}:7946"), start).config(config).seeds(seeds);
-    builder.start().expect("a node starts")
+    builder.insecure().start().expect("a node starts")
 }
 
 /// Waits until the node knows this number of live peers.
@@ -125,7 +126,7 @@ fn node_on_all_addresses_follows_its_route(adapter: Start) {
     let node = start(adapter, "0.0.0.0", &["seed.test:7947"]);
     assert!(node.local().address().ip().is_loopback(), "there is no other address");
     ip("address add 10.9.0.1/24 dev lo");
-    let seed = Builder::new("10.9.0.1:7947", adapter).start().expect("a node starts");
+    let seed = Builder::new("10.9.0.1:7947", adapter).insecure().start().expect("a node starts");
     for address in ["10.9.0.1:7946", "10.9.0.2:7946"] {
         let address: SocketAddr = address.parse().expect("it is an address");
         ip(&format!("route replace table local local 10.9.0.1 dev lo src {}", address.ip()));
@@ -135,5 +136,26 @@ fn node_on_all_addresses_follows_its_route(adapter: Start) {
         assert_eq!(moved.wait_timeout(TIMEOUT), Some(true), "{:?}", node.local());
     }
     stop(&[node, seed]);
+    ip("address delete 10.9.0.1/24 dev lo");
+}
+
+/// The listeners that need a network of their own: real host names, and mDNS, whose multicast must not reach a LAN.
+fn plaintext_is_exposed_only_if_permitted(adapter: Start) {
+    set_hosts("10.9.0.1 own.test\n127.0.0.1 both.test\n10.9.0.1 both.test\n");
+    ip("address add 10.9.0.1/24 dev lo");
+    let bind = |host| Builder::new(host, adapter);
+    let listeners: [(&str, &dyn Fn() -> Builder<_>); 6] = [
+        ("address", &|| bind("10.9.0.1")),
+        ("name", &|| bind("own.test")),
+        ("name with loopback", &|| bind("both.test")),
+        ("advertised name", &|| bind("127.0.0.1").advertise("own.test")),
+        ("mDNS", &|| bind("10.9.0.1").discover()),
+        ("mDNS on any port", &|| bind("0.0.0.0:0").discover()),
+    ];
+    for (name, builder) in listeners {
+        let refused = builder().start();
+        assert!(matches!(refused, Err(Error::Insecure(_))), "{name}: {refused:?}");
+        stop(&[builder().insecure().start().expect(name)]);
+    }
     ip("address delete 10.9.0.1/24 dev lo");
 }

@@ -75,7 +75,7 @@ fn parse(line: &str) -> Report {
 pub(crate) fn run(role: &str) -> ExitCode {
     let mut runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = runtime.worker_threads(1).enable_all().build().expect("a runtime starts");
-    let builder = gossip_tokio::swarm("0.0.0.0:7946").name("nat");
+    let builder = gossip_tokio::swarm("0.0.0.0:7946").insecure().name("nat");
     let builder = builder.seeds((role != "seed").then_some(SEED));
     let swarm = runtime.block_on(async { builder.start().await }).expect("the member starts");
     runtime.spawn(report(swarm.clone(), swarm.events()));
