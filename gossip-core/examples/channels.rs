@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Instant as Clock;
 
-use gossip_core::{Address, Config, Epoch, Instant, Local, Node, NodeId};
+use gossip_core::{Address, Config, Epoch, Instant, Local, Node, NodeId, SealKey, Suite};
 use serde::{Deserialize, Serialize};
 
 /// An address in this network: the index of a thread.
@@ -22,12 +22,13 @@ type Packet = (Port, Vec<u8>);
 fn drive(port: u8, network: &[Sender<Packet>], inbox: Receiver<Packet>, ready: &AtomicUsize) {
     let origin = Clock::now();
     let now = || Instant::from_micros(origin.elapsed().as_micros() as u64);
-    // In production, persist the id, increase the epoch on every start, and pass fresh entropy.
+    // In production, persist the id, increase the epoch on every start, pass fresh entropy, and use a random key.
+    let key = SealKey::new(Suite::default(), [7; 32]);
     let id = NodeId::from_u128(u128::from(port) + 1);
-    let local = Local::new(id, Epoch::new(1).unwrap(), Port(port)).cluster("threads");
+    let local = Local::new(id, Epoch::new(1).unwrap(), Port(port)).cluster("threads").key_ring(key);
     let config = Config::local().with(|config| config.requests.enabled = false);
-    // Membership only. The builder also attaches keys, topics and encryption.
-    let mut node = Node::builder(local, config).build(now(), [port; 32]).unwrap();
+    // Membership and encryption only. The builder also attaches keys and topics.
+    let mut node = Node::builder(local, config).seal().build(now(), [port; 32]).unwrap();
     node.set_seeds(now(), [Port(0)]); // retried until it responds
 
     let mut buf = [0; 65_535];

@@ -8,6 +8,9 @@
 //! cargo run -p gossip-tokio --example chat -- carl --join 127.0.0.1:7946
 //! ```
 //!
+//! Across machines, create a key with `(umask 077; openssl rand -base64 32 > gossip.key)`, copy it to each, and
+//! add `--key-file gossip.key`.
+//!
 //! A line goes to the first room, and `#dev hello` goes to the room `dev`. Each person's lines arrive in order, and
 //! gaps are shown. `--script` runs all three nodes in one process, with one subscriber that reads too slowly.
 
@@ -17,8 +20,8 @@ use std::thread;
 
 use clap::Parser;
 use gossip_tokio::{
-    CommandError, Error, Event, Gossip, MemberEvent, NodeId, Report, Subscription, TopicUpdate,
-    Update,
+    Builder, CommandError, Error, Event, Gossip, KeyRing, MemberEvent, NodeId, Report,
+    Subscription, TopicUpdate, Update,
 };
 
 /// The tag that holds a person's name.
@@ -37,6 +40,9 @@ struct Args {
     /// A node to join. Repeat the option, or separate several with commas.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',')]
     join: Vec<String>,
+    /// A file with the encryption key. Any address other than loopback needs one.
+    #[arg(long = "key-file", value_name = "FILE", value_parser = read_keyring)]
+    keyring: Option<KeyRing>,
     /// A room to read. Repeat the option, or separate several with commas.
     #[arg(long, value_delimiter = ',', default_values = ["lobby", "dev"])]
     room: Vec<String>,
@@ -45,11 +51,18 @@ struct Args {
     script: bool,
 }
 
+fn read_keyring(path: &str) -> Result<KeyRing, Box<dyn std::error::Error + Send + Sync>> {
+    Ok(std::fs::read_to_string(path)?.parse()?)
+}
+
 #[tokio::main]
 async fn main() -> ExitCode {
-    let Args { name, bind, join, room, .. } = Args::parse();
+    let Args { name, bind, join, keyring, room, .. } = Args::parse();
     let result = match name {
-        Some(name) => chat(&name, &bind, &join, room).await,
+        Some(name) => {
+            let builder = builder(&name, &bind, &join).key_ring(keyring.unwrap_or_default());
+            chat(&name, builder, room).await
+        }
         None => script().await.map(|seen| println!("{}", seen.join("\n"))),
     };
     match result {
@@ -61,13 +74,13 @@ async fn main() -> ExitCode {
     }
 }
 
-async fn start(name: &str, bind: &str, seeds: &[String]) -> Result<Gossip, Error> {
-    gossip_tokio::bind(bind).cluster("chat").tags([(NAME, name)]).seeds(seeds).start().await
+fn builder(name: &str, bind: &str, seeds: &[String]) -> Builder {
+    gossip_tokio::bind(bind).cluster("chat").tags([(NAME, name)]).seeds(seeds)
 }
 
 /// Runs the chat for one person.
-async fn chat(name: &str, bind: &str, seeds: &[String], rooms: Vec<String>) -> Result<(), Error> {
-    let gossip = start(name, bind, seeds).await?;
+async fn chat(name: &str, builder: Builder, rooms: Vec<String>) -> Result<(), Error> {
+    let gossip = builder.start().await?;
     println!("-- {name} at {}, in the rooms {}", gossip.local_addr(), rooms.join(", "));
     let stopped = gossip.leave_on_signal().map_err(Error::System)?;
     for room in &rooms {
@@ -148,10 +161,10 @@ fn sanitize(text: &str) -> String {
 
 /// Runs a chat between three nodes, and returns the lines they see.
 async fn script() -> Result<Vec<String>, Error> {
-    let anna = start("anna", "127.0.0.1:0", &[]).await?;
+    let anna = builder("anna", "127.0.0.1:0", &[]).start().await?;
     let seeds = [anna.local_addr().to_string()];
-    let ben = start("ben", "127.0.0.1:0", &seeds).await?;
-    let carl = start("carl", "127.0.0.1:0", &seeds).await?;
+    let ben = builder("ben", "127.0.0.1:0", &seeds).start().await?;
+    let carl = builder("carl", "127.0.0.1:0", &seeds).start().await?;
     for node in [&anna, &ben, &carl] {
         node.until(|node| node.live_peer_count() == 2).await;
     }

@@ -1,12 +1,15 @@
 //! Runs a node, prints its events, and leaves on Ctrl-C. A second Ctrl-C stops it immediately.
 //!
 //! `cargo run -p gossip-tokio --example node -- --bind 127.0.0.1:7946 --join 127.0.0.1:7947`
+//!
+//! Across machines, create a key with `(umask 077; openssl rand -base64 32 > gossip.key)`, copy it to each, and
+//! add `--key-file gossip.key`.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use gossip_tokio::{Error, Event, JoinEvent, Report, Update};
+use gossip_tokio::{Error, Event, JoinEvent, KeyRing, Report, Update};
 
 /// Runs one node and prints its events. Ctrl-C leaves the cluster, and a second Ctrl-C stops the node immediately.
 #[derive(Parser)]
@@ -24,12 +27,19 @@ struct Args {
     /// The name of the cluster.
     #[arg(long, default_value = "")]
     cluster: String,
+    /// A file with the encryption key. Any address other than loopback needs one.
+    #[arg(long = "key-file", value_name = "FILE", value_parser = read_keyring)]
+    keyring: Option<KeyRing>,
     /// Metadata that all members see.
     #[arg(long, default_value = "")]
     meta: String,
     /// A snapshot file, with which a restarted node keeps its id and rejoins without seeds.
     #[arg(long, value_name = "FILE")]
     snapshot: Option<PathBuf>,
+}
+
+fn read_keyring(path: &str) -> Result<KeyRing, Box<dyn std::error::Error + Send + Sync>> {
+    Ok(std::fs::read_to_string(path)?.parse()?)
 }
 
 #[tokio::main]
@@ -47,6 +57,9 @@ async fn run(args: Args) -> Result<(), Error> {
     let mut builder = gossip_tokio::bind(args.bind).cluster(args.cluster).meta(args.meta);
     if let Some(address) = args.advertise {
         builder = builder.advertise(address);
+    }
+    if let Some(keyring) = args.keyring {
+        builder = builder.key_ring(keyring);
     }
     if let Some(file) = args.snapshot {
         builder = builder.snapshot(file);
