@@ -31,7 +31,7 @@
 //! use std::net::{SocketAddr, UdpSocket};
 //! use std::time::{Duration, Instant as Clock, SystemTime};
 //!
-//! use gossip_core::{Config, Epoch, Instant, Local, Node, NodeId};
+//! use gossip_core::{Config, Epoch, Instant, KeyRing, Local, Node, NodeId};
 //!
 //! fn main() -> Result<(), Box<dyn std::error::Error>> {
 //!     let mut args = std::env::args().skip(1);
@@ -47,7 +47,8 @@
 //!     let mut entropy = [0; 32];
 //!     getrandom::fill(&mut entropy)?;
 //!     let id = NodeId::from_name(&address.to_string());
-//!     let local = Local::new(id, epoch, address).cluster("orders");
+//!     let keyring: KeyRing = std::fs::read_to_string("gossip.key")?.parse()?; // see "Security" below
+//!     let local = Local::new(id, epoch, address).cluster("orders").key_ring(keyring);
 //!     // This driver has no stream transport, so the node must use datagrams only.
 //!     let config = Config::lan().with(|config| config.requests.enabled = false);
 //!     let mut node = Node::new(now(), local, config, entropy)?;
@@ -120,8 +121,9 @@
 //!
 //! # Security
 //!
-//! By default, traffic is plaintext, and anyone who knows the cluster name can take part. Unless you trust the network,
-//! configure a [`KeyRing`]. If members must not be able to impersonate each other, also use signed mode.
+//! Give every node the same [`KeyRing`], for example from a file created with `(umask 077; openssl rand -base64 32 >
+//! gossip.key)`. The core cannot tell which addresses are private, so unlike the adapters it also runs without one, and
+//! then admits anyone. If members must not be able to impersonate each other, also use signed mode.
 //!
 //! # Feature flags
 //!

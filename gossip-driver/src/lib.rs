@@ -25,7 +25,8 @@
 //!
 //! # Feature flags
 //!
-//! All features are off by default in this crate. The adapters have the same features, and enable `signal` by default.
+//! All features are off by default in this crate. The adapters have the same features, and enable `seal-ring` and
+//! `signal` by default.
 //!
 //! - `signal`: [`Gossip::leave_on_signal`](Gossip#method.leave_on_signal).
 //! - `metrics`: publishes each node's [`metrics`] through version 0.25 of the crate of the same name.

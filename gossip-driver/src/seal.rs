@@ -121,7 +121,8 @@ impl Seal<'_> {
 
     /// Switches to a stricter mode, to enable encryption in a running cluster.
     ///
-    /// The order is [`Plain`](SealMode::Plain), [`Prefer`](SealMode::Prefer), [`Require`](SealMode::Require).
+    /// The order is [`Plain`](SealMode::Plain), [`Prefer`](SealMode::Prefer), [`Require`](SealMode::Require). Beyond
+    /// loopback, a node needs [`insecure`](crate::Builder::insecure) until it starts with a keyring in the last mode.
     ///
     /// # Errors
     ///

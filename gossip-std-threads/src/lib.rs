@@ -52,7 +52,7 @@
 //! - `mdns`: `Builder::discover`, which finds seeds on the LAN.
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
-//!   Without one, set `default-features = false` to get the portable cipher.
+//!   Without one, set `default-features = false, features = ["signal"]` to get the portable cipher.
 //! - `signed`: signed mode, in which members sign their updates and messages.
 
 mod driver;
@@ -83,7 +83,8 @@ pub type Starting = Result<Gossip, Error>;
 
 /// Returns a builder for a node that listens on `address`, over both UDP and TCP.
 ///
-/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port.
+/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port. Any host other than loopback
+/// needs a [`key_ring`](gossip_driver::Builder::key_ring).
 ///
 /// With `0.0.0.0` or `::`, the node advertises the local address that routes to its peers. Behind a NAT, or with a
 /// link-local IPv6 address, set [`advertise`](gossip_driver::Builder::advertise).
@@ -105,7 +106,8 @@ pub type StartingSwarm = Result<Swarm, Error>;
 
 /// Returns a builder for a [swarm](mod@swarm) member that listens on `address`, over UDP only.
 ///
-/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port.
+/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port. Any host other than loopback
+/// needs a [`key_ring`](swarm::Builder::key_ring) or an `identity`.
 pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
     swarm::Builder::new(address, start_swarm)
 }

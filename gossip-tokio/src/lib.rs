@@ -29,18 +29,20 @@
 //!
 //! # Encryption
 //!
-//! Traffic is plaintext by default, so anyone on the network can read and forge it. To encrypt it, create a key with
-//! [`seal::generate_key`] or `gossip seal generate`, and give it to every node:
+//! A node binds or advertises an address other than loopback only with a keyring or TLS. Create an encryption key as
+//! shown above or with [`seal::generate_key`], and give it to every node:
 //!
 //! ```no_run
-//! use gossip_tokio::seal::KeyRing;
+//! use gossip_tokio::KeyRing;
 //!
 //! # async fn run() -> Result<(), Box<dyn std::error::Error>> {
-//! let ring: KeyRing = std::fs::read_to_string("/etc/orders.keys")?.parse()?;
+//! let ring: KeyRing = std::fs::read_to_string("gossip.key")?.parse()?;
 //! let gossip = gossip_tokio::bind("0.0.0.0").cluster("orders").key_ring(ring).start().await?;
 //! # Ok(())
 //! # }
 //! ```
+//!
+//! On a network that you trust, [`insecure`](gossip_driver::Builder::insecure) permits plaintext instead.
 //!
 //! # Networking
 //!
@@ -99,7 +101,7 @@
 //! - `mdns`: `Builder::discover`, which finds seeds on the LAN.
 //! - `seal-aes`: AES-256-GCM-SIV encryption keys, in addition to XChaCha20-Poly1305.
 //! - `seal-ring`: faster XChaCha20-Poly1305 with identical output. It uses `ring`, which needs a C compiler.
-//!   Without one, set `default-features = false` to get the portable cipher.
+//!   Without one, set `default-features = false, features = ["signal"]` to get the portable cipher.
 //! - `signed`: signed mode, in which members sign their updates and messages.
 //! - `tls`: the `Tls` transport, using rustls.
 //! - `test-util`: `testing::Network`, an in-memory network for repeatable tests. It enables tokio's `test-util`.
@@ -184,7 +186,8 @@ pub type StartingSwarm = Pin<Box<dyn Future<Output = Result<Swarm, Error>> + Sen
 
 /// Returns a builder for a [swarm](mod@swarm) member that listens on `address`, over UDP only.
 ///
-/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port.
+/// `address` is `host:port`. The port defaults to 7946, and port 0 picks a free port. Any host other than loopback
+/// needs a [`key_ring`](swarm::Builder::key_ring) or an `identity`.
 pub fn swarm(address: impl ToString) -> swarm::Builder<StartingSwarm> {
     swarm::Builder::new(address, start_swarm)
 }

@@ -16,7 +16,8 @@ pub(super) const MAX_KEYS: usize = 8;
 /// The encryption mode of a node.
 ///
 /// The modes are the steps from a plaintext cluster to an encrypted one. Adjacent modes interoperate, so you can
-/// migrate a running cluster one node at a time. Only [`Require`](Self::Require) keeps outsiders out.
+/// migrate a running cluster one node at a time. Only [`Require`](Self::Require) keeps outsiders out, so beyond
+/// loopback an adapter needs `insecure()` on its builder until every node starts in that mode.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[non_exhaustive]
 pub enum SealMode {

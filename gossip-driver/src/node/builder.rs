@@ -82,14 +82,15 @@ impl<S> Builder<S> {
     /// option.
     ///
     /// An answer is only an untrusted seed: encryption still decides who joins. A search yields at most 16 seeds, all
-    /// in the node's own subnets, and the node tries them for
-    /// [`JoinConfig::timeout`](gossip_core::config::JoinConfig::timeout). It searches again after that, less often the
-    /// more peers it has, so that partitions heal.
+    /// in the node's own subnets. The node tries them for [`JoinConfig::timeout`], and searches again after that, less
+    /// often the more peers it has, so that partitions heal.
     ///
     /// Until an established member admits the node, [readiness](crate::Gossip::ready) waits for the first searches,
     /// which take 2.5 s, and then for its seeds. A node that finds none founds the cluster.
     ///
     /// Requires the `mdns` feature.
+    ///
+    /// [`JoinConfig::timeout`]: gossip_core::config::JoinConfig::timeout
     #[cfg(feature = "mdns")]
     pub fn discover(mut self) -> Self {
         self.options.discovers = true;
@@ -258,9 +259,8 @@ impl<S> Builder<S> {
     /// ```no_run
     /// use gossip_driver::KeyRing;
     /// # fn run<S>(builder: gossip_driver::Builder<S>) -> Result<(), Box<dyn std::error::Error>> {
-    /// // One key per line, with the primary key first.
-    /// let ring: KeyRing = std::fs::read_to_string("/etc/orders.keys")?.parse()?;
-    /// let builder = builder.key_ring(ring);
+    /// // Created with `(umask 077; openssl rand -base64 32 > gossip.key)`. One key per line, the primary key first.
+    /// let builder = builder.key_ring(std::fs::read_to_string("gossip.key")?.parse::<KeyRing>()?);
     /// # Ok(())
     /// # }
     /// ```

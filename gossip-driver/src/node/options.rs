@@ -78,7 +78,7 @@ impl Options {
 /// `Send`, then `Receive`, then `Off`. Finish each round before starting the next.
 ///
 /// `Send` and `Receive` accept traffic that TLS does not protect, so they need a [keyring](crate::Builder::key_ring) or
-/// [`insecure`](crate::Builder::insecure).
+/// [`insecure`](crate::Builder::insecure) until the last round. Plain `Tcp` needs one of them in every mode.
 ///
 /// Reverse the order to go back to UDP. A migration from `Tcp` to `Tls` goes through UDP, and switching to a custom
 /// transport requires restarting all nodes at once.

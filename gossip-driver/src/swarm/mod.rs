@@ -5,6 +5,7 @@
 //! swarm needs only UDP. It has no member list, failure detection, keys or queries.
 //!
 //! Your adapter's `swarm` function returns a [`Builder`], which starts a member and returns its [`Swarm`] handle.
+//! Beyond loopback, a member needs a [keyring](Builder::key_ring), or an `identity` if the swarm is public.
 //!
 //! # Delivery
 //!

@@ -14,7 +14,8 @@ use crate::{ConnectObserver, Error, Starting, requests};
 /// A plain TCP transport, for networks and service meshes that block UDP.
 ///
 /// Pass it to [`over`](gossip_driver::Builder::over), which also lists the limits of stream transports. All traffic
-/// uses the node's single TCP port.
+/// uses the node's single TCP port. As over UDP, any address other than loopback needs a keyring or
+/// [`insecure`](gossip_driver::Builder::insecure).
 ///
 /// Without [encryption](gossip_driver::Builder::key_ring) or [`behind_proxy`](Self::behind_proxy), a peer must connect
 /// from the IP address that it advertises, so all members and seeds must use the same IP family.
