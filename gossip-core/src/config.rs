@@ -371,7 +371,7 @@ pub struct RepairConfig {
     /// with small socket buffers. The limit does not apply to streams, which have their own congestion control.
     ///
     /// A limit below 1 MiB indicates a low-bandwidth link. It then also paces the fragments of topic messages, and a
-    /// publisher with a retransmit buffer of up to 64 KiB has a quarter of it, or 4 KiB, in flight as small messages.
+    /// publisher with a retransmit buffer of up to 64 KiB has a quarter of it, or 3.5 KiB, in flight as small messages.
     ///
     /// Presets: LAN 4 MiB, WAN 1 MiB, local 4 MiB.
     pub bytes_per_second: u32,

@@ -446,8 +446,8 @@ impl Gossip {
 
     /// Returns a builder for a query on the given topic.
     ///
-    /// Nothing is sent until you call [`Query::ask`]. The topic is any string, and is hashed to four bytes. It is
-    /// independent of the publish/subscribe [`topic`](Self::topic) with the same name.
+    /// Nothing is sent until you call [`Query::ask`]. The topic is any string. It is independent of the
+    /// publish/subscribe [`topic`](Self::topic) with the same name.
     pub fn query(&self, topic: &str) -> Query {
         Query::new(self.engine(), Topic::new(topic))
     }

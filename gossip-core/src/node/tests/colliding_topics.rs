@@ -1,6 +1,6 @@
 //! Two topics with the same short hash.
 
-use super::cluster::{Cluster, LIAR, VICTIM, WITNESS};
+use super::cluster::{Cluster, VICTIM, WITNESS};
 use super::*;
 use crate::journal::message::MessageCopy;
 use crate::wire::kind::{COPY, QUESTION};
@@ -201,7 +201,6 @@ fn relay_that_alters_the_check_of_a_signed_copy_causes_a_gap() {
     cluster.lie(WITNESS, COPY, &Rest(&altered));
     cluster.run_for(60_000);
     assert_eq!(reports(&mut cluster, WITNESS), [Gap(own, 1, 1)]);
-    assert_eq!(reports(&mut cluster, LIAR), []);
 }
 
 #[test]

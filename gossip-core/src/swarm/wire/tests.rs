@@ -187,6 +187,30 @@ fn vectors_of_signed_copy_and_head() {
     assert!(author::has_signed(author, &proofs, &copy, digest, &signature));
 }
 
+#[cfg(feature = "signed")]
+#[test]
+fn proof_of_a_copy_with_a_topic_check_is_valid() {
+    use crate::journal::message::heads::{AgedSequence, Head};
+    use crate::signed::Identity;
+    use crate::swarm::{Config, Local, Swarm};
+
+    let identity = Identity::new([7; 32]);
+    let id = identity.id();
+    let local = Local::new(id).signed(identity);
+    let member = Swarm::<u8>::new(Instant::ORIGIN, local, Config::default(), [0; 32]).unwrap();
+    let proofs = member.proofs.unwrap();
+    let origin = Author::new(id, 0, GENERATION, Some(&proofs));
+    let topic = crate::Topic { check: 7, ..copy(&origin).topic };
+    let copy = MessageCopy { topic, ..copy(&origin) };
+    let signature = Some(author::sign(&proofs, &copy));
+    let kept = KeptMessage { signature, ..KeptMessage::of(&copy, Instant::ORIGIN, None) };
+    let last = AgedSequence { sequence: copy.sequence, continuation_count: 0, age: 0 };
+    let author = origin.to_ref();
+    let head = Head { author, last, old: last, is_dropped: true, proof: &kept.proof(copy.origin) };
+    let (copy, digest, signature) = head.signed(copy.origin).unwrap();
+    assert!(author::has_signed(author, &proofs, &copy, digest, &signature));
+}
+
 #[test]
 fn vector_copy_ack() {
     let origin = name(bob().to_ref());

@@ -188,6 +188,9 @@ impl Broadcast {
             }
         };
         kept.signature = cx.table.proofs.as_ref().map(|proofs| Box::new(*proofs.last_signature()));
+        // After a restart, the origin is only a relay of its earlier messages.
+        kept.is_check_trusted = cx.table.proofs.is_none()
+            || (from == Some(id) && find_origin(cx.table, name).is_some());
         let packet = delegate::packet(cx.now, id, name, &kept, copy.part);
         self.sender.on_received(&packet);
         self.journal.keep(cx, name, kept, from);
