@@ -87,8 +87,8 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Returns an error if the socket cannot be created or configured, or would carry plaintext to another machine
-    /// without [permission](crate::Builder::insecure).
+    /// Returns an error if the socket cannot be created or configured, or if `to` is another machine and the node
+    /// accepts plaintext without being [`insecure`](crate::Builder::insecure).
     pub fn stream_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
         let uses_default = leaves_host(to) && self.with_outbound(|pool, _| pool.choose_source(to));
         let bound = self.local_addr().ip();
@@ -106,8 +106,8 @@ impl Engine {
     ///
     /// # Errors
     ///
-    /// Returns an error if the socket cannot be created or configured, or would carry plaintext to another machine
-    /// without [permission](crate::Builder::insecure).
+    /// Returns an error if the socket cannot be created or configured, or if `to` is another machine and the node
+    /// accepts plaintext without being [`insecure`](crate::Builder::insecure).
     pub fn request_socket(&self, to: SocketAddr) -> io::Result<TcpStream> {
         let advertised = self.advertised().ip();
         let bound = self.local_addr().ip();
@@ -128,7 +128,8 @@ impl Engine {
     fn open_socket(&self, sources: &[IpAddr], to: SocketAddr) -> io::Result<Socket> {
         let is_confined = self.shared.lock().local_address.plaintext.is_some();
         if is_confined && leaves_host(to) {
-            let text = "refusing to send plaintext to another machine: encrypt, or set `insecure`";
+            let text = "this node started on loopback and accepted plaintext, so it dials no other machine: restart it \
+                        with encryption required, or with `insecure`";
             return Err(io::Error::new(ErrorKind::PermissionDenied, text));
         }
         dial::open(sources, to)
