@@ -89,10 +89,13 @@ fn ways_forward(cause: PlaintextCause) -> &'static str {
     match cause {
         PlaintextCause::NoKeyring => {
             "\
-To encrypt, create one key, copy it to every machine, and start each agent with it:
+To encrypt, every agent needs the same key. For a new cluster, create it once and copy it to each machine:
 
     gossip seal generate > gossip.key
-    gossip agent --key-file gossip.key
+
+Then start each agent with that file, and with the address of another one:
+
+    gossip agent --key-file gossip.key --data-dir data --join HOST
 
 To permit plaintext on a network that you trust, or to rejoin a plaintext cluster:
 

@@ -111,7 +111,7 @@ mod tests {
             sleep(2 * WRITE_TIMEOUT).await;
         });
         let request = client.prepare(Method::GET, "/", Body::None).unwrap();
-        (client.exchange(async { Ok(ours) }, request).await.unwrap(), agent)
+        (client.exchange(ours, request).await.unwrap(), agent)
     }
 
     #[tokio::test(start_paused = true)]

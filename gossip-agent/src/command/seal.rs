@@ -43,8 +43,8 @@ async fn list(common: &ClientOptions) -> CliResult {
     }
     if seal.keys.is_empty() && seal.peer_keys.is_empty() {
         return print_line(
-            "the agent has no encryption key: create one with `gossip seal generate`, and install \
-             it with `gossip seal add`",
+            "the agent has no encryption key: install the cluster's key with `gossip seal add`, or \
+             create its first one with `gossip seal generate`",
         );
     }
     print_line(format_args!("mode {}", seal.mode))?;

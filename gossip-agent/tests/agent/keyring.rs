@@ -118,12 +118,12 @@ fn key_that_the_file_drops_is_retired_even_if_a_command_added_it() {
         add(&agent, 'b', &[]);
         add(&agent, 'c', &[]);
         seal(&agent, &["promote", &id('b')]);
-        let agent = change(change(agent, "abd"), "d");
+        let agent = change(change(agent, "dab"), "d");
         assert_eq!(keyring(&agent), "dc");
         let agent = restart(agent, "d", &FILES);
         assert_eq!(keyring(&agent), "dc");
-        let agent = change(agent, "ad");
-        assert_eq!(keyring(&agent), "adc", "the file can take a mistake back");
+        let agent = change(agent, "a");
+        assert_eq!(keyring(&agent), "ac", "the file can take a mistake back");
         agent.until_logged("was retired, and is accepted again");
         let agent = change(agent, "d");
         seal(&agent, &["remove", &id('a')]);
@@ -222,6 +222,21 @@ fn reload_that_would_cut_off_a_member_fails_until_it_has_the_key() {
 }
 
 #[test]
+fn wrong_key_file_that_a_reload_refuses_loses_no_saved_key() {
+    let first = start("first", "a", &FILES);
+    add(&first, 'b', &[]);
+    seal(&first, &["promote", &id('b')]);
+    seal(&first, &["remove", &id('a')]);
+    let _second = start("second", "b", &["--key-file", "keys", "--join", &first.address()]);
+    first.until("up", 2);
+    for _ in 0..2 {
+        let (status, text) = reload(&first, "x");
+        assert!(status == 1 && text.contains(&format!("{} not retired yet", id('b'))), "{text}");
+    }
+    assert_eq!(keyring(&restart(first, "a", &FILES)), "b");
+}
+
+#[test]
 fn forced_rotation_excludes_a_running_member() {
     let trusted = start("trusted", "a", &[&FILES[..], &["--isolation-timeout", "1s"]].concat());
     let address = trusted.address();
@@ -231,7 +246,7 @@ fn forced_rotation_excludes_a_running_member() {
     until_missing_on(&trusted, &["stolen"]);
     for step in [["promote", &id('b')], ["remove", &id('a')]] {
         let (status, text) = trusted.run(&["seal", step[0], step[1]]);
-        assert!(status == 1 && text.ends_with("to exclude any others (--force)\n"), "{text}");
+        assert!(status == 1 && text.ends_with("only to exclude the others (--force)\n"), "{text}");
         seal(&trusted, &[step[0], step[1], "--force"]);
     }
     trusted.until("dead", 1);

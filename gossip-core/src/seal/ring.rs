@@ -251,8 +251,8 @@ pub enum SealError {
 }
 
 /// The advice for a rotation that a member blocks. That member may be the very one that the rotation excludes.
-const WAIT_OR_FORCE: &str = "wait until all members that you trust have the new key, and force the change to exclude \
-                             any others";
+const WAIT_OR_FORCE: &str = "retry once all members that you trust have the new key, and force the change only to \
+                             exclude the others";
 
 /// A number of members, and the id of one of them.
 struct LiveMembers(usize, NodeId);

@@ -50,7 +50,7 @@ pub(super) async fn import(path: &Path, common: &ClientOptions) -> CliResult {
         export_file::read(open(path)?).map_err(|error| unreadable(path, &error))?;
     if flagged > 0 {
         print_stderr(format!(
-            "warning: Consul's flags are not imported; keys that have some: {flagged}"
+            "warning: only the values are imported, but {flagged} of the keys also have flags in Consul"
         ));
     }
     let total = keys.len();

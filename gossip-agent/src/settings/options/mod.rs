@@ -200,7 +200,7 @@ pub(crate) struct AgentOptions {
     /// File with the cluster's encryption keys, one per line
     ///
     /// The first key encrypts, and all keys decrypt. Lines that start with `#` are comments. Create a key with `gossip
-    /// seal generate`. Serf's keyring file, a JSON array, also works.
+    /// seal generate`. Serf's keyring file, a JSON array, also works if its keys have 32 bytes.
     #[arg(long, env = "GOSSIP_KEY_FILE", value_name = "FILE")]
     pub(crate) key_file: Option<PathBuf>,
     /// Permit plaintext beyond loopback, HTTP without a token on loopback, and the --token flag

@@ -17,7 +17,7 @@ pub(super) struct Changes {
     pub(super) added: Vec<SealKey>,
     /// The keys that a command removed, most recent first. Only a command brings them back.
     pub(super) removed: Vec<SealKeyId>,
-    /// The keys that the key file dropped, most recent first. Other members cannot bring them back.
+    /// The other keys that are no longer installed, most recent first. Other members cannot bring them back.
     pub(super) retired: Vec<SealKeyId>,
     /// The primary key, which lasts while the key file starts with `configured_primary`.
     pub(super) primary: Option<SealKeyId>,
@@ -28,24 +28,19 @@ pub(super) struct Changes {
 }
 
 impl Changes {
-    /// Treats the added keys as dropped by the key file, if that has only keys that are new to the agent.
+    /// Returns whether a key file replaces the whole keyring: it lacks its former first key and every changed key.
     ///
-    /// Such a file replaces the keyring. It may have listed the added keys while the agent did not read it.
-    pub(super) fn drop_added_if_replaced(&mut self, file: &[SealKey]) {
-        let is_known = |key: &SealKey| {
-            self.listed.contains(&key.id())
-                || self.removed.contains(&key.id())
-                || self.added.contains(key)
-        };
-        if !file.is_empty() && !file.iter().any(is_known) {
-            self.listed.extend(self.added.drain(..).map(|key| key.id()));
-        }
+    /// The old file may have listed the added keys while the agent did not read it.
+    fn is_replaced_by(&self, file: &[SealKey]) -> bool {
+        let primaries = [self.configured_primary, self.primary].into_iter().flatten();
+        let dropped = self.removed.iter().chain(&self.retired).copied();
+        let mut known = primaries.chain(dropped).chain(self.added.iter().map(SealKey::id));
+        !file.is_empty() && !known.any(|id| contains(file, id))
     }
 
     /// Returns the retired keys that a key file lists again.
     pub(super) fn restored_by(&self, file: &[SealKey]) -> Vec<SealKeyId> {
-        let is_restored = |id: &SealKeyId| self.retired.contains(id) && !self.removed.contains(id);
-        file.iter().map(SealKey::id).filter(is_restored).collect()
+        file.iter().map(SealKey::id).filter(|id| self.retired.contains(id)).collect()
     }
 
     /// Returns the keys, primary key first, and the mode that result from a key file and the setting `seal`.
@@ -55,7 +50,8 @@ impl Changes {
         configured_mode: Option<SealMode>,
     ) -> (Vec<SealKey>, SealMode) {
         let listed = file.iter().filter(|key| !self.removed.contains(&key.id()));
-        let added = self.added.iter().filter(|key| !file.contains(key));
+        let added = if self.is_replaced_by(file) { &[][..] } else { &self.added };
+        let added = added.iter().filter(|key| !file.contains(key));
         let mut keys = Vec::from_iter(listed.chain(added).cloned());
         if file.first().map(SealKey::id) == self.configured_primary {
             keys.sort_by_key(|key| Some(key.id()) != self.primary);
@@ -72,6 +68,10 @@ impl Changes {
     /// Records what the key file lists now, and retires the keys that it has dropped unless they are still installed.
     pub(super) fn list(&mut self, file: &[SealKey], installed: &[SealKey]) {
         let before = std::mem::replace(&mut self.listed, file.iter().map(SealKey::id).collect());
+        // A start without a key file says nothing about its keys.
+        if file.is_empty() {
+            return;
+        }
         for id in before.into_iter().filter(|id| !contains(file, *id)) {
             if contains(installed, id) {
                 self.listed.push(id);
@@ -79,20 +79,22 @@ impl Changes {
                 self.retired.insert(0, id);
             }
         }
-        self.retired.truncate(MAX_RETIRED);
     }
 
     /// Records the node's keys, primary key first, and its mode.
     pub(super) fn record(&mut self, installed: &[SealKey], mode: SealMode) {
         let is_added = |key: &&SealKey| !self.listed.contains(&key.id());
-        self.added = installed.iter().filter(is_added).cloned().collect();
+        let added = installed.iter().filter(is_added).cloned().collect();
+        let before = std::mem::replace(&mut self.added, added);
+        self.retired.splice(..0, before.iter().map(SealKey::id));
         self.removed.retain(|id| !contains(installed, *id));
-        self.retired.retain(|id| !contains(installed, *id));
+        self.retired.retain(|id| !contains(installed, *id) && !self.removed.contains(id));
+        self.retired.truncate(MAX_RETIRED);
         self.primary = installed.first().map(SealKey::id);
         self.mode = self.primary.is_some().then_some(mode);
     }
 }
 
-pub(super) fn contains(keys: &[SealKey], id: SealKeyId) -> bool {
+fn contains(keys: &[SealKey], id: SealKeyId) -> bool {
     keys.iter().any(|key| key.id() == id)
 }

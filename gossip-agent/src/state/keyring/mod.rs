@@ -26,8 +26,8 @@ pub(crate) enum KeyringError {
     )]
     Damaged(PathBuf),
     #[error(
-        "`gossip seal remove` has removed every key in the key file: put the cluster's current key there, or \
-         delete `keyring` in the data directory to restore them"
+        "`gossip seal remove` has removed every key in the key file: put the cluster's current key there; only \
+         if the removal was a mistake, delete `keyring` in the data directory"
     )]
     AllRemoved,
     #[error(
@@ -59,7 +59,6 @@ impl Keyring {
         let saved = path.as_deref().map(file::read).transpose()?.unwrap_or_default();
         let restored = saved.restored_by(&settings.keys);
         let mut changes = saved.clone();
-        changes.drop_added_if_replaced(&settings.keys);
         let (keys, mode) = changes.apply(&settings.keys, settings.seal);
         if keys.is_empty() && !settings.keys.is_empty() {
             return Err(KeyringError::AllRemoved);
@@ -101,8 +100,8 @@ impl Keyring {
         let mut warnings = Vec::new();
         for id in listed.iter().filter(|id| removed.contains(id)) {
             warnings.push(format!(
-                "encryption key {id} is in the key file, but was removed: delete it there, or restore it with \
-                 `gossip seal add`"
+                "encryption key {id} is in the key file, but was removed: delete it there; only if the removal \
+                 was a mistake, run `gossip seal add`"
             ));
         }
         for id in &self.restored {

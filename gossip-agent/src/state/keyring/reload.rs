@@ -3,7 +3,6 @@
 use gossip_tokio::SealKey;
 use gossip_tokio::seal::{SealError, SealKeyId, SealMode};
 
-use super::changes::contains;
 use super::{Keyring, KeyringError};
 use crate::state::Agent;
 use crate::state::reload_requests::Outcome;
@@ -20,14 +19,13 @@ impl Keyring {
     ) -> Vec<Outcome> {
         let seal = agent.gossip.seal();
         let installed = || Vec::from_iter(seal.keys().into_iter().map(|status| status.key));
-        self.record(seal);
+        let before = installed();
+        self.changes.record(&before, seal.mode());
         self.restored = self.changes.restored_by(file);
-        self.changes.drop_added_if_replaced(file);
         let (keys, mode) = self.changes.apply(file, Some(configured_mode));
         let Some(primary) = keys.first().map(SealKey::id) else {
             return vec![Err(KeyringError::AllRemoved.to_string())];
         };
-        let before = installed();
         let mut outcomes = Vec::new();
         for key in keys.iter().filter(|key| !before.contains(key)) {
             outcomes.push(Step::Add.describe(agent, key.id(), seal.add(key.clone())));
@@ -35,8 +33,7 @@ impl Keyring {
         if self.changes.primary != Some(primary) {
             outcomes.push(Step::Promote.describe(agent, primary, seal.promote(primary)));
         }
-        let is_dropped = |id: &SealKeyId| self.changes.listed.contains(id) && !contains(file, *id);
-        for id in before.iter().map(SealKey::id).filter(is_dropped) {
+        for id in before.iter().filter(|key| !keys.contains(key)).map(SealKey::id) {
             outcomes.push(Step::Remove.describe(agent, id, seal.remove(id)));
         }
         let old_mode = seal.mode();
