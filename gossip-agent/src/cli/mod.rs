@@ -118,7 +118,8 @@ pub(crate) enum Command {
     ///
     /// The agent rereads its config file, key file and TLS files. It applies changes to seeds, tags, health checks,
     /// handlers, encryption keys, the encryption mode, certificates and the log level. All other settings need a
-    /// restart. An encryption key that the key file no longer lists is retired, unless that would cut off a live member.
+    /// restart. An encryption key that the key file no longer lists is retired, unless that would cut off a live
+    /// member.
     ///
     /// Flags and environment variables still override the file. A tag set with `gossip tags` keeps its value until the
     /// file changes that tag.
@@ -511,8 +512,8 @@ pub(crate) enum Seal {
     Promote(KeyChoice),
     /// Remove a key from the keyring
     ///
-    /// Fails for the primary key, and for a key that may be the only one shared with a live member. The key stays removed
-    /// even if the key file lists it, until `gossip seal add` restores it.
+    /// Fails for the primary key, and for a key that may be the only one shared with a live member. The key stays
+    /// removed even if the key file lists it, until `gossip seal add` restores it.
     Remove(KeyChoice),
     /// Set the encryption mode
     ///

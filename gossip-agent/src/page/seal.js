@@ -13,7 +13,8 @@ const MODES = {
 };
 
 export async function refreshSeal() {
-  const [{ mode, keys, peer_keys: peerKeys }, { transport }] = await Promise.all([getJson("/v1/seal"), getJson("/v1/info")]);
+  const [seal, { transport }] = await Promise.all([getJson("/v1/seal"), getJson("/v1/info")]);
+  const { mode, keys, peer_keys: peerKeys } = seal;
   const [state, risk] = protection(mode, transport);
   setText(find("seal"), state);
   find("seal").dataset.state = risk ? "suspect" : "";

@@ -58,7 +58,7 @@ pub(crate) struct KeptMessage {
     pub(crate) published: i64,
     pub(crate) received: Instant,
     pub(crate) topic: Topic,
-    /// Whether the topic's check can be believed. No signature covers it, so in signed mode only its origin's word counts.
+    /// Whether the topic's check is reliable. No signature covers it, so in signed mode it must come from the origin.
     pub(crate) is_check_trusted: bool,
     pub(crate) order: Order,
     /// See [`MessageCopy::is_batched`].

@@ -1,7 +1,7 @@
 //! How the keyring differs from the settings.
 //!
-//! Only differences are kept, so a key that leaves the key file cannot come back from here, and the data directory holds
-//! no copy of the file's secrets.
+//! Only differences are kept, so a key that leaves the key file cannot come back from here, and the data directory
+//! holds no copy of the file's secrets.
 
 use gossip_tokio::SealKey;
 use gossip_tokio::seal::{SealKeyId, SealMode};

@@ -130,7 +130,10 @@ impl Keyring {
         {
             file::write(path, &self.changes).map_err(|error| {
                 let file = path.display();
-                format!("the keyring has changed, but cannot be saved to {file}: {error}; run `gossip reload` to try again")
+                format!(
+                    "the keyring has changed, but cannot be saved to {file}: {error}; \
+                    run `gossip reload` to try again"
+                )
             })?;
             self.saved = self.changes.clone();
         }

@@ -63,7 +63,7 @@ impl Host {
         String::from_utf8(self.0.run(line).unwrap()).unwrap()
     }
 
-    /// Returns `gossip agent --insecure` with these options, without the environment variables and signal state of the caller.
+    /// Returns `gossip agent --insecure` with these options, without the caller's environment and signal state.
     pub(super) fn command(&self, options: &[&str]) -> Command {
         signals::reset_for_children();
         let mut command = self.0.command(env!("CARGO_BIN_EXE_gossip"));
